@@ -6,7 +6,7 @@ import vm from 'node:vm';
 
 const file = (name) => readFileSync(new URL(`src/js/${name}`, import.meta.url), 'utf8');
 
-/** From which seed a call draws: every input of a battle has its own. Rust has the same in `rules/src/chance.rs`. */
+/** From which seed a call draws: every input of a battle has its own. Rust has the same in `rules/src/rng.rs`. */
 export function seedOf(battleSeed, input) {
   const number = Buffer.alloc(4);
   number.writeUInt32LE(input);

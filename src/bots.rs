@@ -14,81 +14,82 @@ use rand::Rng as _;
 use serde_json::{Value as Json, json};
 use serverv2_base::events::{Event, Push};
 use serverv2_base::system::random;
-use serverv2_battle::team::{self, gate};
-use serverv2_machine::{RuleSetChoice, RuleSetId, SessionKey, TicketView, WallTime, WhyWaits};
+use serverv2_battle::team::{self, admission};
+use serverv2_machine::{RuleSetChoice, RuleSetId, SessionKey, TicketView, WaitReason, WallTime};
 use serverv2_node::rest::App;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
-use crate::client::{ClientError, Socket, list, rest, strongest};
+use crate::client::{ClientError, Socket, list, rest, strongest_choice};
 
 /// Interval between polls of the queue.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Delay after a bot has failed to queue, before another is sent to that queue.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// Range of a bot's delay before each choice, in milliseconds.
-const THINKS_MS: std::ops::Range<u64> = 400..1_500;
+const THINK_TIME_MS: std::ops::Range<u64> = 400..1_500;
 /// Percentage of choices in which a bot picks the strongest option.
-const CLEVER: u32 = 70;
+const BEST_CHOICE_PERCENT: u32 = 70;
 /// Bot names, assigned in turn.
 const NAMES: [&str; 12] =
     ["Mira", "Taro", "Lin", "Noa", "Ivo", "Suri", "Kai", "Ada", "Juno", "Remy", "Yuki", "Odo"];
 
 /// A bot's account, reused for all its battles.
 #[derive(Clone)]
-struct Account {
+struct BotAccount {
     id: String,
     name: String,
     token: Option<String>,
 }
 
 /// Accounts of idle bots, and the number of accounts that may still be created.
-struct Idle {
-    accounts: Vec<Account>,
-    unmade: usize,
+struct BotPool {
+    accounts: Vec<BotAccount>,
+    uncreated: usize,
 }
 
 struct Bots {
     app: Weak<App>,
     /// URL at which this node can reach itself.
     url: String,
-    idle: Mutex<Idle>,
+    idle: Mutex<BotPool>,
     /// Queues in which one of this node's bots is waiting, with at most one entry per bot.
-    helping: Mutex<BTreeSet<Option<RuleSetId>>>,
+    active_queues: Mutex<BTreeSet<Option<RuleSetId>>>,
 }
 
 /// Starts the task that sends bots to waiting players. It exits with the node.
-pub(crate) fn keep(app: &Arc<App>, url: String) {
-    let unmade = app.settings.pages.bots;
-    if unmade == 0 {
+pub(crate) fn start(app: &Arc<App>, url: String) {
+    let uncreated = app.settings.pages.bots;
+    if uncreated == 0 {
         return;
     }
-    info!(bots = unmade, after = ?app.settings.pages.bots_after, "bots are enabled for players who wait alone");
-    let idle = Mutex::new(Idle { accounts: Vec::new(), unmade });
-    let bots = Arc::new(Bots { app: Arc::downgrade(app), url, idle, helping: Mutex::default() });
+    info!(bots = uncreated, after = ?app.settings.pages.bots_after, "bots are enabled for players who wait alone");
+    let idle = Mutex::new(BotPool { accounts: Vec::new(), uncreated });
+    let bots =
+        Arc::new(Bots { app: Arc::downgrade(app), url, idle, active_queues: Mutex::default() });
     tokio::spawn(async move {
         while let Some(app) = bots.app.upgrade() {
-            let lonely = waits_alone(&app, &bots.helping.lock());
+            let waiting = find_waiting_player(&app, &bots.active_queues.lock());
             drop(app);
-            if let Some(lonely) = lonely
+            if let Some(waiting) = waiting
                 && let Some(account) = bots.take().await
             {
-                bots.helping.lock().insert(lonely.line.clone());
-                tokio::spawn(bots.clone().help(account, lonely));
+                bots.active_queues.lock().insert(waiting.queue.clone());
+                tokio::spawn(bots.clone().run_bot(account, waiting));
             } else {
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
     });
 }
 
 /// A player who is waiting alone in their queue.
-struct Lonely {
+struct WaitingPlayer {
     session: SessionKey,
     /// Queue position, which identifies the ticket.
-    place: u64,
+    position: u64,
     /// The queue, or `None` while the cluster has a single shared one.
-    line: Option<RuleSetId>,
+    queue: Option<RuleSetId>,
     /// The rule set that the player's client requested.
     choice: RuleSetChoice,
     /// The player's team, as stored in the Raft log.
@@ -97,39 +98,42 @@ struct Lonely {
 
 /// Finds the player on this node who has waited longest, provided that they have waited long enough, have no eligible
 /// opponent, and no bot is already joining their queue.
-fn waits_alone(app: &App, helping: &BTreeSet<Option<RuleSetId>>) -> Option<Lonely> {
+fn find_waiting_player(
+    app: &App,
+    active_queues: &BTreeSet<Option<RuleSetId>>,
+) -> Option<WaitingPlayer> {
     let after = u64::try_from(app.settings.pages.bots_after.as_millis()).unwrap_or(u64::MAX);
     let (me, now) = (app.cluster.node(), WallTime(random::wall_ms()));
     let found = app.cluster.read(|machine, records| {
-        let line = |ticket: &TicketView<'_>| ticket.line.map(|(line, _)| line.rule_set.clone());
+        let queue = |ticket: &TicketView<'_>| ticket.line.map(|(queue, _)| queue.rule_set.clone());
         let is_alone = |session| {
-            let why = machine.wait_of(records, session).map(|wait| wait.why);
-            matches!(why, None | Some(WhyWaits::Alone | WhyWaits::NobodyAllowed))
+            let reason = machine.wait_status(records, session).map(|wait| wait.reason);
+            matches!(reason, None | Some(WaitReason::Alone | WaitReason::NoEligibleOpponent))
         };
         let ticket = machine.queue().find(|ticket| {
             now.0.saturating_sub(ticket.wall.0) >= after
                 && !ticket.suspended
                 && machine.live_seat_of(ticket.session).is_none()
                 && machine.session(ticket.session).is_some_and(|held| held.node == me)
-                && !helping.contains(&line(ticket))
+                && !active_queues.contains(&queue(ticket))
                 && is_alone(ticket.session)
         })?;
-        Some(Lonely {
+        Some(WaitingPlayer {
             session: ticket.session.clone(),
-            place: ticket.place,
-            line: line(&ticket),
-            choice: machine.choice_of(ticket.session),
+            position: ticket.position,
+            queue: queue(&ticket),
+            choice: machine.rule_set_choice(ticket.session),
             team: ticket.team.clone(),
         })
     });
     found.value
 }
 
-impl Lonely {
+impl WaitingPlayer {
     /// Builds the bot's queue payload. It copies the player's team and request format, so that it passes the same
     /// checks.
-    fn payload(&self, bot: &Account) -> Json {
-        let mut team = gate::stored_team(&self.team);
+    fn payload(&self, bot: &BotAccount) -> Json {
+        let mut team = admission::stored_team(&self.team);
         if team::is_pet_list(&team) {
             let ids = team.as_array_mut().into_iter().flatten().filter_map(|pet| pet.get_mut("id"));
             ids.for_each(|id| *id = json!(random::nano_id()));
@@ -137,20 +141,20 @@ impl Lonely {
         let schema = json!({"id": bot.id, "name": bot.name, "team": team});
         match self.choice {
             RuleSetChoice::Legacy => schema,
-            _ => json!({"playerSchema": schema, "ruleSetId": self.line}),
+            _ => json!({"playerSchema": schema, "ruleSetId": self.queue}),
         }
     }
 }
 
 impl Bots {
     /// Queues a bot, and plays the battle if it is matched.
-    async fn help(self: Arc<Self>, account: Account, lonely: Lonely) {
-        let paired = self.queue(&account, &lonely).await;
+    async fn run_bot(self: Arc<Self>, account: BotAccount, waiting: WaitingPlayer) {
+        let paired = self.queue(&account, &waiting).await;
         if let Err(error) = &paired {
             debug!(%error, player.id = account.id, "a bot failed to queue");
             sleep(RETRY_PAUSE).await;
         }
-        self.helping.lock().remove(&lonely.line);
+        self.active_queues.lock().remove(&waiting.queue);
         if let Ok(Some(socket)) = paired
             && let Err(error) = play(socket, &account.id).await
         {
@@ -160,44 +164,44 @@ impl Bots {
     }
 
     /// Waits until this player's ticket has left its queue.
-    async fn gone(&self, lonely: &Lonely) {
-        let waits = |app: Arc<App>| {
+    async fn wait_until_dequeued(&self, waiting: &WaitingPlayer) {
+        let is_queued = |app: Arc<App>| {
             let found = app.cluster.read(|machine, _| {
-                machine.ticket(&lonely.session).is_some_and(|ticket| {
-                    let line = ticket.line.map(|(line, _)| &line.rule_set);
-                    ticket.place == lonely.place
+                machine.ticket(&waiting.session).is_some_and(|ticket| {
+                    let queue = ticket.line.map(|(queue, _)| &queue.rule_set);
+                    ticket.position == waiting.position
                         && !ticket.suspended
-                        && line == lonely.line.as_ref()
+                        && queue == waiting.queue.as_ref()
                 })
             });
             found.value
         };
-        while self.app.upgrade().is_some_and(waits) {
-            sleep(LOOK_EVERY).await;
+        while self.app.upgrade().is_some_and(is_queued) {
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Takes an idle bot's account, creating one if needed. Returns `None` if all bots are busy.
-    async fn take(&self) -> Option<Account> {
+    async fn take(&self) -> Option<BotAccount> {
         let number = {
             let mut idle = self.idle.lock();
             if let Some(account) = idle.accounts.pop() {
                 return Some(account);
             }
-            idle.unmade = idle.unmade.checked_sub(1)?;
-            idle.unmade
+            idle.uncreated = idle.uncreated.checked_sub(1)?;
+            idle.uncreated
         };
-        match self.make(number).await {
+        match self.create_account(number).await {
             Ok(account) => Some(account),
             Err(error) => {
                 debug!(%error, "failed to create a bot account");
-                self.idle.lock().unmade += 1;
+                self.idle.lock().uncreated += 1;
                 None
             }
         }
     }
 
-    async fn make(&self, number: usize) -> Result<Account, ClientError> {
+    async fn create_account(&self, number: usize) -> Result<BotAccount, ClientError> {
         let url = &self.url;
         let guest = rest("POST", &format!("{url}/api/v1/auth/create-guest"), &json!({})).await?;
         let text = |key: &str| guest[key].as_str().map(str::to_owned);
@@ -209,27 +213,29 @@ impl Bots {
         {
             debug!(%error, "failed to rename a bot; it keeps its guest name");
         }
-        Ok(Account { id, name, token })
+        Ok(BotAccount { id, name, token })
     }
 
     /// Keeps the bot queued for as long as the player waits. With rating-based pairing, it may take time until their
     /// windows overlap. Returns the socket once the bot is matched.
     async fn queue(
         &self,
-        account: &Account,
-        lonely: &Lonely,
+        account: &BotAccount,
+        waiting: &WaitingPlayer,
     ) -> Result<Option<Socket>, ClientError> {
-        let Account { id, token, .. } = account;
+        let BotAccount { id, token, .. } = account;
         let session = random::nano_id().to_string();
         let mut socket = Socket::connect(&self.url, (id, &session), token.as_deref()).await?;
-        socket.ask(Event::JoinMatchmaking.name(), Some(&lonely.payload(account))).await?;
+        socket
+            .emit_with_ack(Event::JoinMatchmaking.name(), Some(&waiting.payload(account)))
+            .await?;
         tokio::select! {
             paired = paired(&mut socket) => return paired.map(|()| Some(socket)),
-            () = self.gone(lonely) => {}
+            () = self.wait_until_dequeued(waiting) => {}
         }
-        socket.ask(Event::CancelMatchmaking.name(), None).await?;
+        socket.emit_with_ack(Event::CancelMatchmaking.name(), None).await?;
         // A match made before the cancellation was announced before its ack, so check for one.
-        match timeout(LOOK_EVERY, paired(&mut socket)).await {
+        match timeout(POLL_INTERVAL, paired(&mut socket)).await {
             Ok(paired) => paired.map(|()| Some(socket)),
             Err(_) => Ok(None),
         }
@@ -242,26 +248,26 @@ async fn paired(socket: &mut Socket) -> Result<(), ClientError> {
             return Ok(());
         }
     }
-    Err(ClientError { doing: "wait for a match", reason: "the connection was lost".to_owned() })
+    Err(ClientError { operation: "wait for a match", reason: "the connection was lost".to_owned() })
 }
 
 /// Plays until the room or the connection is closed.
 async fn play(mut socket: Socket, id: &str) -> Result<(), ClientError> {
-    socket.ask(Event::Ready.name(), None).await?;
+    socket.emit_with_ack(Event::Ready.name(), None).await?;
     while let Some((event, message)) = socket.next_event().await {
         if event == Push::RoomClosed.name() {
             break;
         }
         let data = &message["data"];
-        let is_asked = event == Push::BattleEvent.name()
+        let is_prompted = event == Push::BattleEvent.name()
             && matches!(
                 message["type"].as_str(),
                 Some("TURN_ACTION" | "FORCED_SWITCH" | "FAINT_SWITCH")
             )
             && (data["player"] == id || list(&data["player"]).any(|player| player == id));
-        if is_asked {
-            let thinks_ms = rand::rng().random_range(THINKS_MS);
-            sleep(Duration::from_millis(thinks_ms)).await;
+        if is_prompted {
+            let think_ms = rand::rng().random_range(THINK_TIME_MS);
+            sleep(Duration::from_millis(think_ms)).await;
             choose(&mut socket).await?;
         }
     }
@@ -269,19 +275,21 @@ async fn play(mut socket: Socket, id: &str) -> Result<(), ClientError> {
 }
 
 async fn choose(socket: &mut Socket) -> Result<(), ClientError> {
-    let state = socket.ask(Event::GetState.name(), None).await?;
-    let choices = socket.ask(Event::GetAvailableSelection.name(), None).await?;
+    let state = socket.emit_with_ack(Event::GetState.name(), None).await?;
+    let choices = socket.emit_with_ack(Event::GetAvailableSelection.name(), None).await?;
     let others: Vec<&Json> =
         list(&choices).filter(|choice| choice["type"] != "surrender").collect();
-    let is_clever = rand::rng().random_ratio(CLEVER, 100);
+    let picks_best = rand::rng().random_ratio(BEST_CHOICE_PERCENT, 100);
     let random = || others.get(rand::rng().random_range(0..others.len().max(1))).copied();
     // In an unknown game, the bot chooses at random.
     let knows_game = others.iter().any(|choice| choice["type"] == "use-skill");
-    let strongest = strongest(&choices, &state).filter(|_| is_clever && knows_game);
+    let strongest = strongest_choice(&choices, &state).filter(|_| picks_best && knows_game);
     let choice = strongest.or_else(random);
     if let Some(choice) = choice {
         // The turn may have timed out first. The bot then waits for the next prompt.
-        if let Err(error) = socket.ask(Event::SubmitPlayerSelection.name(), Some(choice)).await {
+        if let Err(error) =
+            socket.emit_with_ack(Event::SubmitPlayerSelection.name(), Some(choice)).await
+        {
             debug!(%error, "a bot's choice was rejected");
         }
     }

@@ -10,10 +10,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use serverv2_base::system::child::LIFELINE;
+use serverv2_base::system::child::EXIT_WITH_STDIN_FLAG;
 use serverv2_base::system::output;
-use serverv2_base::system::output::complain;
-use serverv2_battle::studio;
+use serverv2_base::system::output::print_error;
+use serverv2_battle::scripted;
 use serverv2_config::{self as config, Mode, SECRET_FILES, SETTINGS, Settings, Sources};
 use serverv2_node::server::shutdown::StopSignal;
 use serverv2_node::server::telemetry;
@@ -23,10 +23,11 @@ mod ban;
 mod certs;
 mod cluster;
 mod console;
+mod dev_cluster;
 mod drain;
 mod export;
+mod inspect;
 mod lifecycle;
-mod look;
 mod operate;
 mod personal;
 mod player;
@@ -35,7 +36,6 @@ mod ready;
 mod rules;
 mod serve;
 mod settings;
-mod several;
 mod shell;
 mod table;
 mod version;
@@ -55,25 +55,25 @@ const HELP_WIDTH: usize = 110;
 const NODES_MAX: i64 = 7;
 
 /// Timeout for flushing a server's last output.
-const LAST_WORDS_PATIENCE: Duration = Duration::from_secs(2);
+const FINAL_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Entry point of the program.
 pub(crate) fn main() -> ExitCode {
-    if std::env::args_os().nth(1).is_some_and(|word| word == studio::RUNNER) {
+    if std::env::args_os().nth(1).is_some_and(|word| word == scripted::RUNNER) {
         return run_rules();
     }
-    studio::run_in_processes();
-    output::tell_panics();
+    scripted::run_in_processes();
+    output::install_panic_hook();
     let (code, is_server) = match command().try_get_matches() {
         Ok(matches) => (run(&matches), matches!(matches.subcommand_name(), Some("dev" | "run"))),
-        Err(answer) => (explain(&answer), false),
+        Err(clap_error) => (print_clap_error(&clap_error), false),
     };
     // Other commands wait without a timeout, so that their output is complete even when it is piped to a pager.
-    match output::finish(is_server.then_some(LAST_WORDS_PATIENCE)) {
+    match output::finish(is_server.then_some(FINAL_FLUSH_TIMEOUT)) {
         Err(error) if !is_server => {
-            complain(&format!("serverv2: cannot write to standard output: {error}"));
+            print_error(&format!("serverv2: cannot write to standard output: {error}"));
             // Ignore further errors, because the command has already failed.
-            let _ = output::finish(Some(LAST_WORDS_PATIENCE));
+            let _ = output::finish(Some(FINAL_FLUSH_TIMEOUT));
             ExitCode::from(FAILED)
         }
         // A server does not fail just because its output cannot be written.
@@ -89,41 +89,41 @@ fn run_rules() -> ExitCode {
 }
 
 /// Prints a clap result: help and version to standard output, usage errors to standard error.
-fn explain(answer: &clap::Error) -> ExitCode {
-    let is_error = answer.use_stderr();
+fn print_clap_error(clap_error: &clap::Error) -> ExitCode {
+    let is_error = clap_error.use_stderr();
     let is_terminal =
         if is_error { std::io::stderr().is_terminal() } else { std::io::stdout().is_terminal() };
     let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let is_dumb = std::env::var_os("TERM").is_none_or(|kind| kind == "dumb");
-    let text = answer.render();
+    let text = clap_error.render();
     if is_terminal && !is_dumb && !is_set("NO_COLOR") {
-        output::say_styled(&text.ansi().to_string(), is_error);
+        output::print_styled(&text.ansi().to_string(), is_error);
     } else {
-        output::say_styled(&text.to_string(), is_error);
+        output::print_styled(&text.to_string(), is_error);
     }
-    ExitCode::from(u8::try_from(answer.exit_code()).unwrap_or(FAILED))
+    ExitCode::from(u8::try_from(clap_error.exit_code()).unwrap_or(FAILED))
 }
 
 fn run(matches: &ArgMatches) -> ExitCode {
     match matches.subcommand() {
         Some(("dev", flags)) => match flags.get_one::<u16>(NODES) {
             None | Some(1) => serve(Mode::Dev, flags),
-            Some(nodes) => serve_several(flags, *nodes),
+            Some(nodes) => serve_cluster(flags, *nodes),
         },
         Some(("run", flags)) => serve(Mode::Run, flags),
         Some(("demo", _)) => demo(),
         Some(("cluster", flags)) => flags
             .subcommand()
-            .and_then(|(name, of)| lifecycle::cluster(name, of))
+            .and_then(|(name, sub_flags)| lifecycle::cluster(name, sub_flags))
             .unwrap_or_else(|| cluster::run(flags)),
         Some(("certs", flags)) => certs::run(flags),
         Some(("config", flags)) => settings::run(flags),
         Some(("completions", flags)) => shell::completions(flags, command()),
         Some(("man", flags)) => shell::man(flags, command()),
-        Some((name @ ("room" | "player" | "queue" | "battle"), flags)) => look::run(name, flags),
+        Some((name @ ("room" | "player" | "queue" | "battle"), flags)) => inspect::run(name, flags),
         Some(("ban", flags)) => {
-            let (verb, of) = flags.subcommand().unwrap_or(("list", flags));
-            operate::command(&format!("ban {verb}"), of, async |target: &_, flags: &_| {
+            let (verb, sub_flags) = flags.subcommand().unwrap_or(("list", flags));
+            operate::command(&format!("ban {verb}"), sub_flags, async |target: &_, flags: &_| {
                 ban::run(verb, target, flags).await
             })
         }
@@ -166,7 +166,7 @@ fn command() -> Command {
             Command::new("run").about("Run a production server: one node of a cluster if PEERS is set, otherwise a single node"),
         ))
         .subcommand(cluster::command().subcommands(lifecycle::cluster_commands()))
-        .subcommands(look::commands())
+        .subcommands(inspect::commands())
         .subcommand(ban::command())
         .subcommand(rules::command())
         .subcommand(operate::with_target(console::command()))
@@ -186,17 +186,17 @@ fn demo() -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            complain(&format!(
+            print_error(&format!(
                 "serverv2 demo: cannot start threads: {error}; {}",
-                advice::AFTER_LIMIT
+                advice::FOR_RESOURCE_LIMIT
             ));
             return ExitCode::from(FAILED);
         }
     };
     runtime.block_on(async {
-        let shown = crate::demo::run().await;
-        if let Err(error) = &shown {
-            complain(&format!("serverv2 demo: {error}"));
+        let result = crate::demo::run().await;
+        if let Err(error) = &result {
+            print_error(&format!("serverv2 demo: {error}"));
         }
         // Wait for the output to be written, even to a stopped terminal. The demo has replaced the default signal
         // handlers, so handle the signals that should end this wait.
@@ -206,7 +206,7 @@ fn demo() -> ExitCode {
                 () = signal.next() => output::give_up(),
             }
         }
-        if shown.is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) }
+        if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) }
     })
 }
 
@@ -226,7 +226,7 @@ fn with_settings(mode: Mode, command: Command) -> Command {
             .value_name("VALUE")
             .allow_negative_numbers(true)
             .help(setting.summary())
-            .long_help(setting.explain(mode))
+            .long_help(setting.long_help(mode))
             .hide_short_help(!COMMON_SETTINGS.contains(&setting.name))
             .help_heading(
                 Some(setting.section).filter(|_| !COMMON_SETTINGS.contains(&setting.name)),
@@ -237,19 +237,20 @@ fn with_settings(mode: Mode, command: Command) -> Command {
         };
         if setting.is_switch() { flag.num_args(0..=1).default_missing_value("true") } else { flag }
     });
-    let lifeline = Arg::new(LIFELINE)
-        .long(LIFELINE)
+    let lifeline = Arg::new(EXIT_WITH_STDIN_FLAG)
+        .long(EXIT_WITH_STDIN_FLAG)
         .hide(true)
         .action(ArgAction::SetTrue)
         .help("Shut down when standard input is closed. For servers started by another process.");
     let files = SECRET_FILES.iter().map(|file| {
-        let section = SETTINGS.iter().find(|setting| setting.name == file.of).map(|it| it.section);
+        let section =
+            SETTINGS.iter().find(|setting| setting.name == file.setting).map(|it| it.section);
         Arg::new(file.name)
             .long(file.flag)
             .value_name("FILE")
             .help(format!(
                 "File that contains only the value of {}.\n[env: {}] [default: none]",
-                file.of, file.name
+                file.setting, file.name
             ))
             .hide_short_help(true)
             .help_heading(section.unwrap_or_default())
@@ -261,13 +262,13 @@ fn with_settings(mode: Mode, command: Command) -> Command {
 fn serve(mode: Mode, flags: &ArgMatches) -> ExitCode {
     let settings = match load(mode, flags) {
         Ok(settings) => settings,
-        Err(bad) => return refused(&bad),
+        Err(bad) => return reject_settings(&bad),
     };
     telemetry::init(&settings);
-    for remark in &settings.remarks {
+    for remark in &settings.warnings {
         tracing::warn!("{remark}");
     }
-    match serve::serve(settings, flags.get_flag(LIFELINE)) {
+    match serve::serve(settings, flags.get_flag(EXIT_WITH_STDIN_FLAG)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             tracing::error!(error = %error, "the server failed");
@@ -276,25 +277,26 @@ fn serve(mode: Mode, flags: &ArgMatches) -> ExitCode {
     }
 }
 
-fn serve_several(flags: &ArgMatches, nodes: u16) -> ExitCode {
+fn serve_cluster(flags: &ArgMatches, nodes: u16) -> ExitCode {
     let checked = load(Mode::Dev, flags)
-        .and_then(|settings| settings.check_for_several(nodes).map(|()| settings));
+        .and_then(|settings| settings.check_for_dev_cluster(nodes).map(|()| settings));
     let settings = match checked {
         Ok(settings) => settings,
-        Err(bad) => return refused(&bad),
+        Err(bad) => return reject_settings(&bad),
     };
-    let given = several::Given { flags: given(flags), file: flags.get_one(CONFIG).cloned() };
-    match several::serve(&settings, &given, nodes) {
+    let given =
+        dev_cluster::ParentArgs { flags: given(flags), file: flags.get_one(CONFIG).cloned() };
+    match dev_cluster::serve(&settings, &given, nodes) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            complain(&format!("serverv2 dev: {error}"));
+            print_error(&format!("serverv2 dev: {error}"));
             ExitCode::from(FAILED)
         }
     }
 }
 
-fn refused(bad: &config::BadSettings) -> ExitCode {
-    complain(&format!("serverv2: {bad}"));
+fn reject_settings(bad: &config::InvalidSettings) -> ExitCode {
+    print_error(&format!("serverv2: {bad}"));
     ExitCode::from(BAD_SETTINGS)
 }
 
@@ -314,7 +316,7 @@ fn sources(flags: &ArgMatches) -> Sources<'static> {
     }
 }
 
-fn load(mode: Mode, flags: &ArgMatches) -> Result<Settings, config::BadSettings> {
+fn load(mode: Mode, flags: &ArgMatches) -> Result<Settings, config::InvalidSettings> {
     config::load(mode, &sources(flags))
 }
 
@@ -323,7 +325,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn help_explains_every_setting_with_its_name_default_and_range() {
+    fn help_lists_every_setting_with_name_default_and_range() {
         for name in ["dev", "run"] {
             let mut all = command();
             let help = all.find_subcommand_mut(name).unwrap().render_long_help().to_string();
@@ -348,12 +350,12 @@ mod tests {
     }
 
     #[test]
-    fn the_command_line_is_well_formed() {
+    fn command_definition_is_valid() {
         command().debug_assert();
     }
 
     #[test]
-    fn a_switch_may_stand_alone_or_with_its_value() {
+    fn switch_works_with_or_without_a_value() {
         for (line, expected) in [
             (&["serverv2", "dev", "--cluster-enabled"][..], Some("true")),
             (&["serverv2", "dev", "--cluster-enabled", "false"][..], Some("false")),

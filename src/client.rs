@@ -16,23 +16,23 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// Timeout for a single response.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of unread events per client. A demo battle produces a few hundred.
 const EVENTS_MAX: usize = 4_096;
 
 /// Error returned by a client operation.
 #[derive(Debug, thiserror::Error)]
-#[error("{doing}: {reason}")]
+#[error("{operation}: {reason}")]
 pub(crate) struct ClientError {
     /// The operation that failed.
-    pub(crate) doing: &'static str,
+    pub(crate) operation: &'static str,
     /// The cause of the failure.
     pub(crate) reason: String,
 }
 
 impl ClientError {
-    fn failed(doing: &'static str) -> impl Fn(&dyn std::fmt::Display) -> Self {
-        move |reason| Self { doing, reason: reason.to_string() }
+    fn failed(operation: &'static str) -> impl Fn(&dyn std::fmt::Display) -> Self {
+        move |reason| Self { operation, reason: reason.to_string() }
     }
 }
 
@@ -66,7 +66,7 @@ async fn exchange(method: &str, url: &str, body: String) -> Result<Json, ClientE
         let bytes = response.into_body().collect().await.map_err(|e| failed(&e))?.to_bytes();
         serde_json::from_slice(&bytes).map_err(|e| failed(&e))
     };
-    tokio::time::timeout(PATIENCE, answer).await.map_err(|e| failed(&e))?
+    tokio::time::timeout(TIMEOUT, answer).await.map_err(|e| failed(&e))?
 }
 
 type Acks = Arc<Mutex<HashMap<u64, oneshot::Sender<Json>>>>;
@@ -142,7 +142,7 @@ impl Socket {
             }
         };
         tokio::spawn(closed.run_until_cancelled_owned(read));
-        let answer = tokio::time::timeout(PATIENCE, confirmed).await.map_err(|e| failed(&e))?;
+        let answer = tokio::time::timeout(TIMEOUT, confirmed).await.map_err(|e| failed(&e))?;
         answer
             .map_err(|_| failed(&"the connection was lost"))?
             .map_err(|refusal| failed(&refusal))?;
@@ -150,7 +150,7 @@ impl Socket {
     }
 
     /// Sends an event and waits for its acknowledgement's `data`.
-    pub(crate) async fn ask(
+    pub(crate) async fn emit_with_ack(
         &mut self,
         event: &str,
         payload: Option<&Json>,
@@ -166,7 +166,7 @@ impl Socket {
         self.frames.send(format!("42{ack}{arguments}")).await.map_err(|e| failed(&e))?;
         let answer = tokio::select! {
             biased;
-            answer = tokio::time::timeout(PATIENCE, answered) => answer.map_err(|e| failed(&e))?.ok(),
+            answer = tokio::time::timeout(TIMEOUT, answered) => answer.map_err(|e| failed(&e))?.ok(),
             () = self.lost.cancelled() => None,
         };
         let mut answer = answer.ok_or_else(|| failed(&"the connection was lost"))?;
@@ -184,7 +184,7 @@ impl Socket {
     /// Returns the next event other than a heartbeat, or `None` once the connection is lost. Fails on timeout.
     pub(crate) async fn event_or_loss(&mut self) -> Result<Option<(String, Json)>, ClientError> {
         let failed = ClientError::failed("wait for an event");
-        tokio::time::timeout(PATIENCE, self.events.recv()).await.map_err(|e| failed(&e))
+        tokio::time::timeout(TIMEOUT, self.events.recv()).await.map_err(|e| failed(&e))
     }
 
     /// Returns the next event other than a heartbeat. Fails on timeout or if the connection is lost.
@@ -227,7 +227,7 @@ fn receive(
 }
 
 /// Picks the choice with the most powerful skill. Among choices without power, prefers a switch. Never surrenders.
-pub(crate) fn strongest<'a>(choices: &'a Json, state: &Json) -> Option<&'a Json> {
+pub(crate) fn strongest_choice<'a>(choices: &'a Json, state: &Json) -> Option<&'a Json> {
     let power = |choice: &Json| {
         let skills = list(&state["players"])
             .flat_map(|player| list(&player["team"]))

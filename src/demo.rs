@@ -22,58 +22,58 @@ use std::time::Duration;
 
 use serverv2_node::server::shutdown::StopSignal;
 
-use self::cluster::{Cluster, DataFolder, NODES, eventually};
-use self::crash::{Crash, Return};
-use self::player::{Ending, Player};
+use self::cluster::{DemoCluster, NODES, TempDataDir, eventually};
+use self::crash::{Crash, Restart};
+use self::player::{DemoPlayer, DemoResult};
 use self::transcript::Transcript;
 use crate::client::ClientError;
 
 /// Timeout for the whole demo. It allows for a very slow host; the demo normally takes a few seconds.
-const SHOW_MAX: Duration = Duration::from_secs(180);
+const DEMO_TIMEOUT: Duration = Duration::from_secs(180);
 /// The earliest turn in which the leader may be killed.
 const KILL_IN_TURN: u64 = 2;
 /// Number of turns to play before the killed node is restarted.
-const TURNS_WITHOUT: u64 = 2;
+const TURNS_BEFORE_RESTART: u64 = 2;
 
 /// Error returned when the demo fails.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DemoError {
     /// A step of the demo failed.
-    #[error("{doing}: {reason}")]
+    #[error("{operation}: {reason}")]
     Failed {
         /// The operation that failed.
-        doing: &'static str,
+        operation: &'static str,
         /// The cause of the failure.
         reason: String,
     },
     /// The two players received different results.
     #[error("the players saw different results: {0}, and {1}")]
-    DifferentEnds(String, String),
+    DifferentResults(String, String),
     /// The demo timed out.
-    #[error("the battle did not end within {} s", SHOW_MAX.as_secs())]
-    TooLong,
+    #[error("the battle did not end within {} s", DEMO_TIMEOUT.as_secs())]
+    Timeout,
     /// The demo was interrupted by a signal.
     #[error("interrupted: run the demo again to see the rest")]
-    Stopped,
+    Interrupted,
     /// Another error, with the directory in which the nodes' data and logs were kept.
-    #[error("{why}\n  the nodes' data and logs are kept in {}: check them for details, and delete them afterwards", folder.display())]
-    Kept {
+    #[error("{cause}\n  the nodes' data and logs are kept in {}: check them for details, and delete them afterwards", dir.display())]
+    WithDataDir {
         /// The underlying error.
-        why: Box<DemoError>,
+        cause: Box<DemoError>,
         /// The directory that contains the data and logs.
-        folder: PathBuf,
+        dir: PathBuf,
     },
 }
 
 impl From<ClientError> for DemoError {
-    fn from(ClientError { doing, reason }: ClientError) -> Self {
-        Self::Failed { doing, reason }
+    fn from(ClientError { operation, reason }: ClientError) -> Self {
+        Self::Failed { operation, reason }
     }
 }
 
 impl DemoError {
-    fn failed(doing: &'static str) -> impl Fn(&dyn std::fmt::Display) -> Self {
-        move |reason| Self::Failed { doing, reason: reason.to_string() }
+    fn failed(operation: &'static str) -> impl Fn(&dyn std::fmt::Display) -> Self {
+        move |reason| Self::Failed { operation, reason: reason.to_string() }
     }
 }
 
@@ -81,30 +81,30 @@ impl DemoError {
 pub(crate) async fn run() -> Result<(), DemoError> {
     let mut signal =
         StopSignal::listen().map_err(|e| DemoError::failed("listen for signals")(&e))?;
-    let folder = DataFolder::make()?;
-    let shown = tokio::select! {
-        shown = tokio::time::timeout(SHOW_MAX, show(&folder)) => {
-            shown.unwrap_or(Err(DemoError::TooLong))
+    let dir = TempDataDir::create()?;
+    let outcome = tokio::select! {
+        outcome = tokio::time::timeout(DEMO_TIMEOUT, run_scenario(&dir)) => {
+            outcome.unwrap_or(Err(DemoError::Timeout))
         }
-        () = signal.next() => return Err(DemoError::Stopped),
+        () = signal.next() => return Err(DemoError::Interrupted),
     };
-    shown.map_err(|why| DemoError::Kept { why: Box::new(why), folder: folder.keep() })
+    outcome.map_err(|cause| DemoError::WithDataDir { cause: Box::new(cause), dir: dir.keep() })
 }
 
-async fn show(folder: &DataFolder) -> Result<(), DemoError> {
-    let transcript = Transcript::begin();
-    transcript.scene("three nodes start with empty data directories and form a cluster");
-    let mut cluster = Cluster::start(folder.path(), &transcript).await?;
+async fn run_scenario(dir: &TempDataDir) -> Result<(), DemoError> {
+    let transcript = Transcript::start();
+    transcript.heading("three nodes start with empty data directories and form a cluster");
+    let mut cluster = DemoCluster::start(dir.path(), &transcript).await?;
     let leader = cluster.leader(NODES[0]).await?;
     transcript.note(&format!("node {leader} is the leader"));
 
-    transcript.scene("two guests are created over REST and connect to different nodes");
-    let ann = Player::create(("Ann", 0), (&cluster, leader), &transcript).await?;
+    transcript.heading("two guests are created over REST and connect to different nodes");
+    let ann = DemoPlayer::create(("Ann", 0), (&cluster, leader), &transcript).await?;
     let follower = NODES.into_iter().find(|node| *node != leader).unwrap_or_default();
-    let bob = Player::create(("Bob", 1), (&cluster, follower), &transcript).await?;
+    let bob = DemoPlayer::create(("Bob", 1), (&cluster, follower), &transcript).await?;
     let mut players = [ann, bob];
 
-    transcript.scene("they join the queue with real teams, are matched and get ready");
+    transcript.heading("they join the queue with real teams, are matched and get ready");
     for player in &mut players {
         player.queue().await?;
     }
@@ -112,14 +112,19 @@ async fn show(folder: &DataFolder) -> Result<(), DemoError> {
         player.enter_battle().await?;
     }
 
-    transcript.scene("the battle starts");
-    let (mut crash, mut back) = (None::<Crash>, None::<Return>);
+    transcript.heading("the battle starts");
+    let (mut crash, mut restarted) = (None::<Crash>, None::<Restart>);
     let end = loop {
         let [ann, bob] = &mut players;
-        match (ann.until_prompt().await?, bob.until_prompt().await?) {
+        match (ann.wait_for_prompt().await?, bob.wait_for_prompt().await?) {
             (None, None) => {}
             (Some(a), Some(b)) if a == b => break a,
-            (a, b) => return Err(DemoError::DifferentEnds(told(a.as_ref()), told(b.as_ref()))),
+            (a, b) => {
+                return Err(DemoError::DifferentResults(
+                    describe_result(a.as_ref()),
+                    describe_result(b.as_ref()),
+                ));
+            }
         }
         // The choices requested now are for the next turn.
         let turn = ann.turn() + 1;
@@ -130,8 +135,8 @@ async fn show(folder: &DataFolder) -> Result<(), DemoError> {
             }
             Some(crash) => {
                 crash.check(&players)?;
-                if back.is_none() && turn >= crash.turn + TURNS_WITHOUT {
-                    back = Some(crash::restart(&mut cluster, crash, turn, &transcript).await?);
+                if restarted.is_none() && turn >= crash.turn + TURNS_BEFORE_RESTART {
+                    restarted = Some(crash::restart(&mut cluster, crash, turn, &transcript).await?);
                 }
             }
             None => {}
@@ -142,38 +147,41 @@ async fn show(folder: &DataFolder) -> Result<(), DemoError> {
     };
     let Some(crash) = crash else {
         let reason = "the battle ended before the leader could be killed".to_owned();
-        return Err(DemoError::Failed { doing: "play the battle", reason });
+        return Err(DemoError::Failed { operation: "play the battle", reason });
     };
-    let back = match back {
-        Some(back) => back,
+    let restarted = match restarted {
+        Some(restarted) => restarted,
         None => crash::restart(&mut cluster, &crash, players[0].turn(), &transcript).await?,
     };
     for player in &mut players {
-        player.until_closed().await?;
+        player.wait_for_room_closed().await?;
     }
-    let log = same_log(&cluster, &transcript).await?;
-    cluster.end().await;
-    sum_up(&transcript, &end, &crash, &back, &log);
+    let log = verify_logs_match(&cluster, &transcript).await?;
+    cluster.kill_all().await;
+    print_summary(&transcript, &end, &crash, &restarted, &log);
     Ok(())
 }
 
-fn told(end: Option<&Ending>) -> String {
+fn describe_result(end: Option<&DemoResult>) -> String {
     end.map_or_else(|| "none yet".to_owned(), ToString::to_string)
 }
 
 /// Waits until all nodes have applied the same entries and logged the same effects for them.
-async fn same_log(cluster: &Cluster, transcript: &Transcript) -> Result<String, DemoError> {
+async fn verify_logs_match(
+    cluster: &DemoCluster,
+    transcript: &Transcript,
+) -> Result<String, DemoError> {
     let mut differing = String::new();
     let same = eventually("matching log on all nodes", async || {
         let mut applied = Vec::new();
         for node in NODES {
             applied.push(cluster.status(node).await?.applied_index);
         }
-        let told: Result<Vec<usize>, String> =
+        let counts: Result<Vec<usize>, String> =
             NODES.into_iter().map(|node| transcript.compare(node)).collect();
-        match told {
-            Ok(told) if applied.iter().all(|index| *index == applied[0]) => {
-                Ok(Some((applied[0], told)))
+        match counts {
+            Ok(counts) if applied.iter().all(|index| *index == applied[0]) => {
+                Ok(Some((applied[0], counts)))
             }
             Ok(_) => {
                 differing = format!("the nodes' applied indexes are {applied:?}");
@@ -185,33 +193,39 @@ async fn same_log(cluster: &Cluster, transcript: &Transcript) -> Result<String, 
             }
         }
     });
-    let (index, told) = match same.await {
+    let (index, counts) = match same.await {
         Ok(same) => same,
         Err(error) => {
             return Err(DemoError::failed("compare the logs")(&format!("{error}; {differing}")));
         }
     };
-    let told: Vec<String> = NODES
+    let counts: Vec<String> = NODES
         .iter()
-        .zip(told)
-        .map(|(node, decisions)| format!("{decisions} from node {node}"))
+        .zip(counts)
+        .map(|(node, effects)| format!("{effects} from node {node}"))
         .collect();
     let nodes = NODES.len();
     Ok(format!(
         "applied by {nodes} of {nodes} nodes up to #{index}; effects compared: {}",
-        told.join(", ")
+        counts.join(", ")
     ))
 }
 
-fn sum_up(transcript: &Transcript, end: &Ending, crash: &Crash, back: &Return, log: &str) {
-    transcript.scene("summary");
+fn print_summary(
+    transcript: &Transcript,
+    end: &DemoResult,
+    crash: &Crash,
+    restarted: &Restart,
+    log: &str,
+) {
+    transcript.heading("summary");
     let winner = end.winner.as_deref().unwrap_or("none: a draw");
-    let Ending { reason, last, .. } = end;
-    transcript.sum_up(
+    let DemoResult { reason, last, .. } = end;
+    transcript.summary_line(
         "winner",
         &format!("{winner} ({reason}, message #{last}); both players saw the same result"),
     );
-    crash.sum_up(transcript);
-    back.sum_up(transcript);
-    transcript.sum_up("same log", log);
+    crash.print_summary(transcript);
+    restarted.print_summary(transcript);
+    transcript.summary_line("same log", log);
 }

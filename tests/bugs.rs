@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 #[test]
-fn each_planted_bug_fits_the_sources_as_they_are() {
+fn every_planted_bug_patch_applies_to_the_current_sources() {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("chaos/bugs/plant.sh");
     let copy = tempfile::tempdir().expect("create a temporary directory");
     let planted = Command::new("bash").arg(script).arg(copy.path()).output();

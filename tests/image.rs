@@ -24,7 +24,9 @@ fn context() -> Vec<PathBuf> {
     let text = read(&root().join(".dockerignore"));
     let mut rules = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     assert_eq!(rules.next(), Some("*"), ".dockerignore must exclude everything by default");
-    let allowed = |rule: &str| PathBuf::from(rule.strip_prefix('!').expect("every other rule is an exception"));
+    let allowed = |rule: &str| {
+        PathBuf::from(rule.strip_prefix('!').expect("every other rule is an exception"))
+    };
     rules.map(allowed).collect()
 }
 
@@ -41,7 +43,8 @@ fn build_stage() -> Vec<(String, String)> {
 
 fn copy(from: &Path, to: &Path) {
     if !from.is_dir() {
-        fs::create_dir_all(to.parent().expect("the path has a parent")).expect("create a directory");
+        fs::create_dir_all(to.parent().expect("the path has a parent"))
+            .expect("create a directory");
         fs::copy(from, to).unwrap_or_else(|error| panic!("copy {}: {error}", from.display()));
         return;
     }
@@ -53,7 +56,7 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Emulates one `COPY` from the build context.
+/// Emulates one `TEMP_FILE` from the build context.
 fn copy_step(arguments: &str, context: &[PathBuf], stage: &Path) {
     let mut paths: Vec<&str> = arguments.split_whitespace().collect();
     let to = stage.join(paths.pop().expect("COPY has a destination"));
@@ -62,8 +65,8 @@ fn copy_step(arguments: &str, context: &[PathBuf], stage: &Path) {
             context.iter().for_each(|path| copy(&root().join(path), &to.join(path)));
             continue;
         }
-        let is_there = context.iter().any(|allowed| Path::new(path).starts_with(allowed));
-        assert!(is_there, "COPY {path}: excluded by .dockerignore");
+        let is_allowed = context.iter().any(|allowed| Path::new(path).starts_with(allowed));
+        assert!(is_allowed, "COPY {path}: excluded by .dockerignore");
         let from = root().join(path);
         let name = from.file_name().expect("the path has a file name");
         if from.is_dir() { copy(&from, &to) } else { copy(&from, &to.join(name)) }
@@ -72,13 +75,16 @@ fn copy_step(arguments: &str, context: &[PathBuf], stage: &Path) {
 
 /// Fills a directory with the stage's programs. Cargo gets a stub compiler: by the time that it is invoked, cargo has
 /// read all manifests and the lock file.
-fn tools(folder: &Path) {
+fn install_tools(dir: &Path) {
     for tool in TOOLS {
-        let places = ["/usr/bin", "/bin"].map(|place| Path::new(place).join(tool));
-        let place = places.iter().find(|place| place.exists()).expect("the standard tool is installed");
-        std::os::unix::fs::symlink(place, folder.join(tool)).expect("create a symlink");
+        let candidates = ["/usr/bin", "/bin"].map(|candidate| Path::new(candidate).join(tool));
+        let candidate = candidates
+            .iter()
+            .find(|candidate| candidate.exists())
+            .expect("the standard tool is installed");
+        std::os::unix::fs::symlink(candidate, dir.join(tool)).expect("create a symlink");
     }
-    let (at, cargo) = (folder.display(), env!("CARGO"));
+    let (at, cargo) = (dir.display(), env!("CARGO"));
     let path = std::env::var("PATH").expect("PATH is set");
     let rustc = "#!/bin/sh\ncase \"$*\" in *-vV* | *___*) exec rustc \"$@\" ;; esac\necho COMPILES >&2\nexit 1\n";
     let cargo = format!(
@@ -88,20 +94,21 @@ fn tools(folder: &Path) {
     );
     let scripts = [("cargo", &*cargo), ("no-compiler", rustc), ("install", "#!/bin/sh\n")];
     for (name, text) in scripts {
-        let path = folder.join(name);
+        let path = dir.join(name);
         fs::write(&path, text).expect("write a script");
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("make the script executable");
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755))
+            .expect("make the script executable");
     }
 }
 
 #[test]
-fn what_the_dockerfile_copies_is_enough_for_each_of_its_calls_of_cargo() {
+fn dockerfile_copies_enough_for_every_cargo_call() {
     let work = tempfile::tempdir().expect("create a temporary directory");
     let [stage, bin, out] = ["build", "bin", "out"].map(|name| work.path().join(name));
-    for folder in [&stage, &bin, &out] {
-        fs::create_dir(folder).expect("create a directory");
+    for dir in [&stage, &bin, &out] {
+        fs::create_dir(dir).expect("create a directory");
     }
-    tools(&bin);
+    install_tools(&bin);
     let context = context();
     for (name, arguments) in build_stage() {
         match name.as_str() {
@@ -111,8 +118,8 @@ fn what_the_dockerfile_copies_is_enough_for_each_of_its_calls_of_cargo() {
                 let mut run = Command::new("/bin/sh");
                 run.args(["-c", &script]).current_dir(&stage).env("PATH", &bin);
                 let ran = run.output().expect("start a shell");
-                let said = String::from_utf8_lossy(&ran.stderr);
-                assert!(ran.status.success(), "RUN {arguments}\n{said}");
+                let stderr = String::from_utf8_lossy(&ran.stderr);
+                assert!(ran.status.success(), "RUN {arguments}\n{stderr}");
             }
             _ => {}
         }
@@ -122,33 +129,32 @@ fn what_the_dockerfile_copies_is_enough_for_each_of_its_calls_of_cargo() {
 }
 
 #[test]
-fn what_sources_include_reaches_the_build() {
+fn included_files_are_in_the_build_context() {
     let context = context();
-    let mut folders: Vec<PathBuf> =
+    let mut dirs: Vec<PathBuf> =
         ["src", "crates", "raft/src", "raft/machine/src", "storage/src"].map(PathBuf::from).into();
     let mut seen = 0;
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(root().join(&folder)).expect("read a directory") {
-            let path = folder.join(entry.expect("read a directory").file_name());
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(root().join(&dir)).expect("read a directory") {
+            let path = dir.join(entry.expect("read a directory").file_name());
             if root().join(&path).is_dir() {
-                folders.push(path);
+                dirs.push(path);
                 continue;
             }
             let is_source =
                 path.extension().is_some_and(|kind| kind == "rs") && !path.ends_with("tests.rs");
             let text = if is_source { read(&root().join(&path)) } else { continue };
             // Paths of embedded directories are relative to the root.
-            for folder in text.split("#[folder = \"").skip(1).filter_map(|it| it.split('"').next())
-            {
-                let is_there = context.iter().any(|allowed| {
-                    Path::new(folder.trim_start_matches("../")).starts_with(allowed)
-                });
-                assert!(is_there, "{} embeds {folder}", path.display());
+            for dir in text.split("#[folder = \"").skip(1).filter_map(|it| it.split('"').next()) {
+                let is_allowed = context
+                    .iter()
+                    .any(|allowed| Path::new(dir.trim_start_matches("../")).starts_with(allowed));
+                assert!(is_allowed, "{} embeds {dir}", path.display());
                 seen += 1;
             }
             for included in text.split("include_").skip(1).filter_map(|rest| rest.split('"').nth(1))
             {
-                let Ok(included) = root().join(&folder).join(included).canonicalize() else {
+                let Ok(included) = root().join(&dir).join(included).canonicalize() else {
                     continue;
                 };
                 let included = included

@@ -21,10 +21,10 @@ const CRATES: [(&str, &[&str]); 13] = [
 ];
 
 /// Dependencies between a line that starts with this text and the next blank line are listed only for their features.
-const FOR_FEATURES: &str = "# Not used by our code.";
+const FEATURES_ONLY_MARKER: &str = "# Not used by our code.";
 
-fn read_all(folder: &Path, text: &mut String) {
-    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+fn read_all(dir: &Path, text: &mut String) {
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
         let path = entry.path();
         if path.is_dir() {
             read_all(&path, text);
@@ -41,7 +41,7 @@ fn dependencies(manifest: &str) -> Vec<&str> {
         if line.starts_with('[') {
             depends = line.ends_with("dependencies]") && line != "[workspace.dependencies]";
         }
-        is_explained = line.starts_with(FOR_FEATURES) || (is_explained && !line.is_empty());
+        is_explained = line.starts_with(FEATURES_ONLY_MARKER) || (is_explained && !line.is_empty());
         let name = line.split(['=', '.', ' ']).next().unwrap_or_default();
         let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic());
         if depends && !is_explained && is_name {
@@ -52,20 +52,21 @@ fn dependencies(manifest: &str) -> Vec<&str> {
 }
 
 #[test]
-fn each_dependency_is_named_by_code_or_explained() {
+fn every_dependency_is_used_or_explained() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut unused = Vec::new();
-    for (of, folders) in CRATES {
+    for (crate_dir, dirs) in CRATES {
         let mut code = String::new();
-        folders.iter().for_each(|folder| read_all(&root.join(folder), &mut code));
-        let manifest = fs::read_to_string(root.join(of).join("Cargo.toml")).expect("the crate has a manifest");
+        dirs.iter().for_each(|dir| read_all(&root.join(dir), &mut code));
+        let manifest = fs::read_to_string(root.join(crate_dir).join("Cargo.toml"))
+            .expect("the crate has a manifest");
         let named = dependencies(&manifest);
-        assert!(!named.is_empty(), "no dependencies found in {of}/Cargo.toml");
+        assert!(!named.is_empty(), "no dependencies found in {crate_dir}/Cargo.toml");
         for name in named {
             let word = name.replace('-', "_");
-            let ways = [format!("{word}::"), format!("use {word}"), format!("{word}!")];
-            if !ways.iter().any(|way| code.contains(way)) {
-                unused.push(format!("{of}/Cargo.toml: {name}"));
+            let patterns = [format!("{word}::"), format!("use {word}"), format!("{word}!")];
+            if !patterns.iter().any(|pattern| code.contains(pattern)) {
+                unused.push(format!("{crate_dir}/Cargo.toml: {name}"));
             }
         }
     }

@@ -5,11 +5,11 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// Directories that contain none of the project's pages.
-const NOT_OURS: [&str; 4] = ["node_modules", "target", ".git", ".venv"];
+const IGNORED_DIRS: [&str; 4] = ["node_modules", "target", ".git", ".venv"];
 /// Extensions that mark a code span as a file reference.
-const FILES: [&str; 8] = [".rs", ".md", ".sh", ".mjs", ".toml", ".yml", ".cfg", ".c"];
+const FILE_EXTENSIONS: [&str; 8] = [".rs", ".md", ".sh", ".mjs", ".toml", ".yml", ".cfg", ".c"];
 /// Prefixes of paths that belong to the user or are generated, and so need not exist.
-const NOT_HERE: [&str; 3] = ["packs/", "target/", "../"];
+const IGNORED_PREFIXES: [&str; 3] = ["packs/", "target/", "../"];
 
 /// A Markdown page without its code blocks.
 struct Page {
@@ -39,10 +39,10 @@ impl Page {
     }
 }
 
-fn pages(folder: &Path, found: &mut Vec<Page>) {
-    for entry in fs::read_dir(folder).expect("list the directory").flatten() {
+fn pages(dir: &Path, found: &mut Vec<Page>) {
+    for entry in fs::read_dir(dir).expect("list the directory").flatten() {
         let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
-        if path.is_dir() && !NOT_OURS.contains(&&*name) {
+        if path.is_dir() && !IGNORED_DIRS.contains(&&*name) {
             pages(&path, found);
         } else if name.ends_with(".md") {
             let text = fs::read_to_string(&path).expect("a page is valid UTF-8");
@@ -53,9 +53,9 @@ fn pages(folder: &Path, found: &mut Vec<Page>) {
 }
 
 /// Resolves a link against a directory. Returns the normalised path if it exists.
-fn at(folder: &Path, link: &str) -> Option<PathBuf> {
+fn resolve(dir: &Path, link: &str) -> Option<PathBuf> {
     let mut path = PathBuf::new();
-    for part in folder.join(link).components() {
+    for part in dir.join(link).components() {
         match part {
             Component::ParentDir => drop(path.pop()),
             part => path.push(part),
@@ -65,37 +65,37 @@ fn at(folder: &Path, link: &str) -> Option<PathBuf> {
 }
 
 #[test]
-fn what_a_page_points_at_is_there() {
+fn all_links_and_file_references_resolve() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut all = Vec::new();
     pages(root, &mut all);
     assert!(all.len() > 20, "too few pages found: have they moved?");
     let headings: BTreeMap<_, _> =
         all.iter().map(|page| (page.path.clone(), page.headings())).collect();
-    let mut wrong = Vec::new();
+    let mut broken = Vec::new();
     for page in &all {
-        let folder = page.path.parent().expect("a page has a parent directory");
+        let dir = page.path.parent().expect("a page has a parent directory");
         let links = page.text.split("](").skip(1).filter_map(|rest| rest.split([')', ' ']).next());
         for link in links.filter(|link| !link.contains(':')) {
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
-            let target = if file.is_empty() { Some(page.path.clone()) } else { at(folder, file) };
-            let is_right = target.is_some_and(|target| {
+            let target = if file.is_empty() { Some(page.path.clone()) } else { resolve(dir, file) };
+            let resolves = target.is_some_and(|target| {
                 let known = headings.get(&target);
                 heading.is_empty() || known.is_none_or(|known| known.iter().any(|it| it == heading))
             });
-            if !is_right {
-                wrong.push(format!("{}: the link {link}", page.path.display()));
+            if !resolves {
+                broken.push(format!("{}: the link {link}", page.path.display()));
             }
         }
         for name in page.text.split('`').skip(1).step_by(2) {
             let is_path = name.contains('/')
-                && FILES.iter().any(|end| name.ends_with(end))
+                && FILE_EXTENSIONS.iter().any(|end| name.ends_with(end))
                 && !name.contains([' ', '*', '{', '<', ':'])
-                && !NOT_HERE.iter().any(|begin| name.starts_with(begin));
-            if is_path && at(root, name).or_else(|| at(folder, name)).is_none() {
-                wrong.push(format!("{}: the file {name}", page.path.display()));
+                && !IGNORED_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+            if is_path && resolve(root, name).or_else(|| resolve(dir, name)).is_none() {
+                broken.push(format!("{}: the file {name}", page.path.display()));
             }
         }
     }
-    assert!(wrong.is_empty(), "broken references:\n  {}", wrong.join("\n  "));
+    assert!(broken.is_empty(), "broken references:\n  {}", broken.join("\n  "));
 }

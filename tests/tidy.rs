@@ -50,25 +50,22 @@ fn is_server_source(path: &str) -> bool {
 fn sources() -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut found = Vec::new();
-    for folder in ["src", "crates", "raft", "storage", "tests", "chaos"] {
-        walk(root, &root.join(folder), &mut found);
+    for dir in ["src", "crates", "raft", "storage", "tests", "chaos"] {
+        walk(root, &root.join(dir), &mut found);
     }
     assert!(found.len() > 10, "too few source files found: have they moved?");
     found
 }
 
-fn walk(root: &Path, folder: &Path, found: &mut Vec<Source>) {
+fn walk(root: &Path, dir: &Path, found: &mut Vec<Source>) {
     // The directory may not exist.
-    let Ok(entries) = fs::read_dir(folder) else { return };
+    let Ok(entries) = fs::read_dir(dir) else { return };
     let mut paths: Vec<PathBuf> =
         entries.filter_map(Result::ok).map(|entry| entry.path()).collect();
     paths.sort();
     for path in paths {
-        let name = path
-            .file_name()
-            .expect("a directory entry has a name")
-            .to_string_lossy()
-            .into_owned();
+        let name =
+            path.file_name().expect("a directory entry has a name").to_string_lossy().into_owned();
         if name.starts_with('.') || name == "node_modules" || name == "target" {
             continue;
         }
@@ -276,7 +273,11 @@ fn no_server_has_anything_of_the_simulation() {
             sources.iter().any(|source| source.contains(words)),
             "the simulation no longer has this message: {words}"
         );
-        assert_eq!(memchr::memmem::find(&binary, words.as_bytes()), None, "found in the server: {words}");
+        assert_eq!(
+            memchr::memmem::find(&binary, words.as_bytes()),
+            None,
+            "found in the server: {words}"
+        );
     }
 }
 
@@ -318,7 +319,7 @@ const ENDS: &[&str] = &[
     "crates/stores/src/credentials/secret.rs",
     "crates/battle/src/engines.rs",
     "src/cli/serve.rs",
-    "src/cli/several.rs",
+    "src/cli/dev_cluster.rs",
     "crates/node/src/mail.rs",
     "crates/stores/src/records/postgres/migrations.rs",
     "crates/stores/src/redis/mirror.rs",
@@ -347,7 +348,7 @@ fn whatever_wakes_somebody_is_explained() {
     let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
     let is_server = |path: &str| {
         let ours = ["src/", "crates/", "raft/src/", "raft/machine/src/", "storage/src/"];
-        ours.iter().any(|folder| path.starts_with(folder)) && !path.contains("tests")
+        ours.iter().any(|dir| path.starts_with(dir)) && !path.contains("tests")
     };
     let sources = sources();
     let defines_macro = |it: &Source| it.text.contains(concat!("macro_rules! ", "log_limited"));

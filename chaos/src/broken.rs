@@ -5,25 +5,25 @@ use std::fmt;
 /// A failure in the test environment, which leaves the run without a verdict.
 #[derive(Debug, thiserror::Error)]
 #[error("{doing}: {reason}")]
-pub(crate) struct Broken {
+pub(crate) struct HarnessError {
     doing: String,
     reason: String,
 }
 
-impl Broken {
+impl HarnessError {
     pub(crate) fn new(doing: impl Into<String>, reason: impl fmt::Display) -> Self {
         Self { doing: doing.into(), reason: reason.to_string() }
     }
 }
 
 /// Adds context to an error.
-pub(crate) trait Doing<T> {
-    /// Converts the error to a [`Broken`] that names the failed operation.
-    fn doing(self, what: &str) -> Result<T, Broken>;
+pub(crate) trait ErrorContext<T> {
+    /// Converts the error to a [`HarnessError`] that names the failed operation.
+    fn context(self, operation: &str) -> Result<T, HarnessError>;
 }
 
-impl<T, E: fmt::Display> Doing<T> for Result<T, E> {
-    fn doing(self, what: &str) -> Result<T, Broken> {
-        self.map_err(|error| Broken::new(what, error))
+impl<T, E: fmt::Display> ErrorContext<T> for Result<T, E> {
+    fn context(self, operation: &str) -> Result<T, HarnessError> {
+        self.map_err(|error| HarnessError::new(operation, error))
     }
 }

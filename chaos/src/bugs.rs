@@ -4,64 +4,68 @@
 //! bug is run with the faults that expose it, using successive seeds, until a violation of one of its expected
 //! invariants is detected. An undetected bug is a failure of the suite.
 
-mod found;
+mod results;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use self::found::Hunted;
-use crate::broken::Broken;
+use self::results::BugResult;
+use crate::broken::HarnessError;
 use crate::check::{self, Verdict};
-use crate::cluster::Mode;
+use crate::cluster::NetworkMode;
 use crate::evidence::{Evidence, seconds};
 use crate::faults::Kind;
-use crate::faults::plan::Turns;
+use crate::faults::plan::FaultOverlap;
 use crate::report;
-use crate::run::{self, Order, Planting};
-use crate::workload::{Crowd, Temper};
+use crate::run::{self, PlantedBugConfig, RunConfig};
+use crate::workload::{ClientBehaviour, WorkloadMix};
 
 /// Maximum number of runs per bug. Some bugs show in only one run out of three.
 const RUNS_MAX: u64 = 10;
 /// Timeout for one run, because a bug can prevent it from finishing.
-const RUN_MAX: Duration = Duration::from_secs(150);
+const RUN_TIMEOUT: Duration = Duration::from_secs(150);
 /// Number of clients that log in and out. Large enough that a partitioned node does not block all of them.
-const TOKENS: u32 = 9;
+const TOKEN_CLIENTS: u32 = 9;
 /// Number of bugs that `--rotate` selects.
-const ROTATED: usize = 3;
+const BUGS_PER_ROTATION: usize = 3;
 
 /// A planted bug, and the faults that expose it.
 #[derive(Debug)]
-struct Planted {
+struct PlantedBug {
     /// The name by which the server enables it.
     name: &'static str,
     faults: &'static [Kind],
     /// Duration of each fault, in milliseconds.
-    holds_ms: u64,
+    fault_duration_ms: u64,
     /// Duration of a run.
     seconds: u64,
     /// The invariants that it violates. At least one violation must be detected.
-    breaks: &'static [&'static str],
+    violates: &'static [&'static str],
 }
 
-impl Planted {
+impl PlantedBug {
     /// Returns the behaviour of the battle clients. The fencing bug only shows if inputs are sent after a battle has
     /// ended, which clients that change their choice do.
-    fn temper(&self) -> Temper {
-        if self.name == "no-fencing-on-input" { Temper::wavering() } else { Temper::lively() }
+    fn client_behaviour(&self) -> ClientBehaviour {
+        if self.name == "no-fencing-on-input" {
+            ClientBehaviour::indecisive()
+        } else {
+            ClientBehaviour::varied()
+        }
     }
 }
 
 macro_rules! planted {
     ($($name:literal [$($fault:ident),*] $holds_ms:literal ms, $seconds:literal s: $($breaks:literal)*;)*) => {
         /// All planted bugs.
-        const ALL: &[Planted] = &[$(Planted {
+        const ALL: &[PlantedBug] = &[$(PlantedBug {
             name: $name,
             faults: &[$(Kind::$fault),*],
-            holds_ms: $holds_ms,
+            fault_duration_ms: $holds_ms,
             seconds: $seconds,
-            breaks: &[$($breaks),*],
+            violates: &[$($breaks),*],
         },)*];
     };
 }
@@ -107,22 +111,22 @@ pub(crate) struct BugsArgs {
 }
 
 /// Runs the selected bugs in turn and reports which were detected.
-pub(crate) async fn hunt(args: &BugsArgs) -> Result<Verdict, Broken> {
-    let mut hunted = Vec::new();
-    for bug in chosen(args)? {
-        let one = hunt_one(args, bug).await?;
-        println!("{}", one.row());
-        hunted.push(one);
-        found::write(&args.out, &hunted)?;
+pub(crate) async fn run_bugs(args: &BugsArgs) -> Result<Verdict, HarnessError> {
+    let mut results = Vec::new();
+    for bug in selected_bugs(args)? {
+        let result = run_bug(args, bug).await?;
+        println!("{}", result.row());
+        results.push(result);
+        results::write(&args.out, &results)?;
     }
-    let unseen = hunted.iter().filter(|one| one.seconds.is_none()).count();
-    println!("\n{}", found::table(&hunted));
-    println!("{} of {} bugs were detected", hunted.len() - unseen, hunted.len());
-    let is_well = if args.control { unseen == hunted.len() } else { unseen == 0 };
-    Ok(if is_well { Verdict::Valid } else { Verdict::Invalid })
+    let undetected = results.iter().filter(|result| result.seconds.is_none()).count();
+    println!("\n{}", results::table(&results));
+    println!("{} of {} bugs were detected", results.len() - undetected, results.len());
+    let passed = if args.control { undetected == results.len() } else { undetected == 0 };
+    Ok(if passed { Verdict::Valid } else { Verdict::Invalid })
 }
 
-fn chosen(args: &BugsArgs) -> Result<Vec<&'static Planted>, Broken> {
+fn selected_bugs(args: &BugsArgs) -> Result<Vec<&'static PlantedBug>, HarnessError> {
     if let Some(number) = args.rotate {
         return Ok(rotated(number));
     }
@@ -130,20 +134,20 @@ fn chosen(args: &BugsArgs) -> Result<Vec<&'static Planted>, Broken> {
         return Ok(ALL.iter().collect());
     }
     let by_name = |name: &String| {
-        let unknown = || Broken::new("read --only", format!("unknown bug {name}"));
+        let unknown = || HarnessError::new("read --only", format!("unknown bug {name}"));
         ALL.iter().find(|bug| bug.name == name).ok_or_else(unknown)
     };
     args.only.iter().map(by_name).collect()
 }
 
-fn rotated(number: u64) -> Vec<&'static Planted> {
-    let first = usize::try_from(number % ALL.len() as u64).unwrap_or_default() * ROTATED;
-    ALL.iter().cycle().skip(first).take(ROTATED).collect()
+fn rotated(number: u64) -> Vec<&'static PlantedBug> {
+    let first = usize::try_from(number % ALL.len() as u64).unwrap_or_default() * BUGS_PER_ROTATION;
+    ALL.iter().cycle().skip(first).take(BUGS_PER_ROTATION).collect()
 }
 
-async fn hunt_one(args: &BugsArgs, bug: &'static Planted) -> Result<Hunted, Broken> {
-    let began = Instant::now();
-    let mut last = Hunted {
+async fn run_bug(args: &BugsArgs, bug: &'static PlantedBug) -> Result<BugResult, HarnessError> {
+    let started_at = Instant::now();
+    let mut last = BugResult {
         bug: bug.name,
         seed: args.seed,
         runs: 0,
@@ -156,41 +160,41 @@ async fn hunt_one(args: &BugsArgs, bug: &'static Planted) -> Result<Hunted, Brok
     while last.runs < runs_max && last.seconds.is_none() {
         last.seed = args.seed.wrapping_add(last.runs);
         last.runs += 1;
-        let order = order(args, bug, last.seed);
+        let config = run_config(args, bug, last.seed);
         println!("\n{} with seed {}", bug.name, last.seed);
         // Check the recorded evidence even if the run did not finish.
-        match tokio::time::timeout(RUN_MAX, run::run(&order)).await {
+        match tokio::time::timeout(RUN_TIMEOUT, run::run(&config)).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => println!("  the run ended early: {error}"),
             Err(_) => println!("  the run timed out"),
         }
-        look(args, &order.evidence, bug, &mut last)?;
+        check_evidence(args, &config.evidence, bug, &mut last)?;
         if last.seconds.is_none() && !args.control {
             // Write a full report, to help find out why the bug was not detected.
-            report::make(&order.evidence)?;
+            report::generate(&config.evidence)?;
         }
     }
-    last.took = began.elapsed().as_secs_f64();
+    last.took = started_at.elapsed().as_secs_f64();
     Ok(last)
 }
 
-fn order(args: &BugsArgs, bug: &'static Planted, seed: u64) -> Order {
-    let planting = Planting {
+fn run_config(args: &BugsArgs, bug: &'static PlantedBug, seed: u64) -> RunConfig {
+    let planting = PlantedBugConfig {
         bug: bug.name,
-        is_there: !args.control,
-        holds: Duration::from_millis(bug.holds_ms),
-        temper: bug.temper(),
-        breaks: bug.breaks,
+        is_enabled: !args.control,
+        fault_duration: Duration::from_millis(bug.fault_duration_ms),
+        client_behaviour: bug.client_behaviour(),
+        violates: bug.violates,
     };
-    Order {
-        mode: Mode::Proxy,
+    RunConfig {
+        mode: NetworkMode::Proxy,
         seed,
         length: Duration::from_secs(bug.seconds),
         nodes: 3,
         binary: args.server.clone(),
         kinds: bug.faults.to_vec(),
-        turns: Turns::One,
-        crowd: Crowd { npm: 0, tokens: TOKENS, ..Crowd::OF_OLD },
+        overlap: FaultOverlap::Sequential,
+        workload: WorkloadMix { npm: 0, token_clients: TOKEN_CLIENTS, ..WorkloadMix::LEGACY },
         games: Vec::new(),
         evidence: args.out.join(bug.name).join(format!("seed-{seed}")),
         lying_disks: false,
@@ -200,37 +204,53 @@ fn order(args: &BugsArgs, bug: &'static Planted, seed: u64) -> Order {
 }
 
 /// Checks a run's evidence, and records which invariants were violated and when the first violation occurred.
-fn look(args: &BugsArgs, folder: &Path, bug: &Planted, hunted: &mut Hunted) -> Result<(), Broken> {
-    let evidence = Evidence::read(folder)?;
-    let is_there = evidence.logs.iter().flatten().any(|line| is_told(&line.text, bug));
-    if is_there == args.control {
-        return Err(Broken::new(
+fn check_evidence(
+    args: &BugsArgs,
+    dir: &Path,
+    bug: &PlantedBug,
+    hunted: &mut BugResult,
+) -> Result<(), HarnessError> {
+    let evidence = Evidence::read(dir)?;
+    let is_planted = evidence.logs.iter().flatten().any(|line| announces_bug(&line.text, bug));
+    if is_planted == args.control {
+        return Err(HarnessError::new(
             "plant a bug",
             "the node logs do not show the expected state of the bug: was the binary built with it?",
         ));
     }
     let mut seen: Vec<_> = check::all(&evidence)
         .into_iter()
-        .filter_map(|said| {
-            let first = said.violations.first()?.clone();
-            Some((bug.breaks.contains(&said.id), first, said.id, said.file, said.violations.len()))
+        .filter_map(|result| {
+            let first = result.violations.first()?.clone();
+            Some((
+                bug.violates.contains(&result.id),
+                first,
+                result.id,
+                result.file,
+                result.violations.len(),
+            ))
         })
         .collect();
     // Sort the bug's expected invariants first, then by time. Unknown times sort last.
-    seen.sort_by_key(|(is_its, first, ..)| (!is_its, first.at.unwrap_or(u64::MAX)));
-    for (is_its, first, id, file, count) in &seen {
-        println!("  {id}{} violated {count} times: {first}", if *is_its { "" } else { " (beside)" });
+    seen.sort_by_key(|(is_expected, first, ..)| (!is_expected, first.at.unwrap_or(u64::MAX)));
+    for (is_expected, first, id, file, count) in &seen {
+        println!(
+            "  {id}{} violated {count} times: {first}",
+            if *is_expected { "" } else { " (beside)" }
+        );
         hunted.seen_by.push(format!("{id} {}", file.rsplit('/').next().unwrap_or(file)));
     }
     // In a control run, any violation counts.
-    if let Some((_, first, ..)) = seen.first().filter(|(is_its, ..)| *is_its || args.control) {
+    if let Some((_, first, ..)) =
+        seen.first().filter(|(is_expected, ..)| *is_expected || args.control)
+    {
         hunted.seconds = Some(seconds(first.at.unwrap_or_else(|| evidence.end())));
         hunted.what = first.what.chars().take(200).collect();
     }
     Ok(())
 }
 
-fn is_told(line: &str, bug: &Planted) -> bool {
+fn announces_bug(line: &str, bug: &PlantedBug) -> bool {
     line.contains("A BUG IS PLANTED") && line.contains(bug.name)
 }
 
@@ -241,7 +261,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_bug_breaks_promises_that_there_are_and_has_a_patch() {
+    fn each_bug_has_a_patch_and_names_existing_invariants() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR"));
         let patches = std::fs::read_dir(root.join("bugs")).expect("the patch directory exists");
         let is_patch = |name: &std::ffi::OsString| name.to_string_lossy().ends_with(".patch");
@@ -249,22 +269,22 @@ mod tests {
         assert_eq!(known, ALL.len());
         for bug in ALL {
             assert!(root.join(format!("bugs/{}.patch", bug.name)).is_file(), "{}", bug.name);
-            for id in bug.breaks {
+            for id in bug.violates {
                 assert!(check::ALL.iter().any(|check| check.id == *id), "{}: {id}", bug.name);
             }
         }
     }
 
     #[test]
-    fn rotation_comes_to_every_bug() {
+    fn rotation_covers_every_bug() {
         let names = |number| rotated(number).into_iter().map(|bug| bug.name);
         let seen: BTreeSet<&str> = (0..ALL.len() as u64).flat_map(names).collect();
         assert_eq!(seen.len(), ALL.len());
-        assert!((0..99).all(|number| rotated(number).len() == ROTATED));
+        assert!((0..99).all(|number| rotated(number).len() == BUGS_PER_ROTATION));
     }
 
     #[test]
-    fn the_page_lists_every_bug() {
+    fn readme_lists_every_bug() {
         let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md"));
         let page = page.expect("the crate has a README");
         for bug in ALL {

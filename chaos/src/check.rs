@@ -10,20 +10,20 @@ mod i01_one_room;
 mod i02_ticket_once;
 mod i03_room_ids;
 mod i04_nothing_lost;
-mod i05_match_whole;
+mod i05_match_atomic;
 mod i06_fenced;
 mod i07_inputs;
 mod i08_revocation;
 mod i09_mirror;
 mod i10_fresh_reads;
-mod i11_one_story;
+mod i11_same_messages;
 mod i12_raft;
-mod i13_same_answer;
+mod i13_idempotent;
 mod i14_alive;
 mod i15_deterministic;
-mod i16_alone;
+mod i16_single_node;
 mod i17_ratings;
-mod i18_parties;
+mod i18_private_rooms;
 mod i19_hidden;
 mod linear;
 mod paired;
@@ -36,13 +36,13 @@ mod witness;
 use serde::Serialize;
 
 pub(crate) use self::verdict::{Judgement, Verdict, judge};
-use crate::evidence::model::Rule;
+use crate::evidence::model::ModelRule;
 use crate::evidence::{Evidence, seconds};
-use crate::record::{Call, Nanos, Outcome};
+use crate::record::{Call, FaultOutcome, Nanos};
 
 /// Findings of a check.
 #[derive(Debug, Default)]
-pub(crate) struct Examined {
+pub(crate) struct Findings {
     /// Number of items examined.
     pub(crate) items: usize,
     pub(crate) violations: Vec<Violation>,
@@ -58,38 +58,38 @@ pub(crate) struct Violation {
     pub(crate) what: String,
 }
 
-impl Examined {
+impl Findings {
     /// Counts one more examined item.
-    fn item(&mut self) {
+    fn count_item(&mut self) {
         self.items += 1;
     }
 
-    fn violation(&mut self, at: impl Into<Option<Nanos>>, what: impl Into<String>) {
+    fn add_violation(&mut self, at: impl Into<Option<Nanos>>, what: impl Into<String>) {
         self.violations.push(Violation { at: at.into(), what: what.into() });
     }
 
     /// Adds the violations of the given rules that the independent log replay found.
-    fn breaches(&mut self, evidence: &Evidence, rules: &[Rule]) {
+    fn add_replay_violations(&mut self, evidence: &Evidence, rules: &[ModelRule]) {
         for rule in rules {
             for breach in evidence.replay.of_rule(*rule) {
-                let at = evidence.ledger.first_told.get(&breach.index).copied();
-                self.violation(at, format!("at log index {}: {}", breach.index, breach.what));
+                let at = evidence.ledger.first_logged_at.get(&breach.index).copied();
+                self.add_violation(at, format!("at log index {}: {}", breach.index, breach.what));
             }
         }
     }
 }
 
 /// An invariant and its check.
-pub(crate) struct Check {
+pub(crate) struct InvariantCheck {
     pub(crate) id: &'static str,
-    pub(crate) promise: &'static str,
+    pub(crate) invariant: &'static str,
     /// The source file of the check.
     pub(crate) file: &'static str,
     /// Faults that are designed to violate it.
     pub(crate) provoked_by: &'static [&'static str],
     /// Whether the run is expected to exercise the invariant, so that having no items to examine weakens its result.
-    pub(crate) wanted: fn(&Evidence) -> bool,
-    pub(crate) examine: fn(&Evidence) -> Examined,
+    pub(crate) is_expected: fn(&Evidence) -> bool,
+    pub(crate) examine: fn(&Evidence) -> Findings,
 }
 
 fn always(_: &Evidence) -> bool {
@@ -97,34 +97,34 @@ fn always(_: &Evidence) -> bool {
 }
 
 fn with_redis(evidence: &Evidence) -> bool {
-    evidence.head.redis
+    evidence.header.redis
 }
 
-fn of_a_group(evidence: &Evidence) -> bool {
-    evidence.head.nodes > 1
+fn multi_node(evidence: &Evidence) -> bool {
+    evidence.header.nodes > 1
 }
 
-fn alone(evidence: &Evidence) -> bool {
-    evidence.head.nodes == 1
+fn single_node(evidence: &Evidence) -> bool {
+    evidence.header.nodes == 1
 }
 
-fn by_built_in_rules(evidence: &Evidence) -> bool {
-    evidence.head.games.is_empty()
+fn with_built_in_rules(evidence: &Evidence) -> bool {
+    evidence.header.games.is_empty()
 }
 
-fn with_parties(evidence: &Evidence) -> bool {
+fn with_private_rooms(evidence: &Evidence) -> bool {
     evidence.ops.iter().any(|op| matches!(op.call, Call::Party { .. }))
 }
 
 macro_rules! checks {
-    ($($id:literal $module:ident $wanted:ident $promise:literal [$($fault:literal),*];)*) => {
+    ($($id:literal $module:ident $is_expected:ident $invariant:literal [$($fault:literal),*];)*) => {
         /// All checks.
-        pub(crate) const ALL: &[Check] = &[$(Check {
+        pub(crate) const ALL: &[InvariantCheck] = &[$(InvariantCheck {
             id: $id,
-            promise: $promise,
+            invariant: $invariant,
             file: concat!("src/check/", stringify!($module), ".rs"),
             provoked_by: &[$($fault),*],
-            wanted: $wanted,
+            is_expected: $is_expected,
             examine: $module::examine,
         },)*];
     };
@@ -139,7 +139,7 @@ checks! {
         ["kill-all", "power-cut-all", "redis-flush", "clock-back"];
     "I4" i04_nothing_lost always "acknowledged writes are present on every node, even after all nodes are killed"
         ["kill-all", "power-cut-one", "power-cut-two", "power-cut-all", "torn-record", "disk-full", "fsync-error", "bit-flip"];
-    "I5" i05_match_whole of_a_group "a match is created for both players or neither, and connected players are notified"
+    "I5" i05_match_atomic multi_node "a match is created for both players or neither, and connected players are notified"
         ["kill-leader", "kill-any", "isolate", "bridge"];
     "I6" i06_fenced always "no input follows the end of a battle, and no input number is assigned twice"
         ["pause-leader-ten", "one-way-out", "leader-in-minority"];
@@ -152,24 +152,24 @@ checks! {
         ["redis-flush", "redis-kill", "redis-cut", "redis-maxmemory", "pause-leader-double"];
     "I10" i10_fresh_reads always "reads reflect all previously acknowledged writes"
         ["pause-leader-double", "leader-in-minority", "bridge", "leader-transfer"];
-    "I11" i11_one_story always "all clients receive the same battle message for a sequence number, with no gaps"
+    "I11" i11_same_messages always "all clients receive the same battle message for a sequence number, with no gaps"
         ["bridge", "flapping", "kill-any", "pause-any"];
     "I12" i12_raft always "within a term, leadership only moves to higher ids; each index has one entry; terms and votes never regress"
         ["power-cut-one", "power-cut-two", "fsync-error", "flapping", "clock-ahead", "clock-fast",
          "membership"];
-    "I13" i13_same_answer always "a repeated request gets the original reply and is applied once"
+    "I13" i13_idempotent always "a repeated request gets the original reply and is applied once"
         ["kill-leader", "kill-all", "rolling-restart"];
     "I14" i14_alive always "a healed cluster serves promptly; no request hangs; nothing panics or grows without bound"
         ["slow-link", "narrow-link", "slow-fsync", "rolling-restart", "flapping", "membership"];
-    "I15" i15_deterministic of_a_group "all nodes produce the same result for each entry"
+    "I15" i15_deterministic multi_node "all nodes produce the same result for each entry"
         ["kill-any", "power-cut-one", "torn-record", "rolling-restart", "bit-flip"];
-    "I16" i16_alone alone "a single node loses no acknowledged writes"
+    "I16" i16_single_node single_node "a single node loses no acknowledged writes"
         ["kill-any", "power-cut-one", "torn-record", "fsync-error", "disk-full"];
-    "I17" i17_ratings by_built_in_rules "each battle affects its players' ratings exactly once, on every node"
+    "I17" i17_ratings with_built_in_rules "each battle affects its players' ratings exactly once, on every node"
         ["kill-leader", "kill-all", "power-cut-all", "rolling-restart", "bit-flip"];
-    "I18" i18_parties with_parties "a private room has one host, and its acknowledged operations are in the Raft log"
+    "I18" i18_private_rooms with_private_rooms "a private room has one host, and its acknowledged operations are in the Raft log"
         ["kill-leader", "leader-in-minority", "pause-leader-ten", "kill-all"];
-    "I19" i19_hidden by_built_in_rules "no client receives battle information that is hidden from it"
+    "I19" i19_hidden with_built_in_rules "no client receives battle information that is hidden from it"
         ["kill-any", "rolling-restart", "isolate"];
     "W" witness always "acknowledged operations appear in the Raft log in an order consistent with real time"
         ["kill-leader", "leader-in-minority", "pause-leader-ten"];
@@ -177,7 +177,7 @@ checks! {
 
 /// Result of one invariant check for a run.
 #[derive(Debug, Serialize)]
-pub(crate) struct Said {
+pub(crate) struct CheckResult {
     pub(crate) id: &'static str,
     pub(crate) promise: &'static str,
     pub(crate) file: &'static str,
@@ -190,20 +190,20 @@ pub(crate) struct Said {
 }
 
 /// Runs all checks.
-pub(crate) fn all(evidence: &Evidence) -> Vec<Said> {
-    let say = |check: &Check| {
-        let Examined { items, mut violations, undecided } = (check.examine)(evidence);
+pub(crate) fn all(evidence: &Evidence) -> Vec<CheckResult> {
+    let run_check = |check: &InvariantCheck| {
+        let Findings { items, mut violations, undecided } = (check.examine)(evidence);
         violations.sort_by_key(|violation| violation.at);
-        let Check { id, promise, file, .. } = *check;
-        let happened = |kind: &str| {
+        let InvariantCheck { id, invariant, file, .. } = *check;
+        let times_injected = |kind: &str| {
             let of_kind = evidence.faults.iter().filter(|fault| fault.kind == kind);
-            of_kind.filter(|fault| fault.outcome == Outcome::Installed).count()
+            of_kind.filter(|fault| fault.outcome == FaultOutcome::Installed).count()
         };
-        let provoked = check.provoked_by.iter().map(|kind| (*kind, happened(kind))).collect();
-        let wanted = (check.wanted)(evidence);
-        Said { id, promise, file, provoked, items, violations, undecided, wanted }
+        let provoked = check.provoked_by.iter().map(|kind| (*kind, times_injected(kind))).collect();
+        let wanted = (check.is_expected)(evidence);
+        CheckResult { id, promise: invariant, file, provoked, items, violations, undecided, wanted }
     };
-    ALL.iter().map(say).collect()
+    ALL.iter().map(run_check).collect()
 }
 
 impl std::fmt::Display for Violation {
@@ -221,21 +221,23 @@ pub(crate) mod tests {
 
     use super::*;
     use crate::faults::Kind;
-    use crate::record::Line;
+    use crate::record::HistoryLine;
 
     /// Runs a check on the given history lines and returns its violations.
-    pub(crate) fn examined(
-        examine: fn(&Evidence) -> Examined,
+    pub(crate) fn violations_of(
+        examine: fn(&Evidence) -> Findings,
         lines: &[serde_json::Value],
     ) -> Vec<String> {
-        let lines = lines.iter().map(|line| serde_json::from_value(line.clone()).expect("a valid history line"));
-        let mut evidence = Evidence::of_lines(lines.collect::<Vec<Line>>());
-        evidence.understand();
+        let lines = lines
+            .iter()
+            .map(|line| serde_json::from_value(line.clone()).expect("a valid history line"));
+        let mut evidence = Evidence::from_lines(lines.collect::<Vec<HistoryLine>>());
+        evidence.analyse_logs();
         examine(&evidence).violations.into_iter().map(|violation| violation.what).collect()
     }
 
     #[test]
-    fn every_promise_names_its_file_and_faults_that_exist() {
+    fn every_invariant_names_an_existing_file_and_faults() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR"));
         for check in ALL {
             assert!(root.join(check.file).is_file(), "{}", check.file);
@@ -247,15 +249,19 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_page_lists_every_promise_as_it_is() {
+    fn readme_lists_every_invariant() {
         let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md"));
         let page = page.expect("the crate has a README");
         for check in ALL {
             let faults: Vec<String> =
                 check.provoked_by.iter().map(|it| format!("`{it}`")).collect();
             let file = check.file.rsplit('/').next().unwrap_or_default();
-            let row =
-                format!("| {} | {} | `{file}` | {} |", check.id, check.promise, faults.join(", "));
+            let row = format!(
+                "| {} | {} | `{file}` | {} |",
+                check.id,
+                check.invariant,
+                faults.join(", ")
+            );
             assert!(page.contains(&row), "the README lacks the row\n{row}");
         }
     }

@@ -6,7 +6,7 @@ mod http;
 mod npm;
 mod socket;
 
-pub(crate) use address::CLIENTS;
-pub(crate) use http::{Answer, Http, NoAnswer};
-pub(crate) use npm::{Npm, PACKAGES, are_installed};
-pub(crate) use socket::{Dial, Event, NotIn, Said, Socket};
+pub(crate) use address::CLIENT_SUBNET;
+pub(crate) use http::{HttpRequest, HttpResponse, RequestError};
+pub(crate) use npm::{NpmClient, PACKAGES_DIR, are_installed};
+pub(crate) use socket::{AckResult, ConnectError, ConnectOptions, SocketClient, SocketEvent};

@@ -6,17 +6,17 @@ use std::time::{Duration, Instant};
 use clap::{Args, Parser, Subcommand};
 use rand::Rng as _;
 
-use crate::broken::{Broken, Doing as _};
+use crate::broken::{ErrorContext as _, HarnessError};
 use crate::bugs::{self, BugsArgs};
 use crate::check::Verdict;
-use crate::cluster::links::wires::{HoldArgs, hold_packets};
-use crate::cluster::{Game, Mode};
+use crate::cluster::links::veth::{HoldArgs, hold_packets};
+use crate::cluster::{Game, NetworkMode};
 use crate::faults::Kind;
-use crate::faults::plan::Turns;
-use crate::report::{self, Track};
-use crate::run::{self, Order};
+use crate::faults::plan::FaultOverlap;
+use crate::report::{self, RunTotals};
+use crate::run::{self, RunConfig};
 use crate::scenarios;
-use crate::workload::Crowd;
+use crate::workload::WorkloadMix;
 
 /// Injects faults into a cluster and reports which invariants were violated.
 ///
@@ -30,23 +30,23 @@ pub(crate) struct Cli {
 
 impl Cli {
     /// Returns the network mode of the requested command.
-    pub(crate) fn mode(&self) -> Mode {
+    pub(crate) fn mode(&self) -> NetworkMode {
         match &self.command {
             Command::Run(args) => args.mode,
             Command::Long(args) => args.run.mode,
-            _ => Mode::Proxy,
+            _ => NetworkMode::Proxy,
         }
     }
 
     /// Executes the command.
-    pub(crate) async fn act(self) -> Result<Verdict, Broken> {
+    pub(crate) async fn execute(self) -> Result<Verdict, HarnessError> {
         match self.command {
-            Command::Run(args) => Ok(run::judged(&args.order(None)?).await?.0),
+            Command::Run(args) => Ok(run::run_and_check(&args.run_config(None)?).await?.0),
             Command::Scenario { name, place } => scenario(name.as_deref(), &place).await,
             Command::Long(args) => long(&args).await,
-            Command::Bugs(args) => bugs::hunt(&args).await,
+            Command::Bugs(args) => bugs::run_bugs(&args).await,
             Command::HoldPackets(args) => hold_packets(&args).map(|()| Verdict::Valid),
-            Command::Replay { folder } => Ok(report::make(&folder)?.0),
+            Command::Replay { folder: dir } => Ok(report::generate(&dir)?.0),
         }
     }
 }
@@ -61,7 +61,7 @@ enum Command {
     Scenario {
         name: Option<String>,
         #[command(flatten)]
-        place: Place,
+        place: PathArgs,
     },
     /// Check that every planted bug is detected; needs a server built with the bugs.
     Bugs(BugsArgs),
@@ -79,7 +79,7 @@ enum Command {
 struct RunArgs {
     /// Network mode, which determines the available faults.
     #[arg(long, value_enum, default_value_t)]
-    mode: Mode,
+    mode: NetworkMode,
     /// Seed for the fault plan and the actors; random and printed if omitted.
     #[arg(long)]
     seed: Option<u64>,
@@ -90,7 +90,7 @@ struct RunArgs {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=5))]
     nodes: u8,
     #[command(flatten)]
-    place: Place,
+    place: PathArgs,
     /// Comma-separated names of the faults to inject, or `none`.
     #[arg(long, value_delimiter = ',')]
     faults: Vec<String>,
@@ -103,13 +103,13 @@ struct RunArgs {
     #[arg(long)]
     overlap: bool,
     /// Number of players that play battles.
-    #[arg(long, default_value_t = Crowd::default().fighters)]
+    #[arg(long, default_value_t = WorkloadMix::default().fighters)]
     fighters: u32,
     /// Number of those players that use the official Socket.IO client; needs Node.js and the packages of `tests/js`.
-    #[arg(long, default_value_t = Crowd::default().npm)]
+    #[arg(long, default_value_t = WorkloadMix::default().npm)]
     npm: u32,
     /// Number of clients that log in and out.
-    #[arg(long, default_value_t = Crowd::default().tokens)]
+    #[arg(long, default_value_t = WorkloadMix::default().token_clients)]
     tokens: u32,
     /// Rotate between these games with scripted rules instead of playing the built-in one.
     #[arg(long, value_enum, value_delimiter = ',')]
@@ -118,7 +118,7 @@ struct RunArgs {
 
 /// Paths of the server binary and the output.
 #[derive(Args, Clone)]
-struct Place {
+struct PathArgs {
     /// Server binary.
     #[arg(long, env = "SERVERV2_BIN", default_value = "target/debug/serverv2")]
     server: PathBuf,
@@ -159,10 +159,10 @@ fn duration(text: &str) -> Result<Duration, String> {
 
 impl RunArgs {
     /// Builds the run configuration, optionally overriding the seed.
-    fn order(&self, seed: Option<u64>) -> Result<Order, Broken> {
+    fn run_config(&self, seed: Option<u64>) -> Result<RunConfig, HarnessError> {
         let seed = seed.or(self.seed).unwrap_or_else(|| rand::rng().random_range(SEEDS));
         let by_name = |name: &String| {
-            let unknown = || Broken::new("read --faults", format!("unknown fault {name}"));
+            let unknown = || HarnessError::new("read --faults", format!("unknown fault {name}"));
             Kind::from_name(name).ok_or_else(unknown)
         };
         let kinds = match self.faults.as_slice() {
@@ -170,19 +170,19 @@ impl RunArgs {
             [none] if none == "none" => Vec::new(),
             names => names.iter().map(by_name).collect::<Result<_, _>>()?,
         };
-        Ok(Order {
+        Ok(RunConfig {
             mode: self.mode,
             seed,
             length: self.length,
             nodes: usize::from(self.nodes),
             binary: self.place.server.clone(),
             kinds,
-            turns: if self.overlap { Turns::All } else { Turns::One },
-            crowd: Crowd {
+            overlap: if self.overlap { FaultOverlap::Concurrent } else { FaultOverlap::Sequential },
+            workload: WorkloadMix {
                 fighters: self.fighters,
                 npm: self.npm,
-                tokens: self.tokens,
-                ..Crowd::default()
+                token_clients: self.tokens,
+                ..WorkloadMix::default()
             },
             games: self.games.clone(),
             evidence: self.place.out.join(format!("seed-{seed}")),
@@ -194,47 +194,50 @@ impl RunArgs {
 }
 
 /// Runs a scenario, or lists all scenarios if no name is given.
-async fn scenario(name: Option<&str>, place: &Place) -> Result<Verdict, Broken> {
+async fn scenario(name: Option<&str>, place: &PathArgs) -> Result<Verdict, HarnessError> {
     let Some(name) = name else {
         for scenario in scenarios::ALL {
-            println!("{}\n    {}", scenario.name, scenario.story);
+            println!("{}\n    {}", scenario.name, scenario.description);
         }
         return Ok(Verdict::Valid);
     };
-    let unknown = || Broken::new("find the scenario", format!("unknown scenario {name}"));
+    let unknown = || HarnessError::new("find the scenario", format!("unknown scenario {name}"));
     let scenario = scenarios::by_name(name).ok_or_else(unknown)?;
-    println!("{name}: {}", scenario.story);
-    Ok(run::judged(&scenario.order(place.server.clone(), &place.out)).await?.0)
+    println!("{name}: {}", scenario.description);
+    Ok(run::run_and_check(&scenario.run_config(place.server.clone(), &place.out)).await?.0)
 }
 
 /// Repeats runs with successive seeds.
-async fn long(args: &LongArgs) -> Result<Verdict, Broken> {
-    let (began, mut track) = (Instant::now(), Track::default());
-    let first = args.run.order(None)?.seed;
-    while began.elapsed() < args.total {
-        let order = args.run.order(Some(first.wrapping_add(track.runs as u64)))?;
-        let order = Order { turns: if args.in_turn { order.turns } else { Turns::All }, ..order };
-        match run::judged(&order).await {
+async fn long(args: &LongArgs) -> Result<Verdict, HarnessError> {
+    let (started_at, mut track) = (Instant::now(), RunTotals::default());
+    let first = args.run.run_config(None)?.seed;
+    while started_at.elapsed() < args.total {
+        let config = args.run.run_config(Some(first.wrapping_add(track.runs as u64)))?;
+        let config = RunConfig {
+            overlap: if args.in_turn { config.overlap } else { FaultOverlap::Concurrent },
+            ..config
+        };
+        match run::run_and_check(&config).await {
             Ok((verdict, measures)) => {
                 if verdict == Verdict::Valid {
-                    std::fs::remove_dir_all(&order.evidence)
-                        .doing("remove the evidence of a valid run")?;
+                    std::fs::remove_dir_all(&config.evidence)
+                        .context("remove the evidence of a valid run")?;
                 }
-                track.add(order.seed, verdict, &measures);
+                track.add(config.seed, verdict, &measures);
             }
             Err(error) if track.failed < FAILURES_MAX => {
-                println!("seed {}: the chaos tool failed: {error}", order.seed);
+                println!("seed {}: the chaos tool failed: {error}", config.seed);
                 track.failed += 1;
                 track.runs += 1;
             }
             Err(error) => return Err(error),
         }
         track.write(&args.run.place.out)?;
-        let (Track { valid, runs, others, .. }, at) = (&track, began.elapsed().as_secs());
+        let (RunTotals { valid, runs, others, .. }, at) = (&track, started_at.elapsed().as_secs());
         println!("after {at} s: {valid} of {runs} runs are valid; others: {others:?}\n");
     }
-    let worst = |wanted| track.others.iter().any(|(_, verdict)| *verdict == wanted);
-    Ok(match (worst(Verdict::Invalid), worst(Verdict::Unknown)) {
+    let any_verdict = |wanted| track.others.iter().any(|(_, verdict)| *verdict == wanted);
+    Ok(match (any_verdict(Verdict::Invalid), any_verdict(Verdict::Unknown)) {
         (true, _) => Verdict::Invalid,
         (false, true) => Verdict::Unknown,
         (false, false) => Verdict::Valid,
@@ -246,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_read_with_their_units() {
+    fn durations_are_parsed_with_units() {
         assert_eq!(duration("90s"), Ok(Duration::from_secs(90)));
         assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
         assert_eq!(duration("1h"), Ok(Duration::from_secs(3_600)));

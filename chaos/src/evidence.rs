@@ -3,7 +3,7 @@
 
 pub(crate) mod ledger;
 pub(crate) mod model;
-mod parties;
+mod private_rooms;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,22 +12,25 @@ use serde_json::Value;
 
 use self::ledger::Ledger;
 use self::model::Replay;
-use crate::broken::Broken;
-use crate::faults::{Effect, Kind, Lane};
-use crate::record::log::{self, Written};
-use crate::record::{self, Actor, Call, Class, Heard, Life, Line, Nanos, OpId, Outcome, Status};
+use crate::broken::HarnessError;
+use crate::faults::{FaultEffect, Kind, Lane};
+use crate::record::log::{self, LogLine};
+use crate::record::{
+    self, ActorId, Call, FaultOutcome, HistoryLine, LifecycleEvent, Nanos, OpId, OutcomeClass,
+    RaftStatus, ServerEvent,
+};
 
 /// A client operation.
 #[derive(Clone, Debug)]
 pub(crate) struct Op {
     pub(crate) id: OpId,
-    pub(crate) actor: Actor,
+    pub(crate) actor: ActorId,
     pub(crate) node: usize,
     pub(crate) call: Call,
     pub(crate) invoked: Nanos,
     /// `Nanos::MAX` if the operation never returned.
     pub(crate) returned: Nanos,
-    pub(crate) class: Class,
+    pub(crate) class: OutcomeClass,
     pub(crate) code: String,
     pub(crate) out: Value,
     /// The socket on which it was sent, if any.
@@ -36,11 +39,11 @@ pub(crate) struct Op {
 
 impl Op {
     pub(crate) fn is_ok(&self) -> bool {
-        self.class == Class::Ok
+        self.class == OutcomeClass::Ok
     }
 
     /// Returns a short description that identifies the operation in the history.
-    pub(crate) fn told(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let Self { id, actor, node, class, code, .. } = self;
         let at = seconds(self.invoked);
         let name = self.call.name();
@@ -50,16 +53,16 @@ impl Op {
 
 /// An event received by a socket.
 #[derive(Clone, Debug)]
-pub(crate) struct Hearing {
+pub(crate) struct ReceivedEvent {
     pub(crate) at: Nanos,
     pub(crate) node: usize,
     pub(crate) player: String,
     pub(crate) session: String,
     pub(crate) socket: String,
-    pub(crate) heard: Heard,
+    pub(crate) event: ServerEvent,
 }
 
-impl Hearing {
+impl ReceivedEvent {
     /// Returns the `player:session` key, in the format of the node logs.
     pub(crate) fn key(&self) -> String {
         format!("{}:{}", self.player, self.session)
@@ -75,59 +78,59 @@ pub(crate) struct Fault {
     pub(crate) nodes: Vec<String>,
     pub(crate) begins: Nanos,
     pub(crate) ends: Nanos,
-    pub(crate) outcome: Outcome,
-    effects: &'static [Effect],
+    pub(crate) outcome: FaultOutcome,
+    effects: &'static [FaultEffect],
 }
 
 impl Fault {
     /// Creates a fault that has started and has no known end yet.
-    fn begun(number: u32, kind: String, lane: String, nodes: Vec<String>, begins: Nanos) -> Self {
-        let outcome = Outcome::Indeterminate { reason: "it never ended".to_owned() };
+    fn started(number: u32, kind: String, lane: String, nodes: Vec<String>, begins: Nanos) -> Self {
+        let outcome = FaultOutcome::Indeterminate { reason: "it never ended".to_owned() };
         let effects = Kind::from_name(&kind).map_or(&[][..], Kind::effects);
         Self { number, kind, lane, nodes, begins, ends: Nanos::MAX, outcome, effects }
     }
 
     /// Whether the fault has this effect on its targets.
-    pub(crate) fn has(&self, effect: Effect) -> bool {
+    pub(crate) fn has_effect(&self, effect: FaultEffect) -> bool {
         self.effects.contains(&effect)
     }
 
     /// Whether this is a node or network fault, rather than a Redis fault.
-    pub(crate) fn is_of_nodes(&self) -> bool {
+    pub(crate) fn is_node_fault(&self) -> bool {
         self.lane != Lane::Redis.name()
     }
 
     /// Whether the fault targets the node at this index.
-    pub(crate) fn concerns(&self, node: usize) -> bool {
+    pub(crate) fn targets(&self, node: usize) -> bool {
         self.nodes.contains(&(node + 1).to_string())
     }
 }
 
 /// An observation made by querying the cluster at the end of a run.
 #[derive(Clone, Debug)]
-pub(crate) struct Found {
+pub(crate) struct Observation {
     pub(crate) at: Nanos,
-    pub(crate) about: String,
+    pub(crate) kind: String,
     pub(crate) node: usize,
     pub(crate) item: String,
-    pub(crate) answer: String,
+    pub(crate) result: String,
 }
 
 /// Sample of the resource usage of a node's process and data directory.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Footprint {
+pub(crate) struct ResourceSample {
     pub(crate) at: Nanos,
     pub(crate) node: usize,
     pub(crate) resident_kib: u64,
     pub(crate) open_files: u64,
-    pub(crate) folder_bytes: u64,
+    pub(crate) dir_bytes: u64,
 }
 
 /// Sample of the Redis mirror's progress.
 #[derive(Clone, Debug)]
-pub(crate) struct Mirror {
+pub(crate) struct MirrorSample {
     /// When the query was sent and when its reply arrived. The sample was taken in between.
-    pub(crate) asked: Nanos,
+    pub(crate) requested_at: Nanos,
     pub(crate) at: Nanos,
     pub(crate) up: bool,
     pub(crate) cluster: String,
@@ -136,14 +139,14 @@ pub(crate) struct Mirror {
 
 /// The run's parameters, from the first line of the history.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Head {
+pub(crate) struct RunHeader {
     pub(crate) seed: u64,
     pub(crate) nodes: usize,
     pub(crate) seconds: f64,
     pub(crate) version: String,
     pub(crate) plan: Vec<String>,
     pub(crate) redis: bool,
-    pub(crate) again: String,
+    pub(crate) rerun_command: String,
     pub(crate) npm: u32,
     pub(crate) games: Vec<String>,
 }
@@ -151,64 +154,84 @@ pub(crate) struct Head {
 /// All evidence of a run.
 #[derive(Default)]
 pub(crate) struct Evidence {
-    pub(crate) head: Head,
+    pub(crate) header: RunHeader,
     pub(crate) ops: Vec<Op>,
-    pub(crate) heard: Vec<Hearing>,
+    pub(crate) events: Vec<ReceivedEvent>,
     pub(crate) faults: Vec<Fault>,
-    pub(crate) lives: Vec<(Nanos, usize, Life)>,
-    pub(crate) samples: Vec<(Nanos, usize, Status)>,
-    pub(crate) footprints: Vec<Footprint>,
-    pub(crate) mirror: Vec<Mirror>,
+    pub(crate) lifecycle_events: Vec<(Nanos, usize, LifecycleEvent)>,
+    pub(crate) samples: Vec<(Nanos, usize, RaftStatus)>,
+    pub(crate) resource_samples: Vec<ResourceSample>,
+    pub(crate) mirror: Vec<MirrorSample>,
     pub(crate) phases: Vec<(Nanos, String)>,
-    pub(crate) found: Vec<Found>,
+    pub(crate) observations: Vec<Observation>,
     /// Each battle's report by room id: the types and digests of its messages.
     pub(crate) reports: BTreeMap<String, Vec<(String, String)>>,
-    pub(crate) logs: Vec<Vec<Written>>,
+    pub(crate) logs: Vec<Vec<LogLine>>,
     pub(crate) ledger: Ledger,
     pub(crate) replay: Replay,
 }
 
 impl Evidence {
     /// Reads the evidence from a directory.
-    pub(crate) fn read(folder: &Path) -> Result<Self, Broken> {
-        let mut evidence = Self::of_lines(record::read(folder)?);
-        for place in 0..evidence.head.nodes {
-            evidence.logs.push(log::read(folder, place)?);
+    pub(crate) fn read(dir: &Path) -> Result<Self, HarnessError> {
+        let mut evidence = Self::from_lines(record::read(dir)?);
+        for node in 0..evidence.header.nodes {
+            evidence.logs.push(log::read(dir, node)?);
         }
-        evidence.understand();
+        evidence.analyse_logs();
         Ok(evidence)
     }
 
     /// Builds the ledger from the node logs and replays it.
-    pub(crate) fn understand(&mut self) {
-        let clocks_are_right = !self.faults.iter().any(|fault| fault.has(Effect::Misdates));
+    pub(crate) fn analyse_logs(&mut self) {
+        let clocks_are_right =
+            !self.faults.iter().any(|fault| fault.has_effect(FaultEffect::WrongTimestamps));
         self.ledger = Ledger::read(&self.logs, clocks_are_right);
-        self.replay = Replay::of(&self.ledger);
+        self.replay = Replay::from_ledger(&self.ledger);
     }
 
     /// Builds the evidence from history lines.
-    pub(crate) fn of_lines(lines: Vec<Line>) -> Self {
+    pub(crate) fn from_lines(lines: Vec<HistoryLine>) -> Self {
         let mut evidence = Self::default();
         let mut open: BTreeMap<OpId, Op> = BTreeMap::new();
         // Each actor's latest socket.
-        let mut sockets: BTreeMap<Actor, String> = BTreeMap::new();
+        let mut sockets: BTreeMap<ActorId, String> = BTreeMap::new();
         for line in lines {
             match line {
-                Line::Run { seed, nodes, seconds, version, plan, redis, again, npm, games } => {
-                    evidence.head =
-                        Head { seed, nodes, seconds, version, plan, redis, again, npm, games };
+                HistoryLine::Run {
+                    seed,
+                    nodes,
+                    seconds,
+                    version,
+                    plan,
+                    redis,
+                    again: rerun_command,
+                    npm,
+                    games,
+                } => {
+                    evidence.header = RunHeader {
+                        seed,
+                        nodes,
+                        seconds,
+                        version,
+                        plan,
+                        redis,
+                        rerun_command,
+                        npm,
+                        games,
+                    };
                 }
-                Line::Invoke { t, op: id, actor, node, call } => {
+                HistoryLine::Invoke { t, op: id, actor, node, call } => {
                     let socket = sockets.get(&actor).cloned();
                     let (class, code, out) =
-                        (Class::Info, "never returned".to_owned(), Value::Null);
+                        (OutcomeClass::Info, "never returned".to_owned(), Value::Null);
                     let (invoked, returned) = (t, Nanos::MAX);
                     open.insert(
                         id,
                         Op { id, actor, node, call, invoked, returned, class, code, out, socket },
                     );
                 }
-                Line::Return { t, op, class, code, out } => {
+                HistoryLine::Return { t, op, class, code, out } => {
                     let Some(mut op) = open.remove(&op) else { continue };
                     if let (Call::Connect { .. }, Some(socket)) = (&op.call, out["socket"].as_str())
                     {
@@ -218,30 +241,42 @@ impl Evidence {
                     (op.class, op.code, op.out) = (class, code, out);
                     evidence.ops.push(op);
                 }
-                Line::Heard { t: at, node, player, session, socket, heard, .. } => {
-                    let hearing = Hearing { at, node, player, session, socket, heard };
-                    evidence.heard.push(hearing);
+                HistoryLine::Heard {
+                    t: at, node, player, session, socket, heard: event, ..
+                } => {
+                    let received = ReceivedEvent { at, node, player, session, socket, event };
+                    evidence.events.push(received);
                 }
-                Line::FaultBegins { t, fault, kind, lane, nodes } => {
-                    evidence.faults.push(Fault::begun(fault, kind, lane, nodes, t));
+                HistoryLine::FaultBegins { t, fault, kind, lane, nodes } => {
+                    evidence.faults.push(Fault::started(fault, kind, lane, nodes, t));
                 }
-                Line::FaultEnds { t, fault, outcome } => evidence.fault_ends(t, fault, outcome),
-                Line::Node { t, node, life } => evidence.lives.push((t, node, life)),
-                Line::Sample { t, node, status } => evidence.samples.push((t, node, status)),
-                Line::Footprint { t: at, node, resident_kib, open_files, folder_bytes } => {
-                    let footprint = Footprint { at, node, resident_kib, open_files, folder_bytes };
-                    evidence.footprints.push(footprint);
+                HistoryLine::FaultEnds { t, fault, outcome } => {
+                    evidence.fault_ends(t, fault, outcome)
                 }
-                Line::Mirror { t: at, asked, up, cluster, applied } => {
-                    let asked = asked.unwrap_or(at);
-                    evidence.mirror.push(Mirror { asked, at, up, cluster, applied });
+                HistoryLine::Node { t, node, life } => {
+                    evidence.lifecycle_events.push((t, node, life))
                 }
-                Line::Phase { t, phase } => evidence.phases.push((t, phase)),
-                Line::Report { room, messages, .. } => {
+                HistoryLine::Sample { t, node, status } => evidence.samples.push((t, node, status)),
+                HistoryLine::Footprint {
+                    t: at,
+                    node,
+                    resident_kib,
+                    open_files,
+                    folder_bytes: dir_bytes,
+                } => {
+                    let sample = ResourceSample { at, node, resident_kib, open_files, dir_bytes };
+                    evidence.resource_samples.push(sample);
+                }
+                HistoryLine::Mirror { t: at, asked: requested_at, up, cluster, applied } => {
+                    let requested_at = requested_at.unwrap_or(at);
+                    evidence.mirror.push(MirrorSample { requested_at, at, up, cluster, applied });
+                }
+                HistoryLine::Phase { t, phase } => evidence.phases.push((t, phase)),
+                HistoryLine::Report { room, messages, .. } => {
                     evidence.reports.insert(room, messages);
                 }
-                Line::Found { t: at, about, node, item, answer } => {
-                    evidence.found.push(Found { at, about, node, item, answer });
+                HistoryLine::Found { t: at, about: kind, node, item, answer: result } => {
+                    evidence.observations.push(Observation { at, kind, node, item, result });
                 }
             }
         }
@@ -250,14 +285,14 @@ impl Evidence {
         evidence
     }
 
-    fn fault_ends(&mut self, at: Nanos, number: u32, outcome: Outcome) {
+    fn fault_ends(&mut self, at: Nanos, number: u32, outcome: FaultOutcome) {
         match self.faults.iter_mut().find(|fault| fault.number == number) {
             Some(fault) => (fault.ends, fault.outcome) = (at, outcome),
             // The fault was skipped, so it has no start line.
             None => {
                 let step = usize::try_from(number).unwrap_or_default().saturating_sub(1);
-                let kind = self.head.plan.get(step).cloned().unwrap_or_default();
-                let skipped = Fault::begun(number, kind, String::new(), Vec::new(), at);
+                let kind = self.header.plan.get(step).cloned().unwrap_or_default();
+                let skipped = Fault::started(number, kind, String::new(), Vec::new(), at);
                 self.faults.push(Fault { ends: at, outcome, ..skipped });
             }
         }
@@ -269,10 +304,13 @@ impl Evidence {
     }
 
     /// Returns the time and the new node id of the latest wipe of the node's directory, up to time `at`.
-    pub(crate) fn wiped(&self, node: usize, at: Nanos) -> Option<(Nanos, u64)> {
-        let told = self.lives.iter().filter(|(when, of, _)| *of == node && *when <= at);
-        let wiped = told.filter_map(|(when, _, life)| match life {
-            Life::Replaced { id } => Some((*when, *id)),
+    pub(crate) fn last_wipe(&self, node: usize, at: Nanos) -> Option<(Nanos, u64)> {
+        let events = self
+            .lifecycle_events
+            .iter()
+            .filter(|(when, event_node, _)| *event_node == node && *when <= at);
+        let wiped = events.filter_map(|(when, _, life)| match life {
+            LifecycleEvent::Replaced { id } => Some((*when, *id)),
             _ => None,
         });
         wiped.max()
@@ -281,7 +319,7 @@ impl Evidence {
     /// Returns the id that the node at this index had at the given time.
     pub(crate) fn id_at(&self, node: usize, at: Nanos) -> u64 {
         let first = u64::try_from(node + 1).unwrap_or_default();
-        self.wiped(node, at).map_or(first, |(_, id)| id)
+        self.last_wipe(node, at).map_or(first, |(_, id)| id)
     }
 
     /// Returns the time of the last phase change or status sample.

@@ -6,21 +6,21 @@
 mod clock;
 mod corruption;
 mod disk;
+mod injection;
 mod membership;
 mod network;
 pub(crate) mod plan;
 mod process;
 mod redis;
-mod strike;
 
-use self::disk::Victims;
-use self::network::Ways;
-pub(crate) use self::strike::strike;
-use self::strike::{Strike, Whom};
-use crate::broken::Broken;
-use crate::cluster::Mode;
-use crate::cluster::disk::Condition;
-use crate::record::Outcome;
+use self::disk::PowerCutScope;
+pub(crate) use self::injection::injection;
+use self::injection::{FaultTarget, Injection};
+use self::network::LinkSelector;
+use crate::broken::HarnessError;
+use crate::cluster::NetworkMode;
+use crate::cluster::disk::DiskCondition;
+use crate::record::FaultOutcome;
 
 /// Group of mutually exclusive faults. Faults in different lanes may overlap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +44,7 @@ impl Lane {
 
 /// A requirement that a fault has of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Needs {
+enum Requirement {
     /// At least three nodes.
     Peers,
     Redis,
@@ -61,40 +61,40 @@ enum Needs {
     Containers,
 }
 
-impl Needs {
-    fn are_met(self, mode: Mode, nodes: usize, redis: bool, disks: bool) -> bool {
+impl Requirement {
+    fn is_met(self, mode: NetworkMode, nodes: usize, redis: bool, disks: bool) -> bool {
         match self {
             Self::Peers => nodes >= 3,
             Self::Redis => redis,
             // Both need the same C compiler.
-            Self::Disks | Self::Clocks => disks && mode != Mode::Compose,
-            Self::Processes => mode != Mode::Compose,
+            Self::Disks | Self::Clocks => disks && mode != NetworkMode::Compose,
+            Self::Processes => mode != NetworkMode::Compose,
             Self::Delays => mode.can_delay(),
-            Self::Packets => mode == Mode::Netns,
-            Self::Containers => mode == Mode::Compose,
+            Self::Packets => mode == NetworkMode::Netns,
+            Self::Containers => mode == NetworkMode::Compose,
         }
     }
 }
 
 /// Effect of a fault on its targets. Checks use it to excuse expected behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub(crate) enum FaultEffect {
     /// The node cannot respond.
-    Silences,
+    Unresponsive,
     /// The node is partitioned from its peers or the leader, or replication is so slow that it lags by seconds.
-    Parts,
+    Partition,
     /// The node's disk fails, so the node exits.
-    FailsDisk,
+    DiskFailure,
     /// A file is corrupted, so the node may refuse to start.
-    Damages,
+    Corruption,
     /// The node's unsynced writes are lost.
-    CutsPower,
+    PowerCut,
     /// The node's timestamps are wrong.
-    Misdates,
+    WrongTimestamps,
     /// The node's wall clock jumps.
-    SetsClock,
+    ClockJump,
     /// Redis loses its data.
-    Empties,
+    RedisDataLoss,
 }
 
 macro_rules! faults {
@@ -124,18 +124,18 @@ macro_rules! faults {
                 match self { $(Self::$kind => Lane::$lane,)* }
             }
 
-            fn needs(self) -> &'static [Needs] {
-                match self { $(Self::$kind => &[$(Needs::$need),*],)* }
+            fn needs(self) -> &'static [Requirement] {
+                match self { $(Self::$kind => &[$(Requirement::$need),*],)* }
             }
 
-            pub(crate) fn effects(self) -> &'static [Effect] {
-                match self { $(Self::$kind => &[$(Effect::$effect),*],)* }
+            pub(crate) fn effects(self) -> &'static [FaultEffect] {
+                match self { $(Self::$kind => &[$(FaultEffect::$effect),*],)* }
             }
         }
 
         /// Runs the function that the table lists for the fault.
-        async fn act(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
-            match strike.kind { $(Kind::$kind => $file::$does(strike, $($how),*).await,)* }
+        async fn act(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
+            match injection.kind { $(Kind::$kind => $file::$does(injection, $($how),*).await,)* }
         }
     };
 }
@@ -143,75 +143,75 @@ macro_rules! faults {
 // Columns: variant, name, lane, requirements, effects, implementation and description. The plan for a seed depends on
 // the order of the rows.
 faults! {
-    KillLeader "kill-leader" Nodes [Peers] [Silences] process::kill(Whom::Leader)
+    KillLeader "kill-leader" Nodes [Peers] [Unresponsive] process::kill(FaultTarget::Leader)
         "kill -9 of the leader, restarted after a delay";
-    KillAny "kill-any" Nodes [] [Silences] process::kill(Whom::Any)
+    KillAny "kill-any" Nodes [] [Unresponsive] process::kill(FaultTarget::Any)
         "kill -9 of a random node, restarted after a delay";
-    KillAll "kill-all" Nodes [] [Silences] process::kill_all()
+    KillAll "kill-all" Nodes [] [Unresponsive] process::kill_all()
         "kill -9 of all nodes at once, restarted together";
     Rolling "rolling-restart" Nodes [] [] process::rolling()
         "SIGTERM and restart of each node in turn";
-    PauseHalf "pause-leader-half" Nodes [Peers] [Silences] process::pause_leader(0.5)
+    PauseHalf "pause-leader-half" Nodes [Peers] [Unresponsive] process::pause_leader(0.5)
         "the leader is paused for half an election timeout";
-    PauseDouble "pause-leader-double" Nodes [Peers] [Silences] process::pause_leader(2.0)
+    PauseDouble "pause-leader-double" Nodes [Peers] [Unresponsive] process::pause_leader(2.0)
         "the leader is paused for two election timeouts";
-    PauseTen "pause-leader-ten" Nodes [Peers] [Silences] process::pause_leader(10.0)
+    PauseTen "pause-leader-ten" Nodes [Peers] [Unresponsive] process::pause_leader(10.0)
         "the leader is paused for ten election timeouts";
-    PauseAny "pause-any" Nodes [] [Silences] process::pause_any()
+    PauseAny "pause-any" Nodes [] [Unresponsive] process::pause_any()
         "a random node is paused";
-    LeaderInMinority "leader-in-minority" Network [Peers Processes] [Parts] network::hinder(Ways::OfLeader, network::CUT)
+    LeaderInMinority "leader-in-minority" Network [Peers Processes] [Partition] network::degrade(LinkSelector::OfLeader, network::BLOCKED)
         "the leader is partitioned from its peers";
-    LeaderInMajority "leader-in-majority" Network [Peers Processes] [Parts] network::hinder(Ways::OfFollower, network::CUT)
+    LeaderInMajority "leader-in-majority" Network [Peers Processes] [Partition] network::degrade(LinkSelector::OfFollower, network::BLOCKED)
         "a follower is partitioned from its peers";
-    Isolate "isolate" Network [Peers Processes] [Parts] network::hinder(Ways::OfAnyAndRedis, network::CUT)
+    Isolate "isolate" Network [Peers Processes] [Partition] network::degrade(LinkSelector::OfAnyAndRedis, network::BLOCKED)
         "a node is partitioned from its peers and from Redis";
-    OneWayIn "one-way-in" Network [Peers Processes] [Parts] network::hinder(Ways::ToLeader, network::CUT)
+    OneWayIn "one-way-in" Network [Peers Processes] [Partition] network::degrade(LinkSelector::ToLeader, network::BLOCKED)
         "the leader can send to its peers but not receive from them";
-    OneWayOut "one-way-out" Network [Peers Processes] [Parts] network::hinder(Ways::FromLeader, network::CUT)
+    OneWayOut "one-way-out" Network [Peers Processes] [Partition] network::degrade(LinkSelector::FromLeader, network::BLOCKED)
         "the leader can receive from its peers but not send to them";
-    Bridge "bridge" Network [Peers Processes] [Parts] network::hinder(Ways::BetweenTwo, network::CUT)
+    Bridge "bridge" Network [Peers Processes] [Partition] network::degrade(LinkSelector::BetweenTwo, network::BLOCKED)
         "the leader and one follower can reach only the third node";
     Flapping "flapping" Network [Peers Processes] [] network::flapping()
         "the leader's links are blocked and healed every 200 ms";
-    SlowLink "slow-link" Network [Peers Delays] [] network::hinder(Ways::OfLeader, network::LATE)
+    SlowLink "slow-link" Network [Peers Delays] [] network::degrade(LinkSelector::OfLeader, network::DELAYED)
         "the leader's links have 50 ms of latency and up to 50 ms of jitter";
-    NarrowLink "narrow-link" Network [Peers Processes] [Parts] network::hinder(Ways::OfFollower, network::NARROW)
+    ThrottledLink "narrow-link" Network [Peers Processes] [Partition] network::degrade(LinkSelector::OfFollower, network::THROTTLED)
         "a follower's links are limited to 64 kbit/s";
-    Exchange "membership" Nodes [Peers Processes] [Silences] membership::exchange()
+    ReplaceNode "membership" Nodes [Peers Processes] [Unresponsive] membership::replace_node()
         "a follower is removed and wiped, then added as a new learner and promoted";
     Transfer "leader-transfer" Nodes [Peers Processes] [] membership::transfer()
         "leadership is transferred to a follower";
-    Disconnect "disconnect" Network [Peers Containers] [Silences] network::disconnect()
+    Disconnect "disconnect" Network [Peers Containers] [Unresponsive] network::disconnect()
         "a container is disconnected from its network";
-    Loss "loss" Network [Peers Packets] [] network::hinder(Ways::OfLeader, network::LOSSY)
+    Loss "loss" Network [Peers Packets] [] network::degrade(LinkSelector::OfLeader, network::LOSSY)
         "the leader's links drop 20% of packets";
-    SlowSync "slow-fsync" Nodes [Disks] [Silences] disk::slow()
+    SlowSync "slow-fsync" Nodes [Disks] [Unresponsive] disk::slow()
         "each fsync on the leader takes 200 ms longer";
-    SyncError "fsync-error" Nodes [Disks] [Silences FailsDisk] disk::fails(Whom::Leader, Condition::Broken)
+    SyncError "fsync-error" Nodes [Disks] [Unresponsive DiskFailure] disk::fail(FaultTarget::Leader, DiskCondition::Broken)
         "every fsync on the leader fails; then its power is cut";
-    DiskFull "disk-full" Nodes [Disks] [Silences FailsDisk] disk::fails(Whom::Any, Condition::Full)
+    DiskFull "disk-full" Nodes [Disks] [Unresponsive DiskFailure] disk::fail(FaultTarget::Any, DiskCondition::Full)
         "a node's disk is full; then its power is cut";
-    PowerOne "power-cut-one" Nodes [Disks] [Silences CutsPower] disk::power_cut(Victims::One)
+    PowerOne "power-cut-one" Nodes [Disks] [Unresponsive PowerCut] disk::power_cut(PowerCutScope::One)
         "a node loses power and its unsynced writes";
-    PowerTwo "power-cut-two" Nodes [Disks Peers] [Silences CutsPower] disk::power_cut(Victims::Two)
+    PowerTwo "power-cut-two" Nodes [Disks Peers] [Unresponsive PowerCut] disk::power_cut(PowerCutScope::Two)
         "two nodes, including the leader, lose power";
-    PowerAll "power-cut-all" Nodes [Disks] [Silences CutsPower] disk::power_cut(Victims::All)
+    PowerAll "power-cut-all" Nodes [Disks] [Unresponsive PowerCut] disk::power_cut(PowerCutScope::All)
         "all nodes lose power at once";
-    PowerSlow "power-cut-slow" Nodes [Disks] [Silences CutsPower] disk::power_cut(Victims::AllWhileSlow)
+    PowerSlow "power-cut-slow" Nodes [Disks] [Unresponsive PowerCut] disk::power_cut(PowerCutScope::AllWhileSlow)
         "all disks are slow, then all nodes lose power at once";
-    Torn "torn-record" Nodes [Disks] [Silences] corruption::torn()
+    Torn "torn-record" Nodes [Disks] [Unresponsive] corruption::torn()
         "a node loses power during a write, leaving a prefix of it on disk";
-    BitFlip "bit-flip" Nodes [Peers Processes] [Silences Damages] corruption::bit_flip()
+    BitFlip "bit-flip" Nodes [Peers Processes] [Unresponsive Corruption] corruption::bit_flip()
         "one bit is flipped in a killed node's files before it restarts";
-    ClockBack "clock-back" Nodes [Clocks] [Misdates SetsClock] clock::jump(-120)
+    ClockBack "clock-back" Nodes [Clocks] [WrongTimestamps ClockJump] clock::jump(-120)
         "a node's clock is set back by 120 s, then corrected";
-    ClockAhead "clock-ahead" Nodes [Clocks] [Misdates SetsClock] clock::jump(120)
+    ClockAhead "clock-ahead" Nodes [Clocks] [WrongTimestamps ClockJump] clock::jump(120)
         "a node's clock is set ahead by 120 s, then corrected";
-    ClockFast "clock-fast" Nodes [Clocks] [Misdates] clock::fast()
+    ClockFast "clock-fast" Nodes [Clocks] [WrongTimestamps] clock::fast()
         "all of a node's clocks run at 1.5 times normal speed";
-    RedisKill "redis-kill" Redis [Redis] [Empties] redis::kill()
+    RedisKill "redis-kill" Redis [Redis] [RedisDataLoss] redis::kill()
         "Redis is killed and restarts empty";
-    RedisFlush "redis-flush" Redis [Redis] [Empties] redis::flush()
+    RedisFlush "redis-flush" Redis [Redis] [RedisDataLoss] redis::flush()
         "FLUSHALL";
     RedisPause "redis-pause" Redis [Redis] [] redis::pause()
         "Redis accepts connections but does not respond";
@@ -227,18 +227,24 @@ impl Kind {
     }
 
     /// Whether such a cluster supports the fault. Unsupported faults are left out of the plan.
-    pub(crate) fn fits(self, mode: Mode, nodes: usize, redis: bool, disks: bool) -> bool {
-        self.needs().iter().all(|need| need.are_met(mode, nodes, redis, disks))
+    pub(crate) fn is_supported(
+        self,
+        mode: NetworkMode,
+        nodes: usize,
+        redis: bool,
+        disks: bool,
+    ) -> bool {
+        self.needs().iter().all(|need| need.is_met(mode, nodes, redis, disks))
     }
 
     /// Whether the fault needs simulated disks.
-    pub(crate) fn wants_disks(self) -> bool {
-        self.needs().contains(&Needs::Disks)
+    pub(crate) fn needs_disks(self) -> bool {
+        self.needs().contains(&Requirement::Disks)
     }
 
     /// Whether the fault needs adjustable clocks.
-    pub(crate) fn wants_clocks(self) -> bool {
-        self.needs().contains(&Needs::Clocks)
+    pub(crate) fn needs_clocks(self) -> bool {
+        self.needs().contains(&Requirement::Clocks)
     }
 }
 
@@ -247,27 +253,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_has_a_name_of_its_own() {
+    fn fault_names_are_unique() {
         for kind in Kind::ALL {
             assert_eq!(Kind::from_name(kind.name()), Some(*kind), "{}", kind.name());
         }
     }
 
     #[test]
-    fn a_lone_node_without_redis_is_spared_what_it_can_not_suffer() {
-        let fits = |kind: &&Kind| kind.fits(Mode::Proxy, 1, false, false);
+    fn single_node_without_redis_supports_only_process_faults() {
+        let fits = |kind: &&Kind| kind.is_supported(NetworkMode::Proxy, 1, false, false);
         let fits: Vec<_> = Kind::ALL.iter().filter(fits).collect();
         assert_eq!(fits, [&Kind::KillAny, &Kind::KillAll, &Kind::Rolling, &Kind::PauseAny]);
     }
 
     #[test]
-    fn each_mode_has_the_faults_that_it_can_show() {
-        let spared = |mode: Mode| -> Vec<&str> {
-            let suffers = |kind: &Kind| kind.fits(mode, 3, true, true);
-            Kind::ALL.iter().filter(|kind| !suffers(kind)).map(|kind| kind.name()).collect()
+    fn each_mode_supports_the_expected_faults() {
+        let unsupported = |mode: NetworkMode| -> Vec<&str> {
+            let is_supported = |kind: &Kind| kind.is_supported(mode, 3, true, true);
+            Kind::ALL.iter().filter(|kind| !is_supported(kind)).map(|kind| kind.name()).collect()
         };
-        assert_eq!(spared(Mode::Proxy), ["disconnect", "loss"]);
-        let in_containers = Kind::ALL.iter().filter(|kind| kind.fits(Mode::Compose, 3, true, true));
+        assert_eq!(unsupported(NetworkMode::Proxy), ["disconnect", "loss"]);
+        let in_containers =
+            Kind::ALL.iter().filter(|kind| kind.is_supported(NetworkMode::Compose, 3, true, true));
         assert_eq!(
             in_containers.map(|kind| kind.name()).collect::<Vec<_>>().join(" "),
             "kill-leader kill-any kill-all rolling-restart pause-leader-half pause-leader-double pause-leader-ten \

@@ -38,13 +38,13 @@ use std::process::ExitCode;
 
 use clap::Parser as _;
 
-use crate::broken::Broken;
+use crate::broken::HarnessError;
 use crate::check::Verdict;
 use crate::cluster::disk;
 use crate::commands::Cli;
 
 /// Returns the exit code for a verdict.
-fn code(verdict: Verdict) -> ExitCode {
+fn exit_code(verdict: Verdict) -> ExitCode {
     match verdict {
         Verdict::Valid => ExitCode::SUCCESS,
         Verdict::Invalid => ExitCode::from(1),
@@ -53,34 +53,34 @@ fn code(verdict: Verdict) -> ExitCode {
 }
 
 /// Exit code for an error of this tool, which says nothing about the server.
-const FAILED: u8 = 3;
+const EXIT_TOOL_ERROR: u8 = 3;
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
     // Do this before starting any threads, because it may re-execute the program in a new namespace.
     if let Err(error) = cli.mode().enter() {
         eprintln!("chaos: {error}");
-        return ExitCode::from(FAILED);
+        return ExitCode::from(EXIT_TOOL_ERROR);
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let done = match runtime {
-        Ok(runtime) => runtime.block_on(act(cli)),
-        Err(error) => Err(Broken::new("start", error)),
+    let result = match runtime {
+        Ok(runtime) => runtime.block_on(execute(cli)),
+        Err(error) => Err(HarnessError::new("start", error)),
     };
     // The libraries are compiled once and shared by all runs.
-    disk::forget_libraries();
-    match done {
-        Ok(verdict) => code(verdict),
+    disk::remove_libraries();
+    match result {
+        Ok(verdict) => exit_code(verdict),
         Err(error) => {
             eprintln!("chaos: {error}");
-            ExitCode::from(FAILED)
+            ExitCode::from(EXIT_TOOL_ERROR)
         }
     }
 }
 
-async fn act(cli: Cli) -> Result<Verdict, Broken> {
+async fn execute(cli: Cli) -> Result<Verdict, HarnessError> {
     tokio::select! {
-        done = cli.act() => done,
-        _ = tokio::signal::ctrl_c() => Err(Broken::new("run", "interrupted")),
+        result = cli.execute() => result,
+        _ = tokio::signal::ctrl_c() => Err(HarnessError::new("run", "interrupted")),
     }
 }

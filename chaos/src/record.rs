@@ -8,13 +8,15 @@ mod line;
 pub(crate) mod log;
 pub(crate) mod times;
 
-pub(crate) use self::call::{CASUAL, COMPETITIVE, Call, Class, Deed};
+pub(crate) use self::call::{CASUAL, COMPETITIVE, Call, OutcomeClass, PrivateRoomAction};
 pub(crate) use self::history::{History, read};
-pub(crate) use self::line::{Heard, Life, Line, Outcome, Party, Status, Vote};
+pub(crate) use self::line::{
+    FaultOutcome, HistoryLine, LifecycleEvent, PrivateRoomState, RaftStatus, ServerEvent, Vote,
+};
 
 /// Time since the start of the run, in nanoseconds.
 pub(crate) type Nanos = u64;
 /// Id of an operation.
 pub(crate) type OpId = u64;
 /// Id of an actor. An actor runs one operation at a time, unless documented otherwise.
-pub(crate) type Actor = u32;
+pub(crate) type ActorId = u32;

@@ -1,20 +1,20 @@
 //! Self-contained HTML report of a run, showing when each fault was injected and what clients observed. It loads no
 //! external resources.
 
-mod measures;
+mod stats;
 mod timeline;
-mod track;
+mod totals;
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use serde::Serialize;
 
-pub(crate) use self::measures::Measures;
+pub(crate) use self::stats::RunStats;
 use self::timeline::Timeline;
-pub(crate) use self::track::Track;
-use crate::broken::{Broken, Doing as _};
-use crate::check::{self, Judgement, Said, Verdict};
+pub(crate) use self::totals::RunTotals;
+use crate::broken::{ErrorContext as _, HarnessError};
+use crate::check::{self, CheckResult, Judgement, Verdict};
 use crate::evidence::Evidence;
 
 /// File name of the report in the evidence directory.
@@ -27,7 +27,7 @@ const SCRIPT: &str = include_str!("report/script.js");
 
 /// The data shown in the report.
 #[derive(Serialize)]
-struct Shown<'a> {
+struct ReportData<'a> {
     seed: u64,
     nodes: usize,
     seconds: f64,
@@ -35,24 +35,25 @@ struct Shown<'a> {
     npm: u32,
     again: &'a str,
     judgement: &'a Judgement,
-    said: &'a [Said],
-    measures: &'a Measures,
+    said: &'a [CheckResult],
+    measures: &'a RunStats,
     timeline: Timeline,
 }
 
 /// Checks the evidence in a directory, writes the report there, and prints a summary.
-pub(crate) fn make(folder: &Path) -> Result<(Verdict, Measures), Broken> {
-    let began = Instant::now();
-    let evidence = Evidence::read(folder)?;
+pub(crate) fn generate(dir: &Path) -> Result<(Verdict, RunStats), HarnessError> {
+    let started_at = Instant::now();
+    let evidence = Evidence::read(dir)?;
     let said = check::all(&evidence);
-    let (measures, judgement) = (Measures::of(&evidence), check::judge(&evidence, &said));
-    let page = write(folder, &evidence, &said, &measures, &judgement)?;
+    let (measures, judgement) =
+        (RunStats::from_evidence(&evidence), check::judge(&evidence, &said));
+    let page = write(dir, &evidence, &said, &measures, &judgement)?;
     for said in &said {
         let state = match (said.violations.len(), said.items, said.wanted) {
             (0, _, false) => "not applicable".to_owned(),
             (0, 0, true) => "not exercised".to_owned(),
             (0, ..) => "kept".to_owned(),
-            (broken, ..) => format!("VIOLATED {broken} times"),
+            (violations, ..) => format!("VIOLATED {violations} times"),
         };
         println!("  {:<4} {:<18} {:>7} examined   {}", said.id, state, said.items, said.promise);
     }
@@ -60,41 +61,41 @@ pub(crate) fn make(folder: &Path) -> Result<(Verdict, Measures), Broken> {
     for reason in &reasons {
         println!("  - {reason}");
     }
-    let took = began.elapsed().as_secs_f64();
-    println!("{verdict}: seed {}, checked in {took:.1} s", evidence.head.seed);
-    println!("  {}\n  rerun: {}", page.display(), evidence.head.again);
+    let took = started_at.elapsed().as_secs_f64();
+    println!("{verdict}: seed {}, checked in {took:.1} s", evidence.header.seed);
+    println!("  {}\n  rerun: {}", page.display(), evidence.header.rerun_command);
     Ok((verdict, measures))
 }
 
 /// Writes the HTML and JSON reports, and returns the path of the HTML file.
 fn write(
-    folder: &Path,
+    dir: &Path,
     evidence: &Evidence,
-    said: &[Said],
-    measures: &Measures,
+    results: &[CheckResult],
+    measures: &RunStats,
     judgement: &Judgement,
-) -> Result<PathBuf, Broken> {
-    let head = &evidence.head;
-    let shown = Shown {
+) -> Result<PathBuf, HarnessError> {
+    let head = &evidence.header;
+    let data = ReportData {
         seed: head.seed,
         nodes: head.nodes,
         seconds: head.seconds,
         version: &head.version,
         npm: head.npm,
-        again: &head.again,
+        again: &head.rerun_command,
         judgement,
-        said,
+        said: results,
         measures,
-        timeline: Timeline::of(evidence),
+        timeline: Timeline::from_evidence(evidence),
     };
-    let json = serde_json::to_string(&shown).doing("write the report")?;
+    let json = serde_json::to_string(&data).context("write the report")?;
     // Escape `</`, so that the data cannot close its script element.
     let page = PAGE
         .replace("/* style */", STYLE)
         .replace("/* script */", SCRIPT)
         .replace("\"%data%\"", &json.replace("</", "<\\/"));
-    let path = folder.join(FILE);
-    std::fs::write(&path, page).doing("write the report")?;
-    std::fs::write(folder.join(JSON), json).doing("write the verdict")?;
+    let path = dir.join(FILE);
+    std::fs::write(&path, page).context("write the report")?;
+    std::fs::write(dir.join(JSON), json).context("write the verdict")?;
     Ok(path)
 }

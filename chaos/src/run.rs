@@ -1,7 +1,7 @@
 //! A single run: start the cluster, apply the workload and faults, heal it, verify the data, kill all nodes, and verify
 //! again.
 
-mod finale;
+mod final_checks;
 mod observe;
 mod planted;
 mod ratings;
@@ -14,34 +14,34 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
-use crate::broken::{Broken, Doing as _};
+use crate::broken::{ErrorContext as _, HarnessError};
 use crate::check::Verdict;
-use crate::client::Npm;
-use crate::cluster::{Cluster, Game, Make, Mode, Sweeper, disk, redis};
-use crate::faults::plan::{HEALTHY, Plan, Step, Turns};
+use crate::client::NpmClient;
+use crate::cluster::{CleanupGuard, Cluster, ClusterSpec, Game, NetworkMode, disk, redis};
+use crate::faults::plan::{FaultOverlap, FaultPlan, PlannedFault, WARM_UP};
 use crate::faults::{self, Kind, Lane};
-use crate::record::{History, Line, Outcome};
-use crate::report::{self, Measures};
-use crate::workload::{self, Crowd, Operator, Temper, World};
+use crate::record::{FaultOutcome, History, HistoryLine};
+use crate::report::{self, RunStats};
+use crate::workload::{self, ClientBehaviour, Operator, WorkloadContext, WorkloadMix};
 
-pub(crate) use self::planted::Planting;
+pub(crate) use self::planted::PlantedBugConfig;
 
 /// Timeout for the actors to finish in a run with a planted bug.
-const PLANTED_PATIENCE: Duration = Duration::from_secs(8);
+const PLANTED_TIMEOUT: Duration = Duration::from_secs(8);
 /// Shorter fault-free warm-up, for runs with a planted bug or scripted games.
-const BRIEFLY_HEALTHY: Duration = Duration::from_secs(2);
+const SHORT_WARM_UP: Duration = Duration::from_secs(2);
 
 /// Configuration of a run.
 #[derive(Clone, Debug)]
-pub(crate) struct Order {
-    pub(crate) mode: Mode,
+pub(crate) struct RunConfig {
+    pub(crate) mode: NetworkMode,
     pub(crate) seed: u64,
     pub(crate) length: Duration,
     pub(crate) nodes: usize,
     pub(crate) binary: PathBuf,
     pub(crate) kinds: Vec<Kind>,
-    pub(crate) turns: Turns,
-    pub(crate) crowd: Crowd,
+    pub(crate) overlap: FaultOverlap,
+    pub(crate) workload: WorkloadMix,
     /// Games with scripted rules to rotate between instead of the built-in one.
     pub(crate) games: Vec<Game>,
     /// The evidence directory.
@@ -51,103 +51,104 @@ pub(crate) struct Order {
     /// Name of the scenario, if the run is one.
     pub(crate) scenario: Option<&'static str>,
     /// The planted bug, if any.
-    pub(crate) planted: Option<Planting>,
+    pub(crate) planted: Option<PlantedBugConfig>,
 }
 
-impl Order {
+impl RunConfig {
     /// Returns the requested fault kinds that this cluster and host support.
-    fn fitting(&self) -> Vec<Kind> {
-        let (redis, disks) = (redis::is_installed(), disk::is_possible());
-        let fits = |kind: &Kind| kind.fits(self.mode, self.nodes, redis, disks);
+    fn supported_faults(&self) -> Vec<Kind> {
+        let (redis, disks) = (redis::is_installed(), disk::is_supported());
+        let fits = |kind: &Kind| kind.is_supported(self.mode, self.nodes, redis, disks);
         self.kinds.iter().copied().filter(fits).collect()
     }
 
     /// Returns the command that repeats the run.
-    fn again(&self) -> String {
+    fn rerun_command(&self) -> String {
         if let Some(name) = self.scenario {
             return format!("chaos scenario {name}");
         }
-        if let Some(Planting { bug, is_there, .. }) = self.planted {
-            let control = if is_there { "" } else { " --control" };
+        if let Some(PlantedBugConfig { bug, is_enabled, .. }) = self.planted {
+            let control = if is_enabled { "" } else { " --control" };
             return format!("chaos bugs --only {bug} --seed {}{control}", self.seed);
         }
-        let Self { seed, length, nodes, kinds, crowd, .. } = self;
+        let Self { seed, length, nodes, kinds, workload, .. } = self;
         let names: Vec<&str> = kinds.iter().map(|kind| kind.name()).collect();
         let faults = match names.len() {
             0 => " --faults none".to_owned(),
             all if all == Kind::ALL.len() => String::new(),
             _ => format!(" --faults {}", names.join(",")),
         };
-        let Crowd { fighters, npm, tokens, .. } = crowd;
+        let WorkloadMix { fighters, npm, token_clients, .. } = workload;
         let length = length.as_secs();
         let lies = if self.lying_disks { " --lying-disks" } else { "" };
         let mode = self.mode;
-        let overlap = if self.turns == Turns::All { " --overlap" } else { "" };
+        let overlap = if self.overlap == FaultOverlap::Concurrent { " --overlap" } else { "" };
         let games: Vec<&str> = self.games.iter().map(|game| game.name()).collect();
         let games = match games.len() {
             0 => String::new(),
             _ => format!(" --games {}", games.join(",")),
         };
         format!(
-            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {fighters} --npm {npm} --tokens {tokens}{faults}{lies}{overlap}{games}"
+            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {fighters} --npm {npm} --tokens {token_clients}{faults}{lies}{overlap}{games}"
         )
     }
 
     /// Builds the fault plan.
-    pub(crate) fn plan(&self) -> Plan {
-        let early = HEALTHY - self.healthy();
+    pub(crate) fn plan(&self) -> FaultPlan {
+        let early = WARM_UP - self.warm_up();
         // Runs with a planted bug do not extend the plan by the saved warm-up time.
         let length = if self.planted.is_some() { self.length } else { self.length + early };
-        let mut plan = Plan::of(self.seed, length, &self.fitting(), self.turns);
+        let mut plan =
+            FaultPlan::generate(self.seed, length, &self.supported_faults(), self.overlap);
         for step in &mut plan.steps {
             step.at -= early;
-            step.holds = self.planted.map_or(step.holds, |planting| planting.holds);
+            step.duration = self.planted.map_or(step.duration, |planting| planting.fault_duration);
         }
         plan
     }
 
     /// Returns the behaviour of the battle clients.
-    fn temper(&self) -> Temper {
-        self.planted.map_or_else(Temper::lively, |planting| planting.temper)
+    fn client_behaviour(&self) -> ClientBehaviour {
+        self.planted.map_or_else(ClientBehaviour::varied, |planting| planting.client_behaviour)
     }
 
     /// Returns the length of the fault-free warm-up.
-    fn healthy(&self) -> Duration {
+    fn warm_up(&self) -> Duration {
         let is_brief = self.planted.is_some() || !self.games.is_empty();
-        if is_brief { BRIEFLY_HEALTHY } else { HEALTHY }
+        if is_brief { SHORT_WARM_UP } else { WARM_UP }
     }
 }
 
 /// Executes a run and writes its evidence, without checking it. Returns the nodes' data directory, which is deleted on
 /// drop.
-pub(crate) async fn run(order: &Order) -> Result<TempDir, Broken> {
-    let crowd = Crowd { npm: by_official_client(order.crowd), ..order.crowd };
-    let order = &Order { crowd, games: installed(order)?, ..order.clone() };
-    std::fs::create_dir_all(&order.evidence).doing("create the evidence directory")?;
-    let plan = order.plan();
-    println!("seed {}: {} faults in {:?}", plan.seed, plan.steps.len(), order.length);
+pub(crate) async fn run(config: &RunConfig) -> Result<TempDir, HarnessError> {
+    let workload = WorkloadMix { npm: official_client_count(config.workload), ..config.workload };
+    let config = &RunConfig { workload, games: installed_games(config)?, ..config.clone() };
+    std::fs::create_dir_all(&config.evidence).context("create the evidence directory")?;
+    let plan = config.plan();
+    println!("seed {}: {} faults in {:?}", plan.seed, plan.steps.len(), config.length);
     for step in &plan.steps {
         println!("  {step}");
     }
-    let history = Arc::new(History::begin(&order.evidence)?);
-    let make = Make {
-        mode: order.mode,
-        nodes: order.nodes,
-        binary: kept_binary(order)?,
+    let history = Arc::new(History::create(&config.evidence)?);
+    let spec = ClusterSpec {
+        mode: config.mode,
+        nodes: config.nodes,
+        binary: pin_binary(config)?,
         redis: redis::is_installed(),
-        faulty_disks: order.lying_disks || plan.steps.iter().any(|step| step.kind.wants_disks()),
-        own_clocks: plan.steps.iter().any(|step| step.kind.wants_clocks()),
-        lying_disks: order.lying_disks,
-        planted: order.planted.filter(|it| it.is_there).map(|it| it.bug),
-        games: order.games.clone(),
+        faulty_disks: config.lying_disks || plan.steps.iter().any(|step| step.kind.needs_disks()),
+        adjustable_clocks: plan.steps.iter().any(|step| step.kind.needs_clocks()),
+        lying_disks: config.lying_disks,
+        planted: config.planted.filter(|it| it.is_enabled).map(|it| it.bug),
+        games: config.games.clone(),
     };
-    write_head(order, &plan, &make, &history);
-    let data = tempfile::tempdir().doing("create the data directory")?;
-    let _sweeper = Sweeper::of(data.path())?;
-    let cluster = Cluster::start(make, data.path(), &order.evidence, history.clone()).await?;
+    write_header(config, &plan, &spec, &history);
+    let data = tempfile::tempdir().context("create the data directory")?;
+    let _cleanup_guard = CleanupGuard::start(data.path())?;
+    let cluster = Cluster::start(spec, data.path(), &config.evidence, history.clone()).await?;
     let cluster = Arc::new(cluster);
     let watchers = observe::start(&cluster);
-    let ended = show(order, &plan, &cluster).await;
+    let ended = run_workload(config, &plan, &cluster).await;
     drop(watchers);
     history.flush()?;
     for at in cluster.all() {
@@ -155,98 +156,112 @@ pub(crate) async fn run(order: &Order) -> Result<TempDir, Broken> {
     }
     history.flush()?;
     // The copy of the binary is large and useless as evidence.
-    let _ = std::fs::remove_file(&cluster.make.binary);
+    let _ = std::fs::remove_file(&cluster.spec.binary);
     ended.map(|()| data)
 }
 
 /// Executes a run and checks it. Unless the run is valid, the nodes' data is added to the evidence.
-pub(crate) async fn judged(order: &Order) -> Result<(Verdict, Measures), Broken> {
-    let data = run(order).await?;
-    let (verdict, measures) = report::make(&order.evidence)?;
+pub(crate) async fn run_and_check(config: &RunConfig) -> Result<(Verdict, RunStats), HarnessError> {
+    let data = run(config).await?;
+    let (verdict, measures) = report::generate(&config.evidence)?;
     if verdict != Verdict::Valid {
-        copy(data.path(), &order.evidence.join("data"))?;
+        copy(data.path(), &config.evidence.join("data"))?;
     }
     Ok((verdict, measures))
 }
 
-fn copy(from: &Path, to: &Path) -> Result<(), Broken> {
-    std::fs::create_dir_all(to).doing("copy the nodes' data")?;
-    for item in std::fs::read_dir(from).doing("copy the nodes' data")?.flatten() {
+fn copy(from: &Path, to: &Path) -> Result<(), HarnessError> {
+    std::fs::create_dir_all(to).context("copy the nodes' data")?;
+    for item in std::fs::read_dir(from).context("copy the nodes' data")?.flatten() {
         let (path, to) = (item.path(), to.join(item.file_name()));
-        let kind = item.file_type().doing("copy the nodes' data")?;
+        let kind = item.file_type().context("copy the nodes' data")?;
         if kind.is_dir() {
             copy(&path, &to)?;
         } else if kind.is_file() {
-            std::fs::copy(&path, &to).doing("copy the nodes' data")?;
+            std::fs::copy(&path, &to).context("copy the nodes' data")?;
         }
     }
     Ok(())
 }
 
-fn write_head(order: &Order, plan: &Plan, make: &Make, history: &History) {
+fn write_header(config: &RunConfig, plan: &FaultPlan, spec: &ClusterSpec, history: &History) {
     let plan: Vec<String> = plan.steps.iter().map(|step| step.kind.name().to_owned()).collect();
-    let (seed, nodes, redis) = (order.seed, order.nodes, make.redis);
-    let seconds = order.length.as_secs_f64();
-    let version = version_of(&make.binary);
-    let (again, npm) = (order.again(), order.crowd.npm);
-    let games = order.games.iter().map(|game| game.name().to_owned()).collect();
-    history.write(|_| Line::Run { seed, nodes, seconds, version, plan, redis, again, npm, games });
+    let (seed, nodes, redis) = (config.seed, config.nodes, spec.redis);
+    let seconds = config.length.as_secs_f64();
+    let version = version_of(&spec.binary);
+    let (again, npm) = (config.rerun_command(), config.workload.npm);
+    let games = config.games.iter().map(|game| game.name().to_owned()).collect();
+    history.write(|_| HistoryLine::Run {
+        seed,
+        nodes,
+        seconds,
+        version,
+        plan,
+        redis,
+        again,
+        npm,
+        games,
+    });
 }
 
 /// Returns the binary's `--version` output.
 fn version_of(binary: &Path) -> String {
-    let said = std::process::Command::new(binary).arg("-V").output();
-    let said = said.map(|said| String::from_utf8_lossy(&said.stdout).trim().to_owned());
-    said.unwrap_or_default()
+    let output = std::process::Command::new(binary).arg("-V").output();
+    let output = output.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());
+    output.unwrap_or_default()
 }
 
 /// Links or copies the server binary, so that a concurrent build cannot change it during the run.
-fn kept_binary(order: &Order) -> Result<PathBuf, Broken> {
-    let copy = order.evidence.join("server");
+fn pin_binary(config: &RunConfig) -> Result<PathBuf, HarnessError> {
+    let copy = config.evidence.join("server");
     let _ = std::fs::remove_file(&copy);
-    let from = &order.binary;
+    let from = &config.binary;
     let linked = std::fs::hard_link(from, &copy).or_else(|_| std::fs::copy(from, &copy).map(drop));
-    linked.doing(&format!("copy the server binary {}", from.display()))?;
-    copy.canonicalize().doing("find the server binary")
+    linked.context(&format!("copy the server binary {}", from.display()))?;
+    copy.canonicalize().context("find the server binary")
 }
 
-async fn show(order: &Order, plan: &Plan, cluster: &Arc<Cluster>) -> Result<(), Broken> {
+async fn run_workload(
+    config: &RunConfig,
+    plan: &FaultPlan,
+    cluster: &Arc<Cluster>,
+) -> Result<(), HarnessError> {
     let history = &cluster.history;
-    let (world, stop) = World::new(cluster.clone(), order.seed);
+    let (world, stop) = WorkloadContext::new(cluster.clone(), config.seed);
     history.phase("healthy");
-    let npm = (order.crowd.npm > 0).then(Npm::start).transpose()?;
-    let actors = workload::start(&world, order.crowd, order.temper(), npm.as_ref());
-    let going_on = go_on(order, plan, &world);
-    if let Some(planting) = order.planted.filter(|it| it.is_there) {
+    let npm = (config.workload.npm > 0).then(NpmClient::start).transpose()?;
+    let actors = workload::start(&world, config.workload, config.client_behaviour(), npm.as_ref());
+    let injecting = inject_faults(config, plan, &world);
+    if let Some(planting) = config.planted.filter(|it| it.is_enabled) {
         tokio::select! {
-            () = planting.until_noticed(history) => return Ok(()),
-            ended = going_on => ended?,
+            () = planting.until_detected(history) => return Ok(()),
+            ended = injecting => ended?,
         }
     } else {
-        going_on.await?;
+        injecting.await?;
     }
     cluster.links.heal_all()?;
     history.phase("healed");
     stop.send_replace(true);
-    if order.planted.is_some() {
+    if config.planted.is_some() {
         // A bug may keep an actor in a battle indefinitely.
-        let _ = tokio::time::timeout(PLANTED_PATIENCE, actors.join_all()).await;
-        return finale::glance(&world).await;
+        let _ = tokio::time::timeout(PLANTED_TIMEOUT, actors.join_all()).await;
+        return final_checks::run_short(&world).await;
     }
     actors.join_all().await;
     if npm.is_some_and(|npm| !npm.has_served()) {
-        return Err(Broken::new(
+        return Err(HarnessError::new(
             "play with the official client",
             "no socket connected, or Node.js exited",
         ));
     }
-    finale::play(&world).await
+    final_checks::run_full(&world).await
 }
 
 /// Returns how many players use the official client.
-fn by_official_client(crowd: Crowd) -> u32 {
-    let wanted = crowd.npm.min(crowd.fighters);
-    if wanted > 0 && !Npm::is_installed() {
+fn official_client_count(workload: WorkloadMix) -> u32 {
+    let wanted = workload.npm.min(workload.fighters);
+    if wanted > 0 && !NpmClient::is_installed() {
         println!("  the official client is not installed (make setup): skipping it");
         return 0;
     }
@@ -254,60 +269,80 @@ fn by_official_client(crowd: Crowd) -> u32 {
 }
 
 /// Returns the requested games whose rules are installed.
-fn installed(order: &Order) -> Result<Vec<Game>, Broken> {
-    if order.mode == Mode::Compose && !order.games.is_empty() {
-        return Err(Broken::new("play scripted games", "containers only have the built-in rules"));
+fn installed_games(config: &RunConfig) -> Result<Vec<Game>, HarnessError> {
+    if config.mode == NetworkMode::Compose && !config.games.is_empty() {
+        return Err(HarnessError::new(
+            "play scripted games",
+            "containers only have the built-in rules",
+        ));
     }
-    let (here, missing): (Vec<Game>, _) = order.games.iter().partition(|game| game.is_installed());
+    let (available, missing): (Vec<Game>, _) =
+        config.games.iter().partition(|game| game.is_installed());
     for game in missing {
-        println!("  the rules of {} are not installed (make setup): skipping the game", game.name());
+        println!(
+            "  the rules of {} are not installed (make setup): skipping the game",
+            game.name()
+        );
     }
-    if here.is_empty() && !order.games.is_empty() {
-        return Err(Broken::new("play scripted games", "none are installed"));
+    if available.is_empty() && !config.games.is_empty() {
+        return Err(HarnessError::new("play scripted games", "none are installed"));
     }
-    Ok(here)
+    Ok(available)
 }
 
 /// Injects the planned faults, and waits until the run's duration has passed.
-async fn go_on(order: &Order, plan: &Plan, world: &World) -> Result<(), Broken> {
-    let began = tokio::time::Instant::now();
+async fn inject_faults(
+    config: &RunConfig,
+    plan: &FaultPlan,
+    world: &WorkloadContext,
+) -> Result<(), HarnessError> {
+    let started_at = tokio::time::Instant::now();
     let mut rows = JoinSet::new();
-    for row in plan.rows() {
-        rows.spawn(break_things(world.clone(), row, began));
+    for row in plan.sequences() {
+        rows.spawn(inject_sequence(world.clone(), row, started_at));
     }
-    tokio::time::sleep_until(began + order.healthy()).await;
+    tokio::time::sleep_until(started_at + config.warm_up()).await;
     world.history.phase("faults");
     while let Some(row) = rows.join_next().await {
-        row.doing("inject faults")?;
+        row.context("inject faults")?;
     }
-    tokio::time::sleep_until(began + order.length).await;
+    tokio::time::sleep_until(started_at + config.length).await;
     Ok(())
 }
 
 /// Injects one group's sequence of faults.
-async fn break_things(world: World, steps: Vec<(u32, Step)>, began: tokio::time::Instant) {
-    let is_of_nodes = steps.iter().all(|(_, step)| step.kind.lane() != Lane::Redis);
-    let mut operator = Operator::of(&world).filter(|_| is_of_nodes);
+async fn inject_sequence(
+    world: WorkloadContext,
+    steps: Vec<(u32, PlannedFault)>,
+    started_at: tokio::time::Instant,
+) {
+    let is_node_sequence = steps.iter().all(|(_, step)| step.kind.lane() != Lane::Redis);
+    let mut operator = Operator::new(&world).filter(|_| is_node_sequence);
     let last = steps.last().map(|(number, _)| *number);
     for (number, step) in steps {
-        tokio::time::sleep_until(began + step.at).await;
+        tokio::time::sleep_until(started_at + step.at).await;
         // Switch games during each fault, so that the next fault hits battles of a different game.
         let changing = async {
             if let Some(operator) = operator.as_mut().filter(|_| Some(number) != last) {
                 operator.change_game().await;
             }
         };
-        tokio::join!(break_one(&world.cluster, number, &step, began), changing);
+        tokio::join!(inject_one(&world.cluster, number, &step, started_at), changing);
     }
 }
 
-async fn break_one(cluster: &Arc<Cluster>, number: u32, step: &Step, began: tokio::time::Instant) {
-    let outcome = faults::strike(cluster, number, step).await;
-    let at = began.elapsed().as_secs_f64();
-    let told = match &outcome {
-        Outcome::Installed => "installed".to_owned(),
-        Outcome::Skipped { reason } => format!("skipped: {reason}"),
-        Outcome::Indeterminate { reason } => format!("indeterminate: {reason}"),
+async fn inject_one(
+    cluster: &Arc<Cluster>,
+    number: u32,
+    step: &PlannedFault,
+    started_at: tokio::time::Instant,
+) {
+    let outcome = faults::injection(cluster, number, step).await;
+    let at = started_at.elapsed().as_secs_f64();
+    let summary = match &outcome {
+        FaultOutcome::Installed => "installed".to_owned(),
+        FaultOutcome::Skipped { reason } => format!("skipped: {reason}"),
+        FaultOutcome::Indeterminate { reason } => format!("indeterminate: {reason}"),
     };
-    println!("  {at:6.1} s  {:<20} {told}", step.kind.name());
+    println!("  {at:6.1} s  {:<20} {summary}", step.kind.name());
 }

@@ -6,15 +6,15 @@
 
 mod fighter;
 mod guests;
-mod hand;
-mod late;
+mod late_retries;
 mod names;
 mod operator;
-mod party;
-mod sight;
+mod private_room;
+mod session;
 mod team;
+mod test_client;
 mod tokens;
-mod visit;
+mod view;
 mod watcher;
 
 use std::sync::Arc;
@@ -26,17 +26,17 @@ use rand_chacha::ChaCha8Rng;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::client::Npm;
+use crate::client::NpmClient;
 use crate::cluster::Cluster;
-use crate::record::{Actor, CASUAL, COMPETITIVE, History};
+use crate::record::{ActorId, CASUAL, COMPETITIVE, History};
 
-pub(crate) use self::fighter::{Fighter, Temper, story};
-pub(crate) use self::hand::Hand;
+pub(crate) use self::fighter::{ClientBehaviour, Fighter, hasher};
 pub(crate) use self::operator::Operator;
+pub(crate) use self::test_client::TestClient;
 
 /// Number of actors of each kind.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Crowd {
+pub(crate) struct WorkloadMix {
     /// Players that play battles. With an odd number, one is always waiting.
     pub(crate) fighters: u32,
     /// How many of those players use the official client.
@@ -44,63 +44,63 @@ pub(crate) struct Crowd {
     /// Actors per node that create guests, to measure its availability.
     pub(crate) probes: u32,
     /// Actors that log in and out.
-    pub(crate) tokens: u32,
+    pub(crate) token_clients: u32,
     /// Groups of three actors that rename one player.
-    pub(crate) names: u32,
+    pub(crate) rename_groups: u32,
     /// Actors that repeat requests long after the reply.
-    pub(crate) late: u32,
+    pub(crate) late_retriers: u32,
     /// Pairs of players in the competitive rule set, which no other actor uses.
-    pub(crate) rivals: u32,
+    pub(crate) competitive_pairs: u32,
     /// Groups of three actors that use private rooms.
-    pub(crate) parties: u32,
+    pub(crate) private_rooms: u32,
     /// Spectators of other players' battles.
-    pub(crate) watchers: u32,
+    pub(crate) spectators: u32,
 }
 
 /// One in this many players acts as a newer client, which names a rule set.
-const NEWEST_EVERY: u32 = 4;
+const NEWER_CLIENT_EVERY: u32 = 4;
 
-impl Default for Crowd {
+impl Default for WorkloadMix {
     fn default() -> Self {
-        Self { rivals: 1, parties: 1, watchers: 1, ..Self::OF_OLD }
+        Self { competitive_pairs: 1, private_rooms: 1, spectators: 1, ..Self::LEGACY }
     }
 }
 
-impl Crowd {
+impl WorkloadMix {
     /// Workload that uses only the features of legacy clients.
-    pub(crate) const OF_OLD: Self = Self {
+    pub(crate) const LEGACY: Self = Self {
         fighters: 8,
         npm: 2,
         probes: 1,
-        tokens: 3,
-        names: 1,
-        late: 1,
-        rivals: 0,
-        parties: 0,
-        watchers: 0,
+        token_clients: 3,
+        rename_groups: 1,
+        late_retriers: 1,
+        competitive_pairs: 0,
+        private_rooms: 0,
+        spectators: 0,
     };
 }
 
 /// Context shared by all actors.
 #[derive(Clone)]
-pub(crate) struct World {
+pub(crate) struct WorkloadContext {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) history: Arc<History>,
     pub(crate) seed: u64,
     stopping: watch::Receiver<bool>,
-    matches: Arc<Mutex<Matches>>,
+    matches: Arc<Mutex<MatchStats>>,
 }
 
 /// Match notifications that the players have received.
 #[derive(Default)]
-struct Matches {
+struct MatchStats {
     /// Number of notifications.
-    told: usize,
+    count: usize,
     /// Room of the latest match.
     last: Option<String>,
 }
 
-impl World {
+impl WorkloadContext {
     /// Creates a context. Its actors run until the returned sender is set to true.
     pub(crate) fn new(cluster: Arc<Cluster>, seed: u64) -> (Self, watch::Sender<bool>) {
         let (stop, stopping) = watch::channel(false);
@@ -113,14 +113,14 @@ impl World {
     }
 
     /// Returns the number of match notifications so far.
-    fn matched(&self) -> usize {
-        self.matches.lock().told
+    fn match_count(&self) -> usize {
+        self.matches.lock().count
     }
 
     /// Records that a player was matched into this room.
-    fn is_matched(&self, room: &str) {
+    fn record_match(&self, room: &str) {
         let mut matches = self.matches.lock();
-        matches.told += 1;
+        matches.count += 1;
         matches.last = Some(room.to_owned());
     }
 
@@ -130,13 +130,13 @@ impl World {
     }
 
     /// Sleeps for the given time, or until the run is stopping.
-    pub(crate) async fn rest(&self, time: Duration) {
+    pub(crate) async fn sleep(&self, time: Duration) {
         let mut stopping = self.stopping.clone();
         let _ = tokio::time::timeout(time, stopping.wait_for(|stopping| *stopping)).await;
     }
 
     /// Returns the actor's own RNG stream.
-    pub(crate) fn rng(&self, actor: Actor) -> ChaCha8Rng {
+    pub(crate) fn rng(&self, actor: ActorId) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         // Lower stream numbers are reserved for the fault plan.
         rng.set_stream(1_000 + u64::from(actor));
@@ -145,48 +145,59 @@ impl World {
 }
 
 /// Starts all actors. They finish soon after the context is stopped.
-pub(crate) fn start(world: &World, crowd: Crowd, temper: Temper, npm: Option<&Npm>) -> JoinSet<()> {
+pub(crate) fn start(
+    world: &WorkloadContext,
+    mix: WorkloadMix,
+    behaviour: ClientBehaviour,
+    npm: Option<&NpmClient>,
+) -> JoinSet<()> {
     let mut actors = JoinSet::new();
     // Scripted games define their own rule sets, private rooms and spectating.
-    let has_rule_sets = world.cluster.make.games.is_empty();
-    for number in 0..crowd.fighters {
-        let npm = npm.filter(|_| number < crowd.npm).cloned();
-        let is_newest = number % NEWEST_EVERY == 1 && has_rule_sets;
-        let rule_set = Some(CASUAL).filter(|_| is_newest);
-        let hand = Hand { npm, rule_set, ..Hand::new(world, 100 + number) };
-        actors.spawn(fighter::go_on(hand, temper));
+    let has_rule_sets = world.cluster.spec.games.is_empty();
+    for number in 0..mix.fighters {
+        let npm = npm.filter(|_| number < mix.npm).cloned();
+        let is_newer_client = number % NEWER_CLIENT_EVERY == 1 && has_rule_sets;
+        let rule_set = Some(CASUAL).filter(|_| is_newer_client);
+        let client = TestClient { npm, rule_set, ..TestClient::new(world, 100 + number) };
+        actors.spawn(fighter::run(client, behaviour));
     }
     for at in world.cluster.all() {
-        for number in 0..crowd.probes {
-            let actor = 200 + u32::try_from(at).unwrap_or_default() * crowd.probes + number;
-            actors.spawn(guests::probe(Hand::new(world, actor), at));
+        for number in 0..mix.probes {
+            let actor = 200 + u32::try_from(at).unwrap_or_default() * mix.probes + number;
+            actors.spawn(guests::probe(TestClient::new(world, actor), at));
         }
     }
-    for number in 0..crowd.tokens {
-        actors.spawn(tokens::go_on(Hand::new(world, 300 + number)));
+    for number in 0..mix.token_clients {
+        actors.spawn(tokens::run(TestClient::new(world, 300 + number)));
     }
-    for number in 0..crowd.late {
-        actors.spawn(late::go_on(Hand::new(world, 500 + number)));
+    for number in 0..mix.late_retriers {
+        actors.spawn(late_retries::run(TestClient::new(world, 500 + number)));
     }
-    for number in 0..crowd.names {
-        actors.spawn(names::go_on(world.clone(), 400 + 10 * number));
+    for number in 0..mix.rename_groups {
+        actors.spawn(names::run(world.clone(), 400 + 10 * number));
     }
     if has_rule_sets {
-        start_newest(world, crowd, temper, &mut actors);
+        start_newer_clients(world, mix, behaviour, &mut actors);
     }
     actors
 }
 
 /// Starts the actors that use features only newer clients have.
-fn start_newest(world: &World, crowd: Crowd, temper: Temper, actors: &mut JoinSet<()>) {
-    for number in 0..2 * crowd.rivals {
-        let hand = Hand { rule_set: Some(COMPETITIVE), ..Hand::new(world, 150 + number) };
-        actors.spawn(fighter::go_on(hand, temper));
+fn start_newer_clients(
+    world: &WorkloadContext,
+    mix: WorkloadMix,
+    behaviour: ClientBehaviour,
+    actors: &mut JoinSet<()>,
+) {
+    for number in 0..2 * mix.competitive_pairs {
+        let client =
+            TestClient { rule_set: Some(COMPETITIVE), ..TestClient::new(world, 150 + number) };
+        actors.spawn(fighter::run(client, behaviour));
     }
-    for number in 0..crowd.parties {
-        actors.spawn(party::go_on(world.clone(), temper, 700 + 10 * number));
+    for number in 0..mix.private_rooms {
+        actors.spawn(private_room::run(world.clone(), behaviour, 700 + 10 * number));
     }
-    for number in 0..crowd.watchers {
-        actors.spawn(watcher::go_on(Hand::new(world, 800 + number)));
+    for number in 0..mix.spectators {
+        actors.spawn(watcher::run(TestClient::new(world, 800 + number)));
     }
 }

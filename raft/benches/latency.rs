@@ -32,9 +32,9 @@ async fn run() -> Result<(), Box<dyn std::error::Error>> {
         let seconds = start.elapsed().as_secs_f64();
         let entries = (cluster.status().last_log - entries).max(1);
         times.sort_unstable();
-        let at = |share: f64| times[((times.len() - 1) as f64 * share) as usize].as_micros();
-        let (rate, shared) = (times.len() as f64 / seconds, times.len() as f64 / entries as f64);
-        println!("{callers:7}  {rate:10.0}  {:6}  {:6}  {shared:14.1}", at(0.5), at(0.99));
+        let at = |quantile: f64| times[((times.len() - 1) as f64 * quantile) as usize].as_micros();
+        let (rate, per_entry) = (times.len() as f64 / seconds, times.len() as f64 / entries as f64);
+        println!("{callers:7}  {rate:10.0}  {:6}  {:6}  {per_entry:14.1}", at(0.5), at(0.99));
     }
     cluster.shutdown().await;
     Ok(())
@@ -45,15 +45,16 @@ async fn measure(
     callers: usize,
     commands: usize,
 ) -> Result<Vec<Duration>, Box<dyn std::error::Error>> {
-    let left = Arc::new(AtomicUsize::new(commands));
+    let remaining = Arc::new(AtomicUsize::new(commands));
     let tasks = (0..callers).map(|_| {
-        let (cluster, left) = (cluster.clone(), Arc::clone(&left));
+        let (cluster, remaining) = (cluster.clone(), Arc::clone(&remaining));
         tokio::spawn(async move {
             let player = PlayerId(NanoId::from_entropy(&[1; 32]));
             let session = SessionKey { player, session: "bench".parse().expect("a session id") };
             let mut times = Vec::new();
-            let take =
-                || left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1));
+            let take = || {
+                remaining.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1))
+            };
             while take().is_ok() {
                 let start = Instant::now();
                 cluster.propose(LeaveQueue { session: session.clone() }, None).await?;

@@ -26,10 +26,10 @@ use serverv2_storage::StorageError;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
-pub(crate) use self::reader::Reader;
-use crate::disk::pieces::{Outgoing, Part};
+pub(crate) use self::reader::BackupReader;
 use crate::disk::stores::Stores;
-use crate::node::Node;
+use crate::disk::transfer::{OutgoingSnapshot, SnapshotPart};
+use crate::node::SimNode;
 use crate::types::codec::{self, StoredLogId};
 use crate::types::{LogId, SnapshotMeta};
 
@@ -37,19 +37,19 @@ const MAGIC: &[u8; 8] = b"SV2BACKP";
 /// Format version that this build writes, and the newest that it reads.
 pub const FORMAT: u32 = 1;
 /// Maximum size of a backup's metadata.
-const ABOUT_BYTES_MAX: u32 = 64 * 1024;
+const METADATA_BYTES_MAX: u32 = 64 * 1024;
 /// Maximum size of a chunk.
-const PIECE_BYTES_MAX: u32 = 8 * 1024 * 1024;
+const CHUNK_BYTES_MAX: u32 = 8 * 1024 * 1024;
 /// Timeout for taking a checkpoint and for another reader to finish.
-const BEGIN_PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Delay between attempts to start a backup.
-const BEGIN_PAUSE: Duration = Duration::from_millis(50);
+const START_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Delay before a checkpoint is requested again.
-const CHECKPOINT_PAUSE: Duration = Duration::from_secs(2);
+const CHECKPOINT_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Metadata of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BackupAbout {
+pub struct BackupMetadata {
     /// The cluster's name.
     pub cluster_name: String,
     /// The cluster's id.
@@ -72,7 +72,7 @@ pub struct BackupAbout {
     pub(crate) machine_bytes: u64,
 }
 
-impl BackupAbout {
+impl BackupMetadata {
     pub(crate) fn last(&self) -> LogId {
         StoredLogId::new(self.term, self.leader, self.index).into()
     }
@@ -85,7 +85,9 @@ pub enum BackupError {
     #[error("the node is shutting down: use another node")]
     Stopped,
     /// A peer is receiving a snapshot, or the disk is too slow. Try again.
-    #[error("another snapshot transfer or backup is in progress, or the disk is slow: try again later")]
+    #[error(
+        "another snapshot transfer or backup is in progress, or the disk is slow: try again later"
+    )]
     Busy,
     /// The stored state could not be read or is corrupt.
     #[error(transparent)]
@@ -95,47 +97,48 @@ pub enum BackupError {
 /// A backup in progress, which yields the bytes of its file in order.
 pub struct Backup {
     /// The backup's metadata.
-    pub about: BackupAbout,
+    pub metadata: BackupMetadata,
     head: Option<Vec<u8>>,
-    parts: mpsc::Receiver<Result<Part, StorageError>>,
+    parts: mpsc::Receiver<Result<SnapshotPart, StorageError>>,
     ended: bool,
 }
 
 impl Backup {
     /// Starts a backup of everything that this node has applied.
-    pub(crate) async fn begin(node: Arc<Node>) -> Result<Self, BackupError> {
-        let deadline = Instant::now() + BEGIN_PATIENCE;
+    pub(crate) async fn start(node: Arc<SimNode>) -> Result<Self, BackupError> {
+        let deadline = Instant::now() + START_TIMEOUT;
         // Run on the consensus runtime, whose timers openraft uses.
         let handle = node.handle.clone();
-        let beginning = handle.spawn(async move { Self::begin_by(&node, deadline).await });
-        beginning.await.map_err(|_| BackupError::Stopped)?
+        let starting =
+            handle.spawn(async move { Self::start_with_deadline(&node, deadline).await });
+        starting.await.map_err(|_| BackupError::Stopped)?
     }
 
-    async fn begin_by(node: &Node, deadline: Instant) -> Result<Self, BackupError> {
+    async fn start_with_deadline(node: &SimNode, deadline: Instant) -> Result<Self, BackupError> {
         let stores = node.stores.upgrade().ok_or(BackupError::Stopped)?;
         let wanted = node.replica.read().applied.map_or(0, |applied| applied.index);
-        let mut asked: Option<Instant> = None;
+        let mut requested_at: Option<Instant> = None;
         loop {
             if stores.snapshots.position() >= wanted {
-                if let Some((meta, outgoing)) = read(&stores)? {
-                    return Ok(Self::of(node, &meta, outgoing));
+                if let Some((meta, outgoing)) = open_snapshot(&stores)? {
+                    return Ok(Self::new(node, &meta, outgoing));
                 }
-            } else if asked.is_none_or(|at| at.elapsed() > CHECKPOINT_PAUSE) {
-                asked = Some(Instant::now());
+            } else if requested_at.is_none_or(|at| at.elapsed() > CHECKPOINT_RETRY_DELAY) {
+                requested_at = Some(Instant::now());
                 node.raft.trigger().snapshot().await.map_err(|_| BackupError::Stopped)?;
             }
             if Instant::now() > deadline {
                 return Err(BackupError::Busy);
             }
-            sleep(BEGIN_PAUSE).await;
+            sleep(START_RETRY_DELAY).await;
         }
     }
 
-    fn of(node: &Node, meta: &SnapshotMeta, outgoing: Outgoing) -> Self {
+    fn new(node: &SimNode, meta: &SnapshotMeta, outgoing: OutgoingSnapshot) -> Self {
         let last = meta.last_log_id;
         let member = meta.last_membership.membership().nodes().next();
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let about = BackupAbout {
+        let metadata = BackupMetadata {
             cluster_name: node.cluster_name.clone(),
             cluster: member.map(|(_, member)| member.cluster).unwrap_or_default(),
             node: node.id().0,
@@ -143,14 +146,14 @@ impl Backup {
             leader: last.map_or(0, |last| last.leader_id.node_id),
             index: last.map_or(0, |last| last.index),
             // This is an upper bound: the state may be slightly older and at a lower level.
-            level: node.levels().in_force,
+            level: node.levels().active,
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
             build: env!("CARGO_PKG_VERSION").to_owned(),
             machine_bytes: outgoing.head.machine_bytes,
         };
-        let head = Some(head(&about));
-        tracing::info!(raft.index = about.index, "creating a backup");
-        Self { about, head, parts: outgoing.parts, ended: false }
+        let head = Some(head(&metadata));
+        tracing::info!(raft.index = metadata.index, "creating a backup");
+        Self { metadata, head, parts: outgoing.parts, ended: false }
     }
 
     /// Returns the next bytes of the file, or `None` at the end. After an error, the file is unusable.
@@ -165,23 +168,25 @@ impl Backup {
         let part = part.unwrap_or_else(|| {
             Err(StorageError::Stopped("reading the state stopped before the end".to_owned()))
         });
-        self.ended = !matches!(part, Ok(Part::Piece(_)));
+        self.ended = !matches!(part, Ok(SnapshotPart::Chunk(_)));
         Some(part.map(|part| match part {
-            Part::Piece(bytes) => piece(&bytes),
-            Part::End { crc, records } => end(crc, records),
+            SnapshotPart::Chunk(bytes) => encode_chunk(&bytes),
+            SnapshotPart::End { crc, records } => encode_trailer(crc, records),
         }))
     }
 }
 
 /// Opens the current snapshot for reading. Returns `None` if it is not available now.
-fn read(stores: &Arc<Stores>) -> Result<Option<(SnapshotMeta, Outgoing)>, StorageError> {
+fn open_snapshot(
+    stores: &Arc<Stores>,
+) -> Result<Option<(SnapshotMeta, OutgoingSnapshot)>, StorageError> {
     let Some(file) = stores.snapshots.current() else { return Ok(None) };
     let meta = codec::decode_snapshot_meta(file.meta()).map_err(StorageError::Corrupt)?;
     let position = meta.last_log_id.map_or(0, |last| last.index);
-    match Outgoing::read(stores, &file, position) {
+    match OutgoingSnapshot::read(stores, &file, position) {
         Ok(outgoing) => Ok(Some((meta, outgoing))),
-        Err(StorageError::Stopped(why)) => {
-            tracing::debug!(why, "cannot start the backup yet");
+        Err(StorageError::Stopped(reason)) => {
+            tracing::debug!(why = reason, "cannot start the backup yet");
             Ok(None)
         }
         Err(error) => Err(error),
@@ -189,18 +194,18 @@ fn read(stores: &Arc<Stores>) -> Result<Option<(SnapshotMeta, Outgoing)>, Storag
 }
 
 /// Encodes the file header.
-fn head(about: &BackupAbout) -> Vec<u8> {
+fn head(metadata: &BackupMetadata) -> Vec<u8> {
     let mut bytes = [&MAGIC[..], &FORMAT.to_be_bytes()].concat();
-    bytes.extend_from_slice(&piece(&codec::encode(about)));
+    bytes.extend_from_slice(&encode_chunk(&codec::encode(metadata)));
     bytes
 }
 
-fn piece(bytes: &[u8]) -> Vec<u8> {
+fn encode_chunk(bytes: &[u8]) -> Vec<u8> {
     let length = u32::try_from(bytes.len()).expect("chunk sizes are bounded");
     [&length.to_be_bytes()[..], &crc32fast::hash(bytes).to_be_bytes(), bytes].concat()
 }
 
-fn end(crc: u32, records: u64) -> Vec<u8> {
+fn encode_trailer(crc: u32, records: u64) -> Vec<u8> {
     [&0u32.to_be_bytes()[..], &crc.to_be_bytes(), &records.to_be_bytes()].concat()
 }
 

@@ -14,26 +14,26 @@ use tokio::time::Instant;
 
 use crate::backup::{Backup, BackupError};
 use crate::consensus::reads::applied_by;
-use crate::consensus::{look, succession};
-use crate::ground;
-use crate::node::upgrade::{Levels, UpgradeError};
-use crate::node::{Node, NodeConfig};
+use crate::consensus::{failover, status};
+use crate::environment;
+use crate::node::upgrade::{FeatureLevels, UpgradeError};
+use crate::node::{NodeConfig, SimNode};
 use crate::state::feed::{EffectFeed, FeedGate};
-use crate::state::figures::Figures;
-use crate::state::requests::Hold;
-use crate::transport::notices::Listener;
-use crate::types::answer::{Answer, Committed, Stamped};
+use crate::state::metrics::ConsensusMetrics;
+use crate::state::requests::RequestGuard;
+use crate::transport::notices::NoticeHandler;
 use crate::types::error::{ProposeError, StartError, StopReason};
-use crate::types::members::{Change, Changed, MembersView, Unchanged};
-use crate::types::status::Status;
+use crate::types::members::{ChangeApplied, ChangeError, MembersView, MembershipChange};
+use crate::types::outcome::{CommandOutcome, Committed, Stamped};
+use crate::types::status::NodeStatus;
 
 /// Delay before a draining node retries `DrainNode`.
-const DRAIN_AGAIN: Duration = Duration::from_millis(100);
+const DRAIN_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// This node's handle to the cluster; cheap to clone. Dropping the last handle stops the node as if it had been killed,
 /// without losing anything that was acknowledged.
 #[derive(Clone)]
-pub struct Cluster(Arc<Node>);
+pub struct Cluster(Arc<SimNode>);
 
 impl Cluster {
     /// Opens the data directory, recovers, finds or becomes the leader, and announces this process. The effect feed
@@ -41,18 +41,18 @@ impl Cluster {
     pub fn start(config: NodeConfig) -> BoxFuture<'static, Result<(Self, EffectFeed), StartError>> {
         // Boxed because an `async fn` would be compiled, together with all of openraft, in every calling crate.
         Box::pin(async move {
-            let (node, gate) = Node::start(&config).await?;
-            Self::join_in(config, node, &gate).await
+            let (node, gate) = SimNode::start(&config).await?;
+            Self::join(config, node, &gate).await
         })
     }
 
     /// Joins the cluster once the node is running.
-    pub(crate) async fn join_in(
+    pub(crate) async fn join(
         config: NodeConfig,
-        node: Node,
+        node: SimNode,
         gate: &FeedGate,
     ) -> Result<(Self, EffectFeed), StartError> {
-        let (node, feed) = node.join_in(config, gate).await?;
+        let (node, feed) = node.finish_startup(config, gate).await?;
         Ok((Self(node), feed))
     }
 
@@ -74,12 +74,12 @@ impl Cluster {
 
     /// Keeps a request's reply cached (`Machine::answered`) while the returned guard lives. A caller that gets the
     /// result only from the effect feed can then read it from the state if the feed has a gap.
-    pub fn hold(&self, request: RequestId) -> Hold {
+    pub fn hold(&self, request: RequestId) -> RequestGuard {
         self.0.requests.claim(request)
     }
 
     /// Releases a request id that will not be submitted.
-    pub fn forget(&self, request: RequestId) {
+    pub fn release_request(&self, request: RequestId) {
         self.0.requests.forget(request);
     }
 
@@ -92,19 +92,19 @@ impl Cluster {
         request: RequestId,
         command: Command,
         key: Option<ScopedKey>,
-    ) -> Result<Answer, ProposeError> {
+    ) -> Result<CommandOutcome, ProposeError> {
         self.0.submit(request, command, key).await
     }
 
     /// Like [`Self::submit`], with an explicit deadline.
-    pub async fn submit_by(
+    pub async fn submit_with_deadline(
         &self,
         deadline: Instant,
         request: RequestId,
         command: Command,
         key: Option<ScopedKey>,
-    ) -> Result<Answer, ProposeError> {
-        self.0.submit_by(deadline, request, command, key).await
+    ) -> Result<CommandOutcome, ProposeError> {
+        self.0.submit_with_deadline(deadline, request, command, key).await
     }
 
     /// Proposes a command with a new request id and returns its typed reply.
@@ -127,7 +127,7 @@ impl Cluster {
         read: impl FnOnce(&Machine, &dyn Records) -> T,
     ) -> Result<Stamped<T>, ProposeError> {
         // Run on the consensus runtime, whose timers openraft uses.
-        let confirmed = self.0.handle.spawn(self.0.certainty.clone().ask());
+        let confirmed = self.0.handle.spawn(self.0.freshness.clone().check());
         let abort = confirmed.abort_handle();
         match tokio::time::timeout(self.0.propose_deadline, confirmed).await {
             Ok(Ok(true)) => Ok(self.read(read)),
@@ -142,34 +142,34 @@ impl Cluster {
     /// Returns the maximum staleness of this node's state: everything acknowledged by any node longer ago is applied
     /// here. It grows while no quorum is reachable. Returns `None` if no bound is known yet, or if this process is
     /// leaving and other nodes no longer wait for it.
-    pub fn uncertainty(&self) -> Option<Duration> {
-        if self.0.leaving.load(Ordering::Acquire) { None } else { self.0.certainty.age() }
+    pub fn staleness(&self) -> Option<Duration> {
+        if self.0.leaving.load(Ordering::Acquire) { None } else { self.0.freshness.age() }
     }
 
-    /// Waits up to two seconds for the staleness to drop below [`SURE_FOR`](crate::SURE_FOR). Returns `false`
+    /// Waits up to two seconds for the staleness to drop below [`STALENESS_MAX`](crate::STALENESS_MAX). Returns `false`
     /// immediately if other callers have already waited that long without success.
-    pub async fn becomes_sure(&self) -> bool {
-        self.uncertainty().is_some() && self.0.certainty.regained().await
+    pub async fn wait_until_fresh(&self) -> bool {
+        self.staleness().is_some() && self.0.freshness.wait_until_fresh().await
     }
 
     /// Waits until every live node has applied this index, which this node must already have applied. Returns `false`
-    /// if any node does not confirm within `patience`.
-    pub async fn applied_everywhere(&self, index: u64, patience: Duration) -> bool {
-        let others = self.others();
-        let asked = others.len();
-        let asking = applied_by(self.0.peers.clone(), others, index, patience);
-        let applied = self.0.handle.spawn(asking).await;
-        applied.is_ok_and(|applied| applied.len() == asked)
+    /// if any node does not confirm within `timeout`.
+    pub async fn applied_everywhere(&self, index: u64, timeout: Duration) -> bool {
+        let other_live_nodes = self.other_live_nodes();
+        let expected = other_live_nodes.len();
+        let waiting = applied_by(self.0.peers.clone(), other_live_nodes, index, timeout);
+        let applied = self.0.handle.spawn(waiting).await;
+        applied.is_ok_and(|applied| applied.len() == expected)
     }
 
     /// Registers the listener for notices that other nodes send with [`tell`](Self::tell). Returns `false` if one is
     /// already registered.
-    pub fn listen(&self, listener: Listener) -> bool {
-        self.0.notices.listen(listener)
+    pub fn listen(&self, listener: NoticeHandler) -> bool {
+        self.0.notices.set_handler(listener)
     }
 
     /// Returns the other live nodes.
-    pub fn others(&self) -> Vec<NodeId> {
+    pub fn other_live_nodes(&self) -> Vec<NodeId> {
         let me = self.node();
         self.read(|machine, _| {
             let live = machine.nodes().filter(|node| node.live && node.id != me);
@@ -179,21 +179,21 @@ impl Cluster {
     }
 
     /// Sends a notice to these nodes concurrently, bypassing the Raft log, and returns the replies received within
-    /// `patience`. Delivery is not guaranteed, and a node that did not reply may still have received it.
-    pub async fn tell(
+    /// `timeout`. Delivery is not guaranteed, and a node that did not reply may still have received it.
+    pub async fn send_notice(
         &self,
         to: Vec<NodeId>,
         notice: Vec<u8>,
-        patience: Duration,
+        timeout: Duration,
     ) -> BTreeMap<NodeId, Vec<u8>> {
         let node = self.0.clone();
-        let telling = async move {
+        let sending = async move {
             match &node.peers {
-                Some(peers) => node.notices.tell(peers, &to, &notice, patience).await,
+                Some(peers) => node.notices.broadcast(peers, &to, &notice, timeout).await,
                 None => BTreeMap::new(),
             }
         };
-        self.0.handle.spawn(telling).await.unwrap_or_default()
+        self.0.handle.spawn(sending).await.unwrap_or_default()
     }
 
     /// Returns the cluster's unique id, generated randomly when the cluster was formed.
@@ -206,52 +206,53 @@ impl Cluster {
 
     /// Returns this node's estimate of the current log time.
     pub fn log_time(&self) -> LogTime {
-        self.0.clock.read(ground::now())
+        self.0.clock.read(environment::now())
     }
 
     /// Returns this node's view of the cluster.
-    pub fn status(&self) -> Status {
+    pub fn status(&self) -> NodeStatus {
         let node = &self.0;
         let applied = self.read(|_, _| ()).index;
         let started = node.is_started() && !node.is_removed();
-        look::status(&node.raft, applied, self.node(), self.incarnation(), started)
+        status::status(&node.raft, applied, self.node(), self.incarnation(), started)
     }
 
     /// Returns this process's metrics since it started.
-    pub fn figures(&self) -> Figures {
+    pub fn metrics(&self) -> ConsensusMetrics {
         self.0.counters.read()
     }
 
     /// Transfers leadership to another node if this one is the leader. Returns the new leader, or `None` if no other
-    /// node leads within `patience`.
-    pub async fn hand_over(&self, patience: Duration) -> Option<NodeId> {
+    /// node leads within `timeout`.
+    pub async fn transfer_leadership(&self, timeout: Duration) -> Option<NodeId> {
         let (raft, own) = (self.0.raft.clone(), self.node().0);
-        let handing = async move { succession::hand_over(&raft, own, None, patience).await };
+        let transferring =
+            async move { failover::transfer_leadership(&raft, own, None, timeout).await };
         // Run on the consensus runtime, whose timers openraft uses.
-        self.0.handle.spawn(handing).await.ok().flatten().map(NodeId)
+        self.0.handle.spawn(transferring).await.ok().flatten().map(NodeId)
     }
 
     /// Announces that this process is about to stop. It stops coordinating battles but otherwise keeps working. Returns
-    /// `false` if the command is not committed within `patience`. It is retried until then, because the cluster may
+    /// `false` if the command is not committed within `timeout`. It is retried until then, because the cluster may
     /// briefly have no leader or may not have reached the required feature level yet.
-    pub async fn drain(&self, patience: Duration) -> bool {
+    pub async fn drain(&self, timeout: Duration) -> bool {
         let (node, incarnation) = (self.node(), self.incarnation());
         let drained = async {
             while self.propose(DrainNode { node, incarnation }, None).await.is_err() {
-                tokio::time::sleep(DRAIN_AGAIN).await;
+                tokio::time::sleep(DRAIN_RETRY_DELAY).await;
             }
         };
-        tokio::time::timeout(patience, drained).await.is_ok()
+        tokio::time::timeout(timeout, drained).await.is_ok()
     }
 
     /// Marks this process dead immediately, so that other nodes take over its work. No further commands can be proposed
-    /// here. Returns `false` if this is not confirmed within `patience`; the process is then marked dead once it stops
+    /// here. Returns `false` if this is not confirmed within `timeout`; the process is then marked dead once it stops
     /// responding.
-    pub async fn leave(&self, grace_ms: u64, patience: Duration) -> bool {
+    pub async fn leave(&self, grace_ms: u64, timeout: Duration) -> bool {
         self.0.leaving.store(true, Ordering::Release);
         let (node, incarnation) = (self.node(), self.incarnation());
         let gone = self.propose(NodeGone { node, incarnation, grace_ms }, None);
-        matches!(tokio::time::timeout(patience, gone).await, Ok(Ok(_)))
+        matches!(tokio::time::timeout(timeout, gone).await, Ok(Ok(_)))
     }
 
     /// Returns whether the cluster has, or is configured to have, other nodes.
@@ -260,8 +261,12 @@ impl Cluster {
     }
 
     /// Changes the membership through the current leader, with a timeout.
-    pub async fn change(&self, change: Change, patience: Duration) -> Result<Changed, Unchanged> {
-        self.0.change(change, patience).await
+    pub async fn change(
+        &self,
+        change: MembershipChange,
+        timeout: Duration,
+    ) -> Result<ChangeApplied, ChangeError> {
+        self.0.change(change, timeout).await
     }
 
     /// Returns the cluster's members as seen by the leader, or else by this node.
@@ -275,7 +280,7 @@ impl Cluster {
     }
 
     /// Returns the feature levels known to this node.
-    pub fn levels(&self) -> Levels {
+    pub fn levels(&self) -> FeatureLevels {
         self.0.levels()
     }
 
@@ -291,7 +296,7 @@ impl Cluster {
 
     /// Starts a backup of everything that this node has applied.
     pub async fn backup(&self) -> Result<Backup, BackupError> {
-        Backup::begin(self.0.clone()).await
+        Backup::start(self.0.clone()).await
     }
 
     /// Waits until the node has stopped and returns the reason. Unless the stop was requested, the process must exit

@@ -5,16 +5,16 @@
 //! the Raft log is purged, and `look.rs` reports the status.
 
 pub(crate) mod batcher;
-mod convoy;
+pub(crate) mod detached;
+pub(crate) mod failover;
 pub(crate) mod forward;
-pub(crate) mod look;
 pub(crate) mod network;
-pub(crate) mod pace;
 pub(crate) mod reads;
 pub(crate) mod snapshots;
 pub(crate) mod stamp;
-pub(crate) mod succession;
-pub(crate) mod whole;
+pub(crate) mod status;
+mod throttle;
+pub(crate) mod timers;
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::disk::Disk;
 use crate::disk::log::LogAdapter;
 use crate::disk::state_machine::StateMachine;
 use crate::state::Replica;
-use crate::state::applier::Work;
+use crate::state::applier::ApplierWork;
 use crate::types::TypeConfig;
 
 /// Handle to the running openraft instance.
@@ -40,12 +40,12 @@ pub(crate) async fn start(
     config: Config,
     network: Network,
     replica: Replica,
-    applier: mpsc::Sender<Work>,
+    applier: mpsc::Sender<ApplierWork>,
 ) -> Result<Raft, Fatal<TypeConfig>> {
     let config = Arc::new(config);
     let state_machine = StateMachine::new(replica.clone(), applier, disk.clone());
     match disk {
-        Disk::Folder(stores) => {
+        Disk::Dir(stores) => {
             let log = LogAdapter::new(Arc::clone(stores), replica);
             // All of openraft is compiled once per log type, so simulation builds leave out the unused on-disk log.
             #[cfg(feature = "simulation")]

@@ -5,11 +5,11 @@ pub(crate) mod checkpoint;
 #[cfg(test)]
 pub(crate) mod conformance;
 pub(crate) mod log;
-pub(crate) mod pieces;
 #[cfg(feature = "simulation")]
 pub(crate) mod simulated;
 pub(crate) mod state_machine;
 pub(crate) mod stores;
+pub(crate) mod transfer;
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -18,20 +18,20 @@ use serverv2_storage::{SnapshotFile, StorageError};
 use tokio::sync::mpsc;
 
 use self::stores::Stores;
-use crate::state::applier::{Applier, Work};
-use crate::state::figures::Counters;
-use crate::state::records::{Broken, OverlayRecords};
+use crate::state::applier::{Applier, ApplierWork};
+use crate::state::metrics::Counters;
+use crate::state::records::{OverlayRecords, ReadFailure};
 
 /// A node's storage. Clones share it.
 #[derive(Clone)]
 pub(crate) enum Disk {
-    Folder(Arc<Stores>),
+    Dir(Arc<Stores>),
     #[cfg(feature = "simulation")]
     Simulated(simulated::Disk),
 }
 
 /// A snapshot in storage.
-pub(crate) enum Shot {
+pub(crate) enum DiskSnapshot {
     File(SnapshotFile),
     #[cfg(feature = "simulation")]
     Simulated(simulated::Image),
@@ -41,7 +41,7 @@ impl Disk {
     /// Returns the number of times that the storage has been opened.
     pub(crate) fn boots(&self) -> u64 {
         match self {
-            Self::Folder(stores) => stores.boots(),
+            Self::Dir(stores) => stores.boots(),
             #[cfg(feature = "simulation")]
             Self::Simulated(disk) => disk.boots(),
         }
@@ -50,16 +50,16 @@ impl Disk {
     /// Returns the storage's unique id.
     pub(crate) fn id(&self) -> [u8; 16] {
         match self {
-            Self::Folder(stores) => stores.folder_id().0,
+            Self::Dir(stores) => stores.dir_id().0,
             #[cfg(feature = "simulation")]
             Self::Simulated(disk) => disk.id(),
         }
     }
 
     /// Returns the records as currently stored.
-    pub(crate) fn records(&self, broken: Arc<Broken>) -> OverlayRecords {
+    pub(crate) fn records(&self, broken: Arc<ReadFailure>) -> OverlayRecords {
         match self {
-            Self::Folder(stores) => OverlayRecords::on(stores.records.valid(), broken),
+            Self::Dir(stores) => OverlayRecords::with_base(stores.records.active(), broken),
             // A simulated disk's records are loaded with its snapshot.
             #[cfg(feature = "simulation")]
             Self::Simulated(_) => OverlayRecords::default(),
@@ -69,9 +69,9 @@ impl Disk {
     /// Creates the process's metrics counters, including those of the storage.
     pub(crate) fn counters(&self) -> Counters {
         match self {
-            Self::Folder(stores) => {
+            Self::Dir(stores) => {
                 let log = &stores.log;
-                Counters::with(Arc::clone(log.syncs()), Arc::clone(log.sizes()))
+                Counters::new(Arc::clone(log.syncs()), Arc::clone(log.sizes()))
             }
             #[cfg(feature = "simulation")]
             Self::Simulated(_) => Counters::default(),
@@ -81,31 +81,31 @@ impl Disk {
     /// Returns a weak reference to the data directory's stores, which does not keep it open.
     pub(crate) fn stores(&self) -> Weak<Stores> {
         match self {
-            Self::Folder(stores) => Arc::downgrade(stores),
+            Self::Dir(stores) => Arc::downgrade(stores),
             #[cfg(feature = "simulation")]
             Self::Simulated(_) => Weak::new(),
         }
     }
 
     /// Starts the applier on its own thread, or as a task in the single-threaded simulation.
-    pub(crate) fn start_applier(&self, applier: Applier) -> io::Result<mpsc::Sender<Work>> {
+    pub(crate) fn start_applier(&self, applier: Applier) -> io::Result<mpsc::Sender<ApplierWork>> {
         match self {
-            Self::Folder(_) => applier.start(),
+            Self::Dir(_) => applier.start(),
             #[cfg(feature = "simulation")]
             Self::Simulated(disk) => Ok(disk.start_applier(applier)),
         }
     }
 }
 
-impl Shot {
+impl DiskSnapshot {
     /// Returns the snapshot's file.
     pub(crate) fn into_file(self) -> Result<SnapshotFile, StorageError> {
         match self {
             Self::File(file) => Ok(file),
             #[cfg(feature = "simulation")]
-            Self::Simulated(_) => {
-                Err(StorageError::Corrupt("the snapshot belongs to a different kind of disk".to_owned()))
-            }
+            Self::Simulated(_) => Err(StorageError::Corrupt(
+                "the snapshot belongs to a different kind of disk".to_owned(),
+            )),
         }
     }
 }

@@ -19,8 +19,8 @@ pub(crate) fn arm() {
 /// Called when an entry is committed, before any reply is sent. Aborts the process if a request has the configured
 /// client key.
 pub(crate) fn committed(entry: &Entry) {
-    fail_point!("committed", |doomed| {
-        if has_request(entry, doomed.as_deref()) {
+    fail_point!("committed", |target| {
+        if has_request(entry, target.as_deref()) {
             std::process::abort();
         }
     });
@@ -28,8 +28,8 @@ pub(crate) fn committed(entry: &Entry) {
 
 /// Called when openraft appends an entry. Panics in openraft's task if a request has the configured client key.
 pub(crate) fn appended(entry: &Entry) {
-    fail_point!("appended", |doomed| {
-        assert!(!has_request(entry, doomed.as_deref()), "consensus failpoint triggered");
+    fail_point!("appended", |target| {
+        assert!(!has_request(entry, target.as_deref()), "consensus failpoint triggered");
     });
 }
 
@@ -45,22 +45,22 @@ pub(crate) fn feed_is_full() -> bool {
 }
 
 /// Returns whether the node table should be treated as nearly full.
-pub(crate) fn nodes_are_crowded() -> bool {
+pub(crate) fn node_table_is_nearly_full() -> bool {
     fail_point!("crowded", |_| true);
     false
 }
 
 /// Returns the feature level of the older build that this process emulates, including what that build cannot decode or
 /// send. Set by the `SERVERV2_PRETEND_LEVEL` environment variable.
-pub(crate) fn pretended_level() -> Option<u32> {
-    static PRETENDED: OnceLock<Option<u32>> = OnceLock::new();
-    *PRETENDED.get_or_init(|| std::env::var("SERVERV2_PRETEND_LEVEL").ok()?.parse().ok())
+pub(crate) fn emulated_level() -> Option<u32> {
+    static EMULATED: OnceLock<Option<u32>> = OnceLock::new();
+    *EMULATED.get_or_init(|| std::env::var("SERVERV2_PRETEND_LEVEL").ok()?.parse().ok())
 }
 
 /// Called at each step of a recovery. Aborts the process at the configured step.
 pub(crate) fn recovery(step: &str) {
-    fail_point!("recovery", |doomed| {
-        if doomed.as_deref() == Some(step) {
+    fail_point!("recovery", |target| {
+        if target.as_deref() == Some(step) {
             std::process::abort();
         }
     });

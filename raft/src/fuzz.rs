@@ -12,7 +12,7 @@ use openraft::vote::leader_id_adv::LeaderId;
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use serverv2_machine::{
-    AppendInput, Clocks, Command, CreatePlayer, Entry, Floor, Incarnation, Input, JoinQueue,
+    AppendInput, Clocks, Command, CreatePlayer, DedupFloor, Entry, Incarnation, Input, JoinQueue,
     LogTime, NanoId, NodeId, PlayerId, Proposal, RequestId, RoomId, Seat, SessionKey, Tick,
     WallTime,
 };
@@ -26,36 +26,36 @@ enum Damage {
     Replace { at: usize, with: Vec<u8> },
     Insert { at: usize, bytes: Vec<u8> },
     Remove { at: usize, count: usize },
-    Cut { at: usize },
-    Continue { bytes: Vec<u8> },
+    Truncate { at: usize },
+    Append { bytes: Vec<u8> },
 }
 
 impl Damage {
-    fn do_to(&self, bytes: &mut Vec<u8>) {
-        let place = |at: usize| at % (bytes.len() + 1);
+    fn apply(&self, bytes: &mut Vec<u8>) {
+        let offset = |at: usize| at % (bytes.len() + 1);
         match self {
             Self::Flip { at, bit } => {
-                let at = place(*at);
+                let at = offset(*at);
                 if let Some(byte) = bytes.get_mut(at) {
                     *byte ^= 1 << bit;
                 }
             }
             Self::Replace { at, with } => {
-                let at = place(*at);
+                let at = offset(*at);
                 let end = (at + with.len()).min(bytes.len());
                 bytes.splice(at..end, with.iter().copied());
             }
             Self::Insert { at, bytes: more } => {
-                let at = place(*at);
+                let at = offset(*at);
                 bytes.splice(at..at, more.iter().copied());
             }
             Self::Remove { at, count } => {
-                let at = place(*at);
+                let at = offset(*at);
                 let end = (at + count).min(bytes.len());
                 bytes.drain(at..end);
             }
-            Self::Cut { at } => bytes.truncate(place(*at)),
-            Self::Continue { bytes: more } => bytes.extend_from_slice(more),
+            Self::Truncate { at } => bytes.truncate(offset(*at)),
+            Self::Append { bytes: more } => bytes.extend_from_slice(more),
         }
     }
 }
@@ -81,8 +81,8 @@ fn damage() -> impl Strategy<Value = Damage> {
         2 => (at(), few()).prop_map(|(at, bytes)| Damage::Insert { at, bytes }),
         1 => (at(), huge()).prop_map(|(at, bytes)| Damage::Insert { at, bytes }),
         1 => (at(), 1..40usize).prop_map(|(at, count)| Damage::Remove { at, count }),
-        1 => at().prop_map(|at| Damage::Cut { at }),
-        1 => few().prop_map(|bytes| Damage::Continue { bytes }),
+        1 => at().prop_map(|at| Damage::Truncate { at }),
+        1 => few().prop_map(|bytes| Damage::Append { bytes }),
     ]
 }
 
@@ -92,7 +92,7 @@ fn damages() -> impl Strategy<Value = Vec<Damage>> {
 }
 
 fn damaged(mut bytes: Vec<u8>, damages: &[Damage]) -> Vec<u8> {
-    damages.iter().for_each(|damage| damage.do_to(&mut bytes));
+    damages.iter().for_each(|damage| damage.apply(&mut bytes));
     bytes
 }
 
@@ -115,7 +115,7 @@ fn vote() -> impl Strategy<Value = Vote> {
 
 fn membership() -> impl Strategy<Value = Membership> {
     let member = (".{0,40}", any::<[u8; 16]>(), any::<[u8; 16]>())
-        .prop_map(|(address, folder, cluster)| Member { address, folder, cluster });
+        .prop_map(|(address, dir, cluster)| Member { address, dir, cluster });
     let nodes = btree_map(number(), member, 1..8);
     (nodes, vec(vec(any::<prop::sample::Index>(), 1..8), 1..3)).prop_map(|(nodes, picks)| {
         let ids: Vec<u64> = nodes.keys().copied().collect();
@@ -128,10 +128,8 @@ fn membership() -> impl Strategy<Value = Membership> {
 }
 
 fn batch() -> impl Strategy<Value = Entry> {
-    let floor = (number(), number(), number()).prop_map(|(node, incarnation, lowest_open)| Floor {
-        node: NodeId(node),
-        incarnation: Incarnation(incarnation),
-        lowest_open,
+    let floor = (number(), number(), number()).prop_map(|(node, incarnation, lowest_open)| {
+        DedupFloor { node: NodeId(node), incarnation: Incarnation(incarnation), lowest_open }
     });
     (vec(floor, 0..4), vec(proposal(), 0..5))
         .prop_map(|(floors, proposals)| Entry { floors, proposals })

@@ -17,16 +17,16 @@ use openraft::raft::{
 };
 use openraft::vote::leader_id_adv::LeaderId;
 use serverv2_machine::{
-    Entry, Floor, Incarnation, LogTime, NodeId, Proposal, RequestId, Tick, WallTime,
+    DedupFloor, Entry, Incarnation, LogTime, NodeId, Proposal, RequestId, Tick, WallTime,
 };
 use serverv2_storage::Record as _;
 
-use crate::disk::checkpoint::Head;
+use crate::disk::checkpoint::CheckpointHeader;
 use crate::transport::handshake;
-use crate::transport::message::{Request, Response};
+use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::types::codec::{self, LogRecord};
-use crate::types::members::{Change, Verdict};
-use crate::types::versions::Versions;
+use crate::types::members::{ChangeResponse, MembershipChange};
+use crate::types::versions::SupportedVersions;
 use crate::types::{
     Batch, LogEntry, LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote,
 };
@@ -42,7 +42,7 @@ fn vote() -> Vote {
 fn members() -> Membership {
     let member = |number: u8| Member {
         address: format!("10.0.0.{number}:18102"),
-        folder: [number; 16],
+        dir: [number; 16],
         cluster: [9; 16],
     };
     let nodes = (1..=3).map(|number| (u64::from(number), member(number)));
@@ -59,7 +59,7 @@ fn batch() -> Entry {
         seed: [11; 16],
         command: Tick.into(),
     };
-    let floor = Floor { node: NodeId(1), incarnation: Incarnation(1 << 20), lowest_open: 6 };
+    let floor = DedupFloor { node: NodeId(1), incarnation: Incarnation(1 << 20), lowest_open: 6 };
     Entry { floors: vec![floor], proposals: vec![proposal] }
 }
 
@@ -72,63 +72,69 @@ fn entries() -> Vec<LogEntry> {
     (70_000..).zip(payloads).map(|(index, payload)| LogEntry::new(id(index), payload)).collect()
 }
 
-fn head() -> Head {
-    Head { generation: 2, from: 69_000, machine_bytes: 1_000_000, changes: 3 }
+fn head() -> CheckpointHeader {
+    CheckpointHeader { generation: 2, from: 69_000, machine_bytes: 1_000_000, changes: 3 }
 }
 
-fn requests() -> Vec<(&'static str, Request)> {
-    let mut asks = VoteRequest::new(vote(), Some(id(70_000)));
-    asks.leadership_transfer = true;
+fn requests() -> Vec<(&'static str, PeerRequest)> {
+    let mut vote_request = VoteRequest::new(vote(), Some(id(70_000)));
+    vote_request.leadership_transfer = true;
     vec![
         (
             "request-append",
-            Request::Append(AppendEntriesRequest {
+            PeerRequest::Append(AppendEntriesRequest {
                 vote: vote(),
                 prev_log_id: Some(id(69_999)),
                 entries: entries(),
                 leader_commit: Some(id(69_998)),
             }),
         ),
-        ("request-vote", Request::Vote { trial: true, request: asks }),
-        ("request-forward", Request::Forward(batch())),
-        ("request-read-index", Request::ReadIndex),
-        ("request-snapshot", Request::Snapshot { vote: vote(), meta: vec![1, 2], head: head() }),
-        ("request-await-applied", Request::AwaitApplied(70_000)),
+        ("request-vote", PeerRequest::Vote { pre_vote: true, request: vote_request }),
+        ("request-forward", PeerRequest::Forward(batch())),
+        ("request-read-index", PeerRequest::ReadIndex),
+        (
+            "request-snapshot",
+            PeerRequest::Snapshot { vote: vote(), meta: vec![1, 2], head: head() },
+        ),
+        ("request-await-applied", PeerRequest::AwaitApplied(70_000)),
         (
             "request-transfer",
-            Request::Transfer(TransferLeaderRequest::new(vote(), 3, Some(id(70_000)))),
+            PeerRequest::Transfer(TransferLeaderRequest::new(vote(), 3, Some(id(70_000)))),
         ),
-        ("request-introduce", Request::Introduce(versions())),
-        ("request-members", Request::Members),
-        ("request-change", Request::Change { change: Change::Promote(4), patience_ms: 70_000 }),
-        ("request-notice", Request::Notice(vec![1, 2])),
+        ("request-introduce", PeerRequest::Introduce(versions())),
+        ("request-members", PeerRequest::Members),
+        (
+            "request-change",
+            PeerRequest::Change { change: MembershipChange::Promote(4), timeout_ms: 70_000 },
+        ),
+        ("request-notice", PeerRequest::Notice(vec![1, 2])),
     ]
 }
 
-fn versions() -> Versions {
-    Versions { protocol_min: 1, protocol_max: 2, level: 2, build: "0.1.0".to_owned() }
+fn versions() -> SupportedVersions {
+    SupportedVersions { protocol_min: 1, protocol_max: 2, level: 2, build: "0.1.0".to_owned() }
 }
 
-fn responses() -> Vec<(&'static str, Response)> {
+fn responses() -> Vec<(&'static str, PeerResponse)> {
     vec![
-        ("response-appended", Response::Append(AppendEntriesResponse::Success)),
+        ("response-appended", PeerResponse::Append(AppendEntriesResponse::Success)),
         (
             "response-appended-up-to",
-            Response::Append(AppendEntriesResponse::PartialSuccess(Some(id(70_000)))),
+            PeerResponse::Append(AppendEntriesResponse::PartialSuccess(Some(id(70_000)))),
         ),
-        ("response-conflict", Response::Append(AppendEntriesResponse::Conflict)),
-        ("response-higher-vote", Response::Append(AppendEntriesResponse::HigherVote(vote()))),
-        ("response-vote", Response::Vote(VoteResponse::new(vote(), Some(id(70_000)), true))),
-        ("response-forward", Response::Forward(Some(70_000))),
-        ("response-read-index", Response::ReadIndex(None)),
-        ("response-snapshot", Response::Snapshot(SnapshotResponse::new(vote()))),
-        ("response-failed", Response::Failed("why".to_owned())),
-        ("response-applied", Response::Applied(true)),
-        ("response-transferred", Response::Transferred(false)),
-        ("response-introduced", Response::Introduced(versions())),
-        ("response-refused", Response::Refused("why".to_owned())),
-        ("response-change", Response::Change(Verdict::NotLeading)),
-        ("response-noticed", Response::Noticed(Some(vec![1, 2]))),
+        ("response-conflict", PeerResponse::Append(AppendEntriesResponse::Conflict)),
+        ("response-higher-vote", PeerResponse::Append(AppendEntriesResponse::HigherVote(vote()))),
+        ("response-vote", PeerResponse::Vote(VoteResponse::new(vote(), Some(id(70_000)), true))),
+        ("response-forward", PeerResponse::Forward(Some(70_000))),
+        ("response-read-index", PeerResponse::ReadIndex(None)),
+        ("response-snapshot", PeerResponse::Snapshot(SnapshotResponse::new(vote()))),
+        ("response-failed", PeerResponse::Failed("why".to_owned())),
+        ("response-applied", PeerResponse::Applied(true)),
+        ("response-transferred", PeerResponse::Transferred(false)),
+        ("response-introduced", PeerResponse::Introduced(versions())),
+        ("response-refused", PeerResponse::Refused("why".to_owned())),
+        ("response-change", PeerResponse::Change(ChangeResponse::NotLeading)),
+        ("response-noticed", PeerResponse::NoticeReply(Some(vec![1, 2]))),
     ]
 }
 
@@ -142,7 +148,7 @@ fn all() -> Vec<(String, Vec<u8>)> {
     all.push(("position".to_owned(), codec::encode_log_id(id(70_000))));
     all.push(("snapshot-meta".to_owned(), codec::encode_snapshot_meta(&meta())));
     all.push(("checkpoint-head".to_owned(), head().encode()));
-    all.push(("card".to_owned(), handshake::card_for_golden()));
+    all.push(("card".to_owned(), handshake::golden_hello()));
     all.extend(requests().into_iter().map(|(name, it)| (name.to_owned(), it.encode().unwrap())));
     all.extend(responses().into_iter().map(|(name, it)| (name.to_owned(), it.encode())));
     all
@@ -161,7 +167,7 @@ fn print(all: &[(String, Vec<u8>)]) -> String {
 }
 
 #[test]
-fn what_is_stored_and_sent_keeps_its_bytes_and_decodes_to_the_same() {
+fn stored_and_sent_encodings_are_stable_and_round_trip() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata/bytes-1.txt");
     let printed = print(&all());
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
@@ -185,10 +191,10 @@ fn what_is_stored_and_sent_keeps_its_bytes_and_decodes_to_the_same() {
                 codec::encode_snapshot_meta(&meta)
             }
             // Skip the magic and the length.
-            "checkpoint" => codec::decode::<Head>(&bytes[12..]).unwrap().encode(),
-            "card" => handshake::card_again(&bytes),
-            "request" => Request::decode(&bytes).unwrap().encode().unwrap(),
-            "response" => Response::decode(&bytes).unwrap().encode(),
+            "checkpoint" => codec::decode::<CheckpointHeader>(&bytes[12..]).unwrap().encode(),
+            "card" => handshake::reencode_hello(&bytes),
+            "request" => PeerRequest::decode(&bytes).unwrap().encode().unwrap(),
+            "response" => PeerResponse::decode(&bytes).unwrap().encode(),
             other => panic!("{other}?"),
         };
         assert_eq!(again, bytes, "{name}");

@@ -22,9 +22,9 @@
 //!
 //! The modules are layered. Each only uses those above it in this list.
 //!
-//! * [`lasting`]: rate-limited logging of ongoing conditions.
+//! * [`log_limit`]: rate-limited logging of ongoing conditions.
 //! * [`types`]: shared types and their encodings.
-//! * [`ground`]: connections and clocks. The simulation supplies its own (`raft/sim`).
+//! * [`environment`]: connections and clocks. The simulation supplies its own (`raft/sim`).
 //! * [`state`]: the replicated state in memory, and notification of its changes.
 //! * [`disk`]: Raft log, snapshots and records, adapted for openraft. The simulation also supplies its own disk.
 //! * [`transport`]: connections between nodes and their messages, including those outside the Raft log.
@@ -42,18 +42,18 @@ mod backup;
 mod cluster;
 mod consensus;
 mod disk;
+#[cfg_attr(
+    not(feature = "simulation"),
+    expect(unreachable_pub, reason = "only public for the simulation, which supplies its own")
+)]
+mod environment;
 #[cfg(feature = "failpoints")]
 mod failpoints;
 #[cfg(test)]
 mod fuzz;
 #[cfg(test)]
 mod golden;
-#[cfg_attr(
-    not(feature = "simulation"),
-    expect(unreachable_pub, reason = "only public for the simulation, which supplies its own")
-)]
-mod ground;
-mod lasting;
+mod log_limit;
 mod membership;
 mod node;
 mod offline;
@@ -63,25 +63,25 @@ mod state;
 mod transport;
 mod types;
 
-pub use backup::{Backup, BackupAbout, BackupError};
+pub use backup::{Backup, BackupError, BackupMetadata};
 pub use cluster::Cluster;
-pub use consensus::reads::{MAJORITY_SILENT_MAX, SURE_FOR};
-pub use ground::{Duplex, Stream};
-pub use lasting::Lasting;
-pub use node::upgrade::{Levels, UpgradeError};
-pub use node::waiting::Waiting;
+pub use consensus::reads::{QUORUM_SILENCE_MAX, STALENESS_MAX};
+pub use environment::{Duplex, Stream};
+pub use log_limit::OngoingCondition;
+pub use node::upgrade::{FeatureLevels, UpgradeError};
+pub use node::waiting::WaitStatus;
 pub use node::{ClusterSecret, NodeConfig};
-pub use offline::{OfflineError, Standing, check_backup, look_at, recover, restore};
-pub use serverv2_storage::{Durations, HistogramCounts};
+pub use offline::{DataDirStatus, OfflineError, check_backup, inspect, recover, restore};
+pub use serverv2_storage::{DurationHistogram, HistogramCounts};
 pub use state::feed::{EffectFeed, FeedItem};
-pub use state::figures::{Figures, Proposals};
-pub use state::requests::Hold;
-pub use transport::armour::Armour;
-pub use transport::notices::{Listener, NOTICE_BYTES_MAX};
-pub use types::answer::{Answer, Committed, Stamped};
-pub use types::error::{Missing, ProposeError, StartError, StopReason};
-pub use types::members::{Change, Changed, MemberView, MembersView, Unchanged};
-pub use types::status::{SavedVote, Status};
+pub use state::metrics::{ConsensusMetrics, ProposalCounts};
+pub use state::requests::RequestGuard;
+pub use transport::notices::{NOTICE_BYTES_MAX, NoticeHandler};
+pub use transport::tls::PeerEncryption;
+pub use types::error::{ProposeError, StartError, StopReason, UnmetRequirement};
+pub use types::members::{ChangeApplied, ChangeError, MemberView, MembersView, MembershipChange};
+pub use types::outcome::{CommandOutcome, Committed, Stamped};
+pub use types::status::{NodeStatus, SavedVote};
 
 /// Versions of the data directory, backup and peer protocol formats that this build supports.
 pub mod formats {
@@ -93,6 +93,6 @@ pub mod formats {
 
 /// Limits on peers and unauthenticated connections, exported for the documentation.
 pub mod limits {
-    pub use crate::node::server::{CONNECTIONS_MAX, HANDSHAKE_PATIENCE, STRANGERS_MAX};
+    pub use crate::node::server::{CONNECTIONS_MAX, HANDSHAKE_TIMEOUT, UNAUTHENTICATED_MAX};
     pub use crate::transport::frame::{FRAME_BYTES_MAX, HANDSHAKE_BYTES_MAX};
 }

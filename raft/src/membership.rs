@@ -11,11 +11,11 @@
 //! ([`code`]).
 //!
 //! **Node ids are never reused.** A node that has announced itself in the Raft log and is no longer a member is
-//! permanently removed ([`Removal`]), because its log may lack entries that it acknowledged under that id. A removed
+//! permanently removed ([`RemovalFlag`]), because its log may lack entries that it acknowledged under that id. A removed
 //! node is notified during the handshake, with proof that the notice comes from its cluster.
 //!
 //! [`code`]: crate::types::members::code
-//! [`Removal`]: crate::transport::removal::Removal
+//! [`RemovalFlag`]: crate::transport::removal::Removal
 
 mod leading;
 mod moving;
@@ -26,67 +26,69 @@ use tokio::time::{Instant, sleep};
 
 use crate::consensus::Raft;
 use crate::consensus::forward::leader;
-use crate::transport::message::{Request, Response};
+use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::peers::Peers;
-use crate::types::members::{Change, Changed, Unchanged, Verdict, code};
+use crate::types::members::{ChangeApplied, ChangeError, ChangeResponse, MembershipChange, code};
 
-pub(crate) use self::leading::Leading;
-pub(crate) use self::moving::stay_found;
+pub(crate) use self::leading::MembershipChanger;
+pub(crate) use self::moving::report_address_if_moved;
 
 /// Delay before a change is retried.
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Allowance for the round trip to the leader, on top of the change's own timeout.
-const WAY: Duration = Duration::from_secs(2);
+const ROUND_TRIP_ALLOWANCE: Duration = Duration::from_secs(2);
 
 /// Sends a change to the current leader, retrying until there is a result or the deadline passes.
-pub(crate) async fn ask(
-    leading: Leading,
-    change: Change,
+pub(crate) async fn request_change(
+    changer: MembershipChanger,
+    change: MembershipChange,
     until: Instant,
-) -> Result<Changed, Unchanged> {
+) -> Result<ChangeApplied, ChangeError> {
     let mut sent = false;
-    leading.hear_of(&change);
+    changer.note_address(&change);
     loop {
         // A node that requests its own removal gets no reply, because the leader has closed the connection.
-        if change == Change::Remove(leading.peers.own.node) && leading.peers.own.has_removed_me() {
+        if change == MembershipChange::Remove(changer.peers.own.node)
+            && changer.peers.own.is_self_removed()
+        {
             let message = "this node has been removed: stop it, and do not reuse its id".to_owned();
-            return Ok(Changed { already: !sent, message });
+            return Ok(ChangeApplied { already: !sent, message });
         }
         let left = until.saturating_duration_since(Instant::now());
         if left.is_zero() {
-            return Err(late(&leading.raft, &change, sent));
+            return Err(timeout_error(&changer.raft, &change, sent));
         }
-        let verdict = match leader(&leading.raft) {
-            None => Verdict::NotLeading,
-            Some(leader) if leader == leading.peers.own.node => {
+        let verdict = match leader(&changer.raft) {
+            None => ChangeResponse::NotLeading,
+            Some(leader) if leader == changer.peers.own.node => {
                 sent = true;
-                leading.change(change.clone(), left).await
+                changer.change(change.clone(), left).await
             }
             Some(leader) => {
-                let answer = ask_peer(&leading.peers, leader, &change, left).await;
-                sent |= answer.is_some();
-                answer.unwrap_or(Verdict::NotLeading)
+                let reply = request_from_peer(&changer.peers, leader, &change, left).await;
+                sent |= reply.is_some();
+                reply.unwrap_or(ChangeResponse::NotLeading)
             }
         };
         match verdict {
-            Verdict::Done(done) => return Ok(done),
-            Verdict::Not(not) => return Err(not),
-            Verdict::NotLeading => sleep(RETRY).await,
+            ChangeResponse::Done(done) => return Ok(done),
+            ChangeResponse::Not(rejection) => return Err(rejection),
+            ChangeResponse::NotLeading => sleep(RETRY_DELAY).await,
         }
     }
 }
 
 /// Sends a change to a peer that may be the leader.
-async fn ask_peer(
+async fn request_from_peer(
     peers: &Peers,
     leader: u64,
-    change: &Change,
-    patience: Duration,
-) -> Option<Verdict> {
-    let patience_ms = u64::try_from(patience.as_millis()).unwrap_or(u64::MAX);
-    let request = Request::Change { change: change.clone(), patience_ms };
-    match peers.link(leader)?.call(&request, patience + WAY).await {
-        Ok(Response::Change(verdict)) => Some(verdict),
+    change: &MembershipChange,
+    timeout: Duration,
+) -> Option<ChangeResponse> {
+    let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+    let request = PeerRequest::Change { change: change.clone(), timeout_ms };
+    match peers.link(leader)?.call(&request, timeout + ROUND_TRIP_ALLOWANCE).await {
+        Ok(PeerResponse::Change(verdict)) => Some(verdict),
         Ok(_) => None,
         Err(error) => {
             tracing::debug!(%error, "no reply from the leader to a membership change");
@@ -95,14 +97,14 @@ async fn ask_peer(
     }
 }
 
-fn late(raft: &Raft, change: &Change, sent: bool) -> Unchanged {
-    let known = if sent {
+fn timeout_error(raft: &Raft, change: &MembershipChange, sent: bool) -> ChangeError {
+    let outcome = if sent {
         "it may have been applied, fully or partly"
     } else if leader(raft).is_none() {
         "this node has no known leader, so it was not applied"
     } else {
         "the leader was unreachable, so it was not applied"
     };
-    let text = format!("{change}: timed out; {known}. Check the status and try again");
-    Unchanged::for_now(code::UNKNOWN, text)
+    let text = format!("{change}: timed out; {outcome}. Check the status and try again");
+    ChangeError::retryable(code::UNKNOWN, text)
 }

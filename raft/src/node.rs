@@ -11,14 +11,14 @@
 //!    newest feature level as soon as all its nodes support it.
 
 mod announcement;
+mod bootstrap;
 mod config;
 mod formation;
-mod intake;
-mod meeting;
 mod members;
 mod presence;
 mod proposals;
 pub(crate) mod server;
+mod snapshot_receiver;
 pub(crate) mod upgrade;
 pub(crate) mod waiting;
 mod watch;
@@ -31,42 +31,42 @@ use openraft::Config;
 use openraft::async_runtime::WatchReceiver as _;
 use parking_lot::Mutex;
 use serverv2_machine::{Incarnation, NodeId};
-use serverv2_storage::Folder;
+use serverv2_storage::DataDir;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch::{Receiver, channel};
 use tokio::sync::{Notify, mpsc, oneshot};
 
+use self::bootstrap::{bootstrap, bootstrap_single_node};
 pub use self::config::{ClusterSecret, NodeConfig};
-use self::intake::Intake;
-use self::meeting::{lead_alone, meet};
-use self::server::Server;
-use self::waiting::Lookout;
+use self::server::PeerServer;
+use self::snapshot_receiver::SnapshotReceiver;
+use self::waiting::WaitMonitor;
 use self::watch::{count_elections, supervise};
-use crate::consensus::batcher::{Batcher, Pending};
+use crate::consensus::batcher::{Batcher, PendingProposal};
+use crate::consensus::failover::Failover;
 use crate::consensus::forward::Forwarder;
 use crate::consensus::network::Network;
-use crate::consensus::pace::{Pace, Pulse};
-use crate::consensus::reads::Certainty;
-use crate::consensus::snapshots::Schedule;
-use crate::consensus::succession::Succession;
+use crate::consensus::reads::ReadFreshness;
+use crate::consensus::snapshots::SnapshotScheduler;
+use crate::consensus::timers::{ConsensusTimer, LeaderContacts};
 use crate::consensus::{self, Raft};
 use crate::disk::Disk;
 use crate::disk::stores::Stores;
-use crate::ground::{Listener, Net, Tcp};
-use crate::membership::{self, Leading};
+use crate::environment::{Listener, Net, Tcp};
+use crate::membership::{self, MembershipChanger};
 use crate::state::Replica;
 use crate::state::applier::Applier;
 use crate::state::feed::{FeedGate, FeedSender};
-use crate::state::figures::Counters;
 use crate::state::log_clock::LogClock;
-use crate::state::records::Broken;
-use crate::state::requests::Requests;
-use crate::transport::armour::Armoured;
-use crate::transport::distance::Distances;
-use crate::transport::handshake::Identity;
+use crate::state::metrics::Counters;
+use crate::state::records::ReadFailure;
+use crate::state::requests::RequestTracker;
+use crate::transport::handshake::NodeIdentity;
 use crate::transport::notices::Notices;
 use crate::transport::peers::Peers;
-use crate::transport::removal::{Removal, removed};
+use crate::transport::removal::{RemovalFlag, wait_until_removed};
+use crate::transport::rtt::PeerRtts;
+use crate::transport::tls::TlsNet;
 use crate::types::Member;
 use crate::types::error::{StartError, StopReason};
 
@@ -81,21 +81,21 @@ const START_DEADLINE: Duration = Duration::from_secs(30);
 const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(10);
 
 /// A running node. Dropping it stops it without a graceful shutdown.
-pub(crate) struct Node {
+pub(crate) struct SimNode {
     pub(crate) raft: Raft,
-    pub(crate) requests: Arc<Requests>,
+    pub(crate) requests: Arc<RequestTracker>,
     pub(crate) replica: Replica,
     pub(crate) clock: Arc<LogClock>,
-    queue: mpsc::Sender<Pending>,
+    queue: mpsc::Sender<PendingProposal>,
     pub(crate) stop: Receiver<Option<StopReason>>,
     pub(crate) propose_deadline: Duration,
     pub(crate) handle: Handle,
     pub(crate) peers: Option<Peers>,
-    leading: Option<Leading>,
+    changer: Option<MembershipChanger>,
     grace_ms: u64,
-    counted_out: Arc<Notify>,
+    marked_dead: Arc<Notify>,
     pub(crate) counters: Arc<Counters>,
-    pub(crate) certainty: Arc<Certainty>,
+    pub(crate) freshness: Arc<ReadFreshness>,
     /// The data directory's stores. The reference is weak, so that holders of this node do not delay its shutdown.
     pub(crate) stores: Weak<Stores>,
     pub(crate) cluster_name: String,
@@ -110,7 +110,7 @@ pub(crate) struct Node {
     closed: Mutex<Option<oneshot::Receiver<()>>>,
 }
 
-impl Node {
+impl SimNode {
     /// Runs startup steps 1 to 4. The returned gate opens the effect feed.
     pub(crate) async fn start(config: &NodeConfig) -> Result<(Self, FeedGate), StartError> {
         let openraft_config = config.openraft()?;
@@ -120,10 +120,10 @@ impl Node {
             .enable_all()
             .build()
             .map_err(StartError::Threads)?;
-        let runtime = Background(Some(runtime));
+        let runtime = BackgroundRuntime(Some(runtime));
         let handle = runtime.handle().clone();
         let config = config.clone();
-        let starting = handle.spawn(build_on_folder(config, openraft_config, runtime));
+        let starting = handle.spawn(build_on_dir(config, openraft_config, runtime));
         starting.await.map_err(|error| StartError::Consensus(error.to_string()))?
     }
 
@@ -136,8 +136,14 @@ impl Node {
         listener: Box<dyn Listener>,
     ) -> Result<(Self, FeedGate), StartError> {
         let openraft_config = config.openraft()?;
-        let ground = Ground { disk, closed: None, net, listener: Some(listener), deaf: None };
-        Box::pin(build(config.clone(), openraft_config, ground, Background(None))).await
+        let environment = NodeEnvironment {
+            disk,
+            closed: None,
+            net,
+            listener: Some(listener),
+            listen_error: None,
+        };
+        Box::pin(build(config.clone(), openraft_config, environment, BackgroundRuntime(None))).await
     }
 
     pub(crate) fn id(&self) -> NodeId {
@@ -174,7 +180,7 @@ impl Node {
     }
 }
 
-impl Drop for Node {
+impl Drop for SimNode {
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.lock().take() {
             runtime.shutdown_background();
@@ -183,26 +189,26 @@ impl Drop for Node {
 }
 
 /// A runtime that can be dropped anywhere. Dropping a tokio runtime inside another would block, and therefore panics.
-struct Background(Option<Runtime>);
+struct BackgroundRuntime(Option<Runtime>);
 
-impl Background {
+impl BackgroundRuntime {
     fn handle(&self) -> &Handle {
         self.0.as_ref().expect("the runtime is only taken when it is moved into the node").handle()
     }
 }
 
 /// The disk and network on which a node runs.
-struct Ground {
+struct NodeEnvironment {
     disk: Disk,
     /// Resolves when the disk is released.
     closed: Option<oneshot::Receiver<()>>,
     net: Arc<dyn Net>,
     listener: Option<Box<dyn Listener>>,
     /// Error from binding the listener, which a single-node cluster can tolerate.
-    deaf: Option<StartError>,
+    listen_error: Option<StartError>,
 }
 
-impl Drop for Background {
+impl Drop for BackgroundRuntime {
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
@@ -210,54 +216,54 @@ impl Drop for Background {
     }
 }
 
-async fn build_on_folder(
+async fn build_on_dir(
     config: NodeConfig,
     openraft_config: Config,
-    runtime: Background,
-) -> Result<(Node, FeedGate), StartError> {
+    runtime: BackgroundRuntime,
+) -> Result<(SimNode, FeedGate), StartError> {
     let id = config.node.0;
     let (stores, closed) = tokio::task::spawn_blocking({
         let (path, waiting) = (config.data_dir.clone(), config.waiting.clone());
         move || {
-            let folder = Folder::open(&path, id)?;
+            let dir = DataDir::open(&path, id)?;
             if let Some(waiting) = waiting {
-                waiting.is_for("reading the data directory");
-                waiting.opened();
+                waiting.set_reason("reading the data directory");
+                waiting.mark_dir_open();
             }
-            Stores::of(folder, 0)
+            Stores::from_dir(dir, 0)
         }
     })
     .await
     .map_err(|error| StartError::Consensus(error.to_string()))??;
 
-    stores.announce();
+    stores.log_startup_state();
     if let Some(waiting) = &config.waiting {
-        waiting.is_for("replaying the Raft log");
+        waiting.set_reason("replaying the Raft log");
     }
-    let (listener, deaf) = listen(&config)?;
-    let (disk, net) = (Disk::Folder(stores), Arc::new(Tcp));
-    let ground = Ground { disk, closed: Some(closed), net, listener, deaf };
-    build(config, openraft_config, ground, runtime).await
+    let (listener, listen_error) = listen(&config)?;
+    let (disk, net) = (Disk::Dir(stores), Arc::new(Tcp));
+    let environment = NodeEnvironment { disk, closed: Some(closed), net, listener, listen_error };
+    build(config, openraft_config, environment, runtime).await
 }
 
 async fn build(
     config: NodeConfig,
     openraft_config: Config,
-    ground: Ground,
-    mut runtime: Background,
-) -> Result<(Node, FeedGate), StartError> {
-    let Ground { disk, closed, net, listener, deaf } = ground;
+    environment: NodeEnvironment,
+    mut runtime: BackgroundRuntime,
+) -> Result<(SimNode, FeedGate), StartError> {
+    let NodeEnvironment { disk, closed, net, listener, listen_error } = environment;
     let id = config.node.0;
     // Each boot reserves a range of incarnations, for when the running process is marked dead and rejoins.
     let incarnation = Incarnation(disk.boots() << INCARNATION_BITS);
-    let requests = Arc::new(Requests::new(config.node, incarnation));
-    let broken = Arc::<Broken>::default();
+    let requests = Arc::new(RequestTracker::new(config.node, incarnation));
+    let broken = Arc::<ReadFailure>::default();
     // The number of accounts is restored when the snapshot is installed.
-    let replica = Replica::on(disk.records(Arc::clone(&broken)));
+    let replica = Replica::with_records(disk.records(Arc::clone(&broken)));
     let clock = Arc::<LogClock>::default();
     let feed = FeedSender::default();
     let gate = feed.gate();
-    let counted_out = Arc::<Notify>::default();
+    let marked_dead = Arc::<Notify>::default();
     let checkpoint = Arc::<Notify>::default();
     let counters = Arc::new(disk.counters());
     let applier = Applier {
@@ -265,95 +271,95 @@ async fn build(
         feed,
         requests: Arc::clone(&requests),
         clock: Arc::clone(&clock),
-        counted_out: Arc::clone(&counted_out),
+        marked_dead: Arc::clone(&marked_dead),
         checkpoint: Arc::clone(&checkpoint),
         counters: Arc::clone(&counters),
     };
     let applier = disk.start_applier(applier).map_err(StartError::Threads)?;
     let own_address = config.peers.get(&config.node).unwrap_or(&config.peer_address).clone();
-    let member =
-        Member { address: own_address.clone(), folder: disk.id(), cluster: rand::random() };
-    let own = Arc::new(Identity {
+    let member = Member { address: own_address.clone(), dir: disk.id(), cluster: rand::random() };
+    let identity = Arc::new(NodeIdentity {
         node: id,
-        folder: disk.id(),
+        dir: disk.id(),
         cluster_name: config.cluster_name.clone(),
         secret: config.cluster_secret.0.clone().into_bytes(),
         listed: config.peers.keys().map(|node| node.0).collect(),
         replica: replica.clone(),
-        removal: Removal::default(),
-        net: match &config.armour {
-            Some(armour) => Arc::new(Armoured { net, armour: armour.clone() }),
+        removal: RemovalFlag::default(),
+        net: match &config.tls {
+            Some(armour) => Arc::new(TlsNet { net, tls: armour.clone() }),
             None => net,
         },
-        distances: Distances::default(),
-        mirror: Mutex::default(),
+        rtts: PeerRtts::default(),
+        self_probe_nonce: Mutex::default(),
     });
     let addresses = config.peers.iter().map(|(node, address)| (node.0, address.clone())).collect();
-    let peers = Peers::new(Arc::clone(&own), addresses);
+    let peers = Peers::new(Arc::clone(&identity), addresses);
     let network = Network::new(peers.clone(), disk.stores());
     let receivers = Arc::clone(&network.receivers);
     let peers = listener.is_some().then_some(peers);
     let raft = consensus::start(&disk, id, openraft_config, network, replica.clone(), applier)
         .await
         .map_err(|fatal| StartError::Consensus(fatal.to_string()))?;
-    if let Some(deaf) = deaf {
+    if let Some(listen_error) = listen_error {
         let members = raft.metrics().borrow_watched().membership_config.nodes().count();
         if members > 1 {
-            return Err(deaf);
+            return Err(listen_error);
         }
-        tracing::warn!(why = %deaf, "no peer listener; other nodes cannot join this node");
+        tracing::warn!(why = %listen_error, "no peer listener; other nodes cannot join this node");
     }
     let (stop_sender, stop) = channel(None);
     let stores = disk.stores();
     tokio::spawn(supervise(raft.clone(), Arc::clone(&clock), broken, stores.clone(), stop_sender));
     tokio::spawn(count_elections(raft.clone(), Arc::clone(&counters)));
-    let schedule = Schedule {
+    let schedule = SnapshotScheduler {
         raft: raft.clone(),
         entries: config.snapshot_entries,
         keep: config.keep_entries,
         receivers,
-        asked: checkpoint,
+        requested: checkpoint,
     };
     tokio::spawn(schedule.keep(stop.clone()));
-    let leading = peers.clone().map(|peers| Leading { raft: raft.clone(), peers, own_address });
+    let changer =
+        peers.clone().map(|peers| MembershipChanger { raft: raft.clone(), peers, own_address });
     let notices = Arc::<Notices>::default();
-    let pace = Arc::<Pace>::default();
-    let pulse = Pulse {
+    let election_timer = Arc::<LeaderContacts>::default();
+    let pulse = ConsensusTimer {
         raft: raft.clone(),
-        own: own.clone(),
-        pace: pace.clone(),
+        own: identity.clone(),
+        contacts: election_timer.clone(),
         clock: clock.clone(),
         heartbeat: Duration::from_millis(config.heartbeat_ms),
         election: config.election(),
     };
-    tokio::spawn(pulse.keep(stop.clone()));
-    if let Some((leading, listener)) = leading.clone().zip(listener) {
+    tokio::spawn(pulse.run(stop.clone()));
+    if let Some((changer, listener)) = changer.clone().zip(listener) {
         let (clock, notices) = (Arc::clone(&clock), Arc::clone(&notices));
-        let peers = leading.peers.clone();
-        let succession = Succession::new(raft.clone(), peers);
-        let server = Server {
+        let peers = changer.peers.clone();
+        let succession = Failover::new(raft.clone(), peers);
+        let server = PeerServer {
             raft: raft.clone(),
-            own,
-            armour: config.armour,
+            identity,
+            tls: config.tls,
             disk,
             clock,
             succession,
-            leading,
+            leading: changer,
             notices,
-            pace,
-            intake: Intake::default(),
+            election_timer,
+            intake: SnapshotReceiver::default(),
         };
         let server = Arc::new(server);
         tokio::spawn(server.run(listener, stop.clone()));
     }
-    if let Some(leading) = &leading {
-        tokio::spawn(membership::stay_found(leading.clone(), stop.clone()));
+    if let Some(changer) = &changer {
+        tokio::spawn(membership::report_address_if_moved(changer.clone(), stop.clone()));
     }
-    let certainty = Arc::new(Certainty::new(raft.clone(), id, peers.clone(), replica.clone()));
+    let freshness = Arc::new(ReadFreshness::new(raft.clone(), id, peers.clone(), replica.clone()));
     if let Some((waiting, peers)) = config.waiting.zip(peers.clone()) {
-        let (raft, certainty) = (raft.clone(), Arc::downgrade(&certainty));
-        let lookout = Lookout { raft, peers, waiting, certainty, bound: config.peer_bind };
-        tokio::spawn(lookout.keep(stop.clone()));
+        let (raft, freshness) = (raft.clone(), Arc::downgrade(&freshness));
+        let lookout = WaitMonitor { raft, peers, waiting, freshness, bound: config.peer_bind };
+        tokio::spawn(lookout.run(stop.clone()));
     }
 
     let (queue, proposals) = mpsc::channel(config.waiting_proposals_max);
@@ -368,13 +374,13 @@ async fn build(
     tokio::spawn(batcher.run(proposals));
 
     match &peers {
-        None => lead_alone(&raft, id, member).await?,
+        None => bootstrap_single_node(&raft, id, member).await?,
         Some(peers) => tokio::select! {
-            met = meet(&raft, peers, member) => met?,
-            () = removed(peers) => return Err(StartError::Removed),
+            met = bootstrap(&raft, peers, member) => met?,
+            () = wait_until_removed(peers) => return Err(StartError::Removed),
         },
     }
-    let node = Node {
+    let node = SimNode {
         raft,
         requests,
         replica,
@@ -384,12 +390,12 @@ async fn build(
         propose_deadline: config.propose_deadline,
         handle: Handle::current(),
         peers,
-        leading,
+        changer,
         grace_ms: config.grace_ms,
-        counted_out,
+        marked_dead,
         leaving: AtomicBool::new(false),
         counters,
-        certainty,
+        freshness,
         stores,
         cluster_name: config.cluster_name,
         is_founder: AtomicBool::new(false),
@@ -401,18 +407,18 @@ async fn build(
     Ok((node, gate))
 }
 
-type Listening = (Option<Box<dyn Listener>>, Option<StartError>);
+type PeerListenResult = (Option<Box<dyn Listener>>, Option<StartError>);
 
 /// Binds the peer listener, if one is needed. For a single-node cluster that can run without it, returns the error
 /// instead of failing.
-fn listen(config: &NodeConfig) -> Result<Listening, StartError> {
+fn listen(config: &NodeConfig) -> Result<PeerListenResult, StartError> {
     let alone = config.peers.is_empty();
     if alone && !config.is_joinable {
         return Ok((None, None));
     }
     let bound = config.peer_listener.as_deref();
     let listening = Tcp::listen(config.peer_bind, bound);
-    match listening.map_err(|error| StartError::Peers(config.peer_bind, error)) {
+    match listening.map_err(|error| StartError::PeerListener(config.peer_bind, error)) {
         Ok(listener) => Ok((Some(listener), None)),
         Err(error) if alone && !config.must_listen => Ok((None, Some(error))),
         Err(error) => Err(error),

@@ -1,7 +1,7 @@
 //! Offline operations on a data directory: creating a single-node cluster from a surviving node or from a backup.
 //!
 //! Both operations assign a new cluster id, so that this node and the nodes of the old cluster reject each other
-//! regardless of their settings. Until everything is on disk, the directory is marked as unfinished ([`Undertaking`])
+//! regardless of their settings. Until everything is on disk, the directory is marked as unfinished ([`OfflineOperation`])
 //! and no node starts on it.
 
 mod recovery;
@@ -10,14 +10,14 @@ mod restoration;
 use std::sync::mpsc;
 
 use serverv2_machine::NodeId;
-use serverv2_storage::{Done, StorageError};
+use serverv2_storage::{StorageError, WriteCallback};
 
-pub use self::recovery::{look_at, recover};
+pub use self::recovery::{inspect, recover};
 pub use self::restoration::{check_backup, restore};
 
 /// Raft state of a data directory. An index is 0 if there is no such entry yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct DataDirStatus {
     /// The node that owns the directory.
     pub node: NodeId,
     /// The cluster id.
@@ -45,25 +45,29 @@ pub enum OfflineError {
         error: StorageError,
     },
     /// The path is not a data directory.
-    #[error("{0} is not a data directory of this server: pass the stopped node's directory with --data-dir")]
-    Nothing(std::path::PathBuf),
+    #[error(
+        "{0} is not a data directory of this server: pass the stopped node's directory with --data-dir"
+    )]
+    NotADataDir(std::path::PathBuf),
     /// The directory's node was never in a cluster.
     #[error("this node was never in a cluster, so there is nothing to recover: start it normally")]
     NoCluster,
     /// The backup cannot be restored. The directory was not modified.
-    #[error(
-        "cannot restore the backup {0}: {1}; use a complete file created by `serverv2 backup`"
-    )]
+    #[error("cannot restore the backup {0}: {1}; use a complete file created by `serverv2 backup`")]
     Backup(std::path::PathBuf, String),
 }
 
 /// Submits a write to the Raft log and waits until it is durable.
-fn durably(ask: impl FnOnce(Done) -> Result<(), StorageError>) -> Result<(), StorageError> {
-    let (told, durable) = mpsc::channel();
+fn write_durably(
+    write: impl FnOnce(WriteCallback) -> Result<(), StorageError>,
+) -> Result<(), StorageError> {
+    let (sender, durable) = mpsc::channel();
     let done = Box::new(move |result| {
         // Cannot fail: the receiver is waiting below.
-        let _ = told.send(result);
+        let _ = sender.send(result);
     });
-    ask(done)?;
-    durable.recv().unwrap_or_else(|_| Err(StorageError::Stopped("the Raft log was closed".to_owned())))
+    write(done)?;
+    durable
+        .recv()
+        .unwrap_or_else(|_| Err(StorageError::Stopped("the Raft log was closed".to_owned())))
 }

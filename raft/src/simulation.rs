@@ -6,7 +6,7 @@
 //! on one thread.
 //!
 //! Each entry that a node applies is passed to the thread's observer ([`observe`]) before any reply is sent. Disks can
-//! be made to break their guarantees ([`Planted`]), to prove that a simulation detects this.
+//! be made to break their guarantees ([`PlantedDefect`]), to prove that a simulation detects this.
 //!
 //! Compiled only with the `simulation` feature, which no build of `serverv2-raft` enables: `raft/sim` compiles these
 //! sources as a separate library.
@@ -15,11 +15,11 @@ use std::sync::Arc;
 
 use crate::cluster::Cluster;
 use crate::disk::Disk as AnyDisk;
-pub use crate::disk::simulated::{Crash, Disk, Planted, plant};
-pub use crate::ground::{Duplex, Listener, Net, Stream, set_wall};
-use crate::node::{Node, NodeConfig};
+pub use crate::disk::simulated::{Crash, Disk, PlantedDefect, plant};
+pub use crate::environment::{Duplex, Listener, Net, Stream, set_wall};
+use crate::node::{NodeConfig, SimNode};
 use crate::state::feed::EffectFeed;
-pub use crate::state::observer::{Seen, observe};
+pub use crate::state::observer::{ObservedEntry, observe};
 use crate::types::error::StartError;
 
 /// Starts a node on the caller's runtime. The disk must not be in use.
@@ -31,6 +31,6 @@ pub async fn start(
 ) -> Result<(Cluster, EffectFeed), StartError> {
     disk.open();
     let disk = AnyDisk::Simulated(disk);
-    let (node, gate) = Node::start_simulated(&config, disk, net, listener).await?;
-    Cluster::join_in(config, node, &gate).await
+    let (node, gate) = SimNode::start_simulated(&config, disk, net, listener).await?;
+    Cluster::join(config, node, &gate).await
 }

@@ -5,8 +5,8 @@
 
 pub(crate) mod applier;
 pub(crate) mod feed;
-pub(crate) mod figures;
 pub(crate) mod log_clock;
+pub(crate) mod metrics;
 #[cfg(feature = "simulation")]
 pub(crate) mod observer;
 pub(crate) mod records;
@@ -24,7 +24,7 @@ use crate::types::{LogId, StoredMembership};
 
 /// The complete replicated state at one log index.
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct ReplicatedState {
     pub(crate) machine: Machine,
     pub(crate) records: OverlayRecords,
     pub(crate) applied: Option<LogId>,
@@ -33,11 +33,11 @@ pub(crate) struct State {
 
 /// This node's copy of the replicated state. Only the applier applies entries to it.
 #[derive(Clone, Default)]
-pub(crate) struct Replica(Arc<Shared>);
+pub(crate) struct Replica(Arc<ReplicaInner>);
 
 #[derive(Default)]
-struct Shared {
-    state: RwLock<State>,
+struct ReplicaInner {
+    state: RwLock<ReplicatedState>,
     /// Copy of the last applied log id, readable without the state lock.
     applied: watch::Sender<Option<LogId>>,
     membership: watch::Sender<()>,
@@ -47,12 +47,12 @@ struct Shared {
 
 impl Replica {
     /// Creates an empty state on top of the given records.
-    pub(crate) fn on(records: OverlayRecords) -> Self {
-        let state = RwLock::new(State { records, ..State::default() });
-        Self(Arc::new(Shared { state, ..Shared::default() }))
+    pub(crate) fn with_records(records: OverlayRecords) -> Self {
+        let state = RwLock::new(ReplicatedState { records, ..ReplicatedState::default() });
+        Self(Arc::new(ReplicaInner { state, ..ReplicaInner::default() }))
     }
 
-    pub(crate) fn read(&self) -> RwLockReadGuard<'_, State> {
+    pub(crate) fn read(&self) -> RwLockReadGuard<'_, ReplicatedState> {
         self.0.state.read()
     }
 
@@ -80,19 +80,19 @@ impl Replica {
     }
 
     /// Locks the state for writing, for a checkpoint between two entries. Only the applier may apply entries.
-    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, State> {
+    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, ReplicatedState> {
         self.0.state.write()
     }
 
-    fn tell_membership(&self) {
+    fn notify_membership_changed(&self) {
         self.0.membership.send_replace(());
     }
 
-    fn tell_level(&self, level: u32) {
+    fn publish_level(&self, level: u32) {
         self.0.level.store(level, Ordering::Release);
     }
 
-    pub(crate) fn tell_applied(&self, applied: Option<LogId>) {
+    pub(crate) fn publish_applied(&self, applied: Option<LogId>) {
         self.0.applied.send_replace(applied);
     }
 }

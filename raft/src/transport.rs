@@ -6,21 +6,21 @@
 //! block each other.
 //!
 //! A response can be lost, and a peer can vanish without closing the connection. The server therefore sends a
-//! keep-alive every second while it handles a request ([`lively`]), and the client drops the connection after a few
+//! keep-alive every second while it handles a request ([`keep_alive`]), and the client drops the connection after a few
 //! seconds without one.
 //!
 //! All input from a peer is size-limited before it is read and validated before it is used. Any error closes the
 //! connection, and the client reconnects for its next request.
 
-pub(crate) mod armour;
-pub(crate) mod distance;
+pub(crate) mod address_book;
 pub(crate) mod frame;
 pub(crate) mod handshake;
+pub(crate) mod keep_alive;
 pub(crate) mod link;
-pub(crate) mod lively;
 pub(crate) mod message;
 pub(crate) mod notices;
 pub(crate) mod peers;
 mod pipeline;
 pub(crate) mod removal;
-pub(crate) mod whereabouts;
+pub(crate) mod rtt;
+pub(crate) mod tls;

@@ -2,10 +2,10 @@
 //!
 //! This module holds the openraft type configuration: the entry payload and the member type.
 
-pub(crate) mod answer;
 pub(crate) mod codec;
 pub(crate) mod error;
 pub(crate) mod members;
+pub(crate) mod outcome;
 pub(crate) mod status;
 pub(crate) mod versions;
 
@@ -61,7 +61,7 @@ pub(crate) struct Member {
     /// Address at which peers reach the node. Empty for a node without peers.
     pub(crate) address: String,
     /// Id of the node's data directory.
-    pub(crate) folder: [u8; 16],
+    pub(crate) dir: [u8; 16],
     /// The cluster id, generated randomly when the cluster is formed.
     pub(crate) cluster: [u8; 16],
 }

@@ -19,28 +19,31 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use serde_json::value::to_raw_value;
-use serverv2_rules::chance::seed_of;
-use serverv2_rules::{Answer, Bundle, Desk, Fault, Launch, Limits, Moment, Order, Pool, Viewer};
+use serverv2_rules::rng::input_seed;
+use serverv2_rules::{
+    BattleHandle, Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply,
+    Viewer,
+};
 
 /// Number of concurrent battles. With more, the pool would start a spare interpreter. Must match `rounds.mjs`.
 const BATTLES: u32 = 24;
 /// Each example, with the number of sets of battles that makes a few seconds of work.
 const EXAMPLES: [(&str, u32); 2] = [("harbour", 40), ("showdown", 1)];
-const TURNS: usize = 3;
+const RUNS: usize = 3;
 /// Argument that makes this program run as an interpreter.
 const RUNNER: &str = "runner";
 
 /// Summary of the battles, used to check that both sides played the same ones.
 #[derive(Debug, Default, PartialEq, Deserialize)]
-struct Course {
+struct BattleSummary {
     choices: u32,
     /// Wins of the first player, wins of the second player, and draws.
     wins: [u32; 3],
 }
 
 #[derive(Deserialize)]
-struct Played {
-    course: Course,
+struct Measurement {
+    course: BattleSummary,
     /// CPU time.
     seconds: f64,
     /// Peak memory of the process that ran the rules, in bytes.
@@ -48,52 +51,55 @@ struct Played {
 }
 
 #[derive(Deserialize)]
-struct InNode {
+struct NodeResult {
     file: String,
     #[serde(flatten)]
-    played: Played,
+    played: Measurement,
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let asked: Vec<String> = std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
-    if asked.iter().any(|it| it == RUNNER) {
+    let arguments: Vec<String> =
+        std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
+    if arguments.iter().any(|it| it == RUNNER) {
         return Ok(serverv2_rules::serve(io::stdin().lock(), io::stdout().lock(), true)?);
     }
     println!("{:56}{:>8}{:>8}{:>8}", "", "ours", "Node", "ratio");
     for (example, sets) in EXAMPLES {
-        if !asked.is_empty() && !asked.iter().any(|it| it == example) {
+        if !arguments.is_empty() && !arguments.iter().any(|it| it == example) {
             continue;
         }
-        let mut turns = Vec::new();
-        for _ in 0..TURNS {
-            let InNode { file, played } = in_node(example, sets)?;
-            let ours = here(&file, sets)?;
+        let mut runs = Vec::new();
+        for _ in 0..RUNS {
+            let NodeResult { file, played } = measure_node(example, sets)?;
+            let ours = measure_ours(&file, sets)?;
             assert_eq!(ours.course, played.course, "both play the same battles");
-            turns.push([ours, played]);
+            runs.push([ours, played]);
         }
         let best = |side: usize| {
-            let played = turns.iter().map(|turn| &turn[side]);
-            played.min_by(|a, b| a.seconds.total_cmp(&b.seconds)).expect("there is at least one run")
+            let played = runs.iter().map(|turn| &turn[side]);
+            played
+                .min_by(|a, b| a.seconds.total_cmp(&b.seconds))
+                .expect("there is at least one run")
         };
-        let print = |what: &str, of: &dyn Fn(&Played) -> f64| {
-            let (ours, node) = (of(best(0)), of(best(1)));
-            println!("{:56}{ours:8.0}{node:8.0}{:8.2}", format!("{example}: {what}"), ours / node);
+        let print = |label: &str, metric: &dyn Fn(&Measurement) -> f64| {
+            let (ours, node) = (metric(best(0)), metric(best(1)));
+            println!("{:56}{ours:8.0}{node:8.0}{:8.2}", format!("{example}: {label}"), ours / node);
         };
         // In each round, both players choose.
-        let rounds = |it: &Played| f64::from(it.course.choices) / 2.0 / it.seconds;
+        let rounds = |it: &Measurement| f64::from(it.course.choices) / 2.0 / it.seconds;
         print("rounds per second per core", &rounds);
         print("battles per core at one round per 10 s", &|it| 10.0 * rounds(it));
         print("memory per battle, KiB", &|it| it.memory as f64 / 1024.0 / f64::from(BATTLES));
     }
-    if asked.is_empty() || asked.iter().any(|it| it == "recovery") {
-        recovery::run(if asked.iter().any(|it| it == "brief") { 2 } else { 20 })?;
+    if arguments.is_empty() || arguments.iter().any(|it| it == "recovery") {
+        recovery::run(if arguments.iter().any(|it| it == "brief") { 2 } else { 20 })?;
     }
     Ok(())
 }
 
-fn in_node(example: &str, sets: u32) -> Result<InNode, Box<dyn Error>> {
-    let folder = format!("{}/{example}", env!("CARGO_TARGET_TMPDIR"));
-    run_node("rounds.mjs", &[example, &sets.to_string(), &folder])
+fn measure_node(example: &str, sets: u32) -> Result<NodeResult, Box<dyn Error>> {
+    let dir = format!("{}/{example}", env!("CARGO_TARGET_TMPDIR"));
+    run_node("rounds.mjs", &[example, &sets.to_string(), &dir])
 }
 
 /// Runs a script of this directory and parses what it prints.
@@ -115,19 +121,19 @@ fn load_pool(path: &str) -> Result<Arc<Pool>, Box<dyn Error>> {
     Ok(Pool::new(launch, bundle, Limits::default())?)
 }
 
-fn here(path: &str, sets: u32) -> Result<Played, Box<dyn Error>> {
+fn measure_ours(path: &str, sets: u32) -> Result<Measurement, Box<dyn Error>> {
     let pool = load_pool(path)?;
-    let began = processor_seconds(&pool)?;
-    let mut course = Course::default();
+    let start = cpu_seconds(&pool)?;
+    let mut course = BattleSummary::default();
     for set in 0..sets {
         play(&pool, set, &mut course)?;
     }
     let memory = pool.memory().ok_or("the pool's memory usage is unknown")?;
-    Ok(Played { course, seconds: processor_seconds(&pool)? - began, memory })
+    Ok(Measurement { course, seconds: cpu_seconds(&pool)? - start, memory })
 }
 
 /// Returns the CPU time of this process and the pool's interpreters.
-fn processor_seconds(pool: &Pool) -> Result<f64, Box<dyn Error>> {
+fn cpu_seconds(pool: &Pool) -> Result<f64, Box<dyn Error>> {
     let mut seconds = 0.0;
     for id in pool.process_ids().into_iter().chain([std::process::id()]) {
         let stat = std::fs::read_to_string(format!("/proc/{id}/stat"))?;
@@ -139,7 +145,7 @@ fn processor_seconds(pool: &Pool) -> Result<f64, Box<dyn Error>> {
     Ok(seconds)
 }
 
-fn play(pool: &Arc<Pool>, set: u32, course: &mut Course) -> Result<(), Fault> {
+fn play(pool: &Arc<Pool>, set: u32, course: &mut BattleSummary) -> Result<(), RulesError> {
     let numbers = set * BATTLES..(set + 1) * BATTLES;
     let mut open = numbers.map(|it| Battle::start(pool, it)).collect::<Result<Vec<_>, _>>()?;
     while !open.is_empty() {
@@ -157,58 +163,68 @@ fn play(pool: &Arc<Pool>, set: u32, course: &mut Course) -> Result<(), Fault> {
 
 /// A battle whose choices depend only on its number.
 struct Battle {
-    desk: Desk,
+    battle_handle: BattleHandle,
     input: u32,
     seed: [u8; 16],
-    drawn: u32,
-    answer: Answer,
+    rng_state: u32,
+    answer: RulesReply,
 }
 
 impl Battle {
-    fn start(pool: &Arc<Pool>, number: u32) -> Result<Self, Fault> {
-        let teams = &pool.about().teams;
+    fn start(pool: &Arc<Pool>, number: u32) -> Result<Self, RulesError> {
+        let teams = &pool.info().teams;
         let player = |seat: usize| {
             let id = ["a", "b"][seat];
             json!({"id": id, "name": id, "team": teams[(number as usize + seat) % teams.len()]})
         };
         let players = to_raw_value(&[player(0), player(1)]).expect("serialises to JSON");
         let seed = [number.to_le_bytes()[0]; 16];
-        let mut desk = pool.desk();
+        let mut battle_handle = pool.battle_handle();
         let rule_set = to_raw_value(&pool.rule_sets()[0]).expect("serialises to JSON");
-        let answer = ask(
-            &mut desk,
+        let answer = call(
+            &mut battle_handle,
             &seed,
             1,
-            &Order::Start { players: &players, rule_set: &rule_set },
+            &RulesCommand::Start { players: &players, rule_set: &rule_set },
             &[],
         )?;
-        Ok(Self { desk, input: 1, seed, drawn: number, answer })
+        Ok(Self { battle_handle, input: 1, seed, rng_state: number, answer })
     }
 
     /// Makes one choice and fetches both players' views, as the server does.
-    fn step(&mut self) -> Result<(), Fault> {
+    fn step(&mut self) -> Result<(), RulesError> {
         let seat = usize::from(self.answer.choices[0].is_empty());
         let choices = &self.answer.choices[seat];
-        self.drawn = self.drawn.wrapping_mul(1_103_515_245).wrapping_add(12_345) & 0x7fff_ffff;
-        let choice = &choices[(self.drawn >> 8) as usize % choices.len()];
+        self.rng_state =
+            self.rng_state.wrapping_mul(1_103_515_245).wrapping_add(12_345) & 0x7fff_ffff;
+        let choice = &choices[(self.rng_state >> 8) as usize % choices.len()];
         self.input += 1;
-        let order = Order::Choose { seat, choice };
-        let answer = ask(&mut self.desk, &self.seed, self.input, &order, &[])?;
+        let order = RulesCommand::Choose { seat, choice };
+        let answer = call(&mut self.battle_handle, &self.seed, self.input, &order, &[])?;
         self.answer = answer;
         for seat in [0, 1] {
-            ask(&mut self.desk, &self.seed, self.input, &Order::Look, &[Viewer::Seat(seat)])?;
+            call(
+                &mut self.battle_handle,
+                &self.seed,
+                self.input,
+                &RulesCommand::Look,
+                &[Viewer::Seat(seat)],
+            )?;
         }
         Ok(())
     }
 }
 
-fn ask(
-    desk: &mut Desk,
+fn call(
+    battle_handle: &mut BattleHandle,
     seed: &[u8; 16],
     input: u32,
-    order: &Order<'_>,
+    order: &RulesCommand<'_>,
     views: &[Viewer],
-) -> Result<Answer, Fault> {
-    let seed = seed_of(seed, input);
-    desk.ask(order, &Moment { seed: &seed, now: 0, views, state: false, check: false, lazy: true })
+) -> Result<RulesReply, RulesError> {
+    let seed = input_seed(seed, input);
+    battle_handle.execute(
+        order,
+        &RulesContext { seed: &seed, now: 0, views, state: false, check: false, lazy: true },
+    )
 }

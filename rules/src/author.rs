@@ -3,32 +3,32 @@
 //! [`test()`] plays random battles and shrinks the first one that fails. [`replay()`] steps through a recorded battle.
 //! [`check()`] replays recorded battles with new rules. [`create()`] writes a small starter game.
 
-mod beside;
 mod check;
 mod coverage;
-mod difference;
+mod diff;
 mod file;
+mod interactive;
+mod isolation;
 mod matchups;
 mod output;
 mod play;
+mod printer;
+mod problem;
 mod random;
 mod replay;
 mod restored;
-mod screen;
 mod shrink;
-mod stepping;
-mod story;
 mod strict;
 mod template;
-mod wrong;
+mod terminal;
 
-pub use check::{Check, Checked, Verdict, check};
-pub use file::{Heard, Outcome, Recorded};
-pub use random::{FAILED, Test, Tested, test};
-pub use replay::{Replay, Replayed, replay};
-pub use story::unloadable;
+pub use check::{CheckOptions, CheckSummary, Verdict, check};
+pub use file::{BattleFile, Outcome, RecordedMessage};
+pub use printer::print_load_error;
+pub use problem::BattleProblem;
+pub use random::{FAILED_BATTLE_FILE, TestOptions, TestResult, test};
+pub use replay::{ReplayOptions, ReplayResult, replay};
 pub use template::{CreateError, create};
-pub use wrong::Wrong;
 
 /// Maximum number of steps in a battle. The server ends a battle that exceeds it.
 pub const STEPS_MAX: usize = 5_000;

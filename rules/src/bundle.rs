@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::BUNDLE_BYTES_MAX;
-use crate::trace::Trace;
+use crate::trace::SourceMapper;
 
 /// Domain separator for a bundle's digest.
 const DOMAIN: &[u8] = b"serverv2 rules\0";
@@ -68,8 +68,8 @@ impl Bundle {
     }
 
     /// Returns a resolver that maps the interpreter's stack traces to the author's source lines.
-    pub fn trace(&self) -> Trace {
-        Trace::new(self)
+    pub fn trace(&self) -> SourceMapper {
+        SourceMapper::new(self)
     }
 }
 
@@ -78,12 +78,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rules_with_their_map_have_only_so_many_bytes() {
-        let of = |map: u64| {
+    fn size_limit_includes_source_map() {
+        let check_size = |map: u64| {
             let map = Some("m".repeat(usize::try_from(map).expect("fits in usize")).into());
             Bundle { source: "1;".into(), map, ..Bundle::default() }.checked().map(|_| ())
         };
-        assert_eq!(of(BUNDLE_BYTES_MAX - 2), Ok(()));
-        assert_eq!(of(BUNDLE_BYTES_MAX - 1), Err(BundleError::TooLarge));
+        assert_eq!(check_size(BUNDLE_BYTES_MAX - 2), Ok(()));
+        assert_eq!(check_size(BUNDLE_BYTES_MAX - 1), Err(BundleError::TooLarge));
     }
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
-use crate::change::Change;
+use crate::change::ViewChange;
 
 /// A viewer of a battle, from the perspective of the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -43,7 +43,7 @@ impl Serialize for Viewer {
 /// A command to the rules.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "op", rename_all = "lowercase")]
-pub enum Order<'a> {
+pub enum RulesCommand<'a> {
     /// Starts a battle.
     Start {
         /// Two players, each with `id`, `name` and `team`.
@@ -83,16 +83,16 @@ pub enum Order<'a> {
 
 /// The rules' reply to a command.
 #[derive(Debug, Deserialize)]
-pub struct Answer {
+pub struct RulesReply {
     /// The messages that the command produced, in order.
     #[serde(default)]
-    pub messages: Vec<Told>,
+    pub messages: Vec<RulesMessage>,
     /// The choices now offered to each player.
     #[serde(default)]
     pub choices: Offers,
     /// The result, once the battle is over.
     #[serde(default)]
-    pub end: Option<End>,
+    pub end: Option<BattleResult>,
     /// The requested views, by [`Viewer::name`].
     #[serde(default, deserialize_with = "by_viewer")]
     pub views: BTreeMap<String, Json>,
@@ -109,7 +109,7 @@ pub struct Answer {
     pub state: Option<Box<RawValue>>,
     /// The results of the author's checks, if requested.
     #[serde(default)]
-    pub broken: Option<Broken>,
+    pub broken: Option<StateChecks>,
 }
 
 /// The choices offered to each player.
@@ -117,7 +117,7 @@ pub type Offers = [Vec<Box<RawValue>>; 2];
 
 /// A message from the rules to one or both players.
 #[derive(Debug, Deserialize)]
-pub struct Told {
+pub struct RulesMessage {
     /// The recipient: `all`, 0 or 1.
     to: Json,
     /// The message type.
@@ -130,7 +130,7 @@ pub struct Told {
     pub views: Option<BTreeMap<String, Json>>,
     /// The changes to the other viewers' views, as computed by the rules.
     #[serde(default, deserialize_with = "by_viewer")]
-    pub changes: BTreeMap<String, Vec<Change>>,
+    pub changes: BTreeMap<String, Vec<ViewChange>>,
 }
 
 /// Omits a viewer whose value is nested too deeply to parse, so that it does not fail the whole reply.
@@ -149,16 +149,16 @@ fn some_by_viewer<'de, D: Deserializer<'de>>(
     by_viewer(from).map(Some)
 }
 
-impl Told {
+impl RulesMessage {
     /// Returns the seat of the only recipient, or `None` if the message is for both players.
-    pub fn only_for(&self) -> Option<usize> {
+    pub fn recipient(&self) -> Option<usize> {
         self.to.as_u64().map(|seat| usize::from(seat != 0))
     }
 }
 
 /// The result of a battle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct End {
+pub struct BattleResult {
     /// The winner's seat, or `None` for a draw.
     pub winner: Option<usize>,
     /// The reason, as defined by the rules.
@@ -167,7 +167,7 @@ pub struct End {
 
 /// The results of the author's `invariant` and `hidden` checks on a state.
 #[derive(Debug, Deserialize)]
-pub struct Broken {
+pub struct StateChecks {
     /// The invariant violation, if any.
     pub wrong: Option<String>,
     /// For each player, the values that must not appear in anything they see.
@@ -176,7 +176,7 @@ pub struct Broken {
 
 /// Information about a bundle, available once it is loaded.
 #[derive(Clone, Debug, Deserialize)]
-pub struct About {
+pub struct BundleInfo {
     /// `battle` if the rules produce all messages themselves, in the format of legacy clients. Otherwise `plain`.
     pub wire: String,
     /// The preset teams.
@@ -196,7 +196,7 @@ pub struct About {
 
 /// Error of a call to the rules. The battle cannot continue.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum RulesError {
     /// The rules threw an exception.
     #[error("{message}")]
     Thrown {
@@ -209,15 +209,15 @@ pub enum Fault {
     },
     /// The call exceeded its CPU time limit.
     #[error("the rules ran for more than {} ms", .0.ms)]
-    TooLong(Hang),
+    TimedOut(TimedOutCall),
     /// The interpreter's process was lost, and retrying in a new one failed too.
     #[error("the rules' interpreter {0}")]
-    Gone(String),
+    RunnerLost(String),
 }
 
 /// Details of a call that exceeded its time limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Hang {
+pub struct TimedOutCall {
     /// The time limit, in milliseconds.
     pub ms: u64,
     /// The interpreter's stack trace. Empty if the call could only be stopped by ending the process.

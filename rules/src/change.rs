@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 
 /// Sets or removes one value in a view.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-pub struct Change {
+pub struct ViewChange {
     /// Object keys and array indexes, outermost first. Empty for the whole view.
     pub path: Vec<Json>,
     /// The new value. `None` removes the member, or the array item, after which later items move up.
@@ -18,7 +18,7 @@ fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error>
     Json::deserialize(from).map(Some)
 }
 
-impl Change {
+impl ViewChange {
     /// Applies the change. Returns false, and leaves the view unchanged, if the path is invalid.
     ///
     /// Everything but the last part of the path must exist. An index equal to an array's length appends.
@@ -69,7 +69,7 @@ mod tests {
     fn applied(change: &str) -> Option<Json> {
         let before = json!({"a": [1, 2], "7": 0});
         let mut view = before.clone();
-        let fits = serde_json::from_str::<Change>(change).unwrap().apply(&mut view);
+        let fits = serde_json::from_str::<ViewChange>(change).unwrap().apply(&mut view);
         assert!(fits || view == before);
         fits.then_some(view)
     }
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_that_does_not_fit_changes_nothing() {
+    fn invalid_path_changes_nothing() {
         for path in [r#"["a",3]"#, r#"["a","x"]"#, r#"["b","c"]"#, r#"["7",0]"#, r#"["a",-1]"#] {
             assert_eq!(applied(&format!(r#"{{"path":{path},"value":1}}"#)), None, "{path}");
         }

@@ -6,18 +6,18 @@ use std::io::{self, Read, Write};
 const BYTES_MAX: u32 = 64 * 1024 * 1024;
 
 /// Writes one frame and flushes.
-pub(crate) fn write(to: impl Write, text: &[u8]) -> io::Result<()> {
-    write_all(to, &[text])
+pub(crate) fn write(to: impl Write, payload: &[u8]) -> io::Result<()> {
+    write_all(to, &[payload])
 }
 
 /// Writes several frames at once, so that the reader wakes only once.
-pub(crate) fn write_all(mut to: impl Write, texts: &[&[u8]]) -> io::Result<()> {
+pub(crate) fn write_all(mut to: impl Write, payloads: &[&[u8]]) -> io::Result<()> {
     let too_long = || io::Error::new(io::ErrorKind::InvalidData, "frame too large");
-    let mut bytes = Vec::with_capacity(texts.iter().map(|text| 4 + text.len()).sum());
-    for text in texts {
-        let length = u32::try_from(text.len()).ok().filter(|length| *length <= BYTES_MAX);
+    let mut bytes = Vec::with_capacity(payloads.iter().map(|payload| 4 + payload.len()).sum());
+    for payload in payloads {
+        let length = u32::try_from(payload.len()).ok().filter(|length| *length <= BYTES_MAX);
         bytes.extend(length.ok_or_else(too_long)?.to_le_bytes());
-        bytes.extend_from_slice(text);
+        bytes.extend_from_slice(payload);
     }
     to.write_all(&bytes)?;
     to.flush()
@@ -34,12 +34,12 @@ pub(crate) fn read(mut from: impl Read) -> io::Result<Option<Vec<u8>>> {
     if length > BYTES_MAX {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "frame too large"));
     }
-    let mut text = Vec::new();
-    from.take(length.into()).read_to_end(&mut text)?;
-    if text.len() < length as usize {
+    let mut payload = Vec::new();
+    from.take(length.into()).read_to_end(&mut payload)?;
+    if payload.len() < length as usize {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    Ok(Some(text))
+    Ok(Some(payload))
 }
 
 #[cfg(test)]
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_and_what_is_cut_off_is_an_error() {
+    fn frames_round_trip_and_truncation_is_an_error() {
         let mut pipe = Vec::new();
         write(&mut pipe, b"").unwrap();
         write(&mut pipe, "für Elise".as_bytes()).unwrap();
@@ -55,9 +55,9 @@ mod tests {
         assert_eq!(read(&mut from).unwrap().unwrap(), b"");
         assert_eq!(read(&mut from).unwrap().unwrap(), "für Elise".as_bytes());
         assert_eq!(read(&mut from).unwrap(), None);
-        let mut cut = &pipe[..pipe.len() - 1];
-        read(&mut cut).unwrap();
-        assert!(read(&mut cut).is_err());
+        let mut truncated = &pipe[..pipe.len() - 1];
+        read(&mut truncated).unwrap();
+        assert!(read(&mut truncated).is_err());
         assert!(read(&u32::MAX.to_le_bytes()[..]).is_err());
     }
 }

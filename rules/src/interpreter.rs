@@ -17,9 +17,9 @@ const ENVIRONMENT: &str = include_str!("js/environment.js");
 const CONTRACT: &str = include_str!("js/contract.js");
 const HOST: &str = include_str!("js/host.js");
 /// Maximum number of promise jobs to interrupt after a call has timed out. Each runs briefly before it is interrupted.
-const STOPPED_MAX: u32 = 1_000;
+const INTERRUPTED_JOBS_MAX: u32 = 1_000;
 /// CPU time limit for freeing a battle.
-const FORGET_MAX: Duration = Duration::from_secs(1);
+const FREE_TIME_LIMIT: Duration = Duration::from_secs(1);
 
 /// Resource limits of an interpreter.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -51,61 +51,61 @@ pub(crate) struct Exception {
 
 /// The time limit of a call. It is measured in thread CPU time, so that a busy host does not make battles fail.
 #[derive(Default)]
-struct Budget {
-    until: Cell<Duration>,
-    is_over: Cell<bool>,
+struct CpuBudget {
+    deadline: Cell<Duration>,
+    is_exhausted: Cell<bool>,
 }
 
-impl Budget {
-    fn begin(&self, longest: Duration) {
-        self.until.set(computed(ClockId::ThreadCPUTime) + longest);
-        self.is_over.set(false);
+impl CpuBudget {
+    fn start(&self, time_limit: Duration) {
+        self.deadline.set(cpu_time(ClockId::ThreadCPUTime) + time_limit);
+        self.is_exhausted.set(false);
     }
 
-    fn is_over(&self) -> bool {
-        let is_over = computed(ClockId::ThreadCPUTime) > self.until.get();
-        self.is_over.set(self.is_over.get() || is_over);
-        is_over
+    fn is_exhausted(&self) -> bool {
+        let is_exhausted = cpu_time(ClockId::ThreadCPUTime) > self.deadline.get();
+        self.is_exhausted.set(self.is_exhausted.get() || is_exhausted);
+        is_exhausted
     }
 }
 
 /// Returns the CPU time used by this thread or process.
-pub(crate) fn computed(clock: ClockId) -> Duration {
+pub(crate) fn cpu_time(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);
     Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or(0))
 }
 
 /// The promise rejections that have not been handled so far.
-type Unhandled = Rc<RefCell<Vec<Exception>>>;
+type UnhandledRejections = Rc<RefCell<Vec<Exception>>>;
 
 /// A loaded bundle.
-pub(crate) struct Loaded<'js> {
+pub(crate) struct LoadedBundle<'js> {
     ctx: Ctx<'js>,
     enter: Function<'js>,
     leave: Function<'js>,
     forget: Function<'js>,
-    budget: Rc<Budget>,
-    unhandled: Unhandled,
+    budget: Rc<CpuBudget>,
+    unhandled: UnhandledRejections,
 }
 
 /// Loads a bundle and runs `work` with it. The interpreter is dropped when `work` returns.
-pub(crate) fn with<T>(
+pub(crate) fn with_bundle<T>(
     limits: Limits,
     file: &str,
     source: &str,
-    work: impl for<'js> FnOnce(Result<(Loaded<'js>, String), Exception>) -> T,
+    work: impl for<'js> FnOnce(Result<(LoadedBundle<'js>, String), Exception>) -> T,
 ) -> Result<T, rquickjs::Error> {
     let runtime = Runtime::new()?;
     runtime.set_memory_limit(limits.memory);
     runtime.set_max_stack_size(limits.stack);
-    let budget = Rc::<Budget>::default();
-    let judge = budget.clone();
-    runtime.set_interrupt_handler(Some(Box::new(move || judge.is_over())));
-    let unhandled = Unhandled::default();
+    let budget = Rc::<CpuBudget>::default();
+    let handler_budget = budget.clone();
+    runtime.set_interrupt_handler(Some(Box::new(move || handler_budget.is_exhausted())));
+    let unhandled = UnhandledRejections::default();
     let rejected = unhandled.clone();
     runtime.set_host_promise_rejection_tracker(Some(Box::new(
         move |ctx, _, reason, is_handled| {
-            let exception = described(&ctx, &reason);
+            let exception = describe_thrown(&ctx, &reason);
             let mut rejected = rejected.borrow_mut();
             if is_handled {
                 rejected.retain(|known| known.message != exception.message);
@@ -116,10 +116,10 @@ pub(crate) fn with<T>(
     )));
     let context = Context::full(&runtime)?;
     Ok(context.with(|ctx| {
-        budget.begin(limits.load);
+        budget.start(limits.load);
         let loaded = load(&ctx, file, source).catch(&ctx).map_err(|caught| {
             let mut exception = exception(&ctx, &caught);
-            if budget.is_over.get() {
+            if budget.is_exhausted.get() {
                 let ms = limits.load.as_millis();
                 exception.message = format!("Loading the rules took more than {ms} ms");
             }
@@ -127,7 +127,7 @@ pub(crate) fn with<T>(
         });
         work(loaded.map(|(host, about)| {
             let [enter, leave, forget] = host;
-            (Loaded { ctx: ctx.clone(), enter, leave, forget, budget, unhandled }, about)
+            (LoadedBundle { ctx: ctx.clone(), enter, leave, forget, budget, unhandled }, about)
         }))
     }))
 }
@@ -143,7 +143,7 @@ fn load<'js>(
         eval::<Function<'_>>(ctx, "contract.js", CONTRACT)?.call((environment.clone(),))?;
     let host: Object<'_> =
         eval::<Function<'_>>(ctx, "host.js", HOST)?.call((environment, contract))?;
-    let () = eval(ctx, "common.js", COMMON)?;
+    let () = eval(ctx, "common.js", COMMONJS_PRELUDE)?;
     let exported = match eval::<Value<'_>>(ctx, file, source) {
         Ok(_) => eval(ctx, "exports", EXPORTS)?,
         Err(error) if is_module(source) => {
@@ -166,7 +166,7 @@ fn load<'js>(
 
 /// Defines the globals that CommonJS bundles expect. It is a separate script, so that positions in the bundle are
 /// unchanged and the bundle's own `'use strict'` still comes first.
-const COMMON: &str = "var module = { exports: {} }, exports = module.exports;";
+const COMMONJS_PRELUDE: &str = "var module = { exports: {} }, exports = module.exports;";
 
 /// The places where a script may export its rules. A top-level `const`, `let` or `class` is not a property of
 /// `globalThis`.
@@ -198,15 +198,15 @@ fn eval<'js, T: rquickjs::FromJs<'js>>(
 
 fn exception<'js>(ctx: &Ctx<'js>, caught: &CaughtError<'js>) -> Exception {
     match caught {
-        CaughtError::Exception(exception) => described(ctx, exception.as_value()),
-        CaughtError::Value(value) => described(ctx, value),
+        CaughtError::Exception(exception) => describe_thrown(ctx, exception.as_value()),
+        CaughtError::Value(value) => describe_thrown(ctx, value),
         CaughtError::Error(error) => {
             Exception { message: error.to_string(), stack: String::new(), log: Vec::new() }
         }
     }
 }
 
-fn described<'js>(ctx: &Ctx<'js>, thrown: &Value<'js>) -> Exception {
+fn describe_thrown<'js>(ctx: &Ctx<'js>, thrown: &Value<'js>) -> Exception {
     let part =
         |name: &str| thrown.as_object().and_then(|it| it.get::<_, Option<String>>(name).ok()?);
     let message = match (part("name"), part("message")) {
@@ -222,10 +222,10 @@ fn described<'js>(ctx: &Ctx<'js>, thrown: &Value<'js>) -> Exception {
     Exception { message, stack: part("stack").unwrap_or_default(), log: Vec::new() }
 }
 
-impl Loaded<'_> {
+impl LoadedBundle<'_> {
     /// Frees a battle's state.
     pub(crate) fn forget(&self, battle: u64) {
-        self.budget.begin(FORGET_MAX);
+        self.budget.start(FREE_TIME_LIMIT);
         // Ignore errors: this runs no code of the rules, and a leaked state does not affect other battles.
         let _ = self.forget.call::<_, ()>((battle,)).catch(&self.ctx);
     }
@@ -235,11 +235,11 @@ impl Loaded<'_> {
         let caught = |caught| exception(&self.ctx, &caught);
         let mut step = self.enter.call::<_, ()>((request,)).map(|()| None);
         loop {
-            let answer = step.catch(&self.ctx).map_err(caught);
-            let stopped = self.run_jobs();
-            match (answer?, stopped) {
-                (_, Some(stopped)) => return Err(stopped),
-                (Some(answer), None) => return Ok(answer),
+            let reply = step.catch(&self.ctx).map_err(caught);
+            let interrupted = self.run_jobs();
+            match (reply?, interrupted) {
+                (_, Some(interrupted)) => return Err(interrupted),
+                (Some(reply), None) => return Ok(reply),
                 (None, None) => step = self.leave.call::<_, Option<String>>(()),
             }
         }
@@ -247,15 +247,15 @@ impl Loaded<'_> {
 
     /// Runs all promise jobs. Returns the exception of the first one that was interrupted for exceeding the time limit.
     fn run_jobs(&self) -> Option<Exception> {
-        let (mut thrown, mut stopped) = (None, 0);
+        let (mut thrown, mut interrupted) = (None, 0);
         while let Err(job) = self.ctx.drain_jobs() {
-            if self.budget.is_over.get() {
+            if self.budget.is_exhausted.get() {
                 let value = job.into_value(&self.ctx);
-                thrown = thrown.or_else(|| Some(described(&self.ctx, &value.ok()?)));
+                thrown = thrown.or_else(|| Some(describe_thrown(&self.ctx, &value.ok()?)));
                 // Interrupt the remaining jobs too, so that they do not run during the next call, which may belong to
                 // another battle.
-                stopped += 1;
-                if stopped == STOPPED_MAX {
+                interrupted += 1;
+                if interrupted == INTERRUPTED_JOBS_MAX {
                     break;
                 }
             }
@@ -265,16 +265,16 @@ impl Loaded<'_> {
 
     /// Makes one call. An exception is returned as a normal reply. `Err` holds the stack trace of a call that exceeded
     /// its time limit.
-    pub(crate) fn call(&self, request: &str, longest: Duration) -> Result<String, String> {
-        self.budget.begin(longest);
+    pub(crate) fn call(&self, request: &str, time_limit: Duration) -> Result<String, String> {
+        self.budget.start(time_limit);
         self.unhandled.borrow_mut().clear();
-        let answer = self.run(request);
-        if self.budget.is_over.get() {
-            return Err(answer.err().map(|thrown| thrown.stack).unwrap_or_default());
+        let reply = self.run(request);
+        if self.budget.is_exhausted.get() {
+            return Err(reply.err().map(|thrown| thrown.stack).unwrap_or_default());
         }
         let rejected = self.unhandled.borrow_mut().drain(..).next();
-        match rejected.map_or(answer, Err) {
-            Ok(answer) => Ok(answer),
+        match rejected.map_or(reply, Err) {
+            Ok(reply) => Ok(reply),
             Err(exception) => Ok(serde_json::to_string(&exception).unwrap_or_default()),
         }
     }

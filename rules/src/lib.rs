@@ -1,38 +1,41 @@
 //! Runs battles with scripted rules, independently of the cluster.
 //!
 //! A [`Bundle`] is a single JavaScript file. A [`Runner`] loads it in a separate, sandboxed process and runs several
-//! battles. A [`Desk`] is a handle to one battle in a runner. It records the commands sent, so a battle survives the
+//! battles. A [`BattleHandle`] is a handle to one battle in a runner. It records the commands sent, so a battle survives the
 //! loss of its runner. Commands and replies are JSON, with the types in [`call`]. The JavaScript side is `js/host.js`.
 //!
-//! Calls are deterministic: each one supplies the time and the RNG seed. [`chance`] derives the seeds.
+//! Calls are deterministic: each one supplies the time and the RNG seed. [`rng`] derives the seeds.
 
 pub mod author;
+mod battle_handle;
 mod bundle;
 pub mod call;
-pub mod chance;
 mod change;
-mod desk;
 mod frames;
 mod interpreter;
+mod local_battle;
 mod memory;
 mod pool;
 mod process;
 pub mod record;
+pub mod rng;
 mod runner;
-mod table;
 mod trace;
 mod usage;
 pub mod workbench;
 
+pub use battle_handle::{BattleHandle, RulesContext};
 pub use bundle::{Bundle, BundleError};
-pub use call::{About, Answer, End, Fault, Hang, Offers, Order, Told, Viewer};
-pub use change::Change;
-pub use desk::{Desk, Moment};
+pub use call::{
+    BattleResult, BundleInfo, Offers, RulesCommand, RulesError, RulesMessage, RulesReply,
+    TimedOutCall, Viewer,
+};
+pub use change::ViewChange;
 pub use interpreter::Limits;
+pub use local_battle::{LocalBattle, ReplayStop, StepRejection};
 pub use pool::Pool;
 pub use runner::{Launch, serve};
-pub use table::{Refused, Stopped, Table};
-pub use trace::{Place, Trace};
+pub use trace::{SourceMapper, SourcePosition};
 pub use usage::{Usage, usage};
 
 // Linked only for its C symbols.

@@ -16,7 +16,7 @@ use crate::usage::memory_of;
 const PEAK_CHECK_FROM: Duration = Duration::from_millis(5);
 
 /// Measures the memory that this process has allocated since the meter was created.
-pub(crate) struct Meter {
+pub(crate) struct MemoryMeter {
     /// `None` if the process does other work too, or has no `/proc`.
     statm: Option<File>,
     limit: usize,
@@ -24,9 +24,9 @@ pub(crate) struct Meter {
     resident_at_start: u64,
 }
 
-impl Meter {
-    pub(crate) fn new(limit: usize, is_alone: bool) -> Self {
-        let statm = is_alone.then(|| File::open("/proc/self/statm").ok()).flatten();
+impl MemoryMeter {
+    pub(crate) fn new(limit: usize, is_own_process: bool) -> Self {
+        let statm = is_own_process.then(|| File::open("/proc/self/statm").ok()).flatten();
         let resident_at_start = memory_of(std::process::id(), "VmRSS:").unwrap_or(0);
         let meter = Self { statm, limit, data_at_start: 0, resident_at_start };
         Self { data_at_start: meter.used(), ..meter }

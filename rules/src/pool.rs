@@ -8,12 +8,12 @@ use std::time::Duration;
 use parking_lot::{FairMutex, Mutex};
 use serde_json::{Value as Json, json};
 
+use crate::battle_handle::BattleHandle;
 use crate::bundle::Bundle;
-use crate::call::{About, Fault};
-use crate::desk::Desk;
+use crate::call::{BundleInfo, RulesError};
 use crate::interpreter::Limits;
 use crate::process::Process;
-use crate::runner::{Launch, Lost, Reply, Runner};
+use crate::runner::{Launch, RawReply, Runner, RunnerLoss};
 use crate::usage;
 
 /// Maximum number of battles per runner. With more, garbage collection pauses would be noticeable.
@@ -24,7 +24,7 @@ const SPARE_BELOW: usize = 8;
 const EXCLUSIVE_MAX: usize = 4;
 
 /// A runner and its battle count.
-pub(crate) struct Post {
+pub(crate) struct WorkerSlot {
     /// Fair and held for one call, so a replay delays a live battle by one call at most.
     runner: FairMutex<Runner>,
     process: Arc<Process>,
@@ -36,11 +36,11 @@ pub(crate) struct Post {
 }
 
 #[derive(Default)]
-struct Posts {
+struct WorkerSlots {
     /// The slots that have a battle, plus the newest.
-    known: Vec<Arc<Post>>,
+    active: Vec<Arc<WorkerSlot>>,
     /// The thread that starts the spare runner.
-    next: Option<JoinHandle<Result<Runner, Fault>>>,
+    spare: Option<JoinHandle<Result<Runner, RulesError>>>,
 }
 
 /// The pool of runners for one bundle.
@@ -48,10 +48,10 @@ pub struct Pool {
     launch: Launch,
     bundle: Arc<Bundle>,
     limits: Limits,
-    about: About,
+    info: BundleInfo,
     rule_sets: Vec<Json>,
     /// Never held while waiting for a process.
-    posts: Mutex<Posts>,
+    slots: Mutex<WorkerSlots>,
     /// Held while a shared runner starts, so that battles that find no room wait for the same one.
     starting: Mutex<()>,
     battles: AtomicU64,
@@ -59,7 +59,11 @@ pub struct Pool {
 
 impl Pool {
     /// Creates a pool and loads the bundle in its first runner.
-    pub fn new(launch: Launch, bundle: Arc<Bundle>, limits: Limits) -> Result<Arc<Self>, Fault> {
+    pub fn new(
+        launch: Launch,
+        bundle: Arc<Bundle>,
+        limits: Limits,
+    ) -> Result<Arc<Self>, RulesError> {
         Self::with_rule_sets(launch, bundle, limits, Vec::new())
     }
 
@@ -70,30 +74,30 @@ impl Pool {
         bundle: Arc<Bundle>,
         limits: Limits,
         mut rule_sets: Vec<Json>,
-    ) -> Result<Arc<Self>, Fault> {
+    ) -> Result<Arc<Self>, RulesError> {
         if rule_sets.is_empty() {
             rule_sets.push(json!({"id": "casual_standard_ruleset", "settings": {}}));
         }
         let start = || Runner::start(&launch, &bundle, limits);
-        let (runner, about) = match start() {
+        let (runner, info) = match start() {
             // Retry once: the runner may have been killed or stopped externally.
-            Err(Fault::Gone(_)) => start()?,
+            Err(RulesError::RunnerLost(_)) => start()?,
             started => started?,
         };
-        let posts = Mutex::new(Posts { known: vec![Post::new(runner)], next: None });
+        let slots = Mutex::new(WorkerSlots { active: vec![WorkerSlot::new(runner)], spare: None });
         let (starting, battles) = (Mutex::new(()), AtomicU64::new(0));
-        Ok(Arc::new(Self { launch, bundle, limits, about, rule_sets, posts, starting, battles }))
+        Ok(Arc::new(Self { launch, bundle, limits, info, rule_sets, slots, starting, battles }))
     }
 
     /// Returns a new pool for the same rules, with an interpreter that has run no battles.
-    pub fn afresh(&self) -> Result<Arc<Self>, Fault> {
+    pub fn fresh_copy(&self) -> Result<Arc<Self>, RulesError> {
         let Self { launch, bundle, limits, rule_sets, .. } = self;
         Self::with_rule_sets(launch.clone(), bundle.clone(), *limits, rule_sets.clone())
     }
 
     /// Returns the information that the bundle reported when it was loaded.
-    pub fn about(&self) -> &About {
-        &self.about
+    pub fn info(&self) -> &BundleInfo {
+        &self.info
     }
 
     /// Returns the bundle.
@@ -112,9 +116,9 @@ impl Pool {
 
     /// Returns the ids of the running processes, excluding the spare.
     pub fn process_ids(&self) -> Vec<u32> {
-        let posts = self.posts.lock();
-        let running = posts.known.iter().filter(|post| !post.is_gone());
-        running.filter_map(|post| post.process.id()).collect()
+        let slots = self.slots.lock();
+        let running = slots.active.iter().filter(|slot| !slot.is_gone());
+        running.filter_map(|slot| slot.process.id()).collect()
     }
 
     /// Returns the highest peak memory of the pool's processes, in bytes, or `None` if it is not available.
@@ -123,55 +127,55 @@ impl Pool {
     }
 
     /// Returns a handle for a new battle, which has not started yet.
-    pub fn desk(self: &Arc<Self>) -> Desk {
-        Desk::new(self.clone(), self.battles.fetch_add(1, Ordering::Relaxed))
+    pub fn battle_handle(self: &Arc<Self>) -> BattleHandle {
+        BattleHandle::new(self.clone(), self.battles.fetch_add(1, Ordering::Relaxed))
     }
 
     /// Reserves room for one battle in a shared runner.
-    pub(crate) fn take(&self) -> Result<Arc<Post>, Fault> {
-        if let Some(post) = self.take_running() {
-            return Ok(post);
+    pub(crate) fn acquire(&self) -> Result<Arc<WorkerSlot>, RulesError> {
+        if let Some(slot) = self.acquire_running() {
+            return Ok(slot);
         }
         let _starting = self.starting.lock();
-        self.take_running().map_or_else(|| self.take_fresh(false), Ok)
+        self.acquire_running().map_or_else(|| self.acquire_fresh(false), Ok)
     }
 
     /// Reserves a fresh runner for a single battle.
-    pub(crate) fn take_exclusive(&self) -> Result<Arc<Post>, Fault> {
-        self.take_fresh(true)
+    pub(crate) fn acquire_exclusive(&self) -> Result<Arc<WorkerSlot>, RulesError> {
+        self.acquire_fresh(true)
     }
 
-    fn take_running(&self) -> Option<Arc<Post>> {
-        let mut posts = self.posts.lock();
-        posts.known.retain(|post| !post.is_gone());
-        let newest = posts.known.iter().rfind(|post| !post.is_exclusive()).cloned();
-        posts.known.retain(|post| {
-            post.has_battles() || newest.as_ref().is_some_and(|newest| Arc::ptr_eq(newest, post))
+    fn acquire_running(&self) -> Option<Arc<WorkerSlot>> {
+        let mut slots = self.slots.lock();
+        slots.active.retain(|slot| !slot.is_gone());
+        let newest = slots.active.iter().rfind(|slot| !slot.is_exclusive()).cloned();
+        slots.active.retain(|slot| {
+            slot.has_battles() || newest.as_ref().is_some_and(|newest| Arc::ptr_eq(newest, slot))
         });
-        let with_room = posts.known.iter().filter(|post| post.free() > 0);
-        let post = with_room.min_by_key(|post| post.free())?.clone();
-        post.battles.fetch_add(1, Ordering::Relaxed);
-        let free: usize = posts.known.iter().map(|post| post.free()).sum();
-        if free < SPARE_BELOW && posts.next.is_none() {
+        let with_room = slots.active.iter().filter(|slot| slot.free_capacity() > 0);
+        let slot = with_room.min_by_key(|slot| slot.free_capacity())?.clone();
+        slot.battles.fetch_add(1, Ordering::Relaxed);
+        let free_capacity: usize = slots.active.iter().map(|slot| slot.free_capacity()).sum();
+        if free_capacity < SPARE_BELOW && slots.spare.is_none() {
             let (launch, bundle, limits) = (self.launch.clone(), self.bundle.clone(), self.limits);
             let start = move || Runner::start(&launch, &bundle, limits).map(|(runner, _)| runner);
             // If the thread cannot be spawned, the runner is started on demand.
-            posts.next = thread::Builder::new().name("rules-next".into()).spawn(start).ok();
+            slots.spare = thread::Builder::new().name("rules-next".into()).spawn(start).ok();
         }
-        Some(post)
+        Some(slot)
     }
 
-    fn take_fresh(&self, is_exclusive: bool) -> Result<Arc<Post>, Fault> {
-        let spare = self.posts.lock().next.take();
+    fn acquire_fresh(&self, is_exclusive: bool) -> Result<Arc<WorkerSlot>, RulesError> {
+        let spare = self.slots.lock().spare.take();
         let runner = match spare.and_then(|spare| spare.join().ok()?.ok()) {
             Some(runner) => runner,
             None => Runner::start(&self.launch, &self.bundle, self.limits)?.0,
         };
-        let post = Post::new(runner);
-        post.is_exclusive.store(is_exclusive, Ordering::Relaxed);
-        post.battles.store(1, Ordering::Relaxed);
-        self.posts.lock().known.push(post.clone());
-        Ok(post)
+        let slot = WorkerSlot::new(runner);
+        slot.is_exclusive.store(is_exclusive, Ordering::Relaxed);
+        slot.battles.store(1, Ordering::Relaxed);
+        self.slots.lock().active.push(slot.clone());
+        Ok(slot)
     }
 
     pub(crate) fn has_room_for_exclusive(&self) -> bool {
@@ -179,28 +183,28 @@ impl Pool {
     }
 
     fn exclusive_count(&self) -> usize {
-        self.posts.lock().known.iter().filter(|post| post.is_exclusive()).count()
+        self.slots.lock().active.iter().filter(|slot| slot.is_exclusive()).count()
     }
 
     /// Called when a battle's retry in an exclusive runner has completed. Opens the runner to other battles, unless the
     /// battle is large and the limit on exclusive runners allows it to stay.
-    pub(crate) fn end_trial(&self, post: &Post, is_large: bool) {
+    pub(crate) fn finish_retry(&self, slot: &WorkerSlot, is_large: bool) {
         if !is_large || self.exclusive_count() > EXCLUSIVE_MAX {
-            post.is_exclusive.store(false, Ordering::Relaxed);
+            slot.is_exclusive.store(false, Ordering::Relaxed);
         }
     }
 
     /// Releases a battle's reservation. Does not wait for the runner.
-    pub(crate) fn give_back(&self, post: &Arc<Post>, battle: u64) {
-        post.dropped.lock().push(battle);
-        post.battles.fetch_sub(1, Ordering::Relaxed);
-        if post.is_exclusive() {
-            self.posts.lock().known.retain(|known| !Arc::ptr_eq(known, post));
+    pub(crate) fn release(&self, slot: &Arc<WorkerSlot>, battle: u64) {
+        slot.dropped.lock().push(battle);
+        slot.battles.fetch_sub(1, Ordering::Relaxed);
+        if slot.is_exclusive() {
+            self.slots.lock().active.retain(|other| !Arc::ptr_eq(other, slot));
         }
     }
 }
 
-impl Post {
+impl WorkerSlot {
     fn new(runner: Runner) -> Arc<Self> {
         Arc::new(Self {
             process: runner.process().clone(),
@@ -212,10 +216,10 @@ impl Post {
     }
 
     /// Makes one call, in FIFO order with other callers.
-    pub(crate) fn call(&self, request: &str, longest: Duration) -> Result<Reply, Lost> {
+    pub(crate) fn call(&self, request: &str, time_limit: Duration) -> Result<RawReply, RunnerLoss> {
         let mut runner = self.runner.lock();
         let dropped = std::mem::take(&mut *self.dropped.lock());
-        runner.call(request, longest, &dropped)
+        runner.call(request, time_limit, &dropped)
     }
 
     pub(crate) fn is_gone(&self) -> bool {
@@ -226,9 +230,9 @@ impl Post {
         self.is_exclusive.load(Ordering::Relaxed)
     }
 
-    fn free(&self) -> usize {
-        let room = if self.is_exclusive() { 0 } else { BATTLES_MAX };
-        room.saturating_sub(self.battles.load(Ordering::Relaxed))
+    fn free_capacity(&self) -> usize {
+        let capacity = if self.is_exclusive() { 0 } else { BATTLES_MAX };
+        capacity.saturating_sub(self.battles.load(Ordering::Relaxed))
     }
 
     fn has_battles(&self) -> bool {

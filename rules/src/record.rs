@@ -16,7 +16,7 @@ pub struct Record {
     /// [`RECORD_FORMAT`].
     pub format: u32,
     /// The rules that the battle was played with.
-    pub rules: Played,
+    pub rules: RulesVersion,
     /// The battle's seed: 32 hexadecimal digits.
     pub seed: String,
     /// The players, by seat.
@@ -25,7 +25,7 @@ pub struct Record {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rule_set: Option<Json>,
     /// The time and RNG draw of the start.
-    pub start: Moment,
+    pub start: StepTime,
     /// The steps, in order.
     pub steps: Vec<Step>,
     /// Description of the failure, if the battle failed at its last step.
@@ -35,7 +35,7 @@ pub struct Record {
 
 /// Identifies a version of the rules.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Played {
+pub struct RulesVersion {
     /// The pack's id.
     pub id: String,
     /// The pack's version.
@@ -46,7 +46,7 @@ pub struct Played {
     pub engine: String,
 }
 
-impl From<&Bundle> for Played {
+impl From<&Bundle> for RulesVersion {
     fn from(bundle: &Bundle) -> Self {
         let digest = bundle.digest().iter().map(|byte| format!("{byte:02x}")).collect();
         let (id, version) = (bundle.id.clone(), bundle.version.clone());
@@ -67,8 +67,8 @@ pub struct Player {
 
 /// The time and RNG draw of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Moment {
-    /// The input number passed to [`crate::chance::seed_of`].
+pub struct StepTime {
+    /// The input number passed to [`crate::rng::seed_of`].
     pub draw: u32,
     /// Milliseconds since the Unix epoch.
     pub at: u64,
@@ -79,12 +79,12 @@ pub struct Moment {
 pub struct Step {
     /// The time and RNG draw.
     #[serde(flatten)]
-    pub moment: Moment,
+    pub moment: StepTime,
     /// The player's seat: 0 or 1.
     pub seat: usize,
     /// The action.
     #[serde(flatten)]
-    pub deed: Deed,
+    pub deed: StepAction,
     /// The reason why a player left. Older files have none, which means `surrender`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
@@ -93,7 +93,7 @@ pub struct Step {
 /// A player's action in a battle.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Deed {
+pub enum StepAction {
     /// A choice, exactly as it was offered.
     Choose(Json),
     /// The player ran out of time.

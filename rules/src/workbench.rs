@@ -7,50 +7,53 @@
 //! The caller supplies the time: `at` is the time that the rules see, in milliseconds since the Unix epoch.
 
 mod battle;
-mod chance;
 mod live;
+mod rng;
 mod scene;
-mod sights;
+mod view_cache;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
 
-use battle::Battle;
-use chance::Chance;
-use live::Setup;
-pub use scene::{Kind, Line, Message, Pack, Replayed, Scene, Seen, Sight, Step, Stopped, Trouble};
+use battle::WorkbenchBattle;
+use live::BattleSetup;
+use rng::WorkbenchRng;
+pub use scene::{
+    LoadedPack, ReplayStats, Scene, SceneError, SceneMessage, SceneStep, SeatView, SourceLine,
+    StepKind, StepViews, StoppedStep,
+};
 
 use crate::bundle::Bundle;
 use crate::interpreter::Limits;
 use crate::pool::Pool;
-use crate::record::Played;
+use crate::record::RulesVersion;
 use crate::runner::Launch;
 
 /// CPU time limit for loading rules. It is short because the author is waiting.
-const LOAD_MAX: Duration = Duration::from_secs(10);
+const LOAD_TIME_LIMIT: Duration = Duration::from_secs(10);
 
 /// The state of the workbench page.
 pub struct Workbench {
     launch: Launch,
     limits: Limits,
     rule_sets_of: fn(&Bundle) -> Vec<Json>,
-    chance: Chance,
-    number: u64,
+    rng: WorkbenchRng,
+    revision: u64,
     /// The battle, played with the last rules that loaded successfully.
-    battle: Option<Battle>,
+    battle: Option<WorkbenchBattle>,
     /// Time taken to load those rules, in milliseconds.
     loaded: u64,
     /// The error, if the newest rules failed to load.
-    unread: Option<Trouble>,
-    replayed: Option<Replayed>,
+    load_error: Option<SceneError>,
+    replayed: Option<ReplayStats>,
 }
 
 /// Error returned when a workbench action is rejected. Holds a human-readable sentence.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Refusal(String);
+pub struct WorkbenchError(String);
 
 impl Workbench {
     /// Starts a battle with these rules. If `bundle` is a read error, the battle starts at the first successful reload.
@@ -72,36 +75,45 @@ impl Workbench {
         at: u64,
         rule_sets_of: fn(&Bundle) -> Vec<Json>,
     ) -> Self {
-        let limits = Limits { load: limits.load.min(LOAD_MAX), ..limits };
-        let (chance, number, loaded) = (Chance::default(), 0, 0);
-        let (battle, unread, replayed) = (None, None, None);
-        let mut bench =
-            Self { launch, limits, rule_sets_of, chance, number, battle, loaded, unread, replayed };
+        let limits = Limits { load: limits.load.min(LOAD_TIME_LIMIT), ..limits };
+        let (rng, revision, loaded) = (WorkbenchRng::default(), 0, 0);
+        let (battle, load_error, replayed) = (None, None, None);
+        let mut bench = Self {
+            launch,
+            limits,
+            rule_sets_of,
+            rng,
+            revision,
+            battle,
+            loaded,
+            load_error,
+            replayed,
+        };
         bench.reload(bundle, at);
         bench
     }
 
     /// Returns the revision number, which increases with every change.
-    pub fn number(&self) -> u64 {
-        self.number
+    pub fn revision(&self) -> u64 {
+        self.revision
     }
 
     /// Returns the current state, for the page.
     pub fn scene(&self) -> Scene {
-        let Self { number, replayed, .. } = *self;
-        let fault = self.unread.clone();
+        let Self { revision, replayed, .. } = *self;
+        let fault = self.load_error.clone();
         let Some(battle) = &self.battle else {
-            return Scene { number, fault, replayed, ..Scene::default() };
+            return Scene { number: revision, fault, replayed, ..Scene::default() };
         };
-        let Played { id, version, digest, .. } = Played::from(&**battle.pool.bundle());
+        let RulesVersion { id, version, digest, .. } = RulesVersion::from(&**battle.pool.bundle());
         Scene {
-            number,
-            pack: Some(Pack { id, version, digest, loaded: self.loaded }),
+            number: revision,
+            pack: Some(LoadedPack { id, version, digest, loaded: self.loaded }),
             players: battle.setup.players.to_vec(),
-            teams: battle.pool.about().teams.clone(),
+            teams: battle.pool.info().teams.clone(),
             seed: battle.setup.seed.iter().map(|byte| format!("{byte:02x}")).collect(),
             steps: battle.steps().to_vec(),
-            sight: battle.sight(),
+            sight: battle.views(),
             fault: fault.or_else(|| battle.fault.clone()),
             stopped: battle.stopped.clone(),
             replayed,
@@ -110,100 +122,108 @@ impl Workbench {
 
     /// Replays the battle with new rules. If they cannot be read or loaded, the battle is unchanged.
     pub fn reload(&mut self, bundle: Result<Arc<Bundle>, String>, at: u64) -> Scene {
-        let plays = |bundle| self.battle.as_ref().is_some_and(|battle| battle.is_fine_by(bundle));
-        if bundle.as_ref().is_ok_and(plays) {
+        let is_unchanged =
+            |bundle| self.battle.as_ref().is_some_and(|battle| battle.is_healthy_with(bundle));
+        if bundle.as_ref().is_ok_and(is_unchanged) {
             // Some editors rewrite a file even if it has not changed.
-            return if self.unread.take().is_some() { self.changed(None) } else { self.scene() };
+            return if self.load_error.take().is_some() {
+                self.changed(None)
+            } else {
+                self.scene()
+            };
         }
         let bundle = match bundle {
             Ok(bundle) => bundle,
-            Err(why) => return self.unreadable(Trouble::said(why, None)),
+            Err(error) => return self.fail_load(SceneError::from_message(error, None)),
         };
-        let began = Instant::now();
+        let started = Instant::now();
         let (launch, rule_sets) = (self.launch.clone(), (self.rule_sets_of)(&bundle));
         let pool = match Pool::with_rule_sets(launch, bundle.clone(), self.limits, rule_sets) {
             Ok(pool) => pool,
-            Err(fault) => return self.unreadable(Trouble::of(fault, &bundle, None)),
+            Err(fault) => {
+                return self.fail_load(SceneError::from_rules_error(fault, &bundle, None));
+            }
         };
-        self.unread = None;
-        self.loaded = ms_since(began);
-        let Some(former) = self.battle.take() else {
-            let setup = Setup::new(&pool, self.chance.at(at).seed(), [0, 1], at);
-            self.battle = Some(Battle::begin(pool, setup));
+        self.load_error = None;
+        self.loaded = ms_since(started);
+        let Some(previous) = self.battle.take() else {
+            let setup = BattleSetup::new(&pool, self.rng.at(at).seed(), [0, 1], at);
+            self.battle = Some(WorkbenchBattle::start(pool, setup));
             return self.changed(None);
         };
-        let began = Instant::now();
-        let battle = former.by(pool);
-        let replayed = Replayed { steps: battle.steps().len(), ms: ms_since(began) };
+        let started = Instant::now();
+        let battle = previous.with_rules(pool);
+        let replayed = ReplayStats { steps: battle.steps().len(), ms: ms_since(started) };
         self.battle = Some(battle);
         self.changed(Some(replayed))
     }
 
     /// Starts a new battle. `seed` is 32 hexadecimal digits, and defaults to a new seed. `teams` are indexes into the
     /// rules' teams, and default to those of the previous battle.
-    pub fn begin(
+    pub fn new_battle(
         &mut self,
         seed: Option<&str>,
         teams: Option<[usize; 2]>,
         at: u64,
-    ) -> Result<Scene, Refusal> {
+    ) -> Result<Scene, WorkbenchError> {
         let seed = match seed {
-            Some(digits) => seed_of(digits).ok_or("A seed must be 32 hexadecimal digits.")?,
-            None => self.chance.at(at).seed(),
+            Some(digits) => parse_seed(digits).ok_or("A seed must be 32 hexadecimal digits.")?,
+            None => self.rng.at(at).seed(),
         };
         self.act(|battle, _| {
-            let known = battle.pool.about().teams.len();
-            if let Some(unknown) = teams.into_iter().flatten().find(|team| *team >= known) {
-                return Err(format!("There is no team {unknown}: the rules define {known}."));
+            let team_count = battle.pool.info().teams.len();
+            if let Some(unknown) = teams.into_iter().flatten().find(|team| *team >= team_count) {
+                return Err(format!("There is no team {unknown}: the rules define {team_count}."));
             }
-            let setup = Setup::new(&battle.pool, seed, teams.unwrap_or(battle.setup.teams), at);
-            *battle = Battle::begin(battle.pool.clone(), setup);
+            let setup =
+                BattleSetup::new(&battle.pool, seed, teams.unwrap_or(battle.setup.teams), at);
+            *battle = WorkbenchBattle::start(battle.pool.clone(), setup);
             Ok(())
         })
     }
 
     /// Plays one of a player's choices.
-    pub fn choose(&mut self, seat: usize, choice: &Json, at: u64) -> Result<Scene, Refusal> {
-        self.act(|battle, _| battle.take(seat, Some(choice.clone()), at))
+    pub fn choose(&mut self, seat: usize, choice: &Json, at: u64) -> Result<Scene, WorkbenchError> {
+        self.act(|battle, _| battle.play_move(seat, Some(choice.clone()), at))
     }
 
     /// Plays a timeout for a player.
-    pub fn timeout(&mut self, seat: usize, at: u64) -> Result<Scene, Refusal> {
-        self.act(|battle, _| battle.take(seat, None, at))
+    pub fn timeout(&mut self, seat: usize, at: u64) -> Result<Scene, WorkbenchError> {
+        self.act(|battle, _| battle.play_move(seat, None, at))
     }
 
     /// Plays up to `steps` random choices. May play fewer, to keep the page responsive. Call it again to continue.
-    pub fn random(&mut self, steps: usize, at: u64) -> Result<Scene, Refusal> {
-        self.act(|battle, chance| battle.random(steps, at, chance.at(at)))
+    pub fn random(&mut self, steps: usize, at: u64) -> Result<Scene, WorkbenchError> {
+        self.act(|battle, rng| battle.random(steps, at, rng.at(at)))
     }
 
     /// Undoes this step and all later ones.
-    pub fn back(&mut self, step: usize) -> Result<Scene, Refusal> {
-        self.act(|battle, _| battle.back(step))
+    pub fn undo(&mut self, step: usize) -> Result<Scene, WorkbenchError> {
+        self.act(|battle, _| battle.undo(step))
     }
 
     /// Returns the views after an earlier step, without changing the battle.
-    pub fn moment(&mut self, step: usize) -> Result<Arc<Sight>, Refusal> {
+    pub fn views_at(&mut self, step: usize) -> Result<Arc<StepViews>, WorkbenchError> {
         let battle = self.battle.as_mut().ok_or(NO_RULES)?;
-        Ok(battle.moment(step)?)
+        Ok(battle.views_at(step)?)
     }
 
-    fn unreadable(&mut self, why: Trouble) -> Scene {
-        self.unread = Some(why);
+    fn fail_load(&mut self, error: SceneError) -> Scene {
+        self.load_error = Some(error);
         self.changed(None)
     }
 
     fn act(
         &mut self,
-        what: impl FnOnce(&mut Battle, &mut Chance) -> Result<(), String>,
-    ) -> Result<Scene, Refusal> {
+        action: impl FnOnce(&mut WorkbenchBattle, &mut WorkbenchRng) -> Result<(), String>,
+    ) -> Result<Scene, WorkbenchError> {
         let battle = self.battle.as_mut().ok_or(NO_RULES)?;
-        what(battle, &mut self.chance)?;
+        action(battle, &mut self.rng)?;
         Ok(self.changed(None))
     }
 
-    fn changed(&mut self, replayed: Option<Replayed>) -> Scene {
-        self.number += 1;
+    fn changed(&mut self, replayed: Option<ReplayStats>) -> Scene {
+        self.revision += 1;
         self.replayed = replayed;
         self.scene()
     }
@@ -212,23 +232,23 @@ impl Workbench {
 /// Error message for an action attempted before any rules have loaded.
 const NO_RULES: &str = "No rules have been loaded yet.";
 
-impl From<String> for Refusal {
-    fn from(sentence: String) -> Self {
-        Self(sentence)
+impl From<String> for WorkbenchError {
+    fn from(message: String) -> Self {
+        Self(message)
     }
 }
 
-impl From<&str> for Refusal {
-    fn from(sentence: &str) -> Self {
-        Self(sentence.into())
+impl From<&str> for WorkbenchError {
+    fn from(message: &str) -> Self {
+        Self(message.into())
     }
 }
 
-fn seed_of(digits: &str) -> Option<[u8; 16]> {
+fn parse_seed(digits: &str) -> Option<[u8; 16]> {
     let is_hex = digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     is_hex.then(|| u128::from_str_radix(digits, 16).ok()).flatten().map(u128::to_be_bytes)
 }
 
-fn ms_since(began: Instant) -> u64 {
-    began.elapsed().as_millis().try_into().unwrap_or(u64::MAX)
+fn ms_since(started: Instant) -> u64 {
+    started.elapsed().as_millis().try_into().unwrap_or(u64::MAX)
 }

@@ -6,7 +6,7 @@
 mod support;
 
 use serde_json::{Value as Json, json};
-use serverv2_rules::{Change, Desk, Order, Viewer};
+use serverv2_rules::{BattleHandle, RulesCommand, ViewChange, Viewer};
 
 use support::{Battle, counting, pool};
 
@@ -21,10 +21,10 @@ fn rules_get_the_rule_set_and_the_reason_for_leaving() {
          leave(state, seat, tell, reason) { state.reason = reason; },
          checkTeam: (team, { id }) => `${team} in ${id}`",
     );
-    let answer = battle.ask(&Order::Leave { seat: 1, reason: "disconnect" }).unwrap();
+    let answer = battle.execute(&RulesCommand::Leave { seat: 1, reason: "disconnect" }).unwrap();
     let rule_set = json!({"id": "blitz", "settings": {"goal": 9}});
     assert_eq!(answer.views["0"], json!({"n": 0, "ruleSet": rule_set, "reason": "disconnect"}));
-    assert_eq!(battle.refusal(&json!("owl")).unwrap(), "owl in blitz");
+    assert_eq!(battle.team_rejection(&json!("owl")).unwrap(), "owl in blitz");
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn changes_decides_what_each_recipient_gets_with_a_message() {
     );
     let answer = battle.choose("go").unwrap();
     let [open, secret] = &answer.messages[..] else { panic!("{answer:?}") };
-    let change = |key: &str, value| Change { path: vec![key.into()], value };
+    let change = |key: &str, value| ViewChange { path: vec![key.into()], value };
     assert_eq!(open.changes["0"], [change("n", Some(json!(5))), change("x", None)]);
     assert_eq!(json!(open.views), json!({"1": {"n": 1}, "report": {"n": 1}}));
     assert_eq!((open.changes.len(), secret.changes.len(), &secret.views), (1, 0, &open.views));
@@ -44,7 +44,7 @@ fn changes_decides_what_each_recipient_gets_with_a_message() {
 }
 
 #[test]
-fn views_changes_and_saves_leave_the_random_stream_alone() {
+fn views_changes_and_saves_do_not_advance_the_rng() {
     let pool = pool(&counting(
         "choose(state, seat, choice, tell) { tell('all', 'a'); tell('all', 'b', Math.random()); },
          choices: () => [Math.random()], view: () => Math.random(), changes: () => Math.random() < 2,
@@ -53,16 +53,16 @@ fn views_changes_and_saves_leave_the_random_stream_alone() {
     let played = |views: &[Viewer]| {
         let mut battle = Battle { views: views.to_vec(), ..Battle::started(&pool) };
         if !views.is_empty() {
-            battle.with_moment(Desk::save).unwrap();
+            battle.with_context(BattleHandle::save).unwrap();
         }
         let answer = battle.choose("go").unwrap();
         format!("{} {:?}", answer.messages[1].data, answer.choices)
     };
-    assert_eq!(played(&support::EVERYBODY), played(&[]));
+    assert_eq!(played(&support::ALL_VIEWERS), played(&[]));
 }
 
 #[test]
-fn a_failing_view_fails_only_a_look_at_it() {
+fn failing_view_fails_only_explicit_view_requests() {
     let deep = "Array.from({ length: 200 }).reduce((inner) => [inner], 0)";
     for failing in ["state.no.such", "1n", "undefined", "Promise.reject(new Error('no'))", deep] {
         let mut battle = started(&format!(
@@ -72,7 +72,7 @@ fn a_failing_view_fails_only_a_look_at_it() {
         for views in [&answer.views, answer.messages[0].views.as_ref().unwrap()] {
             assert_eq!(views.keys().collect::<Vec<_>>(), ["0", "report", "spectator"], "{failing}");
         }
-        battle.ask(&Order::Look).unwrap_err();
+        battle.execute(&RulesCommand::Look).unwrap_err();
         battle.choose("go").unwrap();
     }
     let answer = started("changes() { throw new Error('no'); }").choose("go").unwrap();
@@ -80,31 +80,32 @@ fn a_failing_view_fails_only_a_look_at_it() {
 }
 
 #[test]
-fn lazy_calls_skip_what_nobody_needs() {
+fn lazy_calls_skip_unneeded_views_and_choices() {
     let mut battle = started("wire: 'battle', choose(state) { state.n += 1; }");
     assert!(battle.choose("go").unwrap().views.is_empty());
-    let look = battle.ask(&Order::Look).unwrap();
+    let look = battle.execute(&RulesCommand::Look).unwrap();
     assert!(look.choices[0].is_empty() && look.views["0"]["n"] == 1);
     battle.choose("go").unwrap();
     assert_eq!(battle.choose("go").unwrap().views["0"]["n"], 3);
 }
 
 #[test]
-fn a_battle_goes_on_from_a_checkpoint() {
+fn battle_continues_from_checkpoint() {
     let pool = pool(&counting(
         r"save({ n }) { if (n === 1) throw new Error('not this one'); return n === 2 ? { n, text: '\ud83d' } : null; },
           load({ n, text }, tell) { tell('all', 'loaded'); return { n, code: text.charCodeAt(0) }; }",
     ));
-    assert!(pool.about().saves);
+    assert!(pool.info().saves);
     let mut battle = Battle::started(&pool);
-    assert!(battle.with_moment(Desk::save).unwrap().is_none());
+    assert!(battle.with_context(BattleHandle::save).unwrap().is_none());
     battle.choose("go").unwrap();
-    battle.with_moment(Desk::save).unwrap_err();
+    battle.with_context(BattleHandle::save).unwrap_err();
     battle.choose("go").unwrap();
-    let saved = battle.with_moment(Desk::save).unwrap().unwrap();
+    let saved = battle.with_context(BattleHandle::save).unwrap().unwrap();
 
     let mut copy = Battle::new(&pool);
-    let loaded = copy.with_moment(|desk, moment| desk.load(&saved, moment)).unwrap();
+    let loaded =
+        copy.with_context(|battle_handle, moment| battle_handle.load(&saved, moment)).unwrap();
     assert!(loaded.messages.is_empty() && loaded.choices[0].len() == 1);
     assert_eq!(loaded.views["0"], json!({"n": 2, "code": 0xd83d}));
     assert!(copy.choose("go").unwrap().end.is_some());
@@ -126,14 +127,17 @@ fn every_function_may_be_async() {
     ];
     let members = members.map(|(head, body)| format!("async {head} {}", later(body)));
     let mut battle = started(&members.join(","));
-    let answer = battle.ask(&Order::Timeout { seat: 0 }).unwrap();
+    let answer = battle.execute(&RulesCommand::Timeout { seat: 0 }).unwrap();
     assert_eq!((answer.choices[0][0].get(), &answer.end), ("\"go\"", &None));
     assert_eq!(answer.messages[0].views.as_ref().unwrap()["0"], json!([1]));
     assert_eq!(answer.messages[0].changes["1"][0].value, Some(json!(1)));
-    let saved = battle.with_moment(Desk::save).unwrap().unwrap();
-    battle.with_moment(|desk, moment| desk.load(&saved, moment)).unwrap();
+    let saved = battle.with_context(BattleHandle::save).unwrap().unwrap();
+    battle.with_context(|battle_handle, moment| battle_handle.load(&saved, moment)).unwrap();
     assert_eq!(battle.choose("go").unwrap().end.unwrap().winner, Some(1));
-    assert_eq!((battle.refusal(&json!(1)), battle.refusal(&json!(0))), (None, Some("none".into())));
+    assert_eq!(
+        (battle.team_rejection(&json!(1)), battle.team_rejection(&json!(0))),
+        (None, Some("none".into()))
+    );
 
     let fault =
         Battle::new(&pool(&counting("end: () => new Promise(() => {})"))).start().unwrap_err();
@@ -141,7 +145,7 @@ fn every_function_may_be_async() {
 }
 
 #[test]
-fn end_is_read_as_javascript_programmers_mean_it() {
+fn end_result_follows_javascript_truthiness() {
     let start = |end: &str| Battle::new(&pool(&counting(&format!("end: () => {end}")))).start();
     for falsy in ["false", "0", "''", "undefined"] {
         assert_eq!(start(falsy).unwrap().end, None, "{falsy}");
@@ -156,15 +160,15 @@ fn end_is_read_as_javascript_programmers_mean_it() {
 }
 
 #[test]
-fn an_unclear_answer_of_check_team_refuses_the_team() {
+fn ambiguous_check_team_result_rejects_the_team() {
     let mut battle = Battle::new(&pool(&counting("checkTeam: (team) => team")));
     for accepted in [Json::Null, json!(true), json!([])] {
-        assert_eq!(battle.refusal(&accepted), None);
+        assert_eq!(battle.team_rejection(&accepted), None);
     }
-    assert_eq!(battle.refusal(&json!(["a", "b"])).unwrap(), "a,b");
-    assert!(battle.refusal(&json!(false)).is_some());
+    assert_eq!(battle.team_rejection(&json!(["a", "b"])).unwrap(), "a,b");
+    assert!(battle.team_rejection(&json!(false)).is_some());
     for unclear in [json!(""), json!(0), json!({"ok": true})] {
-        assert!(battle.refusal(&unclear).unwrap().contains("checkTeam()"), "{unclear}");
+        assert!(battle.team_rejection(&unclear).unwrap().contains("checkTeam()"), "{unclear}");
     }
 }
 
@@ -172,14 +176,11 @@ fn an_unclear_answer_of_check_team_refuses_the_team() {
 fn a_misspelt_view_does_not_reveal_the_state() {
     for name in ["veiw", "View", "views", "vew"] {
         let pool = pool(&counting(&format!("{name}: () => 'masked'")));
-        assert!(pool.about().warnings[0].contains(name), "{name}");
+        assert!(pool.info().warnings[0].contains(name), "{name}");
         assert_eq!(Battle::new(&pool).start().unwrap().views["spectator"], "masked");
     }
     assert!(
-        pool(&counting("round() {}, preview() {}, name: 'x', turns: 3"))
-            .about()
-            .warnings
-            .is_empty()
+        pool(&counting("round() {}, preview() {}, name: 'x', turns: 3")).info().warnings.is_empty()
     );
 }
 
@@ -193,7 +194,7 @@ fn unpaired_surrogates_are_replaced_wherever_they_are() {
     let mut battle = Battle::new(&pool);
     let answer = battle.start().unwrap();
     assert_eq!(answer.views["0"], json!({"\u{fffd}": "\\ud83d😀"}));
-    let refusal = battle.refusal(&Json::Null).unwrap();
+    let refusal = battle.team_rejection(&Json::Null).unwrap();
     for text in [&answer.messages[0].kind, &answer.log[0], &answer.end.unwrap().reason, &refusal] {
         assert_eq!(text, "\u{fffd}");
     }
@@ -212,13 +213,13 @@ fn rules_may_be_declared_in_any_way() {
         format!("export default new (class {{ {methods} }})();"),
     ] {
         let pool = pool(&source);
-        assert!(pool.about().warnings.is_empty(), "{source}");
+        assert!(pool.info().warnings.is_empty(), "{source}");
         Battle::started(&pool);
     }
 }
 
 #[test]
-fn the_whole_console_is_there() {
+fn all_console_methods_exist() {
     let names = "assert clear count countReset debug dir dirxml error group groupCollapsed groupEnd info log table \
         time timeEnd timeLog timeStamp profile profileEnd trace warn";
     let start = format!(

@@ -11,7 +11,7 @@ use std::time::Duration;
 use std::{env, io, thread};
 
 use rustix::process::{Pid, Signal, kill_process};
-use serverv2_rules::{Desk, Fault, Launch, Limits, Pool, usage};
+use serverv2_rules::{BattleHandle, Launch, Limits, Pool, RulesError, usage};
 
 use support::{Battle, bundle, counting};
 
@@ -42,7 +42,7 @@ fn runner() {
 }
 
 /// Each runner first executes the shell command `before`.
-fn launch(before: &str) -> Result<Arc<Pool>, Fault> {
+fn launch(before: &str) -> Result<Arc<Pool>, RulesError> {
     let script = format!("{before}\nRULES_RUNNER=1 exec \"$0\" --exact runner 3>&1 >/dev/null");
     let program = env::current_exe().unwrap().to_string_lossy().into_owned();
     let launch = Launch::Process("/bin/sh".into(), vec!["-c".into(), script, program]);
@@ -50,11 +50,11 @@ fn launch(before: &str) -> Result<Arc<Pool>, Fault> {
 }
 
 /// Returns two battles that share a process, each after one choice, and the id of that process.
-fn neighbours() -> (Arc<Pool>, [Battle; 2], u32) {
+fn battles_sharing_runner() -> (Arc<Pool>, [Battle; 2], u32) {
     let pool = launch("").unwrap();
     let battles = [(); 2].map(|()| {
         let mut battle = Battle::started(&pool);
-        battle.desk.allow(Duration::from_secs(60));
+        battle.battle_handle.set_time_limit(Duration::from_secs(60));
         assert_eq!(count(&mut battle, "go"), 1);
         battle
     });
@@ -87,15 +87,15 @@ fn wait_until(condition: impl Fn() -> bool) {
 }
 
 #[test]
-fn a_stopped_process_is_replaced_whether_it_is_read_or_written() {
+fn stopped_process_is_replaced_during_read_or_write() {
     // The long choice does not fit into the pipe.
     for choice in ["go".to_owned(), "x".repeat(2 << 20)] {
-        let (pool, [mut asking, mut other], process) = neighbours();
+        let (pool, [mut calling, mut other], process) = battles_sharing_runner();
         stop(process);
-        assert_eq!(count(&mut asking, &choice), 2);
-        assert!(!pool.process_ids().contains(&process) && other.desk.is_cold());
-        other.desk.warm_up().unwrap();
-        assert!(!other.desk.is_cold());
+        assert_eq!(count(&mut calling, &choice), 2);
+        assert!(!pool.process_ids().contains(&process) && other.battle_handle.is_cold());
+        other.battle_handle.warm_up().unwrap();
+        assert!(!other.battle_handle.is_cold());
         assert_eq!(count(&mut other, "go"), 2);
         assert_eq!(pool.process_ids().len(), 1, "they share a process again");
     }
@@ -110,9 +110,9 @@ fn a_process_that_stops_while_loading_is_replaced() {
 }
 
 #[test]
-fn a_call_whose_process_is_killed_is_repeated() {
+fn call_is_retried_when_its_process_is_killed() {
     for signal in [Signal::TERM, Signal::KILL] {
-        let (_pool, [mut asking, mut other], process) = neighbours();
+        let (_pool, [mut calling, mut other], process) = battles_sharing_runner();
         let (restarts, stat) = (usage().restarts, format!("/proc/{process}/stat"));
         let ticks = || {
             let stat = fs::read_to_string(&stat).unwrap();
@@ -120,7 +120,7 @@ fn a_call_whose_process_is_killed_is_repeated() {
         };
         let idle = ticks();
         thread::scope(|scope| {
-            let call = scope.spawn(|| count(&mut asking, "slow"));
+            let call = scope.spawn(|| count(&mut calling, "slow"));
             wait_until(|| ticks() != idle || call.is_finished());
             send(process, signal);
             assert_eq!(call.join().unwrap(), 2);
@@ -131,30 +131,30 @@ fn a_call_whose_process_is_killed_is_repeated() {
 }
 
 #[test]
-fn a_battle_is_blamed_when_fresh_processes_fail_too() {
+fn battle_fails_when_fresh_processes_fail_too() {
     let directory = tempfile::tempdir().unwrap();
     let marker = directory.path().join("started");
     let pool = launch(&format!("[ -e '{0}' ] && exit 9; : > '{0}'", marker.display())).unwrap();
     let mut battle = Battle::started(&pool);
     send(pool.process_ids()[0], Signal::KILL);
-    assert!(matches!(battle.choose("go"), Err(Fault::Gone(_))));
+    assert!(matches!(battle.choose("go"), Err(RulesError::RunnerLost(_))));
 }
 
 #[test]
 fn a_lost_battle_is_rebuilt_from_its_last_checkpoint() {
-    let (_pool, [mut saved, mut other], process) = neighbours();
-    saved.with_moment(Desk::save).unwrap().unwrap();
+    let (_pool, [mut saved, mut other], process) = battles_sharing_runner();
+    saved.with_context(BattleHandle::save).unwrap().unwrap();
     assert_eq!(count(&mut saved, "go"), 2);
-    assert!(saved.desk.cpu() > Duration::ZERO && usage().resident_bytes > 0);
+    assert!(saved.battle_handle.cpu() > Duration::ZERO && usage().resident_bytes > 0);
     send(process, Signal::KILL);
-    wait_until(|| saved.desk.is_cold());
+    wait_until(|| saved.battle_handle.is_cold());
     // These rules add 100 when they save.
     assert_eq!((count(&mut saved, "go"), count(&mut other, "go")), (103, 2));
 }
 
 #[test]
 fn dropping_a_battle_does_not_wait_for_its_process() {
-    let (pool, [dropped, mut other], process) = neighbours();
+    let (pool, [dropped, mut other], process) = battles_sharing_runner();
     stop(process);
     drop(dropped);
     send(process, Signal::CONT);
@@ -165,7 +165,7 @@ fn dropping_a_battle_does_not_wait_for_its_process() {
 #[test]
 fn only_the_battle_that_uses_up_the_memory_ends() {
     for choice in ["leak", "crumbs"] {
-        let (_pool, [mut leaking, mut other], _) = neighbours();
+        let (_pool, [mut leaking, mut other], _) = battles_sharing_runner();
         let fault = (2..20).find_map(|turn| {
             let fault = leaking.choose(choice).err();
             assert_eq!(count(&mut other, "go"), turn);
@@ -176,8 +176,8 @@ fn only_the_battle_that_uses_up_the_memory_ends() {
 }
 
 #[test]
-fn a_battle_never_sees_that_a_neighbour_has_taken_the_memory() {
-    let (pool, [mut large, mut modest], _) = neighbours();
+fn battle_never_sees_out_of_memory_caused_by_another() {
+    let (pool, [mut large, mut modest], _) = battles_sharing_runner();
     count(&mut large, "hold");
     count(&mut large, "hold");
     let answer = modest.choose("catch").unwrap();

@@ -8,32 +8,32 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use serde_json::json;
-use serverv2_rules::author::{Recorded, Replay, Test, Tested, replay, test};
+use serverv2_rules::author::{BattleFile, ReplayOptions, TestOptions, TestResult, replay, test};
 use serverv2_rules::workbench::Workbench;
 use serverv2_rules::{Launch, Limits, Pool};
 
 use support::{Battle, bundle, counting, pool};
 
-fn run(pool: &Arc<Pool>, battles: u64, out: &mut dyn Write) -> (Tested, Option<Recorded>) {
+fn run(pool: &Arc<Pool>, battles: u64, out: &mut dyn Write) -> (TestResult, Option<BattleFile>) {
     let directory = tempfile::tempdir().unwrap();
-    let folder = directory.path().to_owned();
+    let dir = directory.path().to_owned();
     let options =
-        Test { battles: Some(battles), seconds: 0, seed: Some(1), folder, colours: false };
+        TestOptions { battles: Some(battles), seconds: 0, seed: Some(1), dir, colours: false };
     let tested = test(pool, &options, out).unwrap();
-    let recorded = tested.file.as_deref().map(|file| Recorded::read(file).unwrap());
+    let recorded = tested.file.as_deref().map(|file| BattleFile::read(file).unwrap());
     (tested, recorded)
 }
 
-fn passed(pool: &Arc<Pool>, battles: u64) -> String {
+fn assert_passes(pool: &Arc<Pool>, battles: u64) -> String {
     let mut out = Vec::new();
     let (tested, _) = run(pool, battles, &mut out);
     let out = String::from_utf8(out).unwrap();
-    assert_eq!(tested.wrong, None, "{out}");
+    assert_eq!(tested.problem, None, "{out}");
     out
 }
 
 #[test]
-fn mistakes_that_a_cluster_plays_are_named_and_can_be_replayed() {
+fn mistakes_tolerated_by_cluster_are_reported_and_replayable() {
     let secret = "start: () => ({ n: 0, word: 'amber' }), hidden: ({ word }) => [word]";
     let spectators =
         format!("{secret}, view: ({{ n, word }}, viewer) => (viewer === 'spectator' ? word : n)");
@@ -80,13 +80,13 @@ fn mistakes_that_a_cluster_plays_are_named_and_can_be_replayed() {
         let pool = pool(&counting(members));
         Battle::started(&pool).choose("go").unwrap();
         let (tested, recorded) = run(&pool, 3, &mut io::sink());
-        let wrong = tested.wrong.unwrap_or_else(|| panic!("{members} passes"));
+        let wrong = tested.problem.unwrap_or_else(|| panic!("{members} passes"));
         let text = wrong.text(pool.bundle());
         assert!(text.contains(expected), "{members}: {text}");
         let Some(recorded) = recorded else { continue };
-        let options = Replay { interactive: false, colours: false };
+        let options = ReplayOptions { interactive: false, colours: false };
         let again = replay(&pool, &recorded, &options, &mut io::empty(), &mut io::sink()).unwrap();
-        assert_eq!(again.wrong.map(|wrong| wrong.title()), Some(wrong.title()), "{members}");
+        assert_eq!(again.problem.map(|wrong| wrong.title()), Some(wrong.title()), "{members}");
     }
 }
 
@@ -95,11 +95,11 @@ fn rules_that_save_may_keep_anything_in_their_state() {
     let members = "start: () => ({ n: 0, seen: new Set([1]) }), view: ({ n, seen }) => ({ n, seen: [...seen], no: undefined }),
         save: ({ n, seen }) => [n, ...seen], load: ([n, ...seen]) => ({ n, seen: new Set(seen) }),
         changes: ({ n }) => [[['n'], n]]";
-    passed(&pool(&counting(members)), 10);
+    assert_passes(&pool(&counting(members)), 10);
 }
 
 #[test]
-fn the_authors_page_stops_at_such_mistakes() {
+fn workbench_stops_at_mistakes_tolerated_by_cluster() {
     for members in ["veiw: () => 1", "view: () => new Map()"] {
         let bench =
             Workbench::new(Launch::Thread, Ok(bundle(&counting(members))), Limits::default(), 0);
@@ -108,7 +108,7 @@ fn the_authors_page_stops_at_such_mistakes() {
 }
 
 #[test]
-fn different_teams_meet_first_in_each_rule_set_that_accepts_them() {
+fn distinct_teams_are_paired_first_in_each_accepting_rule_set() {
     let rules = counting(
         "teams: [1, 2, 3, 4], checkTeam: (team, { settings }) => (team > settings.most ? 'too large' : null),
          start([a, b], tell, { settings }) {
@@ -120,7 +120,7 @@ fn different_teams_meet_first_in_each_rule_set_that_accepts_them() {
         [3, 2, 0].map(|most| json!({"id": format!("up_to_{most}"), "settings": {"most": most}}));
     let pool =
         Pool::with_rule_sets(Launch::Thread, bundle(&rules), Limits::default(), sets.to_vec());
-    let out = passed(&pool.unwrap(), 4);
+    let out = assert_passes(&pool.unwrap(), 4);
     for gap in
         ["only 4 battles", "only 4 of 13 pairings", "no team for up_to_0", "checkTeam() rejects 4"]
     {
@@ -144,5 +144,5 @@ fn a_closed_pipe_does_not_hide_a_failure() {
     let (reader, mut writer) = io::pipe().unwrap();
     drop(reader);
     let (tested, _) = run(&pool(&counting("invariant: () => false")), 1, &mut writer);
-    assert!(tested.wrong.is_some());
+    assert!(tested.problem.is_some());
 }

@@ -16,9 +16,9 @@ const AT: u64 = 1_700_000_000_000;
 
 /// The server shares the workbench between threads.
 const _: () = {
-    const fn is_sent_between_threads<T: Send>() {}
-    is_sent_between_threads::<Workbench>();
-    is_sent_between_threads::<Scene>();
+    const fn assert_send<T: Send>() {}
+    assert_send::<Workbench>();
+    assert_send::<Scene>();
 };
 
 /// A game in which the players take turns to add a number of their choice to a counter.
@@ -41,32 +41,34 @@ fn bundle(source: &str) -> Result<Arc<Bundle>, String> {
 }
 
 /// Returns the rules with one piece of their source replaced.
-fn changed(source: &str, from: &str, to: &str) -> Result<Arc<Bundle>, String> {
+fn modified_game(source: &str, from: &str, to: &str) -> Result<Arc<Bundle>, String> {
     assert_eq!(source.matches(from).count(), 1, "{from}");
     bundle(&source.replace(from, to))
 }
 
 fn bench(source: &str) -> Workbench {
     let mut bench = Workbench::new(Launch::Thread, bundle(source), Limits::default(), AT);
-    bench.begin(Some(SEED), None, AT).unwrap();
+    bench.new_battle(Some(SEED), None, AT).unwrap();
     bench
 }
 
 /// Returns the scene as the page receives it.
-fn sent(scene: Scene) -> Json {
+fn to_json(scene: Scene) -> Json {
     serde_json::to_value(scene).unwrap()
 }
 
 /// Plays `times` steps, each with the last choice of the first player who has any.
 fn play(bench: &mut Workbench, times: usize) -> Json {
     for _ in 0..times {
-        let scene = sent(bench.scene());
-        let asked = |seat: &usize| scene["seats"][seat]["choices"].as_array().unwrap().last();
-        let seat =
-            [0, 1].into_iter().find(|seat| asked(seat).is_some()).expect("a player has a choice");
-        bench.choose(seat, asked(&seat).unwrap(), AT).unwrap();
+        let scene = to_json(bench.scene());
+        let last_choice = |seat: &usize| scene["seats"][seat]["choices"].as_array().unwrap().last();
+        let seat = [0, 1]
+            .into_iter()
+            .find(|seat| last_choice(seat).is_some())
+            .expect("a player has a choice");
+        bench.choose(seat, last_choice(&seat).unwrap(), AT).unwrap();
     }
-    sent(bench.scene())
+    to_json(bench.scene())
 }
 
 /// Returns the seat and choice of each step so far.
@@ -76,14 +78,14 @@ fn chosen(scene: &Json) -> Vec<Json> {
 }
 
 #[test]
-fn a_scene_has_what_the_page_draws() {
+fn scene_has_all_fields_the_page_needs() {
     let mut bench = bench(COUNTING);
     let scene = play(&mut bench, 1);
     let pack = &scene["pack"];
     assert_eq!((&pack["id"], &pack["version"]), (&json!("test"), &json!("1")));
     assert_eq!(pack["digest"].as_str().unwrap().len(), 64);
     assert!(pack["loaded"].is_u64());
-    assert_eq!(scene["number"], bench.number());
+    assert_eq!(scene["number"], bench.revision());
     assert_eq!(scene["players"][1], json!({"id": "bob", "name": "Bob", "team": null}));
     assert_eq!((&scene["teams"], &scene["seed"]), (&json!([null]), &json!(SEED)));
     assert_eq!(
@@ -105,11 +107,12 @@ fn a_scene_has_what_the_page_draws() {
 }
 
 #[test]
-fn an_open_battle_goes_on_by_new_rules() {
+fn running_battle_continues_with_new_rules() {
     let mut bench = bench(HARBOUR);
     let before = play(&mut bench, 5);
-    let new = changed(HARBOUR, "coming: coming.length", "tide: 'high', coming: coming.length");
-    let scene = sent(bench.reload(new, AT));
+    let new =
+        modified_game(HARBOUR, "coming: coming.length", "tide: 'high', coming: coming.length");
+    let scene = to_json(bench.reload(new, AT));
     assert_eq!(scene["steps"], before["steps"]);
     assert_eq!((&scene["fault"], &scene["stopped"]), (&Json::Null, &Json::Null));
     assert_eq!(scene["seats"][0]["view"]["tide"], "high");
@@ -120,50 +123,51 @@ fn an_open_battle_goes_on_by_new_rules() {
 }
 
 #[test]
-fn a_battle_stops_before_the_first_choice_that_is_no_longer_offered_and_says_so() {
+fn replay_stops_at_first_choice_no_longer_offered() {
     let mut bench = bench(COUNTING);
     bench.choose(0, &json!({"add": 1}), AT).unwrap();
     let before = play(&mut bench, 2);
-    let scene = sent(bench.reload(changed(COUNTING, "{ add: 3 }", "{ add: 5 }"), AT));
+    let scene = to_json(bench.reload(modified_game(COUNTING, "{ add: 3 }", "{ add: 5 }"), AT));
     assert_eq!(chosen(&scene), [json!([0, {"add": 1}])]);
     let why = "It is not among Bob’s current choices (2).";
     assert_eq!(scene["stopped"], json!({"step": 2, "seat": 1, "choice": {"add": 3}, "why": why}));
     assert_eq!(scene["seats"][1]["choices"], json!([{"add": 1}, {"add": 5}]));
 
     // The later steps are kept, and replayed once the rules offer them again.
-    let scene = sent(bench.reload(bundle(COUNTING), AT));
+    let scene = to_json(bench.reload(bundle(COUNTING), AT));
     assert_eq!((&scene["steps"], &scene["stopped"]), (&before["steps"], &Json::Null));
 
     // Playing a new step from where the replay stopped discards them.
-    bench.reload(changed(COUNTING, "{ add: 3 }", "{ add: 5 }"), AT);
-    let scene = sent(bench.choose(1, &json!({"add": 5}), AT).unwrap());
+    bench.reload(modified_game(COUNTING, "{ add: 3 }", "{ add: 5 }"), AT);
+    let scene = to_json(bench.choose(1, &json!({"add": 5}), AT).unwrap());
     assert_eq!(scene["stopped"], Json::Null);
-    let scene = sent(bench.reload(changed(COUNTING, "{ add: 3 }", "{ add: 5 }, { add: 3 }"), AT));
+    let scene =
+        to_json(bench.reload(modified_game(COUNTING, "{ add: 3 }", "{ add: 5 }, { add: 3 }"), AT));
     assert_eq!(chosen(&scene), [json!([0, {"add": 1}]), json!([1, {"add": 5}])]);
 }
 
 #[test]
-fn a_mistake_is_shown_with_its_line_and_the_mended_file_plays_on() {
+fn error_is_reported_and_fixed_rules_resume_the_battle() {
     let mut bench = bench(HARBOUR);
     let before = play(&mut bench, 3);
     let broken = HARBOUR.replace("settle(state, tell);", "settle(state.nobody.there, tell);");
     assert_ne!(broken, HARBOUR);
-    let scene = sent(bench.reload(bundle(&broken), AT));
+    let scene = to_json(bench.reload(bundle(&broken), AT));
     let fault = &scene["fault"];
     assert_eq!(fault["message"], "TypeError: cannot read property 'there' of undefined");
     assert_eq!(fault["step"], 2);
     // The battle stays at the last successful step, and can be played.
     assert_eq!(chosen(&scene), chosen(&before)[..1]);
     assert!(!scene["seats"][1]["choices"].as_array().unwrap().is_empty());
-    assert_eq!(sent(bench.reload(bundle(HARBOUR), AT))["steps"], before["steps"]);
+    assert_eq!(to_json(bench.reload(bundle(HARBOUR), AT))["steps"], before["steps"]);
 }
 
 #[test]
-fn a_choice_that_fails_is_made_again_by_the_mended_file() {
+fn failed_choice_is_replayed_with_fixed_rules() {
     let broken = "module.exports = {\n  start: () => ({ n: 0 }),\n  choices: (state) => ['up'],
   choose(state) {\n    console.log('n is', state.n);\n    state.n.m.k += 1;\n  },\n  end: () => null,\n};";
     let mut bench = bench(broken);
-    let scene = sent(bench.choose(1, &json!("up"), AT).unwrap());
+    let scene = to_json(bench.choose(1, &json!("up"), AT).unwrap());
     let stack = ["choose (rules.js:6:5)"];
     let excerpt = [
         (4, "  choose(state) {"),
@@ -180,19 +184,19 @@ fn a_choice_that_fails_is_made_again_by_the_mended_file() {
     );
     assert_eq!((&scene["fault"]["log"], &scene["fault"]["step"]), (&json!(["n is 0"]), &json!(1)));
     assert_eq!(chosen(&scene), [] as [Json; 0]);
-    let scene = sent(bench.reload(changed(broken, "n.m.k", "n"), AT));
+    let scene = to_json(bench.reload(modified_game(broken, "n.m.k", "n"), AT));
     assert_eq!((&scene["fault"], chosen(&scene)), (&Json::Null, vec![json!([1, "up"])]));
 }
 
 #[test]
-fn a_file_that_cannot_be_loaded_leaves_the_battle_as_it_is() {
+fn load_error_leaves_battle_unchanged() {
     let mut bench = bench(COUNTING);
     let before = play(&mut bench, 2);
     let broken = bundle("const x = 1;\nthis is no JavaScript");
     for (next, place) in
         [(broken, json!("rules.js:2:6")), (Err("rules.js is gone.".into()), Json::Null)]
     {
-        let scene = sent(bench.reload(next, AT));
+        let scene = to_json(bench.reload(next, AT));
         assert_eq!((&scene["fault"]["step"], &scene["fault"]["where"]), (&Json::Null, &place));
         assert_eq!((&scene["steps"], &scene["seats"]), (&before["steps"], &before["seats"]));
         assert_eq!(scene["pack"], before["pack"]);
@@ -203,113 +207,119 @@ fn a_file_that_cannot_be_loaded_leaves_the_battle_as_it_is() {
         (&scene["fault"]["message"], chosen(&scene).len()),
         (&json!("rules.js is gone."), 3)
     );
-    let after = sent(bench.reload(bundle(COUNTING), AT));
+    let after = to_json(bench.reload(bundle(COUNTING), AT));
     assert_eq!((&after["fault"], &after["steps"]), (&Json::Null, &scene["steps"]));
 }
 
 #[test]
-fn without_rules_there_is_no_battle_until_they_come() {
+fn battle_starts_only_once_working_rules_load() {
     let missing = Err("rules.js is not there.".into());
     let mut bench = Workbench::new(Launch::Thread, missing, Limits::default(), AT);
-    let scene = sent(bench.scene());
+    let scene = to_json(bench.scene());
     assert_eq!(scene["fault"]["message"], "rules.js is not there.");
     assert_eq!(
         (&scene["pack"], &scene["steps"], &scene["seats"]),
         (&Json::Null, &json!([]), &json!([]))
     );
-    let refused = bench.begin(None, None, AT).unwrap_err().to_string();
-    assert_eq!(refused, "No rules have been loaded yet.");
-    assert!(bench.moment(0).is_err());
+    let error = bench.new_battle(None, None, AT).unwrap_err().to_string();
+    assert_eq!(error, "No rules have been loaded yet.");
+    assert!(bench.views_at(0).is_err());
 
     // The rules load, but fail to start a battle.
-    let scene = sent(bench.reload(changed(COUNTING, "({ n: 0 })", "null.n"), AT));
+    let scene = to_json(bench.reload(modified_game(COUNTING, "({ n: 0 })", "null.n"), AT));
     assert_eq!((&scene["fault"]["step"], &scene["steps"]), (&json!(0), &json!([])));
-    let refused = bench.choose(0, &json!({"add": 1}), AT).unwrap_err().to_string();
-    assert_eq!(refused, "There is no battle: it failed to start.");
+    let error = bench.choose(0, &json!({"add": 1}), AT).unwrap_err().to_string();
+    assert_eq!(error, "There is no battle: it failed to start.");
 
-    let scene = sent(bench.reload(bundle(COUNTING), AT));
+    let scene = to_json(bench.reload(bundle(COUNTING), AT));
     assert_eq!((&scene["fault"], scene["steps"].as_array().unwrap().len()), (&Json::Null, 1));
 }
 
 #[test]
-fn a_call_that_hangs_ends_as_a_fault_and_the_battle_stands_before_it() {
+fn hanging_call_is_an_error_and_battle_stays_at_previous_step() {
     let mut bench = bench(COUNTING);
     play(&mut bench, 1);
-    bench.reload(changed(COUNTING, "state.n += add;", "state.n += add; while (state.n > 5);"), AT);
+    bench.reload(
+        modified_game(COUNTING, "state.n += add;", "state.n += add; while (state.n > 5);"),
+        AT,
+    );
     let scene = play(&mut bench, 1);
     assert_eq!(scene["fault"]["message"], "The rules ran for more than 1000 ms");
     assert_eq!((&scene["fault"]["step"], chosen(&scene).len()), (&json!(2), 1));
     assert!(scene["fault"]["where"].as_str().unwrap().starts_with("rules.js:7:"));
-    let scene = sent(bench.choose(1, &json!({"add": 1}), AT).unwrap());
+    let scene = to_json(bench.choose(1, &json!({"add": 1}), AT).unwrap());
     assert_eq!((&scene["fault"], chosen(&scene).len()), (&Json::Null, 2));
 }
 
 #[test]
-fn rules_that_ask_nobody_are_told_so() {
+fn stuck_battle_is_reported() {
     let mut bench = bench(COUNTING);
-    let scene = sent(bench.reload(changed(COUNTING, "=== seat", "=== 2"), AT));
-    assert_eq!(scene["fault"]["message"], "Neither player has a choice, but the battle has not ended");
+    let scene = to_json(bench.reload(modified_game(COUNTING, "=== seat", "=== 2"), AT));
+    assert_eq!(
+        scene["fault"]["message"],
+        "Neither player has a choice, but the battle has not ended"
+    );
     assert_eq!(bench.random(1, AT).unwrap_err().to_string(), "Neither player has a choice now.");
 }
 
 #[test]
-fn a_view_that_fails_takes_no_step_with_it() {
+fn failing_view_loses_no_steps() {
     let mut bench = bench(COUNTING);
     let before = play(&mut bench, 2);
     let blind = "view: (state) => state.eyes.left, end: (state)";
-    let scene = sent(bench.reload(changed(COUNTING, "end: (state)", blind), AT));
+    let scene = to_json(bench.reload(modified_game(COUNTING, "end: (state)", blind), AT));
     assert_eq!((&scene["steps"], &scene["seats"]), (&before["steps"], &json!([])));
     assert_eq!(scene["fault"]["step"], 2);
-    let refused = bench.moment(1).unwrap_err().to_string();
-    assert!(refused.starts_with("Step 1 cannot be shown. TypeError: "), "{refused}");
+    let error = bench.views_at(1).unwrap_err().to_string();
+    assert!(error.starts_with("Step 1 cannot be shown. TypeError: "), "{error}");
 }
 
 #[test]
-fn steps_are_taken_back_and_other_choices_made() {
+fn steps_can_be_undone_and_played_differently() {
     let mut bench = bench(COUNTING);
     let before = play(&mut bench, 4);
-    let scene = sent(bench.back(3).unwrap());
+    let scene = to_json(bench.undo(3).unwrap());
     assert_eq!(chosen(&scene), chosen(&before)[..2]);
     assert_eq!(scene["report"], json!({"n": 6}));
-    let scene = sent(bench.choose(0, &json!({"add": 1}), AT).unwrap());
+    let scene = to_json(bench.choose(0, &json!({"add": 1}), AT).unwrap());
     assert_eq!(scene["report"], json!({"n": 7}));
     assert_eq!(
-        chosen(&sent(bench.back(9).unwrap())),
+        chosen(&to_json(bench.undo(9).unwrap())),
         chosen(&scene),
         "there is nothing to undo"
     );
-    assert!(bench.back(0).unwrap_err().to_string().starts_with("The start cannot be undone"));
+    assert!(bench.undo(0).unwrap_err().to_string().starts_with("The start cannot be undone"));
 }
 
 #[test]
 fn the_same_seed_and_choices_give_the_same_battle() {
     let mut bench = bench(HARBOUR);
-    let first = sent(bench.random(1_000, AT).unwrap());
+    let first = to_json(bench.random(1_000, AT).unwrap());
     assert!(first["end"]["reason"].is_string(), "{}", first["end"]);
     assert_eq!(bench.random(1, AT).unwrap_err().to_string(), "The battle is over.");
-    let other = sent(bench.begin(None, None, AT).unwrap());
+    let other = to_json(bench.new_battle(None, None, AT).unwrap());
     assert_ne!(
         (&other["seed"], &other["report"]),
-        (&first["seed"], &json!(bench.moment(0).unwrap().report))
+        (&first["seed"], &json!(bench.views_at(0).unwrap().report))
     );
 
-    bench.begin(Some(&SEED.to_uppercase()), None, AT).unwrap();
+    bench.new_battle(Some(&SEED.to_uppercase()), None, AT).unwrap();
     for step in chosen(&first) {
         bench.choose(usize::from(step[0] == 1), &step[1], AT).unwrap();
     }
-    let again = sent(bench.scene());
+    let again = to_json(bench.scene());
     for same in ["seed", "players", "steps", "seats", "report", "end"] {
         assert_eq!(again[same], first[same], "{same}");
     }
 }
 
 #[test]
-fn each_player_sees_only_his_own_sailors() {
+fn each_player_sees_only_their_own_sailors() {
     let mut bench = bench(HARBOUR);
-    let scene = bench.begin(Some(SEED), Some([0, 1]), AT).unwrap();
+    let scene = bench.new_battle(Some(SEED), Some([0, 1]), AT).unwrap();
     // The author's key order is preserved.
     assert!(scene.sight.seats[0].view.get().starts_with(r#"{"you":0,"ship":{"name":"#));
-    let scene = sent(scene);
+    let scene = to_json(scene);
     for seat in [0, 1] {
         let view = &scene["seats"][seat]["view"];
         assert_eq!(view["you"], seat);
@@ -325,49 +335,49 @@ fn each_player_sees_only_his_own_sailors() {
 }
 
 #[test]
-fn an_earlier_moment_is_shown_as_it_was_and_the_battle_stays() {
+fn viewing_earlier_step_leaves_battle_unchanged() {
     let mut bench = bench(HARBOUR);
-    let mut seen = vec![sent(bench.scene())];
+    let mut seen = vec![to_json(bench.scene())];
     for _ in 0..12 {
         seen.push(play(&mut bench, 1));
     }
     // Reload with a different bundle, so that no earlier views are cached.
     let other = format!("// The same once more.\n{HARBOUR}");
-    let now = sent(bench.reload(bundle(&other), AT));
+    let now = to_json(bench.reload(bundle(&other), AT));
     for step in [3, 0, 12, 7] {
-        let sight = serde_json::to_value(bench.moment(step).unwrap()).unwrap();
+        let views = serde_json::to_value(bench.views_at(step).unwrap()).unwrap();
         for part in ["seats", "report", "end"] {
-            assert_eq!(sight[part], seen[step][part], "{part} of step {step}");
+            assert_eq!(views[part], seen[step][part], "{part} of step {step}");
         }
     }
-    assert_eq!(bench.moment(13).unwrap_err().to_string(), "There is no step 13.");
-    assert_eq!(sent(bench.scene()), now);
+    assert_eq!(bench.views_at(13).unwrap_err().to_string(), "There is no step 13.");
+    assert_eq!(to_json(bench.scene()), now);
 }
 
 #[test]
-fn time_that_runs_out_chooses() {
+fn timeout_plays_a_choice() {
     let mut bench = bench(COUNTING);
-    let refused = bench.timeout(1, AT).unwrap_err().to_string();
-    assert_eq!(refused, "Bob has no choices now.");
-    let scene = sent(bench.timeout(0, AT).unwrap());
+    let error = bench.timeout(1, AT).unwrap_err().to_string();
+    assert_eq!(error, "Bob has no choices now.");
+    let scene = to_json(bench.timeout(0, AT).unwrap());
     assert_eq!(scene["steps"][1]["kind"], "timeout");
     assert_eq!(scene["report"], json!({"n": 1}));
 }
 
 #[test]
-fn what_nobody_offers_is_refused_and_changes_nothing() {
+fn invalid_actions_are_rejected_and_change_nothing() {
     let mut bench = bench(COUNTING);
-    let before = sent(bench.scene());
-    let refusals = [
+    let before = to_json(bench.scene());
+    let errors = [
         bench.choose(0, &json!({"add": 2}), AT),
         bench.choose(1, &json!({"add": 1}), AT),
         bench.choose(2, &json!({"add": 1}), AT),
-        bench.begin(Some("seed"), None, AT),
-        bench.begin(None, Some([0, 1]), AT),
+        bench.new_battle(Some("seed"), None, AT),
+        bench.new_battle(None, Some([0, 1]), AT),
     ]
-    .map(|refused| refused.unwrap_err().to_string());
+    .map(|error| error.unwrap_err().to_string());
     assert_eq!(
-        refusals,
+        errors,
         [
             "It is not among Ann’s current choices (2).",
             "Bob has no choices now.",
@@ -376,16 +386,17 @@ fn what_nobody_offers_is_refused_and_changes_nothing() {
             "There is no team 1: the rules define 1.",
         ]
     );
-    assert_eq!(sent(bench.scene()), before);
+    assert_eq!(to_json(bench.scene()), before);
 }
 
 #[test]
-fn players_keep_their_teams_when_the_rules_bring_others() {
-    let with =
-        |teams: &str| changed(COUNTING, "end: (state)", &format!("teams: {teams}, end: (state)"));
+fn players_keep_their_teams_when_the_team_list_changes() {
+    let with = |teams: &str| {
+        modified_game(COUNTING, "end: (state)", &format!("teams: {teams}, end: (state)"))
+    };
     let mut bench = bench(COUNTING);
     bench.reload(with("['red', 'blue', 'green']"), AT);
-    bench.begin(None, Some([2, 1]), AT).unwrap();
+    bench.new_battle(None, Some([2, 1]), AT).unwrap();
     let teams =
         |scene: Scene| scene.players.into_iter().map(|player| player.team).collect::<Vec<_>>();
     assert_eq!(
@@ -396,7 +407,7 @@ fn players_keep_their_teams_when_the_rules_bring_others() {
 }
 
 #[test]
-fn a_long_battle_sends_one_moment_and_can_be_looked_at_anywhere() {
+fn long_battle_sends_only_current_views_and_any_step_is_viewable() {
     let long = "module.exports = {
       start: () => ({ n: 0, board: Array.from({ length: 9000 }, (_, n) => n + 1000) }),
       choices: () => ['on'],
@@ -407,11 +418,11 @@ fn a_long_battle_sends_one_moment_and_can_be_looked_at_anywhere() {
     while bench.scene().sight.end.is_none() {
         bench.random(500, AT).unwrap();
     }
-    let one = bench.scene().sight.report.as_ref().unwrap().get().len();
-    assert!(one > 40_000);
-    assert!(serde_json::to_string(&bench.scene()).unwrap().len() < 5 * one);
+    let report_bytes = bench.scene().sight.report.as_ref().unwrap().get().len();
+    assert!(report_bytes > 40_000);
+    assert!(serde_json::to_string(&bench.scene()).unwrap().len() < 5 * report_bytes);
     for step in [250, 251, 10, 499] {
-        let sight = serde_json::to_value(bench.moment(step).unwrap()).unwrap();
-        assert_eq!(sight["report"]["n"], step);
+        let views = serde_json::to_value(bench.views_at(step).unwrap()).unwrap();
+        assert_eq!(views["report"]["n"], step);
     }
 }

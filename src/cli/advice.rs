@@ -3,7 +3,7 @@
 use std::io::{Error, ErrorKind};
 
 /// Returns advice for a failure to listen on the address in `setting`.
-pub(super) fn after_listen(error: &Error, setting: &str) -> String {
+pub(super) fn for_listen_error(error: &Error, setting: &str) -> String {
     match error.kind() {
         ErrorKind::AddrInUse => format!(
             "another process, possibly another node, is listening there (see `ss -ltnp`): stop it, or set \
@@ -22,4 +22,4 @@ pub(super) fn after_listen(error: &Error, setting: &str) -> String {
 }
 
 /// Advice for a failure to create threads or signal handlers.
-pub(super) const AFTER_LIMIT: &str = "this user or container has reached a system limit: raise its limits (`ulimit -u`, `ulimit -n`), then try again";
+pub(super) const FOR_RESOURCE_LIMIT: &str = "this user or container has reached a system limit: raise its limits (`ulimit -u`, `ulimit -n`), then try again";

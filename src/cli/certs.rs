@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
-use serverv2_base::certificates::issue::{self, AUTHORITY_KEY, IssueError};
+use serverv2_base::certificates::issue::{self, CA_KEY_FILE, IssueError};
 
-use super::operate::{failed, json_flag, told};
+use super::operate::{failed, json_flag, print_success};
 
 const DIR: &str = "DIR";
 const NODE: &str = "NODE";
@@ -44,10 +44,10 @@ pub(super) fn command() -> Command {
 
 pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     let Some((verb, flags)) = flags.subcommand() else { unreachable!("a subcommand is required") };
-    let made = if verb == "init" { init(flags) } else { node(flags) };
-    match made {
+    let result = if verb == "init" { init(flags) } else { node(flags) };
+    match result {
         Ok(text) => {
-            told(flags, &text);
+            print_success(flags, &text);
             ExitCode::SUCCESS
         }
         Err(error) => failed(&format!("certs {verb}"), flags, &error),
@@ -55,23 +55,26 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
 }
 
 fn init(flags: &ArgMatches) -> Result<String, IssueError> {
-    let folder = flags.get_one::<PathBuf>(DIR).cloned().unwrap_or_default();
-    issue::found(&folder)?;
-    let key = folder.join(AUTHORITY_KEY);
+    let dir = flags.get_one::<PathBuf>(DIR).cloned().unwrap_or_default();
+    issue::create_ca(&dir)?;
+    let key = dir.join(CA_KEY_FILE);
     Ok(format!(
         "Created the CA in {}. Anyone with {} can issue node certificates: keep it safe, and do not copy it to \
          the nodes.\nNext: serverv2 certs node 1 2 3",
-        folder.display(),
+        dir.display(),
         key.display(),
     ))
 }
 
 fn node(flags: &ArgMatches) -> Result<String, IssueError> {
-    let folder = flags.get_one::<PathBuf>(DIR).cloned().unwrap_or_default();
+    let dir = flags.get_one::<PathBuf>(DIR).cloned().unwrap_or_default();
     let mut lines = Vec::new();
     for node in flags.get_many::<u64>(NODE).into_iter().flatten() {
-        let own = issue::issue(&folder, *node)?;
-        lines.push(format!("node {node}: copy {} to the node, and set PEER_CERTS to its path", own.display()));
+        let node_dir = issue::issue(&dir, *node)?;
+        lines.push(format!(
+            "node {node}: copy {} to the node, and set PEER_CERTS to its path",
+            node_dir.display()
+        ));
     }
     Ok(lines.join("\n"))
 }

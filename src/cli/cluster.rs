@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
-use serverv2_base::system::output::say;
+use serverv2_base::system::output::print;
 use serverv2_node::control::client::ControlError;
-use serverv2_node::control::{ChangeOrder, ClusterState};
-use serverv2_raft::{Change, Changed, MemberView, MembersView};
+use serverv2_node::control::{ClusterState, MembershipChangeRequest};
+use serverv2_raft::{ChangeApplied, MemberView, MembersView, MembershipChange};
 
-use super::operate::{self, Target, is_json, told, with_target};
+use super::operate::{self, Target, is_json, print_success, with_target};
 use super::table::table as lines;
 
 const NODE: &str = "NODE";
 /// Extra time to wait for the node's response, beyond the timeout that it was given.
-const ANSWER_SLACK: Duration = Duration::from_secs(3);
+const RESPONSE_SLACK: Duration = Duration::from_secs(3);
 
 pub(super) fn command() -> Command {
     let id = || value_parser!(u64).range(1..=u64::from(u32::MAX));
@@ -42,7 +42,7 @@ pub(super) fn command() -> Command {
                 .arg(
                     Arg::new(NODE)
                         .value_name("ID=HOST:PORT")
-                        .value_parser(newcomer)
+                        .value_parser(parse_new_member)
                         .required(true)
                         .help("The node's id, and the address at which members can reach its peer port."),
                 ),
@@ -73,15 +73,15 @@ pub(super) fn command() -> Command {
 }
 
 /// Parses a new member, such as `4=host:port`.
-fn newcomer(text: &str) -> Result<(u64, String), String> {
-    let wrong = || "expected ID=HOST:PORT, such as 4=host:18102".to_owned();
-    let (node, address) = text.split_once('=').ok_or_else(wrong)?;
-    let node = node.parse::<u32>().ok().filter(|node| *node > 0).ok_or_else(wrong)?;
-    let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
+fn parse_new_member(text: &str) -> Result<(u64, String), String> {
+    let invalid = || "expected ID=HOST:PORT, such as 4=host:18102".to_owned();
+    let (node, address) = text.split_once('=').ok_or_else(invalid)?;
+    let node = node.parse::<u32>().ok().filter(|node| *node > 0).ok_or_else(invalid)?;
+    let (host, port) = address.rsplit_once(':').ok_or_else(invalid)?;
     let is_host =
         (1..=255).contains(&host.len()) && host.bytes().all(|byte| byte.is_ascii_graphic());
     if !is_host || port.parse::<u16>().ok().is_none_or(|port| port == 0) {
-        return Err(wrong());
+        return Err(invalid());
     }
     Ok((u64::from(node), address.to_owned()))
 }
@@ -94,20 +94,21 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     }
     let node = || flags.get_one::<u64>(NODE).copied();
     let change = match (name, node_of(name, flags)) {
-        ("transfer-leader", _) => Change::TransferLead(node()),
-        ("add", Some((node, address))) => Change::Add { node, address },
-        ("promote", Some((node, _))) => Change::Promote(node),
-        ("demote", Some((node, _))) => Change::Demote(node),
-        ("remove", Some((node, _))) => Change::Remove(node),
+        ("transfer-leader", _) => MembershipChange::TransferLead(node()),
+        ("add", Some((node, address))) => MembershipChange::Add { node, address },
+        ("promote", Some((node, _))) => MembershipChange::Promote(node),
+        ("demote", Some((node, _))) => MembershipChange::Demote(node),
+        ("remove", Some((node, _))) => MembershipChange::Remove(node),
         _ => unreachable!("a node is required, and all subcommands are handled"),
     };
     operate::command(&full, flags, async |target: &Target, flags: &ArgMatches| {
         let timeout_ms = u64::try_from(target.timeout.as_millis()).unwrap_or(u64::MAX);
-        let order = ChangeOrder { change, timeout_ms };
-        let patience = target.timeout + ANSWER_SLACK;
+        let request = MembershipChangeRequest { change, timeout_ms };
+        let timeout = target.timeout + RESPONSE_SLACK;
         let mut node = target.node().await?;
-        let done: Changed = node.ask(Method::POST, "/v1/cluster/change", &order, patience).await?;
-        told(flags, &done.message);
+        let done: ChangeApplied =
+            node.request(Method::POST, "/v1/cluster/change", &request, timeout).await?;
+        print_success(flags, &done.message);
         Ok(())
     })
 }
@@ -122,12 +123,12 @@ fn node_of(name: &str, flags: &ArgMatches) -> Option<(u64, String)> {
 
 async fn status(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let mut node = target.node().await?;
-    let state: ClusterState = node.ask(Method::GET, "/v1/cluster", &(), target.timeout).await?;
+    let state: ClusterState = node.request(Method::GET, "/v1/cluster", &(), target.timeout).await?;
     if is_json(flags) {
         let text = serde_json::to_string(&state);
-        say(&text.map_err(|error| ControlError::Broken(error.to_string()))?);
+        print(&text.map_err(|error| ControlError::Failed(error.to_string()))?);
     } else {
-        say(&describe(&state));
+        print(&describe(&state));
     }
     Ok(())
 }
@@ -157,14 +158,14 @@ fn table(view: &MembersView) -> String {
         view.term, view.committed, view.level, view.seen_by
     );
     if view.leader != Some(view.seen_by) {
-        text +=
-            "The leader is unreachable, so the other members' log indexes and last contact times are unknown.\n";
+        text += "The leader is unreachable, so the other members' log indexes and last contact times are unknown.\n";
     }
     if view.is_joint {
         text += "A membership change is incomplete. The next change will complete it.\n";
     }
-    let heads = ["node", "role", "state", "feature level", "last index", "last contact", "peer address"];
-    text += &lines(heads, view.members.iter().map(|it| row(view, it)).collect());
+    let headers =
+        ["node", "role", "state", "feature level", "last index", "last contact", "peer address"];
+    text += &lines(headers, view.members.iter().map(|it| row(view, it)).collect());
     text += "\n";
     if !view.removed.is_empty() {
         text += &format!("Removed ids, which cannot be reused: {:?}\n", view.removed);
@@ -202,17 +203,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_newcomer_is_an_id_and_an_address() {
-        assert_eq!(newcomer("4=game4:18102"), Ok((4, "game4:18102".to_owned())));
-        assert_eq!(newcomer("4=[::1]:18102"), Ok((4, "[::1]:18102".to_owned())));
-        for wrong in ["", "4", "4=", "=h:1", "0=h:1", "4=h", "4=h:", "4=h:0", "4=h:70000", "x=h:1"]
+    fn new_member_parses_as_id_and_address() {
+        assert_eq!(parse_new_member("4=game4:18102"), Ok((4, "game4:18102".to_owned())));
+        assert_eq!(parse_new_member("4=[::1]:18102"), Ok((4, "[::1]:18102".to_owned())));
+        for invalid in
+            ["", "4", "4=", "=h:1", "0=h:1", "4=h", "4=h:", "4=h:0", "4=h:70000", "x=h:1"]
         {
-            assert!(newcomer(wrong).is_err(), "{wrong}");
+            assert!(parse_new_member(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn a_table_has_a_line_for_each_member() {
+    fn status_table_has_one_row_per_member() {
         let member = |node, is_voter, is_live, heard_ms| MemberView {
             node,
             address: format!("game{node}:18102"),

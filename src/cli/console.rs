@@ -2,10 +2,10 @@
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use hyper::Method;
-use serverv2_base::system::output::say;
+use serverv2_base::system::output::print;
 use serverv2_base::system::user::operator;
 use serverv2_node::control::client::ControlError;
-use serverv2_node::control::{ConsolePass, WantedPass};
+use serverv2_node::control::{ConsoleLogin, ConsoleTokenRequest};
 use serverv2_stores::credentials::Role;
 
 use super::operate::{Target, is_json};
@@ -37,15 +37,16 @@ pub(super) async fn console(target: &Target, flags: &ArgMatches) -> Result<(), C
     let role = if flags.get_flag(READ_ONLY) { Role::Viewer } else { Role::Operator };
     let name = flags.get_one::<String>(NAME).cloned().unwrap_or_else(operator);
     let hours = flags.get_one::<u64>(HOURS).copied().unwrap_or(1);
-    let wanted = WantedPass { role, name, hours };
+    let request = ConsoleTokenRequest { role, name, hours };
     let mut node = target.node().await?;
-    let pass: ConsolePass = node.ask(Method::POST, "/v1/console", &wanted, target.timeout).await?;
+    let token: ConsoleLogin =
+        node.request(Method::POST, "/v1/console", &request, target.timeout).await?;
     if is_json(flags) {
-        say(&serde_json::json!({"url": pass.url, "until": pass.until}).to_string());
+        print(&serde_json::json!({"url": token.url, "until": token.until}).to_string());
     } else {
-        say(&format!(
+        print(&format!(
             "{}\nopens the console until {}. Anyone with this URL has access, on every node",
-            pass.url, pass.until
+            token.url, token.until
         ));
     }
     Ok(())

@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use clap::{ArgMatches, Command};
 use hyper::Method;
-use serverv2_base::system::output::complain;
-use serverv2_node::control::client::{ControlError, Node};
+use serverv2_base::system::output::print_error;
+use serverv2_node::control::client::{ControlClient, ControlError};
 use serverv2_node::control::{ClusterState, NodeState};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::operate::{Target, told};
+use super::operate::{Target, print_success};
 
 /// Interval between polls of a draining node.
-const LOOK_PERIOD: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Timeout for one poll.
-const LOOK_PATIENCE: Duration = Duration::from_secs(2);
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) fn command() -> Command {
     Command::new("drain").about(
@@ -25,26 +25,26 @@ pub(super) fn command() -> Command {
 
 pub(super) async fn drain(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let deadline = Instant::now() + target.timeout;
-    warn(target).await;
+    warn_if_quorum_lost(target).await;
     let mut node = target.node().await?;
-    let state: NodeState = node.ask(Method::POST, "/v1/drain", &(), target.timeout).await?;
-    told(flags, &format!("node {} (process {}) is draining", state.node, state.pid));
+    let state: NodeState = node.request(Method::POST, "/v1/drain", &(), target.timeout).await?;
+    print_success(flags, &format!("node {} (process {}) is draining", state.node, state.pid));
     // Poll on a separate connection. The node keeps the first one open until it exits.
     let watching = async {
         match target.node().await {
-            Ok(looking) => follow(flags, looking, state.clone()).await,
+            Ok(connection) => print_progress(flags, connection, state.clone()).await,
             // The node has already stopped listening.
             Err(_) => std::future::pending().await,
         }
     };
     let ended = async {
         tokio::select! {
-            () = node.ended() => {}
+            () = node.wait_for_exit() => {}
             () = watching => {}
         }
     };
     if timeout_at(deadline, ended).await.is_err() {
-        return Err(ControlError::Broken(format!(
+        return Err(ControlError::Failed(format!(
             "node {} is still draining after {} s, and will continue. Wait longer (--timeout), or stop it with \
              `kill -9 {}`: no acknowledged data is lost",
             state.node,
@@ -52,17 +52,17 @@ pub(super) async fn drain(target: &Target, flags: &ArgMatches) -> Result<(), Con
             state.pid
         )));
     }
-    told(flags, &format!("node {} has exited", state.node));
+    print_success(flags, &format!("node {} has exited", state.node));
     Ok(())
 }
 
 /// Warns if the remaining voters would not form a quorum. The drain proceeds anyway, because this is also how a whole
 /// cluster is stopped.
-async fn warn(target: &Target) {
+async fn warn_if_quorum_lost(target: &Target) {
     let Ok(mut node) = target.node().await else { return };
-    let own = node.ask::<NodeState>(Method::GET, "/v1/node", &(), LOOK_PATIENCE).await;
+    let own = node.request::<NodeState>(Method::GET, "/v1/node", &(), POLL_TIMEOUT).await;
     let Ok(NodeState { node: own, .. }) = own else { return };
-    let state = node.ask::<ClusterState>(Method::GET, "/v1/cluster", &(), LOOK_PATIENCE).await;
+    let state = node.request::<ClusterState>(Method::GET, "/v1/cluster", &(), POLL_TIMEOUT).await;
     let Ok(ClusterState { view, .. }) = state else { return };
     let voters = view.members.iter().filter(|member| member.is_voter);
     let (all, left) = voters.fold((0, 0), |(all, left), member| {
@@ -70,7 +70,7 @@ async fn warn(target: &Target) {
         (all + 1, left + usize::from(stays))
     });
     if all > 1 && left <= all / 2 {
-        complain(&format!(
+        print_error(&format!(
             "serverv2 drain: only {left} of {all} voters will remain, which is not a quorum: battles will stall \
              until another voter is started"
         ));
@@ -78,15 +78,15 @@ async fn warn(target: &Target) {
 }
 
 /// Prints changes in the node's state. Never returns, because the caller detects the exit.
-async fn follow(flags: &ArgMatches, mut node: Node, mut last: NodeState) {
+async fn print_progress(flags: &ArgMatches, mut node: ControlClient, mut last: NodeState) {
     loop {
-        sleep(LOOK_PERIOD).await;
-        let Ok(now) = node.ask::<NodeState>(Method::GET, "/v1/node", &(), LOOK_PATIENCE).await
+        sleep(POLL_INTERVAL).await;
+        let Ok(now) = node.request::<NodeState>(Method::GET, "/v1/node", &(), POLL_TIMEOUT).await
         else {
             return std::future::pending().await;
         };
         if now.leader != last.leader {
-            told(
+            print_success(
                 flags,
                 &match now.leader {
                     Some(leader) => format!("node {leader} is the leader"),
@@ -95,7 +95,7 @@ async fn follow(flags: &ArgMatches, mut node: Node, mut last: NodeState) {
             );
         }
         if now.sockets != last.sockets {
-            told(flags, &format!("{} clients remaining", now.sockets));
+            print_success(flags, &format!("{} clients remaining", now.sockets));
         }
         last = now;
     }

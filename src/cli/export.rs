@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
 use serde_json::Value as Json;
-use serverv2_base::system::output::say;
+use serverv2_base::system::output::print;
 use serverv2_battle::recording::RECORD_KEY;
 use serverv2_node::control::client::ControlError;
 
@@ -32,18 +32,18 @@ pub(super) async fn run(
     flags: &ArgMatches,
     path: &str,
 ) -> Result<(), ControlError> {
-    let battle: Json = target.node().await?.ask(Method::GET, path, &(), target.timeout).await?;
+    let battle: Json = target.node().await?.request(Method::GET, path, &(), target.timeout).await?;
     let Some(record) = battle["state"].get(RECORD_KEY) else {
-        if let Some(why) =
-            battle["withoutMessages"].as_str().filter(|why| why.contains("rules failed"))
+        if let Some(reason) =
+            battle["withoutMessages"].as_str().filter(|reason| reason.contains("rules failed"))
         {
             let room = battle["roomId"].as_str().unwrap_or("ROOM");
-            return Err(ControlError::Broken(format!(
+            return Err(ControlError::Failed(format!(
                 "this battle is stored as failed-battles/{room}.json in the data directory of the node that ended \
-                 it: {why}"
+                 it: {reason}"
             )));
         }
-        return Err(ControlError::Broken(
+        return Err(ControlError::Failed(
             "only finished scripted battles can be exported; this one used the built-in rules, is still running, \
              or was not stored"
                 .to_owned(),
@@ -53,8 +53,12 @@ pub(super) async fn run(
     let file = flags.get_one::<PathBuf>(OUTPUT).cloned();
     let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.json")));
     let written = std::fs::write(&file, format!("{record}\n"));
-    written.map_err(|error| ControlError::Broken(format!("cannot write {}: {error}", file.display())))?;
+    written.map_err(|error| {
+        ControlError::Failed(format!("cannot write {}: {error}", file.display()))
+    })?;
     let file = file.display();
-    say(&format!("written to {file}\nstep through it with: serverv2 rules replay {file} --rules DIR"));
+    print(&format!(
+        "written to {file}\nstep through it with: serverv2 rules replay {file} --rules DIR"
+    ));
     Ok(())
 }

@@ -10,15 +10,15 @@ use std::process::ExitCode;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use hyper::Method;
-use serverv2_base::system::output::complain;
+use serverv2_base::system::output::print_error;
 use serverv2_base::text::time::zulu;
 use serverv2_machine::{NodeId, WallTime};
 use serverv2_node::control::client::ControlError;
-use serverv2_node::control::{ActivePack, LevelsState, WantedPack};
-use serverv2_raft::{BackupAbout, Standing};
+use serverv2_node::control::{ActivatePackRequest, ActivePack, LevelsState};
+use serverv2_raft::{BackupMetadata, DataDirStatus};
 
 use super::BAD_SETTINGS;
-use super::operate::{self, Target, failed, told};
+use super::operate::{self, Target, failed, print_success};
 use super::progress::Progress;
 
 const TO: &str = "TO";
@@ -28,7 +28,7 @@ const PEERS: &str = "PEERS";
 const PACK: &str = "PACK";
 const LOSE_THE_OTHERS: &str = "LOSE_THE_OTHERS";
 
-fn path(id: &'static str, flag: &'static str, help: &'static str) -> Arg {
+fn file_arg(id: &'static str, flag: &'static str, help: &'static str) -> Arg {
     Arg::new(id)
         .long(flag)
         .value_name("FILE")
@@ -38,7 +38,7 @@ fn path(id: &'static str, flag: &'static str, help: &'static str) -> Arg {
 }
 
 pub(super) fn backup_command() -> Command {
-    let to = path(TO, "to", "File to create. An existing file is not overwritten.");
+    let to = file_arg(TO, "to", "File to create. An existing file is not overwritten.");
     operate::with_target(
         Command::new("backup")
             .about("Back up the whole state of a running cluster to one file, through any of its nodes")
@@ -47,7 +47,7 @@ pub(super) fn backup_command() -> Command {
 }
 
 pub(super) fn restore_command() -> Command {
-    let from = path(FROM, "from", "Backup file to restore.");
+    let from = file_arg(FROM, "from", "Backup file to restore.");
     let node = Arg::new(NODE_ID)
         .long("node-id")
         .value_name("NUMBER")
@@ -58,7 +58,7 @@ pub(super) fn restore_command() -> Command {
         .help(
             "Peer list that the node will be started with. It gives the node's own peer address.\n[env: PEERS]",
         );
-    operate::with_folder(
+    operate::with_dir(
         Command::new("restore")
             .about("Restore a backup into a new data directory, as the first node of a new cluster")
             .args([from, node, peers]),
@@ -67,7 +67,7 @@ pub(super) fn restore_command() -> Command {
 
 /// Returns the `serverv2 cluster` subcommands defined in this module.
 pub(super) fn cluster_commands() -> [Command; 3] {
-    let sure = Arg::new(LOSE_THE_OTHERS).long("lose-the-others").action(ArgAction::SetTrue).help(
+    let confirm = Arg::new(LOSE_THE_OTHERS).long("lose-the-others").action(ArgAction::SetTrue).help(
         "Perform the recovery. The other nodes of the old cluster are permanently excluded, and data that only \
          they had is lost. Without this flag, the command is a dry run.",
     );
@@ -75,13 +75,13 @@ pub(super) fn cluster_commands() -> [Command; 3] {
         "The pack's id from its pack.json, or a prefix of its digest if two packs have the same id.",
     );
     [
-        operate::with_folder(
+        operate::with_dir(
             Command::new("recover")
                 .about(
                     "Turn a surviving node's data directory into a single-node cluster after a majority of nodes \
                      is permanently lost. The node must be stopped",
                 )
-                .arg(sure),
+                .arg(confirm),
         ),
         operate::with_target(Command::new("upgrade").about(
             "Raise the feature level once all nodes run the new version; older versions can no longer join",
@@ -106,16 +106,16 @@ pub(super) fn cluster(name: &str, flags: &ArgMatches) -> Option<ExitCode> {
 
 async fn upgrade(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let mut node = target.node().await?;
-    let before: LevelsState = node.ask(Method::GET, "/v1/levels", &(), target.timeout).await?;
-    let now: LevelsState = node.ask(Method::POST, "/v1/upgrade", &(), target.timeout).await?;
+    let before: LevelsState = node.request(Method::GET, "/v1/levels", &(), target.timeout).await?;
+    let now: LevelsState = node.request(Method::POST, "/v1/upgrade", &(), target.timeout).await?;
     let (was, is) = (before.in_force, now.in_force);
     if was == is {
-        told(
+        print_success(
             flags,
             &format!("the feature level is already {is}, the highest that this version supports"),
         );
     } else {
-        told(
+        print_success(
             flags,
             &format!(
                 "raised the feature level from {was} to {is}: nodes running older versions are now refused"
@@ -128,10 +128,10 @@ async fn upgrade(target: &Target, flags: &ArgMatches) -> Result<(), ControlError
 async fn activate_pack(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let pack = flags.get_one::<String>(PACK).cloned().unwrap_or_default();
     let mut node = target.node().await?;
-    let wanted = WantedPack { pack };
+    let wanted = ActivatePackRequest { pack };
     let active: ActivePack =
-        node.ask(Method::POST, "/v1/packs/activate", &wanted, target.timeout).await?;
-    told(
+        node.request(Method::POST, "/v1/packs/activate", &wanted, target.timeout).await?;
+    print_success(
         flags,
         &format!("new battles use {}; running battles keep their pack", active.pack),
     );
@@ -141,7 +141,7 @@ async fn activate_pack(target: &Target, flags: &ArgMatches) -> Result<(), Contro
 pub(super) async fn backup(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let to = flags.get_one::<PathBuf>(TO).cloned().unwrap_or_default();
     let failed = |error: &dyn std::fmt::Display| {
-        ControlError::Broken(format!(
+        ControlError::Failed(format!(
             "write {}: {error}; check the directory, its permissions and its free space, or choose another file \
              with --to",
             to.display()
@@ -152,46 +152,45 @@ pub(super) async fn backup(target: &Target, flags: &ArgMatches) -> Result<(), Co
             "write {}: the file already exists and was left unchanged: choose another file",
             to.display()
         );
-        return Err(ControlError::Broken(text));
+        return Err(ControlError::Failed(text));
     }
     let mut node = target.node().await?;
     // The temporary file is in the target's directory so that it can be hard-linked. The pid keeps concurrent backups
     // apart.
     let mut unfinished = to.clone().into_os_string();
     unfinished.push(format!(".{}.unfinished", std::process::id()));
-    let unfinished = Unfinished(PathBuf::from(unfinished));
+    let unfinished = TempFile(PathBuf::from(unfinished));
     let mut open = OpenOptions::new();
     open.write(true).create_new(true).mode(0o600);
     let mut file = open.open(&unfinished.0).map_err(|error| failed(&error))?;
-    let progress = Progress::of("backup");
-    let far = |bytes| progress.at(bytes, None);
-    node.download("/v1/backup", &mut file, target.timeout, far).await?;
+    let progress = Progress::new("backup");
+    let on_progress = |bytes| progress.update(bytes, None);
+    node.download("/v1/backup", &mut file, target.timeout, on_progress).await?;
     drop(progress);
     file.sync_all().map_err(|error| failed(&error))?;
     let about = serverv2_raft::check_backup(&unfinished.0).map_err(|error| failed(&error))?;
     // Unlike a rename, this fails if the target was created in the meantime.
     fs::hard_link(&unfinished.0, &to).map_err(|error| failed(&error))?;
     drop(unfinished);
-    let folder =
-        to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
-    fs::File::open(folder).and_then(|it| it.sync_all()).map_err(|error| failed(&error))?;
+    let dir = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
+    fs::File::open(dir).and_then(|it| it.sync_all()).map_err(|error| failed(&error))?;
     let bytes = file.metadata().map(|it| it.len()).unwrap_or_default();
-    told(flags, &format!("{}: {}, {bytes} bytes", to.display(), tell(&about)));
+    print_success(flags, &format!("{}: {}, {bytes} bytes", to.display(), describe_backup(&about)));
     Ok(())
 }
 
 /// A temporary file that is deleted on drop.
-struct Unfinished(PathBuf);
+struct TempFile(PathBuf);
 
-impl Drop for Unfinished {
+impl Drop for TempFile {
     fn drop(&mut self) {
         // If this fails, the `.unfinished` suffix shows that the file is safe to delete.
         let _ = fs::remove_file(&self.0);
     }
 }
 
-fn tell(about: &BackupAbout) -> String {
-    let BackupAbout { cluster_name, node, index, level, wall_ms, .. } = about;
+fn describe_backup(about: &BackupMetadata) -> String {
+    let BackupMetadata { cluster_name, node, index, level, wall_ms, .. } = about;
     let when = zulu(WallTime(*wall_ms));
     format!(
         "cluster {cluster_name:?} as of {when} (node {node}, index {index}, feature level {level})"
@@ -201,29 +200,29 @@ fn tell(about: &BackupAbout) -> String {
 pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
     let settings = match operate::settings(flags, &[operate::DATA_DIR, NODE_ID, PEERS]) {
         Ok((settings, _)) => settings,
-        Err(bad) => return super::refused(&bad),
+        Err(bad) => return super::reject_settings(&bad),
     };
     let from = flags.get_one::<PathBuf>(FROM).cloned().unwrap_or_default();
-    let (node, folder) = (settings.node_id, settings.data_dir);
+    let (node, dir) = (settings.node_id, settings.data_dir);
     let address = match address_of(node, &settings.peers) {
         Ok(address) => address,
         Err(why) => {
-            complain(&format!("serverv2 restore: {why}"));
+            print_error(&format!("serverv2 restore: {why}"));
             return ExitCode::from(BAD_SETTINGS);
         }
     };
-    let progress = Progress::of("restore");
-    let far = |done, of| progress.at(done, Some(of));
-    let restored = serverv2_raft::restore(&from, &folder, NodeId(node), &address, &far);
+    let progress = Progress::new("restore");
+    let on_progress = |done, of| progress.update(done, Some(of));
+    let restored = serverv2_raft::restore(&from, &dir, NodeId(node), &address, &on_progress);
     drop(progress);
     match restored {
         Ok(about) => {
-            told(
+            print_success(
                 flags,
                 &format!(
                     "{} is the data directory of node {node}, the only node of a new cluster: {}",
-                    folder.display(),
-                    tell(&about)
+                    dir.display(),
+                    describe_backup(&about)
                 ),
             );
             ExitCode::SUCCESS
@@ -248,15 +247,15 @@ fn address_of(node: u64, peers: &BTreeMap<u64, String>) -> Result<String, String
 }
 
 fn recover(flags: &ArgMatches) -> ExitCode {
-    let folder = match operate::folder(flags) {
-        Ok(folder) => folder,
-        Err(bad) => return super::refused(&bad),
+    let dir = match operate::dir(flags) {
+        Ok(dir) => dir,
+        Err(bad) => return super::reject_settings(&bad),
     };
     if !flags.get_flag(LOSE_THE_OTHERS) {
-        return match serverv2_raft::look_at(&folder) {
+        return match serverv2_raft::inspect(&dir) {
             Ok(standing) => {
-                show(flags, "now", &standing);
-                told(
+                print_status(flags, "now", &standing);
+                print_success(
                     flags,
                     &format!(
                         "Nothing was changed. With --lose-the-others this node becomes a single-node cluster. \
@@ -271,21 +270,24 @@ fn recover(flags: &ArgMatches) -> ExitCode {
             Err(error) => failed("cluster recover", flags, &error),
         };
     }
-    match serverv2_raft::recover(&folder) {
+    match serverv2_raft::recover(&dir) {
         Ok((before, after)) => {
-            show(flags, "before", &before);
-            show(flags, "now", &after);
-            told(flags, "Start this node, wipe the other nodes, and add them under new ids.");
+            print_status(flags, "before", &before);
+            print_status(flags, "now", &after);
+            print_success(
+                flags,
+                "Start this node, wipe the other nodes, and add them under new ids.",
+            );
             ExitCode::SUCCESS
         }
         Err(error) => failed("cluster recover", flags, &error),
     }
 }
 
-fn show(flags: &ArgMatches, when: &str, standing: &Standing) {
-    let Standing { node, cluster, members, term, last, committed, checkpoint } = standing;
+fn print_status(flags: &ArgMatches, when: &str, standing: &DataDirStatus) {
+    let DataDirStatus { node, cluster, members, term, last, committed, checkpoint } = standing;
     let members: Vec<String> = members.iter().map(|member| member.0.to_string()).collect();
-    told(
+    print_success(
         flags,
         &format!(
             "{when}: node {} of cluster {:032x}, members {}; last index {last}, term {term}, committed \
@@ -302,7 +304,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_list_of_peers_says_where_the_node_is_reached() {
+    fn own_address_comes_from_peer_list() {
         assert_eq!(address_of(2, &BTreeMap::new()), Ok(String::new()));
         let peers = BTreeMap::from([(1, "a:1".to_owned()), (2, "b:2".to_owned())]);
         assert_eq!(address_of(2, &peers), Ok("b:2".to_owned()));

@@ -11,25 +11,25 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use serverv2_base::system::output::{complain, say};
-use serverv2_config::{self as config, BadSettings, SETTINGS, Settings, Sources};
-use serverv2_node::control::client::{ControlError, Node};
+use serverv2_base::system::output::{print, print_error};
+use serverv2_config::{self as config, InvalidSettings, SETTINGS, Settings, Sources};
+use serverv2_node::control::client::{ControlClient, ControlError};
 use serverv2_node::control::running_below;
 
-use super::advice::AFTER_LIMIT;
-use super::{CONFIG, FAILED, refused};
+use super::advice::FOR_RESOURCE_LIMIT;
+use super::{CONFIG, FAILED, reject_settings};
 
 pub(super) const DATA_DIR: &str = "DATA_DIR";
 /// Data directory of a server installed from a package.
-const INSTALLED: &str = "/var/lib/serverv2";
+const INSTALLED_DATA_DIR: &str = "/var/lib/serverv2";
 const TIMEOUT: &str = "TIMEOUT";
 const JSON: &str = "JSON";
 
 /// The node that a command operates on.
 pub(super) struct Target {
-    folder: PathBuf,
+    dir: PathBuf,
     /// Whether the directory is the default because none was specified.
-    is_guess: bool,
+    is_default: bool,
     /// Data directory of the node that was found. A command keeps using the same node, even if that node stops.
     found: OnceCell<PathBuf>,
     /// Timeout for the command.
@@ -39,34 +39,34 @@ pub(super) struct Target {
 impl Target {
     /// Connects to the node. If no directory was specified, falls back to the only node running under the default
     /// directory.
-    pub(super) async fn node(&self) -> Result<Node, ControlError> {
+    pub(super) async fn node(&self) -> Result<ControlClient, ControlError> {
         if let Some(found) = self.found.get() {
-            return Node::of(found).await;
+            return ControlClient::connect(found).await;
         }
-        let mut folder = self.folder.clone();
-        let mut node = Node::of(&folder).await;
-        if let Err(ControlError::Nobody(_)) = node {
-            let mut running = running_below(&folder);
-            if self.is_guess && running.is_empty() {
+        let mut dir = self.dir.clone();
+        let mut node = ControlClient::connect(&dir).await;
+        if let Err(ControlError::NotRunning(_)) = node {
+            let mut running = running_below(&dir);
+            if self.is_default && running.is_empty() {
                 // Try the packaged server's directory. If this user lacks permission for it, that error is returned.
-                match Node::of(Path::new(INSTALLED)).await {
-                    Err(ControlError::Nobody(_)) => {}
+                match ControlClient::connect(Path::new(INSTALLED_DATA_DIR)).await {
+                    Err(ControlError::NotRunning(_)) => {}
                     found => {
-                        let _ = self.found.set(INSTALLED.into());
+                        let _ = self.found.set(INSTALLED_DATA_DIR.into());
                         return found;
                     }
                 }
             }
-            if self.is_guess && running.len() == 1 {
-                folder = running.remove(0);
-                node = Node::of(&folder).await;
+            if self.is_default && running.len() == 1 {
+                dir = running.remove(0);
+                node = ControlClient::connect(&dir).await;
             } else if !running.is_empty() {
-                return Err(ControlError::Others(folder, running));
+                return Err(ControlError::Ambiguous(dir, running));
             }
         }
         if node.is_ok() {
             // Cannot fail: `found` was empty above.
-            let _ = self.found.set(folder);
+            let _ = self.found.set(dir);
         }
         node
     }
@@ -86,20 +86,20 @@ pub(super) fn with_target(command: Command) -> Command {
 }
 
 /// Adds the flags of an offline command, which uses the data directory as given and does not search for a node.
-pub(super) fn with_folder(command: Command) -> Command {
+pub(super) fn with_dir(command: Command) -> Command {
     with_dir_flags(command, "Data directory of the node.\n[env: DATA_DIR] [default: ./data]")
 }
 
 /// Adds the flags that select the data directory, and `--json`. `help` describes `--data-dir`.
 fn with_dir_flags(command: Command, help: &'static str) -> Command {
     let flag = SETTINGS.iter().find(|setting| setting.name == DATA_DIR).map_or("", |it| it.flag);
-    let folder = Arg::new(DATA_DIR).long(flag).value_name("DIR").help(help);
+    let dir = Arg::new(DATA_DIR).long(flag).value_name("DIR").help(help);
     let config = Arg::new(CONFIG)
         .long("config")
         .value_name("FILE")
         .value_parser(value_parser!(PathBuf))
         .help("The node's TOML configuration file.");
-    command.args([folder, config, json_flag()]).next_line_help(true)
+    command.args([dir, config, json_flag()]).next_line_help(true)
 }
 
 /// Returns the `--json` flag.
@@ -115,31 +115,33 @@ pub(super) fn is_json(flags: &ArgMatches) -> bool {
 }
 
 /// Prints a success message.
-pub(super) fn told(flags: &ArgMatches, message: &str) {
+pub(super) fn print_success(flags: &ArgMatches, message: &str) {
     if is_json(flags) {
-        say(&serde_json::json!({"success": true, "message": message}).to_string());
+        print(&serde_json::json!({"success": true, "message": message}).to_string());
     } else {
-        say(message);
+        print(message);
     }
 }
 
 /// Prints an error and returns the failure exit code.
-pub(super) fn failed(name: &str, flags: &ArgMatches, why: &dyn std::fmt::Display) -> ExitCode {
+pub(super) fn failed(name: &str, flags: &ArgMatches, error: &dyn std::fmt::Display) -> ExitCode {
     if is_json(flags) {
-        complain(&serde_json::json!({"success": false, "message": why.to_string()}).to_string());
+        print_error(
+            &serde_json::json!({"success": false, "message": error.to_string()}).to_string(),
+        );
     } else {
-        complain(&format!("serverv2 {name}: {why}"));
+        print_error(&format!("serverv2 {name}: {error}"));
     }
     ExitCode::from(FAILED)
 }
 
 /// Returns the selected data directory.
-pub(super) fn folder(flags: &ArgMatches) -> Result<PathBuf, BadSettings> {
-    named(flags).map(|(folder, _)| folder)
+pub(super) fn dir(flags: &ArgMatches) -> Result<PathBuf, InvalidSettings> {
+    resolve_data_dir(flags).map(|(dir, _)| dir)
 }
 
 /// Returns the selected data directory and whether it was set explicitly.
-fn named(flags: &ArgMatches) -> Result<(PathBuf, bool), BadSettings> {
+fn resolve_data_dir(flags: &ArgMatches) -> Result<(PathBuf, bool), InvalidSettings> {
     let (settings, given) = settings(flags, &[DATA_DIR])?;
     Ok((settings.data_dir, given.contains(DATA_DIR)))
 }
@@ -148,10 +150,10 @@ fn named(flags: &ArgMatches) -> Result<(PathBuf, bool), BadSettings> {
 pub(super) fn settings(
     flags: &ArgMatches,
     names: &[&'static str],
-) -> Result<(Settings, BTreeSet<&'static str>), BadSettings> {
+) -> Result<(Settings, BTreeSet<&'static str>), InvalidSettings> {
     let given =
         names.iter().filter_map(|name| Some((*name, flags.get_one::<String>(name)?.clone())));
-    config::only(
+    config::load_only(
         names,
         &Sources {
             flags: given.collect(),
@@ -167,19 +169,19 @@ pub(super) fn command(
     flags: &ArgMatches,
     run: impl AsyncFnOnce(&Target, &ArgMatches) -> Result<(), ControlError>,
 ) -> ExitCode {
-    let (folder, is_named) = match named(flags) {
-        Ok(named) => named,
-        Err(bad) => return refused(&bad),
+    let (dir, is_explicit) = match resolve_data_dir(flags) {
+        Ok(resolved) => resolved,
+        Err(bad) => return reject_settings(&bad),
     };
     let timeout = Duration::from_secs(flags.get_one(TIMEOUT).copied().unwrap_or(30));
-    let failed = |why: &dyn std::fmt::Display| failed(name, flags, why);
+    let fail = |error: &dyn std::fmt::Display| failed(name, flags, error);
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return failed(&format!("start threads: {error}; {AFTER_LIMIT}")),
+        Err(error) => return fail(&format!("start threads: {error}; {FOR_RESOURCE_LIMIT}")),
     };
-    let target = Target { folder, is_guess: !is_named, found: OnceCell::new(), timeout };
+    let target = Target { dir, is_default: !is_explicit, found: OnceCell::new(), timeout };
     match runtime.block_on(run(&target, flags)) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => failed(&error),
+        Err(error) => fail(&error),
     }
 }

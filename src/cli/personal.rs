@@ -6,12 +6,12 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use hyper::Method;
-use serverv2_base::system::output::say;
+use serverv2_base::system::output::print;
 use serverv2_node::control::client::ControlError;
-use serverv2_node::operator::{Erased, PlayerAbout};
+use serverv2_node::operator::{EraseResult, PlayerDetails};
 
-use super::look::named;
-use super::operate::{Target, is_json, told, with_target};
+use super::inspect::path_with_id;
+use super::operate::{Target, is_json, print_success, with_target};
 
 const OUTPUT: &str = "OUTPUT";
 const YES: &str = "YES";
@@ -44,50 +44,52 @@ pub(super) fn commands(id: &Arg) -> [Command; 2] {
 
 /// Writes the player's data to a file.
 pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
-    let path = named("/v1/players", flags);
-    let about: PlayerAbout =
-        target.node().await?.ask(Method::GET, &path, &(), target.timeout).await?;
+    let path = path_with_id("/v1/players", flags);
+    let about: PlayerDetails =
+        target.node().await?.request(Method::GET, &path, &(), target.timeout).await?;
     let file = flags.get_one::<PathBuf>(OUTPUT).cloned();
     let file = file.unwrap_or_else(|| PathBuf::from(format!("{}.json", about.player_id)));
     let failed =
-        |error: std::io::Error| ControlError::Broken(format!("write {}: {error}", file.display()));
+        |error: std::io::Error| ControlError::Failed(format!("write {}: {error}", file.display()));
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut written = options.open(&file).map_err(failed)?;
+    let mut output_file = options.open(&file).map_err(failed)?;
     let path = format!("/v1/players/{}/data", about.player_id);
-    let taken = target.node().await?.download(&path, &mut written, target.timeout, |_| ()).await;
-    let taken = taken.and_then(|()| written.flush().map_err(failed));
-    if let Err(error) = taken {
+    let downloaded =
+        target.node().await?.download(&path, &mut output_file, target.timeout, |_| ()).await;
+    let downloaded = downloaded.and_then(|()| output_file.flush().map_err(failed));
+    if let Err(error) = downloaded {
         // A partial file could be mistaken for a complete one.
         let _ = std::fs::remove_file(&file);
         return Err(error);
     }
-    told(flags, &format!("written to {}", file.display()));
+    print_success(flags, &format!("written to {}", file.display()));
     Ok(())
 }
 
 /// Erases the player. Without `--yes`, only reports which player would be erased.
 pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
-    let path = named("/v1/players", flags);
+    let path = path_with_id("/v1/players", flags);
     if !flags.get_flag(YES) {
-        let about: PlayerAbout =
-            target.node().await?.ask(Method::GET, &path, &(), target.timeout).await?;
+        let about: PlayerDetails =
+            target.node().await?.request(Method::GET, &path, &(), target.timeout).await?;
         let battles = about.stats.as_ref().map_or(0, |stats| stats.battles);
-        return Err(ControlError::Broken(format!(
+        return Err(ControlError::Failed(format!(
             "{} ({}), created {}, {battles} battles, would be erased permanently: confirm with --yes",
             about.player_name, about.player_id, about.created_at
         )));
     }
     let path = format!("{path}/erase");
-    let erased: Erased = target.node().await?.ask(Method::POST, &path, &(), target.timeout).await?;
+    let erased: EraseResult =
+        target.node().await?.request(Method::POST, &path, &(), target.timeout).await?;
     if is_json(flags) {
-        say(&serde_json::to_string(&erased).unwrap_or_default());
+        print(&serde_json::to_string(&erased).unwrap_or_default());
     } else {
-        say(&format!("{}\n{}", erased.message, KEPT));
+        print(&format!("{}\n{}", erased.message, BACKUP_NOTICE));
     }
     Ok(())
 }
 
-const KEPT: &str = "Older backups still contain the data: see docs/privacy.md";
+const BACKUP_NOTICE: &str = "Older backups still contain the data: see docs/privacy.md";

@@ -2,19 +2,19 @@
 
 use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
-use serverv2_base::system::output::plain;
+use serverv2_base::system::output::escape_controls;
 use serverv2_node::control::client::ControlError;
-use serverv2_node::operator::{Done, Other, PlayerAbout};
+use serverv2_node::operator::{ActionResult, OtherPlayer, PlayerDetails};
 use serverv2_node::rest::Explained;
 
-use super::look::named;
-use super::operate::{Target, told, with_target};
-use super::table::{table, time};
+use super::inspect::path_with_id;
+use super::operate::{Target, print_success, with_target};
+use super::table::{format_duration, table};
 
 const OTHER: &str = "OTHER";
 
 /// Returns the `player block` and `player unblock` commands. `id` is the argument that identifies the player.
-pub(super) fn blocks(id: &Arg) -> [Command; 2] {
+pub(super) fn block_commands(id: &Arg) -> [Command; 2] {
     let other = Arg::new(OTHER)
         .value_name("OTHER")
         .required(true)
@@ -29,21 +29,22 @@ pub(super) fn blocks(id: &Arg) -> [Command; 2] {
     ]
 }
 
-/// Runs one of [`blocks`].
+/// Runs one of [`block_commands`].
 pub(super) async fn block(
     target: &Target,
     flags: &ArgMatches,
     verb: &str,
 ) -> Result<(), ControlError> {
-    let path = format!("{}/{verb}", named("/v1/players", flags));
-    let other = Other { other: flags.get_one::<String>(OTHER).cloned().unwrap_or_default() };
-    let done: Done = target.node().await?.ask(Method::POST, &path, &other, target.timeout).await?;
-    told(flags, &done.message);
+    let path = format!("{}/{verb}", path_with_id("/v1/players", flags));
+    let other = OtherPlayer { other: flags.get_one::<String>(OTHER).cloned().unwrap_or_default() };
+    let done: ActionResult =
+        target.node().await?.request(Method::POST, &path, &other, target.timeout).await?;
+    print_success(flags, &done.message);
     Ok(())
 }
 
 /// Formats the explanation of why a player has no opponent yet.
-pub(super) fn explained(found: &Explained) -> String {
+pub(super) fn format_explanation(found: &Explained) -> String {
     let Explained { player_id, player_name, room_id, tickets } = found;
     let who = format!("{player_name} ({player_id})");
     let several = tickets.len() > 1;
@@ -53,13 +54,15 @@ pub(super) fn explained(found: &Explained) -> String {
     });
     match (tickets.is_empty(), room_id) {
         (false, _) => format!("{who}\n{}", lines.collect::<Vec<_>>().join("\n")),
-        (true, Some(room)) => format!("{who} is not in the queue: a battle is in progress in room {room}"),
+        (true, Some(room)) => {
+            format!("{who} is not in the queue: a battle is in progress in room {room}")
+        }
         (true, None) => format!("{who} is not in the queue"),
     }
 }
 
 /// Formats a player's details.
-pub(super) fn player(about: &PlayerAbout) -> String {
+pub(super) fn format_player(about: &PlayerDetails) -> String {
     let kind = if about.is_registered { "registered" } else { "a guest" };
     let mut text =
         format!("{} ({}), {kind} since {}", about.player_name, about.player_id, about.created_at);
@@ -73,13 +76,14 @@ pub(super) fn player(about: &PlayerAbout) -> String {
         text += &format!("\nis playing in room {room}");
     }
     if let Some(ticket) = &about.ticket {
-        text += &format!("\nhas been waiting for a match for {}", time(ticket.waited_ms));
+        text +=
+            &format!("\nhas been waiting for a match for {}", format_duration(ticket.waited_ms));
     }
     if let Some(ban) = &about.ban {
         let until = ban.until.as_ref().map_or_else(String::new, |until| format!(" until {until}"));
-        let why = if ban.reason.is_empty() { "" } else { ": " };
-        let reason = plain(&ban.reason, |_| false);
-        text += &format!("\nis banned{until} by {}{why}{reason}", ban.by);
+        let separator = if ban.reason.is_empty() { "" } else { ": " };
+        let reason = escape_controls(&ban.reason, |_| false);
+        text += &format!("\nis banned{until} by {}{separator}{reason}", ban.by);
     }
     if !about.blocked.is_empty() {
         let blocked =
@@ -126,7 +130,8 @@ pub(super) fn player(about: &PlayerAbout) -> String {
                 battle.started_at.clone(),
             ]
         });
-        text += &format!("\n\n{}", table(["battle", "opponent", "result", "started"], rows.collect()));
+        text +=
+            &format!("\n\n{}", table(["battle", "opponent", "result", "started"], rows.collect()));
     }
     text
 }

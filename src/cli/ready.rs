@@ -3,11 +3,11 @@
 
 use clap::{ArgMatches, Command};
 use hyper::Method;
-use serverv2_gateway::health::State;
+use serverv2_gateway::health::ReadinessState;
 use serverv2_node::control::NodeState;
 use serverv2_node::control::client::ControlError;
 
-use super::operate::{Target, told};
+use super::operate::{Target, print_success};
 
 pub(super) fn command() -> Command {
     Command::new("ready").about(
@@ -18,10 +18,10 @@ pub(super) fn command() -> Command {
 pub(super) async fn ready(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let mut node = target.node().await?;
     let NodeState { node: id, state, waits_for, .. } =
-        node.ask(Method::GET, "/v1/node", &(), target.timeout).await?;
-    if state != State::Ready.name() {
+        node.request(Method::GET, "/v1/node", &(), target.timeout).await?;
+    if state != ReadinessState::Ready.name() {
         return Err(ControlError::NotReady(id, state, waits_for));
     }
-    told(flags, &format!("node {id} is ready"));
+    print_success(flags, &format!("node {id} is ready"));
     Ok(())
 }

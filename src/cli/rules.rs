@@ -6,9 +6,11 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
-use serverv2_base::system::output::complain;
-use serverv2_battle::studio::{self, pack};
-use serverv2_rules::author::{self, Check, CreateError, Recorded, Replay, Test};
+use serverv2_base::system::output::print_error;
+use serverv2_battle::scripted::{self, pack};
+use serverv2_rules::author::{
+    self, BattleFile, CheckOptions, CreateError, ReplayOptions, TestOptions,
+};
 use serverv2_rules::{Limits, Pool};
 
 use super::{BAD_SETTINGS, FAILED};
@@ -81,37 +83,37 @@ pub(super) fn command() -> Command {
 /// Runs a `rules` subcommand. The exit code is 0 if it passed, 1 if it found a problem, and 2 if its input is unusable.
 pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     let Some((verb, flags)) = flags.subcommand() else { unreachable!("a subcommand is required") };
-    let is_well = match verb {
+    let passed = match verb {
         "new" => create(flags),
         "test" => test(flags),
         "replay" => replay(flags),
         _ => check(flags),
     };
-    match is_well {
+    match passed {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(FAILED),
-        Err(Stopped::Nothing(text)) => {
-            complain(&format!("serverv2 rules {verb}: {text}"));
+        Err(RulesCommandError::BadInput(text)) => {
+            print_error(&format!("serverv2 rules {verb}: {text}"));
             ExitCode::from(BAD_SETTINGS)
         }
-        Err(Stopped::Told) => ExitCode::from(BAD_SETTINGS),
-        Err(Stopped::Output(error)) => {
-            complain(&format!("serverv2 rules {verb}: {error}"));
+        Err(RulesCommandError::AlreadyReported) => ExitCode::from(BAD_SETTINGS),
+        Err(RulesCommandError::Output(error)) => {
+            print_error(&format!("serverv2 rules {verb}: {error}"));
             ExitCode::from(FAILED)
         }
     }
 }
 
 /// Error that stops a `rules` subcommand before it has a result.
-enum Stopped {
+enum RulesCommandError {
     /// The input is missing or invalid.
-    Nothing(String),
+    BadInput(String),
     /// The rules could not be loaded, and the error has already been printed.
-    Told,
+    AlreadyReported,
     Output(io::Error),
 }
 
-impl From<io::Error> for Stopped {
+impl From<io::Error> for RulesCommandError {
     fn from(error: io::Error) -> Self {
         Self::Output(error)
     }
@@ -122,15 +124,15 @@ struct Output;
 
 impl Write for Output {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        unless_closed(io::stdout().write(bytes), bytes.len())
+        ignore_broken_pipe(io::stdout().write(bytes), bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        unless_closed(io::stdout().flush(), ())
+        ignore_broken_pipe(io::stdout().flush(), ())
     }
 }
 
-fn unless_closed<T>(result: io::Result<T>, otherwise: T) -> io::Result<T> {
+fn ignore_broken_pipe<T>(result: io::Result<T>, otherwise: T) -> io::Result<T> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(otherwise),
         result => result,
@@ -148,68 +150,73 @@ fn path<'a>(flags: &'a ArgMatches, name: &str) -> &'a Path {
 }
 
 /// Loads the rules in the given directory.
-fn load(folder: &Path) -> Result<Arc<Pool>, Stopped> {
-    let bundle = match pack::read(folder) {
+fn load(dir: &Path) -> Result<Arc<Pool>, RulesCommandError> {
+    let bundle = match pack::read(dir) {
         Ok(Some(bundle)) => Arc::new(bundle),
         Ok(None) => {
-            let file = folder.join("pack.json");
-            return Err(Stopped::Nothing(format!("{} has no \"rules\" field", file.display())));
+            let file = dir.join("pack.json");
+            return Err(RulesCommandError::BadInput(format!(
+                "{} has no \"rules\" field",
+                file.display()
+            )));
         }
-        Err(error) => return Err(Stopped::Nothing(format!("{}/{error}", folder.display()))),
+        Err(error) => {
+            return Err(RulesCommandError::BadInput(format!("{}/{error}", dir.display())));
+        }
     };
-    let rule_sets = studio::rule_sets(&bundle);
-    Pool::with_rule_sets(studio::launch(), bundle.clone(), Limits::default(), rule_sets).map_err(
-        |fault| match author::unloadable(&bundle, &fault, colours(), &mut Output) {
-            Ok(()) => Stopped::Told,
-            Err(error) => Stopped::Output(error),
+    let rule_sets = scripted::rule_sets(&bundle);
+    Pool::with_rule_sets(scripted::launch(), bundle.clone(), Limits::default(), rule_sets).map_err(
+        |load_error| match author::print_load_error(&bundle, &load_error, colours(), &mut Output) {
+            Ok(()) => RulesCommandError::AlreadyReported,
+            Err(error) => RulesCommandError::Output(error),
         },
     )
 }
 
-fn create(flags: &ArgMatches) -> Result<bool, Stopped> {
+fn create(flags: &ArgMatches) -> Result<bool, RulesCommandError> {
     match author::create(path(flags, DIR), colours(), &mut Output) {
         Ok(()) => Ok(true),
-        Err(CreateError::Untold(error)) => Err(error.into()),
-        Err(error) => Err(Stopped::Nothing(error.to_string())),
+        Err(CreateError::Output(error)) => Err(error.into()),
+        Err(error) => Err(RulesCommandError::BadInput(error.to_string())),
     }
 }
 
-fn test(flags: &ArgMatches) -> Result<bool, Stopped> {
+fn test(flags: &ArgMatches) -> Result<bool, RulesCommandError> {
     let number = |name| flags.get_one::<u64>(name).copied();
-    let folder = path(flags, DIR);
-    let options = Test {
+    let dir = path(flags, DIR);
+    let options = TestOptions {
         battles: number(BATTLES),
         seconds: number(SECONDS).unwrap_or_default(),
         seed: number(SEED),
-        folder: folder.to_owned(),
+        dir: dir.to_owned(),
         colours: colours(),
     };
-    Ok(author::test(&load(folder)?, &options, &mut Output)?.wrong.is_none())
+    Ok(author::test(&load(dir)?, &options, &mut Output)?.problem.is_none())
 }
 
-fn replay(flags: &ArgMatches) -> Result<bool, Stopped> {
+fn replay(flags: &ArgMatches) -> Result<bool, RulesCommandError> {
     let file = path(flags, FILE);
-    let unreadable = |reason| Stopped::Nothing(format!("{}: {reason}", file.display()));
-    let recorded = Recorded::read(file).map_err(unreadable)?;
-    let beside = file.parent().filter(|folder| folder.join("pack.json").is_file());
+    let unreadable = |reason| RulesCommandError::BadInput(format!("{}: {reason}", file.display()));
+    let recorded = BattleFile::read(file).map_err(unreadable)?;
+    let battle_dir = file.parent().filter(|dir| dir.join("pack.json").is_file());
     let chosen = flags.get_one::<PathBuf>(RULES).map(PathBuf::as_path);
-    let folder = chosen.or(beside).unwrap_or_else(|| Path::new("."));
-    if chosen.is_none() && !folder.join("pack.json").is_file() {
+    let dir = chosen.or(battle_dir).unwrap_or_else(|| Path::new("."));
+    if chosen.is_none() && !dir.join("pack.json").is_file() {
         let text = "no rules found: pass --rules DIR, a directory that contains a pack.json";
-        return Err(Stopped::Nothing(text.to_owned()));
+        return Err(RulesCommandError::BadInput(text.to_owned()));
     }
     let interactive = io::stdin().is_terminal() && io::stdout().is_terminal();
-    let options = Replay { interactive, colours: colours() };
+    let options = ReplayOptions { interactive, colours: colours() };
     let (mut input, mut out) = (io::stdin().lock(), Output);
-    let replayed = author::replay(&load(folder)?, &recorded, &options, &mut input, &mut out)?;
+    let replayed = author::replay(&load(dir)?, &recorded, &options, &mut input, &mut out)?;
     out.flush()?;
-    Ok(replayed.wrong.is_none() && replayed.whole)
+    Ok(replayed.problem.is_none() && replayed.is_complete)
 }
 
-fn check(flags: &ArgMatches) -> Result<bool, Stopped> {
+fn check(flags: &ArgMatches) -> Result<bool, RulesCommandError> {
     let pool = load(path(flags, DIR))?;
-    let before = flags.get_one::<PathBuf>(BEFORE).map(|folder| load(folder)).transpose()?;
-    let options = Check { against: path(flags, AGAINST).to_owned(), colours: colours() };
+    let before = flags.get_one::<PathBuf>(BEFORE).map(|dir| load(dir)).transpose()?;
+    let options = CheckOptions { against: path(flags, AGAINST).to_owned(), colours: colours() };
     let checked = author::check(&pool, before.as_ref(), &options, &mut Output)?;
     Ok(checked.different + checked.failing + checked.unreadable == 0)
 }

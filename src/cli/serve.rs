@@ -7,20 +7,20 @@ use axum::Router;
 use serverv2_base::certificates::{CertificateError, PublicTls};
 use serverv2_base::system::open_files;
 use serverv2_base::system::output;
-use serverv2_base::system::service::{self, Told};
+use serverv2_base::system::service::{self, ServiceStatus};
 use serverv2_config::addresses::reachable;
 use serverv2_config::{Mode, Settings};
-use serverv2_gateway::health::{LocalCondition, LocalReadiness, State};
-use serverv2_gateway::net::{Entrance, LocalConnections};
+use serverv2_gateway::health::{LocalCondition, LocalReadiness, ReadinessState};
+use serverv2_gateway::net::{AcceptConfig, LocalConnections};
 use serverv2_node::balance::agent;
-use serverv2_node::control::{self, Callers, ControlSocket, WantedPass};
-use serverv2_node::operator::{Desk, History};
+use serverv2_node::control::{self, ConsoleTokenRequest, ControlConnections, ControlSocket};
+use serverv2_node::operator::{History, OperatorState};
 use serverv2_node::pages::console;
 use serverv2_node::pages::workbench;
 use serverv2_node::rest::App;
 use serverv2_node::server::run::{run_with, serve_until, while_starting};
 use serverv2_node::server::shutdown::StopSignal;
-use serverv2_node::server::{self, AppError};
+use serverv2_node::server::{self, ServerStartError};
 use serverv2_node::traces;
 use serverv2_raft::{StartError, StopReason};
 use serverv2_stores::credentials::Role;
@@ -30,33 +30,33 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
-use super::advice::{AFTER_LIMIT, after_listen};
+use super::advice::{FOR_RESOURCE_LIMIT, for_listen_error};
 use crate::bots;
 
 /// Lifetime of the console token that `dev` prints.
-const DEV_PASS_HOURS: u64 = 12;
+const DEV_CONSOLE_TOKEN_HOURS: u64 = 12;
 
 /// Error that makes the server fail to start or exit abnormally.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ServeError {
-    #[error("start the threads of the socket runtime: {0}; {AFTER_LIMIT}")]
+    #[error("start the threads of the socket runtime: {0}; {FOR_RESOURCE_LIMIT}")]
     Runtime(std::io::Error),
-    #[error("listen for signals: {0}; {AFTER_LIMIT}")]
+    #[error("listen for signals: {0}; {FOR_RESOURCE_LIMIT}")]
     Signals(std::io::Error),
-    #[error("listen on {0}: {1}; {advice}", advice = after_listen(.1, .2))]
+    #[error("listen on {0}: {1}; {advice}", advice = for_listen_error(.1, .2))]
     Listen(SocketAddr, std::io::Error, &'static str),
     #[error("TLS_CERTS: {0}")]
     Certificates(#[from] CertificateError),
     #[error(transparent)]
-    Start(#[from] AppError),
+    Start(#[from] ServerStartError),
     #[error(
         "this node cannot continue: {0}. Fix the cause and restart it; acknowledged data is preserved"
     )]
-    Broken(StopReason),
+    Fatal(StopReason),
     #[error(
         "graceful shutdown was cut short: no acknowledged data is lost, and the node can be restarted"
     )]
-    Overdue,
+    ShutdownTimeout,
 }
 
 /// Serves until asked to stop. A child process also stops when its parent exits.
@@ -80,40 +80,41 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     if is_child {
         signal.listen_to_input().map_err(ServeError::Signals)?;
     }
-    let wanted = SocketAddr::new(settings.bind_host, settings.port);
+    let bind_address = SocketAddr::new(settings.bind_host, settings.port);
     let tls = settings.tls_certs.as_deref().map(PublicTls::open).transpose()?;
-    let listener = TcpListener::bind(wanted)
+    let listener = TcpListener::bind(bind_address)
         .await
-        .map_err(|error| ServeError::Listen(wanted, error, "PORT"))?;
-    let bound = listener.local_addr().map_err(|error| ServeError::Listen(wanted, error, "PORT"))?;
+        .map_err(|error| ServeError::Listen(bind_address, error, "PORT"))?;
+    let bound =
+        listener.local_addr().map_err(|error| ServeError::Listen(bind_address, error, "PORT"))?;
     info!(url = %format_args!("http://{}", reachable(bound)), "listening; starting up (see /ready)");
     // Replace port 0 with the port that was actually bound.
     settings.port = bound.port();
     let readiness = Arc::<LocalReadiness>::default();
     let connections = LocalConnections::new(connections_max, settings.http_idle_timeout);
-    connections.enter_by(Entrance {
+    connections.set_entrance(AcceptConfig {
         tls,
         proxies: settings.auth.trusted_proxies.clone(),
         per_address: settings.connections_per_address,
     });
     let agent = match settings.agent_bind {
-        Some(wanted) => {
-            let listener = TcpListener::bind(wanted).await;
-            Some(listener.map_err(|error| ServeError::Listen(wanted, error, "AGENT_BIND"))?)
+        Some(bind_address) => {
+            let listener = TcpListener::bind(bind_address).await;
+            Some(listener.map_err(|error| ServeError::Listen(bind_address, error, "AGENT_BIND"))?)
         }
         None => None,
     };
-    let consoles = match settings.pages.console_bind.filter(|_| settings.pages.console) {
-        Some(wanted) => {
-            let listener = TcpListener::bind(wanted).await;
-            let listener =
-                listener.map_err(|error| ServeError::Listen(wanted, error, "CONSOLE_BIND"))?;
+    let console_listener = match settings.pages.console_bind.filter(|_| settings.pages.console) {
+        Some(bind_address) => {
+            let listener = TcpListener::bind(bind_address).await;
+            let listener = listener
+                .map_err(|error| ServeError::Listen(bind_address, error, "CONSOLE_BIND"))?;
             settings.pages.console_bind = listener.local_addr().ok();
             Some(listener)
         }
         None => None,
     };
-    service::tell(&Told::Listens);
+    service::notify(&ServiceStatus::Listening);
     // The agent responds for the whole life of the process. The node's condition is only available once it has started.
     let condition = Arc::<OnceLock<Arc<LocalCondition>>>::default();
     let agent = agent.map(|listener| {
@@ -124,10 +125,10 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     let (stop, drain) = (CancellationToken::new(), readiness.leave.clone());
     let starting = control::starting_router(settings.node_id, readiness.clone(), drain.clone());
     let routes = watch::Sender::new(starting);
-    let mut controlling = Control::open(&settings, &readiness, routes.subscribe());
+    let mut control_server = ControlServer::open(&settings, &readiness, routes.subscribe());
     let start = async {
         match server::start(settings.clone(), readiness.clone(), connections.clone()).await {
-            Err(AppError::Cluster(StartError::Removed)) => {
+            Err(ServerStartError::Cluster(StartError::Removed)) => {
                 // Exiting would only trigger a restart. Stay up so that the HTTP port can report why the node is not
                 // serving.
                 readiness.remove();
@@ -138,97 +139,97 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     };
     let app = tokio::select! {
         started = while_starting(&listener, &connections, &readiness, &settings, start) => started,
-        () = signal.next() => return controlling.end(Ok(())).await,
-        () = drain.cancelled() => return controlling.end(Ok(())).await,
+        () = signal.next() => return control_server.shut_down(Ok(())).await,
+        () = drain.cancelled() => return control_server.shut_down(Ok(())).await,
     };
     let app = match app {
         Ok(app) => app,
-        Err(error) => return controlling.end(Err(error.into())).await,
+        Err(error) => return control_server.shut_down(Err(error.into())).await,
     };
     // Cannot fail: this is the only place that sets it.
     let _ = condition.set(app.condition.clone());
     // Install the control routes before announcing readiness, because a command may follow the announcement
     // immediately.
-    let desk = Desk { app: app.clone(), history: History::start(&app) };
-    let _ = routes.send_replace(control::router(desk.clone(), drain.clone()));
-    controlling.is_open().await;
+    let context = OperatorState { app: app.clone(), history: History::start(&app) };
+    let _ = routes.send_replace(control::router(context.clone(), drain.clone()));
+    control_server.wait_until_open().await;
     let announced = tokio::spawn(announce(app.clone(), bound));
-    let mut beside = Router::new();
-    match consoles {
+    let mut extra_routes = Router::new();
+    match console_listener {
         Some(listener) => drop(tokio::spawn(async move {
-            let (service, connections) = console::standalone(&desk);
+            let (service, connections) = console::standalone(&context);
             serve_until(&listener, &connections, &service, std::future::pending()).await;
         })),
-        None if app.settings.pages.console => beside = console::router(&desk),
+        None if app.settings.pages.console => extra_routes = console::router(&context),
         None => {}
     }
     if app.settings.mode == Mode::Dev
         && let Some(page) = workbench::router(&app)
     {
-        beside = beside.merge(page);
+        extra_routes = extra_routes.merge(page);
     }
     let stopping = stop.clone().cancelled_owned();
-    let serving = tokio::spawn(run_with(listener, app.clone(), beside, stopping));
-    bots::keep(&app, format!("http://{}", reachable(bound)));
-    let broken = tokio::select! {
+    let serving = tokio::spawn(run_with(listener, app.clone(), extra_routes, stopping));
+    bots::start(&app, format!("http://{}", reachable(bound)));
+    let stop_reason = tokio::select! {
         reason = app.cluster.stopped() => Some(reason),
         () = signal.next() => None,
         () = drain.cancelled() => None,
     };
     announced.abort();
-    service::tell(&Told::Stops);
+    service::notify(&ServiceStatus::Stopping);
     stop.cancel();
-    let ending = async {
+    let shutdown = async {
         if let Err(error) = serving.await {
             error!(%error, "the server task panicked");
         }
         // Close the control socket before another process can take over the data directory.
-        controlling.close().await;
+        control_server.close().await;
         app.cluster.shutdown().await;
-        controlling.callers.dismiss().await;
+        control_server.callers.close_all().await;
     };
     tokio::select! {
-        () = ending => {}
-        () = signal.overdue(&app.settings) => return Err(ServeError::Overdue),
+        () = shutdown => {}
+        () = signal.overdue(&app.settings) => return Err(ServeError::ShutdownTimeout),
     }
     if let Some(agent) = agent {
         agent.abort();
     }
     info!("stopped");
-    match broken {
+    match stop_reason {
         None => Ok(()),
-        Some(reason) => Err(ServeError::Broken(reason)),
+        Some(reason) => Err(ServeError::Fatal(reason)),
     }
 }
 
 /// The task that serves the control socket. The node serves players even if the socket cannot be opened.
-struct Control {
+struct ControlServer {
     serving: JoinHandle<()>,
     opened: oneshot::Receiver<()>,
-    callers: Callers,
+    callers: ControlConnections,
 }
 
-impl Control {
+impl ControlServer {
     /// Binds the control socket as soon as this process has locked the data directory.
     fn open(
         settings: &Settings,
         readiness: &Arc<LocalReadiness>,
         routes: watch::Receiver<Router>,
     ) -> Self {
-        let (folder, readiness) = (settings.data_dir.clone(), readiness.clone());
-        let (is_open, opened) = oneshot::channel();
-        let callers = Callers::new();
-        let answered = callers.clone();
+        let (dir, readiness) = (settings.data_dir.clone(), readiness.clone());
+        let (opened_tx, opened) = oneshot::channel();
+        let callers = ControlConnections::new();
+        let task_callers = callers.clone();
         let serving = tokio::spawn(async move {
-            readiness.waiting.folder_is_open().await;
-            let socket = ControlSocket::bind(&folder);
+            readiness.waiting.wait_until_dir_open().await;
+            let socket = ControlSocket::bind(&dir);
             // The receiver may already be gone.
-            let _ = is_open.send(());
+            let _ = opened_tx.send(());
             match socket {
-                Ok(socket) => socket.serve(routes, answered).await,
+                Ok(socket) => socket.serve(routes, task_callers).await,
                 Err(error) => {
-                    let folder = folder.display();
-                    warn!(%error, %folder, "cannot open the control socket: commands cannot reach this node, but signals still work");
+                    let dir = dir.display();
+                    warn!(%error, folder = %dir, "cannot open the control socket: commands cannot reach this node, but signals still work");
                 }
             }
         });
@@ -236,7 +237,7 @@ impl Control {
     }
 
     /// Waits until the socket is bound or binding has failed.
-    async fn is_open(&mut self) {
+    async fn wait_until_open(&mut self) {
         let _ = (&mut self.opened).await;
     }
 
@@ -247,16 +248,16 @@ impl Control {
     }
 
     /// Stops accepting commands, responds to those in flight, and returns the given result.
-    async fn end(mut self, ended: Result<(), ServeError>) -> Result<(), ServeError> {
+    async fn shut_down(mut self, result: Result<(), ServeError>) -> Result<(), ServeError> {
         self.close().await;
-        self.callers.dismiss().await;
-        ended
+        self.callers.close_all().await;
+        result
     }
 }
 
 /// Prints the server's URLs once it is ready: human-readable lines, then a machine-readable `READY` line.
 async fn announce(app: Arc<App>, bound: SocketAddr) {
-    app.readiness.reached(State::Ready).await;
+    app.readiness.reached(ReadinessState::Ready).await;
     let Settings { mode, node_id, data_dir, .. } = &app.settings;
     let version = env!("CARGO_PKG_VERSION");
     let url = format!("http://{}", reachable(bound));
@@ -278,15 +279,18 @@ async fn announce(app: Arc<App>, bound: SocketAddr) {
     if app.settings.pages.play {
         text += &format!("  Play       {url}/play/\n");
     }
-    if *mode == Mode::Dev && workbench::rules_folder(&app.settings).is_some() {
+    if *mode == Mode::Dev && workbench::rules_dir(&app.settings).is_some() {
         text += &format!("  Rules      {url}/rules/\n");
     }
     if app.settings.pages.console && *mode == Mode::Dev {
-        let (name, hours) = ("dev".to_owned(), DEV_PASS_HOURS);
-        let pass = control::console_pass(&app, WantedPass { role: Role::Operator, name, hours });
+        let (name, hours) = ("dev".to_owned(), DEV_CONSOLE_TOKEN_HOURS);
+        let pass = control::issue_console_login(
+            &app,
+            ConsoleTokenRequest { role: Role::Operator, name, hours },
+        );
         text += &format!("  Console    {}\n", pass.url);
     }
-    output::say(&format!("{text}READY {ready}"));
-    service::tell(&Told::Serves(*node_id));
+    output::print(&format!("{text}READY {ready}"));
+    service::notify(&ServiceStatus::Serving(*node_id));
     info!(%url, "ready");
 }

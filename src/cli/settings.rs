@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::json;
-use serverv2_base::system::output::say;
-use serverv2_config::{self as config, BadSettings, Mode, Shown};
+use serverv2_base::system::output::print;
+use serverv2_config::{self as config, EffectiveSetting, InvalidSettings, Mode};
 
-use super::operate::{failed, is_json, json_flag, told};
+use super::operate::{failed, is_json, json_flag, print_success};
 use super::table::table;
-use super::{BAD_SETTINGS, refused, sources, with_settings};
+use super::{BAD_SETTINGS, reject_settings, sources, with_settings};
 
 const FOR_DEV: &str = "FOR_DEV";
 const GIVEN: &str = "GIVEN";
@@ -49,13 +49,13 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     if verb == "check" {
         let settings = match loaded {
             Ok(settings) => settings,
-            Err(bad) => return said(flags, &bad),
+            Err(bad) => return report_invalid(flags, &bad),
         };
         let mut text = "the settings are valid".to_owned();
-        for remark in &settings.remarks {
+        for remark in &settings.warnings {
             text += &format!("\n  {remark}");
         }
-        told(flags, &text);
+        print_success(flags, &text);
         return ExitCode::SUCCESS;
     }
     let mut shown = config::shown(mode, &sources);
@@ -63,21 +63,23 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
         shown.retain(|it| it.is_given);
     }
     if is_json(flags) {
-        let row = |it: &Shown| json!({"name": it.name, "value": it.value, "from": it.origin});
-        say(&json!(shown.iter().map(row).collect::<Vec<_>>()).to_string());
+        let row =
+            |it: &EffectiveSetting| json!({"name": it.name, "value": it.value, "from": it.origin});
+        print(&json!(shown.iter().map(row).collect::<Vec<_>>()).to_string());
     } else {
-        let row = |it: Shown| [it.name.to_owned(), it.value.unwrap_or_default(), it.origin];
-        say(&table(["setting", "value", "source"], shown.into_iter().map(row).collect()));
+        let row =
+            |it: EffectiveSetting| [it.name.to_owned(), it.value.unwrap_or_default(), it.origin];
+        print(&table(["setting", "value", "source"], shown.into_iter().map(row).collect()));
     }
     // Report errors after printing the settings, since the user may be printing them to debug those errors.
-    loaded.map_or_else(|bad| said(flags, &bad), |_| ExitCode::SUCCESS)
+    loaded.map_or_else(|bad| report_invalid(flags, &bad), |_| ExitCode::SUCCESS)
 }
 
 /// Reports invalid settings, as JSON or as text.
-fn said(flags: &ArgMatches, bad: &BadSettings) -> ExitCode {
+fn report_invalid(flags: &ArgMatches, bad: &InvalidSettings) -> ExitCode {
     if is_json(flags) {
         failed("config", flags, bad);
         return ExitCode::from(BAD_SETTINGS);
     }
-    refused(bad)
+    reject_settings(bad)
 }

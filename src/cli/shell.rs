@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 use clap_complete::Shell;
-use serverv2_base::system::output::{complain, say_styled};
+use serverv2_base::system::output::{print_error, print_styled};
 
 use super::FAILED;
 
@@ -38,23 +38,25 @@ pub(super) fn commands() -> [Command; 2] {
 }
 
 pub(super) fn completions(flags: &ArgMatches, mut program: Command) -> ExitCode {
-    let Some(shell) = flags.get_one::<Shell>(SHELL) else { unreachable!("the argument is required") };
+    let Some(shell) = flags.get_one::<Shell>(SHELL) else {
+        unreachable!("the argument is required")
+    };
     let mut script = Vec::new();
     clap_complete::generate(*shell, &mut program, "serverv2", &mut script);
-    say_styled(&String::from_utf8_lossy(&script), false);
+    print_styled(&String::from_utf8_lossy(&script), false);
     ExitCode::SUCCESS
 }
 
 pub(super) fn man(flags: &ArgMatches, program: Command) -> ExitCode {
-    let folder = flags.get_one::<PathBuf>(TO).cloned().unwrap_or_default();
-    let written = std::fs::create_dir_all(&folder)
-        .and_then(|()| clap_mangen::generate_to(program.disable_help_subcommand(true), &folder));
+    let dir = flags.get_one::<PathBuf>(TO).cloned().unwrap_or_default();
+    let written = std::fs::create_dir_all(&dir)
+        .and_then(|()| clap_mangen::generate_to(program.disable_help_subcommand(true), &dir));
     match written {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let folder = folder.display();
-            complain(&format!(
-                "serverv2 man: write {folder}: {error}; choose another directory with --to"
+            let dir = dir.display();
+            print_error(&format!(
+                "serverv2 man: write {dir}: {error}; choose another directory with --to"
             ));
             ExitCode::from(FAILED)
         }

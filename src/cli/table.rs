@@ -3,17 +3,17 @@
 //! Cells can contain names chosen by players, so control characters are neutralised. Wide characters, such as Chinese,
 //! count as two columns.
 
-use serverv2_base::system::output::plain;
+use serverv2_base::system::output::escape_controls;
 use unicode_width::UnicodeWidthStr as _;
 
 /// Maximum cell width. Longer cells are truncated.
 const CELL_MAX: usize = 60;
 
 /// Formats a header and rows as a table, without a trailing newline.
-pub(super) fn table<const N: usize>(heads: [&str; N], rows: Vec<[String; N]>) -> String {
-    let heads = heads.map(str::to_owned);
+pub(super) fn table<const N: usize>(headers: [&str; N], rows: Vec<[String; N]>) -> String {
+    let headers = headers.map(str::to_owned);
     let rows: Vec<[String; N]> =
-        std::iter::once(heads).chain(rows).map(|row| row.map(|cell| fitting(&cell))).collect();
+        std::iter::once(headers).chain(rows).map(|row| row.map(|cell| fit_cell(&cell))).collect();
     let width = |at: usize| rows.iter().map(|row| row[at].width()).max().unwrap_or(0);
     let widths: [usize; N] = std::array::from_fn(width);
     let lines = rows.iter().map(|row| {
@@ -26,23 +26,23 @@ pub(super) fn table<const N: usize>(heads: [&str; N], rows: Vec<[String; N]>) ->
     lines.collect::<Vec<_>>().join("\n")
 }
 
-fn fitting(cell: &str) -> String {
-    let cell = plain(cell, |_| false);
+fn fit_cell(cell: &str) -> String {
+    let cell = escape_controls(cell, |_| false);
     if cell.width() <= CELL_MAX {
         return cell.into_owned();
     }
-    let mut cut = String::new();
+    let mut truncated = String::new();
     for character in cell.chars() {
-        if cut.width() >= CELL_MAX - 2 {
+        if truncated.width() >= CELL_MAX - 2 {
             break;
         }
-        cut.push(character);
+        truncated.push(character);
     }
-    cut + "…"
+    truncated + "…"
 }
 
 /// Formats a duration in a human-readable unit.
-pub(super) fn time(ms: u64) -> String {
+pub(super) fn format_duration(ms: u64) -> String {
     match ms / 1_000 {
         0 => format!("{ms} ms"),
         s @ 1..=119 => format!("{s} s"),
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_stand_below_each_other_whatever_is_in_them() {
+    fn columns_align_with_wide_long_and_control_characters() {
         let rows = vec![
             ["阿卡迪亚".to_owned(), "1".to_owned()],
             ["a\u{1b}[31m\nb".to_owned(), "2".to_owned()],
@@ -65,16 +65,16 @@ mod tests {
         let shown = table(["name", "n"], rows);
         let lines: Vec<&str> = shown.lines().collect();
         assert_eq!(lines.len(), 4, "{shown}");
-        let place = |line: &str, mark: char| line[..line.rfind(mark).unwrap()].width();
-        assert_eq!(place(lines[1], '1'), place(lines[0], 'n'));
-        assert_eq!(place(lines[2], '2'), place(lines[0], 'n'));
+        let column_of = |line: &str, mark: char| line[..line.rfind(mark).unwrap()].width();
+        assert_eq!(column_of(lines[1], '1'), column_of(lines[0], 'n'));
+        assert_eq!(column_of(lines[2], '2'), column_of(lines[0], 'n'));
         assert!(lines[3].width() <= CELL_MAX && lines[3].ends_with('…'));
         assert!(!shown.contains('\u{1b}'));
     }
 
     #[test]
-    fn times_are_said_in_the_unit_that_fits() {
-        let said = [999, 1_000, 119_999, 120_000, 7_200_000].map(time);
-        assert_eq!(said, ["999 ms", "1 s", "119 s", "2 min", "2 h"]);
+    fn durations_use_a_suitable_unit() {
+        let formatted = [999, 1_000, 119_999, 120_000, 7_200_000].map(format_duration);
+        assert_eq!(formatted, ["999 ms", "1 s", "119 s", "2 min", "2 h"]);
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serverv2_base::system::child;
-use serverv2_base::system::child::{ChildServer, Stream};
+use serverv2_base::system::child::{ChildServer, ChildStream};
 use serverv2_base::system::ports::ReservedPort;
 use serverv2_config::{SECRET_FILES, SETTINGS};
 
@@ -21,18 +21,19 @@ use crate::client::get;
 /// The node ids.
 pub(super) const NODES: [u64; 3] = [1, 2, 3];
 /// Timeout for any single step.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Polling interval.
-const LOOK_AGAIN: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A temporary directory that is deleted on drop, unless it is kept.
-pub(super) struct DataFolder(Option<PathBuf>);
+pub(super) struct TempDataDir(Option<PathBuf>);
 
-impl DataFolder {
-    pub(super) fn make() -> Result<Self, DemoError> {
+impl TempDataDir {
+    pub(super) fn create() -> Result<Self, DemoError> {
         let path = std::env::temp_dir()
             .join(format!("serverv2-demo-{}", serverv2_base::system::random::nano_id()));
-        std::fs::create_dir(&path).map_err(|e| DemoError::failed("create a temporary directory")(&e))?;
+        std::fs::create_dir(&path)
+            .map_err(|e| DemoError::failed("create a temporary directory")(&e))?;
         Ok(Self(Some(path)))
     }
 
@@ -46,7 +47,7 @@ impl DataFolder {
     }
 }
 
-impl Drop for DataFolder {
+impl Drop for TempDataDir {
     fn drop(&mut self) {
         if let Some(path) = &self.0 {
             // Failing to remove a temporary directory is harmless.
@@ -56,7 +57,7 @@ impl Drop for DataFolder {
 }
 
 /// A node's ports, which stay the same across restarts.
-struct Place {
+struct DemoPorts {
     http: ReservedPort,
     peers: ReservedPort,
 }
@@ -64,7 +65,7 @@ struct Place {
 /// A node's view of the cluster: the `raft` field of `/cluster/status`.
 #[derive(Debug, serde::Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Status {
+pub(super) struct DemoRaftStatus {
     pub(super) leader: Option<u64>,
     pub(super) term: u64,
     pub(super) committed_index: u64,
@@ -72,28 +73,28 @@ pub(super) struct Status {
 }
 
 /// A cluster of three node processes.
-pub(super) struct Cluster {
-    folder: PathBuf,
-    places: BTreeMap<u64, Place>,
+pub(super) struct DemoCluster {
+    dir: PathBuf,
+    ports: BTreeMap<u64, DemoPorts>,
     running: BTreeMap<u64, ChildServer>,
     secrets: [(&'static str, String); 2],
     transcript: Transcript,
 }
 
-impl Cluster {
+impl DemoCluster {
     /// Starts all nodes with empty data directories and waits until each is ready.
-    pub(super) async fn start(folder: &Path, transcript: &Transcript) -> Result<Self, DemoError> {
+    pub(super) async fn start(dir: &Path, transcript: &Transcript) -> Result<Self, DemoError> {
         let failed = DemoError::failed("find free ports");
-        let take = || ReservedPort::take(Ipv4Addr::LOCALHOST.into()).map_err(|e| failed(&e));
-        let mut places = BTreeMap::new();
+        let take = || ReservedPort::reserve(Ipv4Addr::LOCALHOST.into()).map_err(|e| failed(&e));
+        let mut ports = BTreeMap::new();
         for node in NODES {
-            places.insert(node, Place { http: take()?, peers: take()? });
+            ports.insert(node, DemoPorts { http: take()?, peers: take()? });
         }
         let secrets = ["JWT_SECRET", "CLUSTER_SECRET"]
             .map(|name| (name, serverv2_base::system::random::nano_id().to_string()));
         let mut cluster = Self {
-            folder: folder.to_owned(),
-            places,
+            dir: dir.to_owned(),
+            ports,
             running: BTreeMap::new(),
             secrets,
             transcript: transcript.clone(),
@@ -109,19 +110,19 @@ impl Cluster {
 
     /// Returns a node's base URL.
     pub(super) fn url(&self, node: u64) -> String {
-        format!("http://127.0.0.1:{}", self.places[&node].http.number())
+        format!("http://127.0.0.1:{}", self.ports[&node].http.number())
     }
 
     /// Returns a node's view of the cluster.
-    pub(super) async fn status(&self, node: u64) -> Result<Status, DemoError> {
-        let mut answer = get(&format!("{}/cluster/status", self.url(node))).await?;
-        serde_json::from_value(answer["raft"].take())
+    pub(super) async fn status(&self, node: u64) -> Result<DemoRaftStatus, DemoError> {
+        let mut response = get(&format!("{}/cluster/status", self.url(node))).await?;
+        serde_json::from_value(response["raft"].take())
             .map_err(|e| DemoError::failed("read the cluster's status")(&e))
     }
 
     /// Waits until the given node reports a leader, and returns it.
-    pub(super) async fn leader(&self, asked: u64) -> Result<u64, DemoError> {
-        eventually("leader", async || Ok(self.status(asked).await?.leader)).await
+    pub(super) async fn leader(&self, node: u64) -> Result<u64, DemoError> {
+        eventually("leader", async || Ok(self.status(node).await?.leader)).await
     }
 
     /// Sends SIGKILL to a node without waiting for it to exit.
@@ -133,34 +134,34 @@ impl Cluster {
 
     /// Restarts a killed node with its data directory.
     pub(super) async fn restart(&mut self, node: u64) -> Result<(), DemoError> {
-        self.bury(node).await;
-        self.transcript.begins(node);
+        self.reap(node).await;
+        self.transcript.node_restarted(node);
         self.spawn(node)?;
         self.ready(node).await
     }
 
     /// Kills all nodes and waits for them to exit.
-    pub(super) async fn end(&mut self) {
+    pub(super) async fn kill_all(&mut self) {
         for node in NODES {
             self.kill(node);
-            self.bury(node).await;
+            self.reap(node).await;
         }
     }
 
-    async fn bury(&mut self, node: u64) {
+    async fn reap(&mut self, node: u64) {
         if let Some(mut process) = self.running.remove(&node) {
             // The exit status of a killed process is irrelevant.
-            let _ = process.ended().await;
-            process.read_out().await;
+            let _ = process.wait().await;
+            process.drain_output().await;
         }
     }
 
     fn spawn(&mut self, node: u64) -> Result<(), DemoError> {
         let failed = DemoError::failed("start a node");
         let listed =
-            self.places.iter().map(|(id, at)| format!("{id}=127.0.0.1:{}", at.peers.number()));
+            self.ports.iter().map(|(id, at)| format!("{id}=127.0.0.1:{}", at.peers.number()));
         let listed: Vec<String> = listed.collect();
-        let place = &self.places[&node];
+        let node_ports = &self.ports[&node];
         let mut command = child::command("run").map_err(|e| failed(&e))?;
         // Make the demo independent of settings in the environment.
         for setting in SETTINGS {
@@ -172,20 +173,20 @@ impl Cluster {
         command
             .envs(self.secrets.iter().map(|(name, value)| (name, value)))
             .args(["--node-id", &node.to_string(), "--bind-host", "127.0.0.1"])
-            .args(["--port", &place.http.number().to_string()])
-            .args(["--peer-bind", &format!("127.0.0.1:{}", place.peers.number())])
+            .args(["--port", &node_ports.http.number().to_string()])
+            .args(["--peer-bind", &format!("127.0.0.1:{}", node_ports.peers.number())])
             .args(["--peers", &listed.join(",")])
             .args(["--log-format", "json", "--log-level", "info,transcript=debug"])
             .arg("--data-dir")
-            .arg(self.folder.join(format!("node-{node}")));
-        let log = self.folder.join(format!("node-{node}.log"));
+            .arg(self.dir.join(format!("node-{node}")));
+        let log = self.dir.join(format!("node-{node}.log"));
         let log = File::options().append(true).create(true).open(log).map_err(|e| failed(&e))?;
         let log = Mutex::new(log);
         let transcript = self.transcript.clone();
         let process = ChildServer::start(command, move |stream, line| {
             // Failing to write the log file must not stop the demo.
             let _ = writeln!(log.lock(), "{line}");
-            if stream == Stream::Err {
+            if stream == ChildStream::Err {
                 transcript.node_line(node, &line);
             }
             ready(Ok(()))
@@ -199,34 +200,36 @@ impl Cluster {
         let Some(process) = self.running.get_mut(&node) else {
             return Err(failed(&"the node was killed"));
         };
-        match tokio::time::timeout(PATIENCE, process.ready()).await {
+        match tokio::time::timeout(TIMEOUT, process.ready()).await {
             Ok(Some(_)) => {
                 let url = self.url(node);
                 self.transcript.note(&format!("node {node} is serving at {url}"));
                 Ok(())
             }
             Ok(None) => Err(failed(&format!("node {node} exited before it was ready"))),
-            Err(_) => Err(failed(&format!("node {node} is not ready after {} s", PATIENCE.as_secs()))),
+            Err(_) => {
+                Err(failed(&format!("node {node} is not ready after {} s", TIMEOUT.as_secs())))
+            }
         }
     }
 }
 
-/// Polls `look` until it returns a value or the timeout expires.
+/// Polls `poll` until it returns a value or the timeout expires.
 pub(super) async fn eventually<T>(
     what: &'static str,
-    mut look: impl AsyncFnMut() -> Result<Option<T>, DemoError>,
+    mut poll: impl AsyncFnMut() -> Result<Option<T>, DemoError>,
 ) -> Result<T, DemoError> {
     let found = async {
         loop {
-            if let Some(found) = look().await? {
+            if let Some(found) = poll().await? {
                 return Ok(found);
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    let late = || DemoError::Failed {
-        doing: "wait",
-        reason: format!("no {what} within {} s", PATIENCE.as_secs()),
+    let timed_out = || DemoError::Failed {
+        operation: "wait",
+        reason: format!("no {what} within {} s", TIMEOUT.as_secs()),
     };
-    tokio::time::timeout(PATIENCE, found).await.map_err(|_| late())?
+    tokio::time::timeout(TIMEOUT, found).await.map_err(|_| timed_out())?
 }

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use super::DemoError;
-use super::cluster::{Cluster, NODES, eventually};
-use super::player::Player;
+use super::cluster::{DemoCluster, NODES, eventually};
+use super::player::DemoPlayer;
 use super::transcript::Transcript;
 
 /// Record of the leader's crash and the failover.
@@ -24,7 +24,7 @@ pub(super) struct Crash {
     new_term: u64,
     third: u64,
     other: &'static str,
-    other_at: u64,
+    other_node: u64,
     /// Time from the kill until the disconnected player got a response through the third node.
     gap: Duration,
     /// Time from the kill until the other player's choice was acknowledged.
@@ -32,7 +32,7 @@ pub(super) struct Crash {
 }
 
 /// Record of the killed node's restart.
-pub(super) struct Return {
+pub(super) struct Restart {
     node: u64,
     turn: u64,
     index: u64,
@@ -42,13 +42,13 @@ pub(super) struct Return {
 /// Plays one turn and kills the leader in the middle of it. Returns `None`, without killing, if leadership has moved by
 /// then.
 pub(super) async fn crash(
-    cluster: &mut Cluster,
-    players: &mut [Player; 2],
+    cluster: &mut DemoCluster,
+    players: &mut [DemoPlayer; 2],
     transcript: &Transcript,
 ) -> Result<Option<Crash>, DemoError> {
-    let node = cluster.leader(players[0].at).await?;
-    let place = match players.iter().position(|player| player.at == node) {
-        Some(place) => place,
+    let node = cluster.leader(players[0].node).await?;
+    let victim_index = match players.iter().position(|player| player.node == node) {
+        Some(victim_index) => victim_index,
         None => {
             transcript.note(&format!("node {node} is now the leader: Ann reconnects to it"));
             players[0].move_to(cluster, node).await?;
@@ -56,7 +56,7 @@ pub(super) async fn crash(
         }
     };
     let [ann, bob] = players;
-    let (victim, other) = if place == 0 { (ann, bob) } else { (bob, ann) };
+    let (victim, other) = if victim_index == 0 { (ann, bob) } else { (bob, ann) };
     victim.choose().await?;
     let before = cluster.status(node).await?;
     if before.leader != Some(node) {
@@ -65,18 +65,18 @@ pub(super) async fn crash(
     }
     let turn = victim.turn() + 1;
     let (name, other_name) = (victim.name, other.name);
-    let third = NODES.into_iter().find(|it| ![node, other.at].contains(it)).unwrap_or_default();
-    transcript.scene(&format!(
+    let third = NODES.into_iter().find(|it| ![node, other.node].contains(it)).unwrap_or_default();
+    transcript.heading(&format!(
         "turn {turn}: {name}'s choice is acknowledged, {other_name}'s is pending: kill -9 node {node}, the \
          leader, to which {name} is connected"
     ));
     let killed = Instant::now();
     cluster.kill(node);
-    victim.come_back(cluster, third).await?;
+    victim.reconnect_after_loss(cluster, third).await?;
     let gap = killed.elapsed();
-    transcript.scene(&format!(
+    transcript.heading(&format!(
         "{other_name}, whose connection to node {} was not interrupted, chooses",
-        other.at
+        other.node
     ));
     other.choose().await?;
     let choice = killed.elapsed();
@@ -91,7 +91,7 @@ pub(super) async fn crash(
         node,
         term: before.term,
         index: before.committed_index,
-        victim: place,
+        victim: victim_index,
         name,
         skill: victim.skills().0.map(str::to_owned),
         is_checked: false,
@@ -99,7 +99,7 @@ pub(super) async fn crash(
         new_term,
         third,
         other: other_name,
-        other_at: other.at,
+        other_node: other.node,
         gap,
         choice,
     }))
@@ -107,14 +107,14 @@ pub(super) async fn crash(
 
 /// Restarts the killed node and waits until it has applied everything that the others had committed.
 pub(super) async fn restart(
-    cluster: &mut Cluster,
+    cluster: &mut DemoCluster,
     crash: &Crash,
     turn: u64,
     transcript: &Transcript,
-) -> Result<Return, DemoError> {
+) -> Result<Restart, DemoError> {
     let node = crash.node;
-    transcript.scene(&format!("node {node} is restarted with its data directory"));
-    let began = Instant::now();
+    transcript.heading(&format!("node {node} is restarted with its data directory"));
+    let started = Instant::now();
     cluster.restart(node).await?;
     let index = cluster.status(crash.third).await?.committed_index;
     eventually("caught-up node", async || {
@@ -122,58 +122,60 @@ pub(super) async fn restart(
         Ok((status.leader.is_some() && status.applied_index >= index).then_some(()))
     })
     .await?;
-    let took = began.elapsed();
-    transcript.note(&format!("node {node} is a follower and has applied all entries up to #{index}"));
-    Ok(Return { node, turn, index, took })
+    let took = started.elapsed();
+    transcript
+        .note(&format!("node {node} is a follower and has applied all entries up to #{index}"));
+    Ok(Restart { node, turn, index, took })
 }
 
 impl Crash {
     /// Checks that the turn resolved with the choice made before the crash. A pet that faints first uses no skill.
-    pub(super) fn check(&mut self, players: &[Player; 2]) -> Result<(), DemoError> {
+    pub(super) fn check(&mut self, players: &[DemoPlayer; 2]) -> Result<(), DemoError> {
         if std::mem::replace(&mut self.is_checked, true) {
             return Ok(());
         }
         match (self.skill.as_deref(), players[self.victim].skills().1) {
             (Some(chosen), Some(used)) if chosen != used => {
                 let reason = format!("{} chose {chosen}, but {used} was used", self.name);
-                Err(DemoError::Failed { doing: "resolve the turn of the crash", reason })
+                Err(DemoError::Failed { operation: "resolve the turn of the crash", reason })
             }
             _ => Ok(()),
         }
     }
 
-    pub(super) fn sum_up(&self, transcript: &Transcript) {
+    pub(super) fn print_summary(&self, transcript: &Transcript) {
         let Self { turn, node, term, index, name, other, .. } = self;
         let text =
             format!("node {node}, leader of term {term}, in turn {turn} at log index #{index}");
-        transcript.sum_up("killed with -9", &text);
+        transcript.summary_line("killed with -9", &text);
         let text = format!("node {}, in term {}", self.successor, self.new_term);
-        transcript.sum_up("new leader", &text);
+        transcript.summary_line("new leader", &text);
         let (gap, choice) = (self.gap.as_millis(), self.choice.as_millis());
         let text = format!(
             "{gap} ms from the kill to the next acknowledged command: {name}'s session, committed by \
              the new leader and answered on node {}",
             self.third
         );
-        transcript.sum_up("gap", &text);
+        transcript.summary_line("gap", &text);
         let text = format!(
             "acknowledged {choice} ms after the kill, on the uninterrupted connection to node {}",
-            self.other_at
+            self.other_node
         );
-        transcript.sum_up(&format!("{other}'s choice"), &text);
+        transcript.summary_line(&format!("{other}'s choice"), &text);
         if let Some(skill) = &self.skill {
-            let text = format!("{skill} was preserved, because it was acknowledged before the kill");
-            transcript.sum_up(&format!("{name}'s choice"), &text);
+            let text =
+                format!("{skill} was preserved, because it was acknowledged before the kill");
+            transcript.summary_line(&format!("{name}'s choice"), &text);
         }
     }
 }
 
-impl Return {
-    pub(super) fn sum_up(&self, transcript: &Transcript) {
+impl Restart {
+    pub(super) fn print_summary(&self, transcript: &Transcript) {
         let Self { node, turn, index, .. } = self;
         let took = self.took.as_millis();
         let text =
             format!("node {node}, in turn {turn}, ready and caught up to #{index} after {took} ms");
-        transcript.sum_up("restarted", &text);
+        transcript.summary_line("restarted", &text);
     }
 }

@@ -7,47 +7,49 @@ type Entries = BTreeMap<u64, Vec<String>>;
 
 /// Effects by log index: as first reported by any node, and per node since its last start.
 #[derive(Default)]
-pub(super) struct Ledger {
-    decided: Entries,
-    told: BTreeMap<u64, Entries>,
+pub(super) struct EffectLedger {
+    expected: Entries,
+    reported: BTreeMap<u64, Entries>,
 }
 
-impl Ledger {
+impl EffectLedger {
     /// Records an effect that a node reported for an entry. Returns `true` if no node has reported it before.
-    pub(super) fn hear(&mut self, node: u64, index: u64, text: &str) -> bool {
-        let told = self.told.entry(node).or_default().entry(index).or_default();
-        let place = told.len();
-        told.push(text.to_owned());
-        let decided = self.decided.entry(index).or_default();
-        let is_new = decided.len() <= place;
+    pub(super) fn record(&mut self, node: u64, index: u64, text: &str) -> bool {
+        let reported = self.reported.entry(node).or_default().entry(index).or_default();
+        let position = reported.len();
+        reported.push(text.to_owned());
+        let expected = self.expected.entry(index).or_default();
+        let is_new = expected.len() <= position;
         if is_new {
-            decided.push(text.to_owned());
+            expected.push(text.to_owned());
         }
         is_new
     }
 
     /// Forgets a node's reports when it restarts. It reports the entries that it applies from then on.
-    pub(super) fn begins(&mut self, node: u64) {
-        self.told.remove(&node);
+    pub(super) fn reset_node(&mut self, node: u64) {
+        self.reported.remove(&node);
     }
 
     /// Checks that the node reported exactly the known effects from its first entry onwards. Returns their number, or a
     /// description of the difference.
     pub(super) fn compare(&self, node: u64) -> Result<usize, String> {
-        let Some((told, first)) =
-            self.told.get(&node).and_then(|told| Some((told, *told.first_key_value()?.0)))
+        let Some((reported, first)) = self
+            .reported
+            .get(&node)
+            .and_then(|reported| Some((reported, *reported.first_key_value()?.0)))
         else {
             return Err(format!("node {node} has reported no effects"));
         };
-        for (index, decided) in self.decided.range(first..) {
-            let told = told.get(index).map(Vec::as_slice).unwrap_or_default();
-            if told != decided {
+        for (index, expected) in self.expected.range(first..) {
+            let reported = reported.get(index).map(Vec::as_slice).unwrap_or_default();
+            if reported != expected {
                 return Err(format!(
-                    "at log index {index} node {node} reported {told:?}, expected {decided:?}"
+                    "at log index {index} node {node} reported {reported:?}, expected {expected:?}"
                 ));
             }
         }
-        Ok(told.values().map(Vec::len).sum())
+        Ok(reported.values().map(Vec::len).sum())
     }
 }
 
@@ -56,20 +58,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_decision_is_new_once_whoever_says_it_first() {
-        let mut ledger = Ledger::default();
-        let heard = [(1, 7, "a"), (2, 7, "a"), (2, 7, "a"), (1, 7, "a"), (1, 8, "b"), (2, 8, "b")];
-        let new = heard.map(|(node, index, text)| ledger.hear(node, index, text));
-        assert_eq!(new, [true, false, true, false, true, false], "an entry may have the same effect twice");
+    fn effect_is_new_only_for_the_first_node_that_reports_it() {
+        let mut ledger = EffectLedger::default();
+        let reports =
+            [(1, 7, "a"), (2, 7, "a"), (2, 7, "a"), (1, 7, "a"), (1, 8, "b"), (2, 8, "b")];
+        let new = reports.map(|(node, index, text)| ledger.record(node, index, text));
+        assert_eq!(
+            new,
+            [true, false, true, false, true, false],
+            "an entry may have the same effect twice"
+        );
         assert_eq!((ledger.compare(1), ledger.compare(2)), (Ok(3), Ok(3)));
     }
 
     #[test]
-    fn what_a_node_says_otherwise_or_leaves_out_is_a_difference() {
-        let mut ledger = Ledger::default();
+    fn different_or_missing_effects_are_detected() {
+        let mut ledger = EffectLedger::default();
         for (node, index, text) in [(1, 7, "a"), (1, 8, "b"), (2, 7, "a"), (2, 8, "c"), (3, 7, "a")]
         {
-            ledger.hear(node, index, text);
+            ledger.record(node, index, text);
         }
         assert_eq!(ledger.compare(1), Ok(2));
         assert!(ledger.compare(2).unwrap_err().contains("index 8 node 2"));
@@ -78,14 +85,14 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_node_answers_for_what_it_told_since() {
-        let mut ledger = Ledger::default();
-        ledger.hear(1, 7, "a");
-        ledger.hear(2, 7, "a");
-        ledger.hear(2, 8, "b");
-        ledger.begins(1);
+    fn restarted_node_is_compared_from_its_restart() {
+        let mut ledger = EffectLedger::default();
+        ledger.record(1, 7, "a");
+        ledger.record(2, 7, "a");
+        ledger.record(2, 8, "b");
+        ledger.reset_node(1);
         assert!(ledger.compare(1).is_err());
-        ledger.hear(1, 8, "b");
+        ledger.record(1, 8, "b");
         assert_eq!(ledger.compare(1), Ok(1));
     }
 }

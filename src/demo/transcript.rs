@@ -7,39 +7,39 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use serde_json::Value as Json;
-use serverv2_base::system::output::{plain, say};
+use serverv2_base::system::output::{escape_controls, print};
 
-use super::ledger::Ledger;
+use super::ledger::EffectLedger;
 
 /// Prints timestamped lines in the order in which events happen.
 #[derive(Clone)]
 pub(super) struct Transcript {
-    begin: Instant,
-    told: Arc<Mutex<Told>>,
+    start: Instant,
+    state: Arc<Mutex<TranscriptState>>,
 }
 
 /// Shared state. It is behind a lock because the log readers of three nodes and the demo itself all use it.
 #[derive(Default)]
-struct Told {
+struct TranscriptState {
     names: Vec<(String, String)>,
-    ledger: Ledger,
+    ledger: EffectLedger,
     /// Sequence number of the last battle message that was printed.
     message: u64,
 }
 
 impl Transcript {
-    pub(super) fn begin() -> Self {
-        Self { begin: Instant::now(), told: Arc::default() }
+    pub(super) fn start() -> Self {
+        Self { start: Instant::now(), state: Arc::default() }
     }
 
     /// Registers a name to print in place of an id from now on.
-    pub(super) fn call(&self, id: &str, name: &str) {
-        self.told.lock().call(id, name);
+    pub(super) fn set_name(&self, id: &str, name: &str) {
+        self.state.lock().set_name(id, name);
     }
 
     /// Prints a section heading.
-    pub(super) fn scene(&self, title: &str) {
-        say(&format!("\n== {title}"));
+    pub(super) fn heading(&self, title: &str) {
+        print(&format!("\n== {title}"));
     }
 
     /// Prints a note.
@@ -48,8 +48,8 @@ impl Transcript {
     }
 
     /// Prints a line of the summary.
-    pub(super) fn sum_up(&self, what: &str, text: &str) {
-        say(&format!("  {what:<16} {text}"));
+    pub(super) fn summary_line(&self, what: &str, text: &str) {
+        print(&format!("  {what:<16} {text}"));
     }
 
     /// Prints a player's action.
@@ -60,9 +60,9 @@ impl Transcript {
     /// Prints a battle message once, although both players receive it.
     pub(super) fn battle(&self, number: u64, text: &str) {
         let is_new = {
-            let mut told = self.told.lock();
-            let is_new = number > told.message;
-            told.message = told.message.max(number);
+            let mut state = self.state.lock();
+            let is_new = number > state.message;
+            state.message = state.message.max(number);
             is_new
         };
         if is_new {
@@ -81,13 +81,13 @@ impl Transcript {
             return;
         };
         let is_new = {
-            let mut told = self.told.lock();
+            let mut state = self.state.lock();
             if let Some(room) =
                 text.strip_prefix("room-opened ").and_then(|it| it.split(' ').next())
             {
-                told.call(room, "the-room");
+                state.set_name(room, "the-room");
             }
-            told.ledger.hear(node, index, text)
+            state.ledger.record(node, index, text)
         };
         if is_new {
             self.line(&format!("node {node} #{index}"), &without_json(text));
@@ -95,28 +95,28 @@ impl Transcript {
     }
 
     /// Records that a node has restarted.
-    pub(super) fn begins(&self, node: u64) {
-        self.told.lock().ledger.begins(node);
+    pub(super) fn node_restarted(&self, node: u64) {
+        self.state.lock().ledger.reset_node(node);
     }
 
     /// Checks that the node reported the same effects as the others, and returns their number.
     pub(super) fn compare(&self, node: u64) -> Result<usize, String> {
-        self.told.lock().ledger.compare(node)
+        self.state.lock().ledger.compare(node)
     }
 
-    fn line(&self, who: &str, text: &str) {
+    fn line(&self, source: &str, text: &str) {
         let mut text = text.to_owned();
-        for (id, name) in &self.told.lock().names {
+        for (id, name) in &self.state.lock().names {
             text = text.replace(id, name);
         }
         let (seconds, text) =
-            (self.begin.elapsed().as_secs_f64(), plain(text.trim_end(), |_| false));
-        say(&format!("{seconds:>7.3}s  {who:<12} {text}"));
+            (self.start.elapsed().as_secs_f64(), escape_controls(text.trim_end(), |_| false));
+        print(&format!("{seconds:>7.3}s  {source:<12} {text}"));
     }
 }
 
-impl Told {
-    fn call(&mut self, id: &str, name: &str) {
+impl TranscriptState {
+    fn set_name(&mut self, id: &str, name: &str) {
         if !id.is_empty() && self.names.iter().all(|(known, _)| known != id) {
             self.names.push((id.to_owned(), name.to_owned()));
         }
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_choice_is_told_in_words_and_anything_else_as_it_is() {
+    fn json_choice_is_shortened_and_other_text_is_unchanged() {
         let choice = r#"input r #3 select A {"type":"use-skill","skill":"s","target":"opponent"}"#;
         assert_eq!(without_json(choice), "input r #3 select A use-skill s");
         assert_eq!(without_json("ticket-added Ann"), "ticket-added Ann");

@@ -12,17 +12,17 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use serverv2_storage::{Folder, LogStore, Record};
+use serverv2_storage::{DataDir, LogStore, Record};
 
 const ROUNDS: u64 = 3_000;
 const BYTES: usize = 300;
-const GROUP: u64 = 64;
+const BATCH_SIZE: u64 = 64;
 
 /// A dummy entry.
 #[derive(Clone)]
-struct Line(u64);
+struct DummyEntry(u64);
 
-impl Record for Line {
+impl Record for DummyEntry {
     fn index(&self) -> u64 {
         self.0
     }
@@ -42,53 +42,57 @@ impl Record for Line {
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let dir = tempfile::tempdir()?;
     println!("{:34} p50 us  p99 us  entries/s", "");
-    for (what, group) in [("one at a time", 1), ("64 at once", GROUP)] {
-        let folder = dir.path().join(group.to_string());
-        print(&format!("Raft log, {what}"), group, log(&folder, group)?);
-        for (kind, has_room) in [("growing file", false), ("preallocated file", true)] {
-            let path = dir.path().join(format!("{group}-{has_room}"));
-            print(&format!("{kind}, {what}"), group, bare(&path, group, has_room)?);
+    for (label, batch_size) in [("one at a time", 1), ("64 at once", BATCH_SIZE)] {
+        let directory = dir.path().join(batch_size.to_string());
+        print(&format!("Raft log, {label}"), batch_size, log(&directory, batch_size)?);
+        for (kind, is_preallocated) in [("growing file", false), ("preallocated file", true)] {
+            let path = dir.path().join(format!("{batch_size}-{is_preallocated}"));
+            print(
+                &format!("{kind}, {label}"),
+                batch_size,
+                plain_file(&path, batch_size, is_preallocated)?,
+            );
         }
     }
     Ok(())
 }
 
-fn log(path: &Path, group: u64) -> Result<Vec<Duration>, Box<dyn std::error::Error>> {
-    let log = LogStore::<Line>::open(&mut Folder::open(path, 1)?)?;
+fn log(path: &Path, batch_size: u64) -> Result<Vec<Duration>, Box<dyn std::error::Error>> {
+    let log = LogStore::<DummyEntry>::open(&mut DataDir::open(path, 1)?)?;
     let mut times = Vec::new();
     for round in 0..ROUNDS {
-        let (told, durable) = mpsc::channel();
-        let lines = (round * group..(round + 1) * group).map(Line).collect();
-        let began = Instant::now();
-        log.append(lines, Box::new(move |result| drop(told.send(result))))?;
+        let (sender, durable) = mpsc::channel();
+        let entries = (round * batch_size..(round + 1) * batch_size).map(DummyEntry).collect();
+        let start = Instant::now();
+        log.append(entries, Box::new(move |result| drop(sender.send(result))))?;
         durable.recv()??;
-        times.push(began.elapsed());
+        times.push(start.elapsed());
     }
     Ok(times)
 }
 
-fn bare(path: &Path, group: u64, has_room: bool) -> io::Result<Vec<Duration>> {
+fn plain_file(path: &Path, batch_size: u64, is_preallocated: bool) -> io::Result<Vec<Duration>> {
     let file = File::create(path)?;
-    let bytes = vec![7; BYTES * usize::try_from(group).unwrap_or(1)];
+    let bytes = vec![7; BYTES * usize::try_from(batch_size).unwrap_or(1)];
     let length = bytes.len() as u64;
-    if has_room {
+    if is_preallocated {
         for round in 0..ROUNDS {
             file.write_all_at(&vec![0; bytes.len()], round * length)?;
         }
         file.sync_all()?;
     }
     let append = |round| {
-        let began = Instant::now();
+        let start = Instant::now();
         file.write_all_at(&bytes, round * length)?;
         file.sync_data()?;
-        Ok(began.elapsed())
+        Ok(start.elapsed())
     };
     (0..ROUNDS).map(append).collect()
 }
 
-fn print(what: &str, group: u64, mut times: Vec<Duration>) {
+fn print(label: &str, batch_size: u64, mut times: Vec<Duration>) {
     times.sort_unstable();
-    let at = |share: f64| times[((times.len() - 1) as f64 * share) as usize].as_micros();
-    let rate = (group * ROUNDS) as f64 / times.iter().sum::<Duration>().as_secs_f64();
-    println!("{what:34} {:6}  {:6}  {rate:9.0}", at(0.5), at(0.99));
+    let at = |quantile: f64| times[((times.len() - 1) as f64 * quantile) as usize].as_micros();
+    let rate = (batch_size * ROUNDS) as f64 / times.iter().sum::<Duration>().as_secs_f64();
+    println!("{label:34} {:6}  {:6}  {rate:9.0}", at(0.5), at(0.99));
 }

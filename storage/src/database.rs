@@ -20,8 +20,8 @@ use std::time::Instant;
 use sled::Db;
 
 use crate::error::StorageError;
-use crate::header::{Folder, LOCK_PATIENCE, LOCK_PAUSE};
-use crate::table::{self, Of, Table};
+use crate::header::{DataDir, LOCK_RETRY_DELAY, LOCK_TIMEOUT};
+use crate::table::{self, DatabaseKind, Table};
 use crate::{files, leftovers};
 
 /// Size of each database's page cache.
@@ -29,48 +29,48 @@ const CACHE_BYTES: u64 = 64 * 1024 * 1024;
 /// Name of sled's data file.
 const FILE: &str = "db";
 /// Name of sled's configuration file, which sled does not sync.
-const SETTINGS: &str = "conf";
+const CONFIG_FILE: &str = "conf";
 
 /// An open database. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Database {
     db: Db,
-    of: Of,
+    kind: DatabaseKind,
     file: Arc<File>,
     path: PathBuf,
 }
 
 impl Database {
     /// Returns whether the directory contains a database.
-    pub(crate) fn is_at(path: &Path) -> bool {
+    pub(crate) fn exists_at(path: &Path) -> bool {
         path.join(FILE).is_file()
     }
 
     /// Opens the database in a directory, or creates it.
-    pub(crate) fn open(path: &Path, of: Of) -> Result<Self, StorageError> {
+    pub(crate) fn open(path: &Path, kind: DatabaseKind) -> Result<Self, StorageError> {
         leftovers::clear(path)?;
         let db = open_sled(path)?;
         let file_path = path.join(FILE);
         let file = File::open(&file_path).map_err(StorageError::io("open", &file_path))?;
         // sled has just written its own snapshot and synced the file, but not the directory entry. Without that
         // snapshot, a sled log whose older segments were reused cannot be recovered, and all data would be lost.
-        let settings = path.join(SETTINGS);
-        let synced = File::open(&settings).and_then(|file| file.sync_all());
-        synced.map_err(StorageError::io("sync", &settings))?;
-        files::sync_folder(path)?;
-        Ok(Self { db, of, file: Arc::new(file), path: path.into() })
+        let config_path = path.join(CONFIG_FILE);
+        let synced = File::open(&config_path).and_then(|file| file.sync_all());
+        synced.map_err(StorageError::io("sync", &config_path))?;
+        files::sync_dir(path)?;
+        Ok(Self { db, kind, file: Arc::new(file), path: path.into() })
     }
 
     /// Makes the directory entries of a new database durable.
-    pub(crate) fn sync_names(&self, folder: &Folder) -> Result<(), StorageError> {
-        files::sync_folder(&self.path)?;
-        files::sync_folder(folder.path())
+    pub(crate) fn sync_dir_entries(&self, dir: &DataDir) -> Result<(), StorageError> {
+        files::sync_dir(&self.path)?;
+        files::sync_dir(dir.path())
     }
 
     /// Opens a table, or creates it.
     pub(crate) fn table(&self, name: impl AsRef<[u8]>) -> Result<Table, StorageError> {
-        let tree = table::asked_to_read("open a table", || self.db.open_tree(name))?;
-        Ok(Table::new(tree, self.of))
+        let tree = table::guarded_read("open a table", || self.db.open_tree(name))?;
+        Ok(Table::new(tree, self.kind))
     }
 
     /// Returns the names of all tables.
@@ -80,19 +80,19 @@ impl Database {
 
     /// Removes a table and its contents.
     pub(crate) fn drop_table(&self, name: impl AsRef<[u8]>) -> Result<(), StorageError> {
-        table::asked_to_write("drop a table", || self.db.drop_tree(name))?;
+        table::guarded_write("drop a table", || self.db.drop_tree(name))?;
         Ok(())
     }
 
     /// Makes everything written so far durable.
     pub(crate) fn sync(&self) -> Result<(), StorageError> {
-        table::asked_to_write("flush", || self.db.flush())?;
+        table::guarded_write("flush", || self.db.flush())?;
         self.file.sync_data().map_err(StorageError::io("sync", &self.path))?;
-        self.refuse_blobs()
+        self.ensure_no_blobs()
     }
 
     /// Fails if sled has stored any large value in a blob file, because it never syncs those.
-    pub(crate) fn refuse_blobs(&self) -> Result<(), StorageError> {
+    pub(crate) fn ensure_no_blobs(&self) -> Result<(), StorageError> {
         let path = self.path.join("blobs");
         match fs::read_dir(&path).map(|mut files| files.next().is_none()) {
             Ok(true) => Ok(()),
@@ -109,13 +109,13 @@ fn open_sled(path: &Path) -> Result<Db, StorageError> {
         // Disable background flushes: only the writer flushes, and it syncs afterwards.
         sled::Config::new().path(path).flush_every_ms(None).cache_capacity(CACHE_BYTES).open()
     };
-    let deadline = Instant::now() + LOCK_PATIENCE;
+    let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         match std::panic::catch_unwind(open) {
             Ok(Ok(db)) => return Ok(db),
             // This process holds the data directory's lock, so the previous owner is about to release sled's.
             Ok(Err(source)) if is_locked(&source) && Instant::now() < deadline => {
-                thread::sleep(LOCK_PAUSE);
+                thread::sleep(LOCK_RETRY_DELAY);
             }
             Ok(Err(source)) => {
                 let error = StorageError::database("open the database")(source);

@@ -8,7 +8,7 @@
 //! The first error is fatal. The writes of that batch, all later writes and all waiters receive it, and the thread
 //! exits. After a failed `fsync` the contents of the disk are unknown, and a retry may falsely succeed.
 //!
-//! *Lazy* writes have no waiter. They are added to the next batch, or written after [`LAZY_WAIT`] if there is none.
+//! *Lazy* writes have no waiter. They are added to the next batch, or written after [`LAZY_WRITE_DELAY`] if there is none.
 //! Only the newest one is kept.
 
 use std::collections::VecDeque;
@@ -24,13 +24,13 @@ use crate::error::StorageError;
 /// Capacity of the write queue. Callers block while it is full, which provides backpressure.
 const QUEUE_MAX: usize = 8192;
 /// Maximum time that a lazy write stays in memory on an idle node.
-const LAZY_WAIT: Duration = Duration::from_millis(200);
+const LAZY_WRITE_DELAY: Duration = Duration::from_millis(200);
 
 /// Callback that the writer thread calls once a write is durable or has failed.
-pub type Done = Box<dyn FnOnce(Result<(), StorageError>) + Send>;
+pub type WriteCallback = Box<dyn FnOnce(Result<(), StorageError>) + Send>;
 
 /// The storage backend to which the writer commits.
-pub(crate) trait Disk: Send + 'static {
+pub(crate) trait WriteBackend: Send + 'static {
     /// A single write.
     type Write: Send;
 
@@ -42,11 +42,11 @@ pub(crate) trait Disk: Send + 'static {
 }
 
 struct Queue<W> {
-    waiting: VecDeque<(W, Option<Done>)>,
+    waiting: VecDeque<(W, Option<WriteCallback>)>,
     lazy: Option<W>,
     /// Whether the writer is waiting without a timeout, and must be woken for a lazy write. After each commit it first
     /// waits with the lazy write timeout, because a lazy write usually follows and then need not wake it.
-    sleeps_soundly: bool,
+    is_parked: bool,
     closed: bool,
     failed: Option<StorageError>,
 }
@@ -56,28 +56,28 @@ struct Shared<W> {
     /// Notified when a write is queued or the queue is closed.
     filled: Condvar,
     /// Notified when the writer has drained the queue.
-    taken: Condvar,
+    drained: Condvar,
 }
 
 /// Handle to the writer thread. Dropping it commits the queued writes and stops the thread.
-pub(crate) struct Durable<W> {
+pub(crate) struct DurableWriter<W> {
     shared: Arc<Shared<W>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl<W: Send + 'static> Durable<W> {
+impl<W: Send + 'static> DurableWriter<W> {
     /// Starts the writer thread.
-    pub(crate) fn start(disk: impl Disk<Write = W>) -> Result<Self, StorageError> {
+    pub(crate) fn start(disk: impl WriteBackend<Write = W>) -> Result<Self, StorageError> {
         let shared = Arc::new(Shared {
             queue: Mutex::new(Queue {
                 waiting: VecDeque::new(),
                 lazy: None,
-                sleeps_soundly: false,
+                is_parked: false,
                 closed: false,
                 failed: None,
             }),
             filled: Condvar::new(),
-            taken: Condvar::new(),
+            drained: Condvar::new(),
         });
         let thread = thread::Builder::new()
             .name("log-writer".into())
@@ -85,15 +85,17 @@ impl<W: Send + 'static> Durable<W> {
                 let shared = Arc::clone(&shared);
                 move || write_until_closed(&shared, disk)
             })
-            .map_err(|error| StorageError::Stopped(format!("cannot start the writer thread: {error}")))?;
+            .map_err(|error| {
+                StorageError::Stopped(format!("cannot start the writer thread: {error}"))
+            })?;
         Ok(Self { shared, thread: Some(thread) })
     }
 
     /// Queues a write. `done`, if given, is called once the write is durable or has failed.
-    pub(crate) fn push(&self, write: W, done: Option<Done>) -> Result<(), StorageError> {
+    pub(crate) fn push(&self, write: W, done: Option<WriteCallback>) -> Result<(), StorageError> {
         let mut queue = self.shared.queue.lock();
         while queue.waiting.len() >= QUEUE_MAX && queue.failed.is_none() {
-            self.shared.taken.wait(&mut queue);
+            self.shared.drained.wait(&mut queue);
         }
         if let Some(error) = &queue.failed {
             return Err(stopped_by(error));
@@ -116,16 +118,16 @@ impl<W: Send + 'static> Durable<W> {
             return Err(stopped_by(error));
         }
         let is_first = queue.lazy.replace(write).is_none();
-        let wakes = is_first && queue.sleeps_soundly;
+        let must_wake = is_first && queue.is_parked;
         drop(queue);
-        if wakes {
+        if must_wake {
             self.shared.filled.notify_one();
         }
         Ok(())
     }
 }
 
-impl<W> Drop for Durable<W> {
+impl<W> Drop for DurableWriter<W> {
     fn drop(&mut self) {
         self.shared.queue.lock().closed = true;
         self.shared.filled.notify_one();
@@ -141,11 +143,11 @@ fn stopped_by(error: &StorageError) -> StorageError {
     StorageError::Stopped(error.to_string())
 }
 
-fn write_until_closed<D: Disk>(shared: &Shared<D::Write>, mut disk: D) {
-    while let Some((drain, lazy)) = take(shared) {
-        let mut waiters = Vec::with_capacity(drain.len());
-        let mut writes = Vec::with_capacity(drain.len() + 1);
-        for (write, done) in drain {
+fn write_until_closed<D: WriteBackend>(shared: &Shared<D::Write>, mut disk: D) {
+    while let Some((batch, lazy)) = take_batch(shared) {
+        let mut waiters = Vec::with_capacity(batch.len());
+        let mut writes = Vec::with_capacity(batch.len() + 1);
+        for (write, done) in batch {
             writes.push(write);
             waiters.extend(done);
         }
@@ -159,7 +161,7 @@ fn write_until_closed<D: Disk>(shared: &Shared<D::Write>, mut disk: D) {
             queue.failed = Some(error.clone());
             waiters.extend(queue.waiting.drain(..).filter_map(|(_, done)| done));
             drop(queue);
-            shared.taken.notify_all();
+            shared.drained.notify_all();
         }
         let failed = result.is_err();
         for done in waiters {
@@ -172,20 +174,20 @@ fn write_until_closed<D: Disk>(shared: &Shared<D::Write>, mut disk: D) {
     disk.close();
 }
 
-type Drained<W> = (VecDeque<(W, Option<Done>)>, Option<W>);
+type WriteBatch<W> = (VecDeque<(W, Option<WriteCallback>)>, Option<W>);
 
 /// Waits for writes and takes them all. Returns `None` once the queue is closed and empty.
-fn take<W>(shared: &Shared<W>) -> Option<Drained<W>> {
+fn take_batch<W>(shared: &Shared<W>) -> Option<WriteBatch<W>> {
     let mut queue = shared.queue.lock();
     while queue.waiting.is_empty() && !queue.closed {
-        let waited = shared.filled.wait_for(&mut queue, LAZY_WAIT);
+        let waited = shared.filled.wait_for(&mut queue, LAZY_WRITE_DELAY);
         if queue.lazy.is_some() && waited.timed_out() {
             break;
         }
         if waited.timed_out() && queue.waiting.is_empty() && !queue.closed {
-            queue.sleeps_soundly = true;
+            queue.is_parked = true;
             shared.filled.wait(&mut queue);
-            queue.sleeps_soundly = false;
+            queue.is_parked = false;
         }
     }
     if queue.waiting.is_empty() && queue.lazy.is_none() {
@@ -193,7 +195,7 @@ fn take<W>(shared: &Shared<W>) -> Option<Drained<W>> {
     }
     let drained = (std::mem::take(&mut queue.waiting), queue.lazy.take());
     drop(queue);
-    shared.taken.notify_all();
+    shared.drained.notify_all();
     Some(drained)
 }
 
@@ -208,7 +210,7 @@ mod tests {
         gate: mpsc::Receiver<Result<(), StorageError>>,
     }
 
-    impl Disk for FakeDisk {
+    impl WriteBackend for FakeDisk {
         type Write = u32;
 
         fn commit(&mut self, writes: Vec<u32>) -> Result<(), StorageError> {
@@ -218,7 +220,7 @@ mod tests {
     }
 
     type Parts = (
-        Durable<u32>,
+        DurableWriter<u32>,
         mpsc::Receiver<Vec<u32>>,
         mpsc::Sender<Result<(), StorageError>>,
         mpsc::Sender<(u32, bool)>,
@@ -228,41 +230,42 @@ mod tests {
     fn start() -> Parts {
         let (written, writes) = mpsc::channel();
         let (open, gate) = mpsc::channel();
-        let (told, answers) = mpsc::channel();
-        (Durable::start(FakeDisk { written, gate }).unwrap(), writes, open, told, answers)
+        let (acks, results) = mpsc::channel();
+        (DurableWriter::start(FakeDisk { written, gate }).unwrap(), writes, open, acks, results)
     }
 
-    fn push(durable: &Durable<u32>, write: u32, told: &mpsc::Sender<(u32, bool)>) {
-        let told = told.clone();
-        let done: Done = Box::new(move |result| told.send((write, result.is_ok())).unwrap());
+    fn push(durable: &DurableWriter<u32>, write: u32, acks: &mpsc::Sender<(u32, bool)>) {
+        let acks = acks.clone();
+        let done: WriteCallback =
+            Box::new(move |result| acks.send((write, result.is_ok())).unwrap());
         durable.push(write, Some(done)).unwrap();
     }
 
     #[test]
-    fn what_gathers_during_a_commit_is_written_in_one_go_and_answered_in_order() {
-        let (durable, writes, open, told, answers) = start();
-        push(&durable, 1, &told);
+    fn writes_queued_during_commit_are_batched_and_acked_in_order() {
+        let (durable, writes, open, acks, results) = start();
+        push(&durable, 1, &acks);
         assert_eq!(writes.recv().unwrap(), [1]);
         for write in 2..=5 {
-            push(&durable, write, &told);
+            push(&durable, write, &acks);
         }
-        assert!(answers.try_recv().is_err(), "nothing is durable yet");
+        assert!(results.try_recv().is_err(), "nothing is durable yet");
         open.send(Ok(())).unwrap();
         assert_eq!(writes.recv().unwrap(), [2, 3, 4, 5]);
         open.send(Ok(())).unwrap();
-        let told: Vec<_> = answers.iter().take(5).collect();
-        assert_eq!(told, [(1, true), (2, true), (3, true), (4, true), (5, true)]);
+        let acks: Vec<_> = results.iter().take(5).collect();
+        assert_eq!(acks, [(1, true), (2, true), (3, true), (4, true), (5, true)]);
     }
 
     #[test]
-    fn the_first_error_is_final_and_every_waiter_gets_it() {
-        let (durable, writes, open, told, answers) = start();
-        push(&durable, 1, &told);
+    fn first_error_is_fatal_and_reaches_every_waiter() {
+        let (durable, writes, open, acks, results) = start();
+        push(&durable, 1, &acks);
         writes.recv().unwrap();
-        push(&durable, 2, &told);
+        push(&durable, 2, &acks);
         open.send(Err(StorageError::Corrupt("made up".into()))).unwrap();
-        let told: Vec<_> = answers.iter().take(2).collect();
-        assert_eq!(told, [(1, false), (2, false)]);
+        let acks: Vec<_> = results.iter().take(2).collect();
+        assert_eq!(acks, [(1, false), (2, false)]);
         let error = durable.push(3, None).unwrap_err();
         assert!(error.to_string().contains("made up"), "{error}");
         assert!(durable.set_lazy(4).is_err());
@@ -270,11 +273,11 @@ mod tests {
     }
 
     #[test]
-    fn a_lazy_write_is_written_without_a_waiter_and_after_what_was_queued_before_it() {
-        let (durable, writes, open, told, _answers) = start();
-        push(&durable, 1, &told);
+    fn lazy_write_needs_no_waiter_and_follows_queued_writes() {
+        let (durable, writes, open, acks, _answers) = start();
+        push(&durable, 1, &acks);
         writes.recv().unwrap();
-        push(&durable, 2, &told);
+        push(&durable, 2, &acks);
         durable.set_lazy(90).unwrap();
         durable.set_lazy(91).unwrap();
         open.send(Ok(())).unwrap();
@@ -286,9 +289,9 @@ mod tests {
     }
 
     #[test]
-    fn closing_writes_what_is_queued() {
-        let (durable, writes, open, told, _answers) = start();
-        push(&durable, 1, &told);
+    fn closing_commits_queued_writes() {
+        let (durable, writes, open, acks, _answers) = start();
+        push(&durable, 1, &acks);
         durable.set_lazy(2).unwrap();
         open.send(Ok(())).unwrap();
         open.send(Ok(())).unwrap();

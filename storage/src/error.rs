@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::undertaking::Undertaking;
+use crate::offline_operation::OfflineOperation;
 
 /// Error returned when data cannot be read or made durable. It is `Clone` because one failed flush has many waiters.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -27,8 +27,10 @@ pub enum StorageError {
         why: String,
     },
     /// The directory was written by a newer version of this server.
-    #[error("the data directory {path} has format {found}, but this version supports formats up to {known}")]
-    Newer {
+    #[error(
+        "the data directory {path} has format {found}, but this version supports formats up to {known}"
+    )]
+    NewerFormat {
         /// The data directory.
         path: PathBuf,
         /// The directory's format.
@@ -42,7 +44,7 @@ pub enum StorageError {
         /// The data directory.
         path: PathBuf,
         /// The interrupted operation.
-        what: Undertaking,
+        what: OfflineOperation,
     },
     /// The operation requires an empty directory.
     #[error("the data directory {path} is not empty")]
@@ -100,12 +102,14 @@ impl StorageError {
             Self::Foreign { .. } => {
                 "use this node's data directory, or an empty directory for a new node; nothing in it was changed"
             }
-            Self::Newer { .. } => "start the version that wrote it, or a newer one",
-            Self::OtherNode { .. } => "use this node's data directory, or start the node with the id that the directory belongs to",
-            Self::Unfinished { what: Undertaking::Recovery, .. } => {
+            Self::NewerFormat { .. } => "start the version that wrote it, or a newer one",
+            Self::OtherNode { .. } => {
+                "use this node's data directory, or start the node with the id that the directory belongs to"
+            }
+            Self::Unfinished { what: OfflineOperation::Recovery, .. } => {
                 "run `serverv2 cluster recover` on it again"
             }
-            Self::Unfinished { what: Undertaking::Restore, .. } => {
+            Self::Unfinished { what: OfflineOperation::Restore, .. } => {
                 "delete the directory, and restore the backup again"
             }
             Self::NotEmpty { .. } => {

@@ -8,26 +8,26 @@ use crate::error::StorageError;
 
 /// Replaces a small file atomically: writes and syncs a temporary file, renames it, and syncs the directory.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
-    replace_by(&path.with_extension("tmp"), path, bytes)
+    replace_via(&path.with_extension("tmp"), path, bytes)
 }
 
 /// Like [`replace`], with the given temporary file, which must be in the same directory.
-pub(crate) fn replace_by(temporary: &Path, path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
+pub(crate) fn replace_via(temporary: &Path, path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
     let mut file = File::create(temporary).map_err(StorageError::io("create", temporary))?;
     file.write_all(bytes).map_err(StorageError::io("write", temporary))?;
     file.sync_all().map_err(StorageError::io("sync", temporary))?;
     fs::rename(temporary, path).map_err(StorageError::io("rename", temporary))?;
-    sync_folder(path.parent().unwrap_or_else(|| Path::new(".")))
+    sync_dir(path.parent().unwrap_or_else(|| Path::new(".")))
 }
 
 /// Makes creations, renames and removals inside a directory durable.
-pub(crate) fn sync_folder(path: &Path) -> Result<(), StorageError> {
-    let folder = File::open(path).map_err(StorageError::io("open", path))?;
-    folder.sync_all().map_err(StorageError::io("sync", path))
+pub(crate) fn sync_dir(path: &Path) -> Result<(), StorageError> {
+    let dir = File::open(path).map_err(StorageError::io("open", path))?;
+    dir.sync_all().map_err(StorageError::io("sync", path))
 }
 
 /// Durably creates a directory and its missing parents.
-pub(crate) fn create_folder(path: &Path) -> Result<(), StorageError> {
+pub(crate) fn create_dir(path: &Path) -> Result<(), StorageError> {
     if path.is_dir() {
         return Ok(());
     }
@@ -35,9 +35,9 @@ pub(crate) fn create_folder(path: &Path) -> Result<(), StorageError> {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
         Some(_) | None => Path::new("."),
     };
-    create_folder(parent)?;
+    create_dir(parent)?;
     match fs::create_dir(path) {
-        Ok(()) => sync_folder(parent),
+        Ok(()) => sync_dir(parent),
         Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists && path.is_dir() => Ok(()),
         Err(error) => Err(StorageError::io("create", path)(error)),
     }

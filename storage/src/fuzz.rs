@@ -5,9 +5,9 @@ use std::fs;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
+use crate::chunks::{self, JoinResult, PIECE_BYTES_MAX};
 use crate::error::StorageError;
-use crate::header::Folder;
-use crate::pieces::{self, Joined, PIECE_BYTES_MAX};
+use crate::header::DataDir;
 use crate::snapshot_store::SnapshotStore;
 use crate::{files, keys};
 
@@ -21,80 +21,80 @@ fn flip(bytes: &mut [u8], at: usize) {
 
 /// A corruption of a value's pieces.
 #[derive(Clone, Debug)]
-enum Loss {
+enum Corruption {
     Flip(usize, usize),
     Drop(usize),
-    Double(usize),
+    Duplicate(usize),
     Swap(usize, usize),
-    Cut(usize, usize),
-    Foreign(usize, Vec<u8>),
+    Truncate(usize, usize),
+    Insert(usize, Vec<u8>),
 }
 
-impl Loss {
-    fn of(&self, pieces: &mut Vec<Vec<u8>>) {
+impl Corruption {
+    fn apply(&self, pieces: &mut Vec<Vec<u8>>) {
         let count = pieces.len();
         match self {
             Self::Flip(piece, at) => flip(&mut pieces[piece % count], *at),
             Self::Drop(piece) => drop(pieces.remove(piece % count)),
-            Self::Double(piece) => pieces.insert(piece % count, pieces[piece % count].clone()),
+            Self::Duplicate(piece) => pieces.insert(piece % count, pieces[piece % count].clone()),
             Self::Swap(a, b) => pieces.swap(a % count, b % count),
-            Self::Cut(piece, at) => {
+            Self::Truncate(piece, at) => {
                 let piece = &mut pieces[piece % count];
                 piece.truncate(at % (piece.len() + 1));
             }
-            Self::Foreign(at, piece) => pieces.insert(at % (count + 1), piece.clone()),
+            Self::Insert(at, piece) => pieces.insert(at % (count + 1), piece.clone()),
         }
     }
 }
 
-fn loss() -> impl Strategy<Value = Loss> {
+fn corruption() -> impl Strategy<Value = Corruption> {
     let n = any::<usize>;
     prop_oneof![
-        3 => (n(), n()).prop_map(|(piece, at)| Loss::Flip(piece, at)),
-        1 => n().prop_map(Loss::Drop),
-        1 => n().prop_map(Loss::Double),
-        1 => (n(), n()).prop_map(|(a, b)| Loss::Swap(a, b)),
-        1 => (n(), n()).prop_map(|(piece, at)| Loss::Cut(piece, at)),
-        1 => (n(), vec(any::<u8>(), 0..20)).prop_map(|(at, piece)| Loss::Foreign(at, piece)),
+        3 => (n(), n()).prop_map(|(piece, at)| Corruption::Flip(piece, at)),
+        1 => n().prop_map(Corruption::Drop),
+        1 => n().prop_map(Corruption::Duplicate),
+        1 => (n(), n()).prop_map(|(a, b)| Corruption::Swap(a, b)),
+        1 => (n(), n()).prop_map(|(piece, at)| Corruption::Truncate(piece, at)),
+        1 => (n(), vec(any::<u8>(), 0..20)).prop_map(|(at, piece)| Corruption::Insert(at, piece)),
     ]
 }
 
 /// The chained checksum of the previous value.
-const BEFORE: u32 = 7;
+const PREVIOUS_LINK: u32 = 7;
 
-fn joined(pieces: &[Vec<u8>]) -> Joined {
-    pieces::join(BEFORE, pieces.iter().map(Vec::as_slice))
+fn joined(pieces: &[Vec<u8>]) -> JoinResult {
+    chunks::join(PREVIOUS_LINK, pieces.iter().map(Vec::as_slice))
 }
 
 proptest! {
     #[test]
-    fn a_value_comes_back_or_its_loss_is_noticed(
+    fn value_round_trips_or_corruption_is_detected(
         seed in vec(any::<u8>(), 1..60),
         times in 0..400usize,
-        loss in loss(),
+        loss in corruption(),
     ) {
         let value = seed.repeat(times);
-        let mut pieces = pieces::cut(BEFORE, &value).unwrap();
+        let mut pieces = chunks::split(PREVIOUS_LINK, &value).unwrap();
         prop_assert!(pieces.iter().all(|piece| piece.len() <= PIECE_BYTES_MAX));
-        prop_assert_eq!(joined(&pieces), Joined::Whole(value.clone(), pieces::link(BEFORE, &value)));
+        prop_assert_eq!(joined(&pieces), JoinResult::Complete(value.clone(), chunks::link(PREVIOUS_LINK, &value)));
         let whole = pieces.clone();
-        loss.of(&mut pieces);
+        loss.apply(&mut pieces);
         match joined(&pieces) {
             // An extra empty piece, or a swap of equal pieces, leaves the value intact.
-            Joined::Whole(found, _) => prop_assert_eq!(found, value),
-            Joined::Incomplete | Joined::Damaged => prop_assert_ne!(pieces, whole),
+            JoinResult::Complete(found, _) => prop_assert_eq!(found, value),
+            JoinResult::Incomplete | JoinResult::Corrupt => prop_assert_ne!(pieces, whole),
         }
     }
 
     #[test]
-    fn noise_is_no_value(pieces in vec(vec(any::<u8>(), 0..40), 0..4)) {
-        if let Joined::Whole(value, _) = joined(&pieces) {
+    fn random_pieces_are_not_a_value(pieces in vec(vec(any::<u8>(), 0..40), 0..4)) {
+        if let JoinResult::Complete(value, _) = joined(&pieces) {
             prop_assert_eq!(pieces.concat().len(), value.len() + 8);
         }
     }
 
     #[test]
-    fn keys_of_any_bytes_are_read_or_refused(stored in vec(any::<u8>(), 0..300)) {
+    fn arbitrary_keys_are_parsed_or_rejected(stored in vec(any::<u8>(), 0..300)) {
         if let Some(key) = keys::parse_record(&stored) {
             prop_assert!(stored.starts_with(&keys::record_prefix(key)));
             prop_assert_eq!(stored.len(), key.len() + 3);
@@ -108,8 +108,8 @@ proptest! {
 }
 
 /// Reads the current snapshot of a data directory.
-fn served(folder: &Folder) -> Result<Option<Vec<u8>>, StorageError> {
-    let current = SnapshotStore::open(folder)?.current();
+fn read_snapshot(dir: &DataDir) -> Result<Option<Vec<u8>>, StorageError> {
+    let current = SnapshotStore::open(dir)?.current();
     current.map(|file| file.read()).transpose()
 }
 
@@ -118,50 +118,50 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_snapshot_with_any_change_is_refused(
+    fn modified_snapshot_is_rejected(
         length in prop_oneof![0..600usize, 262_100..262_200usize],
         damages in vec((any::<usize>(), 0..4u8, vec(any::<u8>(), 1..9)), 1..12),
     ) {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::open(dir.path(), 1).unwrap();
+        let directory = DataDir::open(dir.path(), 1).unwrap();
         let body: Vec<u8> = (0..length).map(|at| (at % 253) as u8).collect();
-        SnapshotStore::open(&folder).unwrap().save(7, b"about", &body[..]).unwrap();
+        SnapshotStore::open(&directory).unwrap().save(7, b"about", &body[..]).unwrap();
         let path = dir.path().join("snapshots").join("7-1.snap");
         let whole = fs::read(&path).unwrap();
         for (at, how, bytes) in damages {
             let mut changed = whole.clone();
-            let place = at % (whole.len() + 1);
+            let offset = at % (whole.len() + 1);
             match how {
                 0 => flip(&mut changed, at),
                 1 => changed.truncate(at % whole.len()),
-                2 => drop(changed.splice(place..place, bytes)),
+                2 => drop(changed.splice(offset..offset, bytes)),
                 _ => {
-                    let end = (place + bytes.len()).min(whole.len());
-                    changed.splice(place..end, bytes);
+                    let end = (offset + bytes.len()).min(whole.len());
+                    changed.splice(offset..end, bytes);
                 }
             }
             fs::write(&path, &changed).unwrap();
-            let found = served(&folder);
-            let refused = matches!(found, Err(StorageError::Corrupt(_)));
-            prop_assert!(changed == whole || refused, "{at} {how}: {found:?}");
+            let found = read_snapshot(&directory);
+            let is_rejected = matches!(found, Err(StorageError::Corrupt(_)));
+            prop_assert!(changed == whole || is_rejected, "{at} {how}: {found:?}");
         }
         fs::write(&path, &whole).unwrap();
-        prop_assert_eq!(served(&folder).unwrap(), Some(body));
+        prop_assert_eq!(read_snapshot(&directory).unwrap(), Some(body));
     }
 
     #[test]
-    fn small_files_of_any_bytes_are_refused(noise in vec(any::<u8>(), 0..200), at in any::<usize>()) {
+    fn corrupt_header_and_snapshot_pointer_are_rejected(noise in vec(any::<u8>(), 0..200), at in any::<usize>()) {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::open(dir.path(), 1).unwrap();
-        SnapshotStore::open(&folder).unwrap().save(7, b"about", &b"body"[..]).unwrap();
+        let directory = DataDir::open(dir.path(), 1).unwrap();
+        SnapshotStore::open(&directory).unwrap().save(7, b"about", &b"body"[..]).unwrap();
         let current = dir.path().join("snapshots").join("current");
         let mut flipped = fs::read(&current).unwrap();
         flip(&mut flipped, at);
         for bytes in [&flipped, &noise] {
             fs::write(&current, bytes).unwrap();
-            prop_assert!(served(&folder).is_err(), "{bytes:?}");
+            prop_assert!(read_snapshot(&directory).is_err(), "{bytes:?}");
         }
-        drop(folder);
+        drop(directory);
 
         let header = dir.path().join("header");
         let whole = fs::read(&header).unwrap();
@@ -169,9 +169,9 @@ proptest! {
         flip(&mut flipped, at);
         for bytes in [&flipped, &noise] {
             files::replace(&header, bytes).unwrap();
-            prop_assert!(Folder::open(dir.path(), 1).is_err(), "{bytes:?}");
+            prop_assert!(DataDir::open(dir.path(), 1).is_err(), "{bytes:?}");
         }
         files::replace(&header, &whole).unwrap();
-        Folder::open(dir.path(), 1).unwrap();
+        DataDir::open(dir.path(), 1).unwrap();
     }
 }

@@ -17,12 +17,12 @@ use std::time::{Duration, Instant};
 
 use crate::error::StorageError;
 use crate::files;
-use crate::undertaking::Undertaking;
+use crate::offline_operation::OfflineOperation;
 
 /// The data directory format that this code writes, and the newest that it reads.
 pub const FORMAT: u32 = 2;
-/// The first format, in which the Raft log is a sled database ([`crate::former`]).
-const FORMER: u32 = 1;
+/// The first format, in which the Raft log is a sled database ([`crate::legacy`]).
+const LEGACY_FORMAT: u32 = 1;
 const MAGIC: &str = "serverv2-data";
 const HEADER: &str = "header";
 const HEADER_BYTES_MAX: u64 = 4096;
@@ -32,24 +32,24 @@ const LOG: &str = "log";
 const WAL: &str = "wal";
 const SNAPSHOTS: &str = "snapshots";
 const RECORDS: &str = "records";
-const WITNESS: &str = "witness";
+const HIGH_WATER_MARK: &str = "witness";
 /// Files that may exist before the header does: those of an interrupted first start, and those that other components
 /// keep in the data directory.
-const BEFORE_HEADER: [&str; 7] =
+const ALLOWED_WITHOUT_HEADER: [&str; 7] =
     [LOCK, HEADER, "header.tmp", "unfinished.tmp", "control.sock", "jwt-secret", "jwt-secret.tmp"];
 
 /// The random id of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FolderId(pub [u8; 16]);
+pub struct DataDirId(pub [u8; 16]);
 
-impl fmt::Display for FolderId {
+impl fmt::Display for DataDirId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum DirState {
     New,
     Ready,
 }
@@ -57,34 +57,38 @@ enum State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Header {
     format: u32,
-    state: State,
-    folder: FolderId,
+    state: DirState,
+    dir: DataDirId,
     node: u64,
 }
 
 /// An open data directory. It stays locked until this is dropped.
 #[derive(Debug)]
-pub struct Folder {
+pub struct DataDir {
     path: PathBuf,
     header: Header,
     _lock: File,
 }
 
-impl Folder {
+impl DataDir {
     /// Opens a node's data directory, or initialises it if it is missing or empty.
     pub fn open(path: &Path, node: u64) -> Result<Self, StorageError> {
-        Self::open_to(path, node, None)
+        Self::open_for(path, node, None)
     }
 
     /// Opens a data directory for an offline operation that must run to completion. It cannot be opened normally until
     /// [`Self::finish`]. For a restore, it must not be a data directory yet.
-    pub fn begin(path: &Path, node: u64, what: Undertaking) -> Result<Self, StorageError> {
-        Self::open_to(path, node, Some(what))
+    pub fn begin_operation(
+        path: &Path,
+        node: u64,
+        what: OfflineOperation,
+    ) -> Result<Self, StorageError> {
+        Self::open_for(path, node, Some(what))
     }
 
     /// Marks the offline operation as finished.
     pub fn finish(&self) -> Result<(), StorageError> {
-        Undertaking::finish(&self.path)
+        OfflineOperation::finish(&self.path)
     }
 
     /// Returns the id of the node that owns the directory, or `None` if it has no header yet.
@@ -93,23 +97,27 @@ impl Folder {
         header.map(|bytes| parse(path, &bytes).map(|header| header.node)).transpose()
     }
 
-    fn open_to(path: &Path, node: u64, what: Option<Undertaking>) -> Result<Self, StorageError> {
-        files::create_folder(path)?;
-        refuse_unfinished(path, what)?;
+    fn open_for(
+        path: &Path,
+        node: u64,
+        what: Option<OfflineOperation>,
+    ) -> Result<Self, StorageError> {
+        files::create_dir(path)?;
+        reject_unfinished(path, what)?;
         let header = files::read_small(&path.join(HEADER), HEADER_BYTES_MAX)?;
         if header.is_none() {
-            refuse_foreign_files(path)?;
-        } else if what == Some(Undertaking::Restore) {
+            reject_foreign_files(path)?;
+        } else if what == Some(OfflineOperation::Restore) {
             return Err(StorageError::NotEmpty { path: path.into() });
         }
         let lock = lock(path)?;
-        refuse_unfinished(path, what)?;
+        reject_unfinished(path, what)?;
         // Read again: another process may have initialised the directory before this one got the lock.
         let header = match files::read_small(&path.join(HEADER), HEADER_BYTES_MAX)? {
             Some(bytes) => parse(path, &bytes)?,
             None => {
-                let folder = FolderId(rand::random());
-                Header { format: FORMAT, state: State::New, folder, node }
+                let dir = DataDirId(rand::random());
+                Header { format: FORMAT, state: DirState::New, dir, node }
             }
         };
         if header.node != node {
@@ -120,18 +128,18 @@ impl Folder {
             });
         }
         if let Some(what) = what {
-            what.begin(path)?;
+            what.start(path)?;
         }
-        let mut folder = Self { path: path.into(), header, _lock: lock };
-        if header.state == State::New {
-            folder.start_over()?;
+        let mut dir = Self { path: path.into(), header, _lock: lock };
+        if header.state == DirState::New {
+            dir.reset()?;
         }
-        Ok(folder)
+        Ok(dir)
     }
 
     /// Returns the directory's random id.
-    pub fn id(&self) -> FolderId {
-        self.header.folder
+    pub fn id(&self) -> DataDirId {
+        self.header.dir
     }
 
     /// Returns the id of the node that owns the directory.
@@ -146,22 +154,22 @@ impl Folder {
 
     /// Returns whether the Raft log has not been created yet.
     pub(crate) fn is_new(&self) -> bool {
-        self.header.state == State::New
+        self.header.state == DirState::New
     }
 
     /// Marks the directory as ready. From now on, a missing Raft log is an error.
     pub(crate) fn set_ready(&mut self) -> Result<(), StorageError> {
-        self.header.state = State::Ready;
+        self.header.state = DirState::Ready;
         self.write_header()
     }
 
     /// Returns whether the Raft log has an older format.
-    pub(crate) fn is_former(&self) -> bool {
+    pub(crate) fn is_legacy_format(&self) -> bool {
         self.header.format < FORMAT
     }
 
     /// Records that the Raft log has the current format.
-    pub(crate) fn set_current(&mut self) -> Result<(), StorageError> {
+    pub(crate) fn set_current_format(&mut self) -> Result<(), StorageError> {
         self.header.format = FORMAT;
         self.write_header()
     }
@@ -182,8 +190,8 @@ impl Folder {
         self.path.join(RECORDS)
     }
 
-    pub(crate) fn witness_path(&self) -> PathBuf {
-        self.path.join(WITNESS)
+    pub(crate) fn high_water_mark_path(&self) -> PathBuf {
+        self.path.join(HIGH_WATER_MARK)
     }
 
     /// Removes the snapshots and records, for a caller that can rebuild them.
@@ -191,8 +199,8 @@ impl Folder {
         self.remove([self.snapshots_path(), self.records_path()])
     }
 
-    fn start_over(&mut self) -> Result<(), StorageError> {
-        self.set_current()?;
+    fn reset(&mut self) -> Result<(), StorageError> {
+        self.set_current_format()?;
         self.remove([self.log_path(), self.wal_path(), self.snapshots_path(), self.records_path()])
     }
 
@@ -202,56 +210,59 @@ impl Folder {
                 fs::remove_dir_all(&path).map_err(StorageError::io("remove", &path))?;
             }
         }
-        files::sync_folder(&self.path)
+        files::sync_dir(&self.path)
     }
 
     fn write_header(&self) -> Result<(), StorageError> {
-        files::replace(&self.path.join(HEADER), print(&self.header).as_bytes())
+        files::replace(&self.path.join(HEADER), encode(&self.header).as_bytes())
     }
 }
 
 /// Timeout for acquiring a lock. A lock can briefly outlive its owner, because a child process also holds it between
 /// `fork` and `exec`.
-pub(crate) const LOCK_PATIENCE: Duration = Duration::from_secs(1);
+pub(crate) const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay between attempts to acquire a lock.
-pub(crate) const LOCK_PAUSE: Duration = Duration::from_millis(10);
+pub(crate) const LOCK_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 fn lock(path: &Path) -> Result<File, StorageError> {
-    let path_of_lock = path.join(LOCK);
+    let lock_path = path.join(LOCK);
     let file = OpenOptions::new()
         .create(true)
         .truncate(false)
         .write(true)
-        .open(&path_of_lock)
-        .map_err(StorageError::io("open", &path_of_lock))?;
-    let deadline = Instant::now() + LOCK_PATIENCE;
+        .open(&lock_path)
+        .map_err(StorageError::io("open", &lock_path))?;
+    let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         match file.try_lock() {
             Ok(()) => return Ok(file),
-            Err(TryLockError::WouldBlock) if Instant::now() < deadline => thread::sleep(LOCK_PAUSE),
+            Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
+                thread::sleep(LOCK_RETRY_DELAY)
+            }
             Err(TryLockError::WouldBlock) => return Err(StorageError::InUse { path: path.into() }),
             Err(TryLockError::Error(error)) => {
-                return Err(StorageError::io("lock", &path_of_lock)(error));
+                return Err(StorageError::io("lock", &lock_path)(error));
             }
         }
     }
 }
 
 /// Fails if an offline operation is unfinished. Only a recovery can be resumed, by another recovery.
-fn refuse_unfinished(path: &Path, by: Option<Undertaking>) -> Result<(), StorageError> {
-    match (Undertaking::found_in(path)?, by) {
-        (None, _) | (Some(Undertaking::Recovery), Some(Undertaking::Recovery)) => Ok(()),
+fn reject_unfinished(path: &Path, operation: Option<OfflineOperation>) -> Result<(), StorageError> {
+    match (OfflineOperation::unfinished_in(path)?, operation) {
+        (None, _) | (Some(OfflineOperation::Recovery), Some(OfflineOperation::Recovery)) => Ok(()),
         (Some(what), _) => Err(StorageError::Unfinished { path: path.into(), what }),
     }
 }
 
 /// Checks that a directory without a header holds only the leftovers of an interrupted first start and the system files
 /// of an unused volume.
-fn refuse_foreign_files(path: &Path) -> Result<(), StorageError> {
+fn reject_foreign_files(path: &Path) -> Result<(), StorageError> {
     for item in fs::read_dir(path).map_err(StorageError::io("list", path))? {
         let name = item.map_err(StorageError::io("list", path))?.file_name();
-        let is_known =
-            name.to_str().is_some_and(|name| BEFORE_HEADER.contains(&name) || is_systems(name));
+        let is_known = name
+            .to_str()
+            .is_some_and(|name| ALLOWED_WITHOUT_HEADER.contains(&name) || is_system_file(name));
         if !is_known {
             let why = format!("it has no header but contains {}", name.to_string_lossy());
             return Err(StorageError::Foreign { path: path.into(), why });
@@ -262,8 +273,8 @@ fn refuse_foreign_files(path: &Path) -> Result<(), StorageError> {
 
 /// Returns whether this is a name that a file system, desktop or platform creates in a volume by itself. Most such
 /// names start with a dot. None of our files has one, so they are left alone.
-fn is_systems(name: &str) -> bool {
-    const OTHERS: [&str; 11] = [
+fn is_system_file(name: &str) -> bool {
+    const SYSTEM_NAMES: [&str; 11] = [
         "lost+found",
         "$RECYCLE.BIN",
         "System Volume Information",
@@ -276,16 +287,16 @@ fn is_systems(name: &str) -> bool {
         "aquota.user",
         "aquota.group",
     ];
-    name.starts_with('.') || OTHERS.iter().any(|other| other.eq_ignore_ascii_case(name))
+    name.starts_with('.') || SYSTEM_NAMES.iter().any(|other| other.eq_ignore_ascii_case(name))
 }
 
-fn print(header: &Header) -> String {
+fn encode(header: &Header) -> String {
     let state = match header.state {
-        State::New => "new",
-        State::Ready => "ready",
+        DirState::New => "new",
+        DirState::Ready => "ready",
     };
-    let Header { format, folder, node, .. } = header;
-    let text = format!("{MAGIC}\nformat={format}\nstate={state}\nfolder={folder}\nnode={node}\n");
+    let Header { format, dir, node, .. } = header;
+    let text = format!("{MAGIC}\nformat={format}\nstate={state}\nfolder={dir}\nnode={node}\n");
     let crc = crc32fast::hash(text.as_bytes());
     format!("{text}crc={crc:08x}\n")
 }
@@ -302,21 +313,21 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Header, StorageError> {
     let format = field("format").and_then(|text| text.parse().ok());
     let format: u32 = format.ok_or_else(|| foreign("its header has no format version"))?;
     if format > FORMAT {
-        return Err(StorageError::Newer { path: path.into(), found: format, known: FORMAT });
+        return Err(StorageError::NewerFormat { path: path.into(), found: format, known: FORMAT });
     }
     let header = (|| {
         let state = match field("state")? {
-            "new" => State::New,
-            "ready" => State::Ready,
+            "new" => DirState::New,
+            "ready" => DirState::Ready,
             _ => return None,
         };
-        let folder = FolderId(parse_hex(field("folder")?)?);
+        let dir = DataDirId(parse_hex(field("folder")?)?);
         let node = field("node")?.parse().ok()?;
-        Some(Header { format, state, folder, node })
+        Some(Header { format, state, dir, node })
     })();
     match header {
         // The encoding is canonical, so equal text also verifies the checksum.
-        Some(header) if format >= FORMER && print(&header) == text => Ok(header),
+        Some(header) if format >= LEGACY_FORMAT && encode(&header) == text => Ok(header),
         Some(_) | None => Err(foreign("its header is damaged")),
     }
 }
@@ -336,110 +347,116 @@ fn parse_hex(text: &str) -> Option<[u8; 16]> {
 mod tests {
     use super::*;
 
-    fn ready(path: &Path) -> FolderId {
-        let mut folder = Folder::open(path, 1).unwrap();
-        folder.set_ready().unwrap();
-        folder.id()
+    fn ready(path: &Path) -> DataDirId {
+        let mut dir = DataDir::open(path, 1).unwrap();
+        dir.set_ready().unwrap();
+        dir.id()
     }
 
     #[test]
-    fn a_folder_keeps_its_id() {
+    fn data_dir_keeps_its_id() {
         let dir = tempfile::tempdir().unwrap();
         let id = ready(dir.path());
-        assert_eq!(Folder::open(dir.path(), 1).unwrap().id(), id);
+        assert_eq!(DataDir::open(dir.path(), 1).unwrap().id(), id);
     }
 
     #[test]
-    fn a_folder_is_open_in_one_process_only() {
+    fn data_dir_can_be_opened_only_once() {
         let dir = tempfile::tempdir().unwrap();
-        let first = Folder::open(dir.path(), 1).unwrap();
-        assert!(matches!(Folder::open(dir.path(), 1), Err(StorageError::InUse { .. })));
+        let first = DataDir::open(dir.path(), 1).unwrap();
+        assert!(matches!(DataDir::open(dir.path(), 1), Err(StorageError::InUse { .. })));
         drop(first);
-        Folder::open(dir.path(), 1).unwrap();
+        DataDir::open(dir.path(), 1).unwrap();
     }
 
     #[test]
-    fn a_folder_of_another_node_is_refused() {
+    fn data_dir_of_another_node_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         ready(dir.path());
-        let error = Folder::open(dir.path(), 2).unwrap_err();
+        let error = DataDir::open(dir.path(), 2).unwrap_err();
         assert!(error.to_string().contains("belongs to node 1, not to node 2"), "{error}");
     }
 
     #[test]
-    fn a_folder_of_a_newer_format_is_refused() {
+    fn data_dir_with_newer_format_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join(HEADER), "serverv2-data\nformat=7\nanything").unwrap();
-        let error = Folder::open(dir.path(), 1).unwrap_err();
+        let error = DataDir::open(dir.path(), 1).unwrap_err();
         assert!(error.to_string().contains("has format 7"), "{error}");
     }
 
     #[test]
-    fn what_a_tool_began_keeps_everybody_else_out_until_it_is_done() {
+    fn unfinished_offline_operation_blocks_opening() {
         let dir = tempfile::tempdir().unwrap();
         ready(dir.path());
-        let begun = Folder::begin(dir.path(), 1, Undertaking::Recovery).unwrap();
+        let begun = DataDir::begin_operation(dir.path(), 1, OfflineOperation::Recovery).unwrap();
         drop(begun);
-        let unfinished = |result: Result<Folder, StorageError>, what: Undertaking| matches!(result, Err(StorageError::Unfinished { what: found, .. }) if found == what);
-        assert!(unfinished(Folder::open(dir.path(), 1), Undertaking::Recovery));
-        let restore = Folder::begin(dir.path(), 1, Undertaking::Restore);
-        assert!(unfinished(restore, Undertaking::Recovery));
-        Folder::begin(dir.path(), 1, Undertaking::Recovery).unwrap().finish().unwrap();
-        Folder::open(dir.path(), 1).unwrap();
+        let unfinished = |result: Result<DataDir, StorageError>, what: OfflineOperation| matches!(result, Err(StorageError::Unfinished { what: found, .. }) if found == what);
+        assert!(unfinished(DataDir::open(dir.path(), 1), OfflineOperation::Recovery));
+        let restore = DataDir::begin_operation(dir.path(), 1, OfflineOperation::Restore);
+        assert!(unfinished(restore, OfflineOperation::Recovery));
+        DataDir::begin_operation(dir.path(), 1, OfflineOperation::Recovery)
+            .unwrap()
+            .finish()
+            .unwrap();
+        DataDir::open(dir.path(), 1).unwrap();
 
-        let restore = Folder::begin(dir.path(), 1, Undertaking::Restore);
+        let restore = DataDir::begin_operation(dir.path(), 1, OfflineOperation::Restore);
         assert!(matches!(restore, Err(StorageError::NotEmpty { .. })));
         let dir = tempfile::tempdir().unwrap();
-        Folder::begin(dir.path(), 7, Undertaking::Restore).unwrap();
-        for what in [Undertaking::Restore, Undertaking::Recovery] {
-            assert!(unfinished(Folder::begin(dir.path(), 7, what), Undertaking::Restore));
+        DataDir::begin_operation(dir.path(), 7, OfflineOperation::Restore).unwrap();
+        for what in [OfflineOperation::Restore, OfflineOperation::Recovery] {
+            assert!(unfinished(
+                DataDir::begin_operation(dir.path(), 7, what),
+                OfflineOperation::Restore
+            ));
         }
-        assert!(unfinished(Folder::open(dir.path(), 7), Undertaking::Restore));
-        assert_eq!(Folder::owner(dir.path()).unwrap(), Some(7));
+        assert!(unfinished(DataDir::open(dir.path(), 7), OfflineOperation::Restore));
+        assert_eq!(DataDir::owner(dir.path()).unwrap(), Some(7));
     }
 
     #[test]
-    fn someone_elses_folder_is_refused_and_left_alone() {
+    fn foreign_dir_is_rejected_and_left_unchanged() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("letters.txt"), "dear diary").unwrap();
-        let error = Folder::open(dir.path(), 1).unwrap_err();
+        let error = DataDir::open(dir.path(), 1).unwrap_err();
         assert!(error.to_string().contains("letters.txt"), "{error}");
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     }
 
     #[test]
-    fn what_a_new_volume_holds_does_not_make_it_somebodys() {
-        for what in [None, Some(Undertaking::Restore)] {
+    fn system_files_of_new_volume_are_ignored() {
+        for what in [None, Some(OfflineOperation::Restore)] {
             let dir = tempfile::tempdir().unwrap();
             let own = ["lost+found", ".snapshot", "..data", "$Recycle.Bin", ".DS_Store"];
             own.iter().for_each(|name| fs::create_dir(dir.path().join(name)).unwrap());
-            Folder::open_to(dir.path(), 1, what).unwrap();
+            DataDir::open_for(dir.path(), 1, what).unwrap();
             assert!(own.iter().all(|name| dir.path().join(name).is_dir()));
         }
         // The remains of a data directory without its header are not treated as a new one.
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("lost+found")).unwrap();
         fs::create_dir(dir.path().join(LOG)).unwrap();
-        assert!(matches!(Folder::open(dir.path(), 1), Err(StorageError::Foreign { .. })));
+        assert!(matches!(DataDir::open(dir.path(), 1), Err(StorageError::Foreign { .. })));
     }
 
     #[test]
-    fn every_cut_or_changed_header_is_refused() {
+    fn truncated_or_modified_header_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         ready(dir.path());
         let path = dir.path().join(HEADER);
         let whole = fs::read(&path).unwrap();
         for length in 0..whole.len() {
             fs::write(&path, &whole[..length]).unwrap();
-            assert!(Folder::open(dir.path(), 1).is_err(), "truncated to {length}");
+            assert!(DataDir::open(dir.path(), 1).is_err(), "truncated to {length}");
         }
         for at in 0..whole.len() {
             let mut changed = whole.clone();
             changed[at] ^= 1;
             fs::write(&path, &changed).unwrap();
-            assert!(Folder::open(dir.path(), 1).is_err(), "changed at {at}");
+            assert!(DataDir::open(dir.path(), 1).is_err(), "changed at {at}");
         }
         fs::write(&path, &whole).unwrap();
-        Folder::open(dir.path(), 1).unwrap();
+        DataDir::open(dir.path(), 1).unwrap();
     }
 }

@@ -30,9 +30,9 @@ pub struct HistogramCounts {
 
 /// A histogram of durations, in microseconds.
 #[derive(Debug, Default)]
-pub struct Durations(Histogram<{ BOUNDS_US.len() }>);
+pub struct DurationHistogram(Histogram<{ BOUNDS_US.len() }>);
 
-impl Durations {
+impl DurationHistogram {
     /// Records a duration.
     pub fn add(&self, duration: Duration) {
         let us = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
@@ -47,9 +47,9 @@ impl Durations {
 
 /// A histogram of entry sizes, in bytes.
 #[derive(Debug, Default)]
-pub struct Sizes(Histogram<{ BOUNDS_BYTES.len() }>);
+pub struct SizeHistogram(Histogram<{ BOUNDS_BYTES.len() }>);
 
-impl Sizes {
+impl SizeHistogram {
     /// Records a size.
     pub fn add(&self, bytes: usize) {
         self.0.add(&BOUNDS_BYTES, bytes as u64);
@@ -101,8 +101,8 @@ mod tests {
     }
 
     #[test]
-    fn a_duration_lies_in_the_first_bucket_that_holds_it() {
-        let durations = Durations::default();
+    fn duration_is_counted_in_first_bucket_that_fits() {
+        let durations = DurationHistogram::default();
         for us in [0, 100, 101, 5_000_000, 5_000_001] {
             durations.add(Duration::from_micros(us));
         }
@@ -112,8 +112,8 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_of_each_class_lies_in_a_bucket_of_its_own() {
-        let sizes = Sizes::default();
+    fn each_entry_size_class_has_its_own_bucket() {
+        let sizes = SizeHistogram::default();
         for bytes in [200, 24 * 1024, 256 * 1024, 256 * 1024 + 1] {
             sizes.add(bytes);
         }

@@ -1,6 +1,6 @@
 //! All keys and table names of both databases. No other file defines any.
 //!
-//! The Raft log's keys are those of format 1 ([`crate::former`]), which has one table per [`SEGMENT_ENTRIES`] indexes.
+//! The Raft log's keys are those of format 1 ([`crate::legacy`]), which has one table per [`SEGMENT_ENTRIES`] indexes.
 
 /// Number of indexes per table of the Raft log.
 pub(crate) const SEGMENT_ENTRIES: u64 = 8192;
@@ -8,7 +8,7 @@ pub(crate) const SEGMENT_ENTRIES: u64 = 8192;
 /// The metadata table, for everything that is not a log entry.
 pub(crate) const META: &str = "meta";
 /// Key of the id of the data directory in which this database was created.
-pub(crate) const FOLDER: &str = "folder";
+pub(crate) const DIR: &str = "folder";
 /// Key of the Raft log's tail record.
 pub(crate) const TAIL: &str = "tail";
 

@@ -15,44 +15,45 @@ use std::path::Path;
 use crate::error::StorageError;
 use crate::files;
 
-const TABLE: &str = "snap.";
-const UNFINISHED: &str = ".generating";
+const PAGE_TABLE_PREFIX: &str = "snap.";
+const UNFINISHED_SUFFIX: &str = ".generating";
 /// Name of the temporary file for a copy. sled must not mistake it for a page table.
-const COPY: &str = "table.tmp";
+const TEMP_FILE: &str = "table.tmp";
 /// Size of a page table's trailer: its length (u64) and its checksum (u32).
 const TRAILER_BYTES: usize = 12;
 
 /// Gives complete page tables their final name, and removes incomplete ones. The database must not be open.
-pub(crate) fn clear(folder: &Path) -> Result<(), StorageError> {
-    let items = match fs::read_dir(folder) {
+pub(crate) fn clear(dir: &Path) -> Result<(), StorageError> {
+    let items = match fs::read_dir(dir) {
         Ok(items) => items,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(StorageError::io("list", folder)(error)),
+        Err(error) => return Err(StorageError::io("list", dir)(error)),
     };
     for item in items {
-        let path = item.map_err(StorageError::io("list", folder))?.path();
+        let path = item.map_err(StorageError::io("list", dir))?.path();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        let Some(name) = name.strip_suffix(UNFINISHED).filter(|name| name.starts_with(TABLE))
+        let Some(name) =
+            name.strip_suffix(UNFINISHED_SUFFIX).filter(|name| name.starts_with(PAGE_TABLE_PREFIX))
         else {
             continue;
         };
         let bytes = fs::read(&path).map_err(StorageError::io("read", &path))?;
-        let named = folder.join(name);
-        let is_finished = is_whole(&bytes) && !named.exists();
+        let final_path = dir.join(name);
+        let is_finished = is_complete(&bytes) && !final_path.exists();
         if is_finished {
             // Copy instead of renaming, because the file's sync may have failed, and a second sync would not report
             // that. The file cannot just be removed: an earlier version may have continued from it, so the previous
             // page table may be too old.
-            files::replace_by(&folder.join(COPY), &named, &bytes)?;
+            files::replace_via(&dir.join(TEMP_FILE), &final_path, &bytes)?;
         }
         fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;
-        files::sync_folder(folder)?;
+        files::sync_dir(dir)?;
         tracing::warn!(file = %path.display(), is_finished, "cleaned up an unfinished sled page table");
     }
     Ok(())
 }
 
-fn is_whole(bytes: &[u8]) -> bool {
+fn is_complete(bytes: &[u8]) -> bool {
     let Some(length) = bytes.len().checked_sub(TRAILER_BYTES).filter(|length| *length > 0) else {
         return false;
     };
@@ -65,11 +66,11 @@ mod tests {
 
     use super::*;
     use crate::database::Database;
-    use crate::table::Of;
+    use crate::table::DatabaseKind;
 
     /// Opens the database, adds a key, and returns the number of keys that it had before.
-    fn opened(folder: &Path) -> Result<usize, StorageError> {
-        let db = Database::open(folder, Of::Log)?;
+    fn open_and_insert(dir: &Path) -> Result<usize, StorageError> {
+        let db = Database::open(dir, DatabaseKind::Log)?;
         let table = db.table("t")?;
         let count = table.iter().count();
         table.insert(count.to_be_bytes(), &b"value"[..])?;
@@ -78,51 +79,59 @@ mod tests {
     }
 
     /// Returns the path of the newest page table.
-    fn newest(folder: &Path) -> PathBuf {
-        let items = fs::read_dir(folder).unwrap().map(|item| item.unwrap().path());
+    fn newest(dir: &Path) -> PathBuf {
+        let items = fs::read_dir(dir).unwrap().map(|item| item.unwrap().path());
         items
-            .filter(|path| path.file_name().unwrap().to_str().unwrap().starts_with(TABLE))
+            .filter(|path| {
+                path.file_name().unwrap().to_str().unwrap().starts_with(PAGE_TABLE_PREFIX)
+            })
             .max()
             .unwrap()
     }
 
-    fn unfinished(table: &Path, further: u64) -> PathBuf {
+    fn unfinished(table: &Path, offset: u64) -> PathBuf {
         let position = table.extension().unwrap().to_str().unwrap();
-        let position = u64::from_str_radix(position, 16).unwrap() + further;
-        table.with_file_name(format!("{TABLE}{position:016X}{UNFINISHED}"))
+        let position = u64::from_str_radix(position, 16).unwrap() + offset;
+        table.with_file_name(format!("{PAGE_TABLE_PREFIX}{position:016X}{UNFINISHED_SUFFIX}"))
     }
 
     #[test]
-    fn a_table_that_was_being_written_costs_nothing_whatever_is_there_of_it() {
+    fn partially_written_page_table_loses_no_data() {
         let dir = tempfile::tempdir().unwrap();
         // sled writes a page table only when it opens a non-empty database.
-        assert_eq!((opened(dir.path()).unwrap(), opened(dir.path()).unwrap()), (0, 1));
+        assert_eq!(
+            (open_and_insert(dir.path()).unwrap(), open_and_insert(dir.path()).unwrap()),
+            (0, 1)
+        );
         let mut count = 2;
         let whole = fs::read(newest(dir.path())).unwrap();
         let longer = [&whole[..], b"of an earlier try"].concat();
         let lengths = [0, 1, TRAILER_BYTES, TRAILER_BYTES + 1, whole.len() / 2, whole.len() - 1];
         for left in lengths.map(|length| &whole[..length]).into_iter().chain([&longer[..]]) {
-            for further in [0, 1, 1 << 40] {
-                fs::write(unfinished(&newest(dir.path()), further), left).unwrap();
-                assert_eq!(opened(dir.path()).unwrap(), count, "{} bytes", left.len());
+            for offset in [0, 1, 1 << 40] {
+                fs::write(unfinished(&newest(dir.path()), offset), left).unwrap();
+                assert_eq!(open_and_insert(dir.path()).unwrap(), count, "{} bytes", left.len());
                 count += 1;
             }
         }
     }
 
     #[test]
-    fn a_whole_table_without_its_name_gets_it_and_one_that_is_damaged_is_refused() {
+    fn complete_page_table_is_renamed_and_corrupt_one_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!((opened(dir.path()).unwrap(), opened(dir.path()).unwrap()), (0, 1));
+        assert_eq!(
+            (open_and_insert(dir.path()).unwrap(), open_and_insert(dir.path()).unwrap()),
+            (0, 1)
+        );
         let table = newest(dir.path());
         fs::rename(&table, unfinished(&table, 0)).unwrap();
         clear(dir.path()).unwrap();
         assert_eq!(newest(dir.path()), table);
-        assert_eq!(opened(dir.path()).unwrap(), 2);
+        assert_eq!(open_and_insert(dir.path()).unwrap(), 2);
 
         let table = newest(dir.path());
         let whole = fs::read(&table).unwrap();
         fs::write(&table, &whole[..whole.len() - 1]).unwrap();
-        assert!(matches!(opened(dir.path()), Err(StorageError::Corrupt(_))));
+        assert!(matches!(open_and_insert(dir.path()), Err(StorageError::Corrupt(_))));
     }
 }

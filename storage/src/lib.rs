@@ -8,7 +8,7 @@
 //! * Votes, appends, truncations and purges reach the disk in the order in which they were requested: one writer thread
 //!   drains one queue (`durable.rs`).
 //! * A data directory is bound to one node and records its format. One of another node or of an unsupported format is
-//!   rejected with an explanation ([`Folder`]).
+//!   rejected with an explanation ([`DataDir`]).
 //! * Corruption is detected by checksums and reported. Corrupt data is never returned, nor is the remainder after a
 //!   partial loss (`wal.rs`, `witness.rs`, `records.rs`). One case cannot be detected: a disk that confirms a sync,
 //!   then loses both the end of the Raft log and the last second's update of the high-water mark.
@@ -31,36 +31,38 @@
 //!
 //! This is format 2. In format 1 the Raft log was a sled database in `log/`. The first start migrates it (`former.rs`).
 
+mod chunks;
 mod database;
 mod durable;
 mod error;
 mod files;
-mod former;
 #[cfg(test)]
 mod fuzz;
 mod header;
+mod high_water_mark;
 mod histogram;
 mod keys;
 mod leftovers;
+mod legacy;
 mod log_cache;
 mod log_store;
-mod pieces;
+mod offline_operation;
 mod records;
 mod snapshot_file;
 mod snapshot_store;
 mod table;
-mod undertaking;
 mod values;
 mod wal;
-mod witness;
 
-pub use durable::Done;
+pub use durable::WriteCallback;
 pub use error::StorageError;
 pub use header::FORMAT as DATA_DIR_FORMAT;
-pub use header::{Folder, FolderId};
-pub use histogram::{Durations, HistogramCounts, Sizes};
-pub use log_store::{LogStore, Purged, Record};
-pub use records::{Base, Change, Filling, KeyValue, RECORD_KEY_MAX, RecordStore, RecordStream};
+pub use header::{DataDir, DataDirId};
+pub use histogram::{DurationHistogram, HistogramCounts, SizeHistogram};
+pub use log_store::{LogStore, PurgedPosition, Record};
+pub use offline_operation::OfflineOperation;
+pub use records::{
+    GenerationWriter, KeyValue, RECORD_KEY_MAX, RecordBase, RecordChange, RecordStore, RecordStream,
+};
 pub use snapshot_file::{SnapshotFile, SnapshotReader};
 pub use snapshot_store::SnapshotStore;
-pub use undertaking::Undertaking;

@@ -12,29 +12,36 @@ pub(crate) const CACHE_ENTRIES_MAX: usize = 100_000;
 pub(crate) const CACHE_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Distinguishes an entry from another that reuses its index after a truncation.
-pub(crate) type Stamp = u64;
+pub(crate) type EntryStamp = u64;
 
-struct Cached<R> {
+struct CachedEntry<R> {
     record: R,
-    stamp: Stamp,
+    stamp: EntryStamp,
     /// Encoded size, set once the entry is durable.
     durable_bytes: Option<usize>,
 }
 
 /// A contiguous run of entries that ends with the last entry of the log.
-pub(crate) struct Cache<R> {
-    entries: VecDeque<Cached<R>>,
+pub(crate) struct LogCache<R> {
+    entries: VecDeque<CachedEntry<R>>,
     first: u64,
     bytes: usize,
-    stamps: Stamp,
+    last_stamp: EntryStamp,
     entries_max: usize,
     bytes_max: usize,
 }
 
-impl<R: Clone> Cache<R> {
+impl<R: Clone> LogCache<R> {
     /// Creates an empty cache for a log whose next index is `next`.
     pub(crate) fn new(next: u64, entries_max: usize, bytes_max: usize) -> Self {
-        Self { entries: VecDeque::new(), first: next, bytes: 0, stamps: 0, entries_max, bytes_max }
+        Self {
+            entries: VecDeque::new(),
+            first: next,
+            bytes: 0,
+            last_stamp: 0,
+            entries_max,
+            bytes_max,
+        }
     }
 
     /// Returns the range of cached indexes.
@@ -43,14 +50,14 @@ impl<R: Clone> Cache<R> {
     }
 
     /// Adds an entry that is not yet durable. Its index must follow the last one.
-    pub(crate) fn push(&mut self, index: u64, record: R) -> Stamp {
+    pub(crate) fn push(&mut self, index: u64, record: R) -> EntryStamp {
         if self.entries.is_empty() {
             self.first = index;
         }
         debug_assert_eq!(index, self.range().end, "the log has no gaps");
-        self.stamps += 1;
-        self.entries.push_back(Cached { record, stamp: self.stamps, durable_bytes: None });
-        self.stamps
+        self.last_stamp += 1;
+        self.entries.push_back(CachedEntry { record, stamp: self.last_stamp, durable_bytes: None });
+        self.last_stamp
     }
 
     /// Prepends a durable entry. Returns false if the cache is full.
@@ -60,12 +67,12 @@ impl<R: Clone> Cache<R> {
         }
         self.first = index;
         self.bytes += bytes;
-        self.entries.push_front(Cached { record, stamp: 0, durable_bytes: Some(bytes) });
+        self.entries.push_front(CachedEntry { record, stamp: 0, durable_bytes: Some(bytes) });
         true
     }
 
     /// Marks an entry as durable, unless another entry has replaced it.
-    pub(crate) fn set_durable(&mut self, index: u64, stamp: Stamp, bytes: usize) {
+    pub(crate) fn set_durable(&mut self, index: u64, stamp: EntryStamp, bytes: usize) {
         let Some(at) = index.checked_sub(self.first) else { return };
         let Some(cached) = self.entries.get_mut(at as usize) else { return };
         if cached.stamp == stamp && cached.durable_bytes.is_none() {
@@ -118,13 +125,13 @@ impl<R: Clone> Cache<R> {
 mod tests {
     use super::*;
 
-    fn here(cache: &Cache<u64>) -> Vec<u64> {
+    fn here(cache: &LogCache<u64>) -> Vec<u64> {
         cache.read(0..u64::MAX).map(|(record, _)| *record).collect()
     }
 
     #[test]
-    fn only_durable_entries_are_forgotten() {
-        let mut cache = Cache::new(5, 2, 1000);
+    fn only_durable_entries_are_evicted() {
+        let mut cache = LogCache::new(5, 2, 1000);
         let stamps: Vec<_> = (5..10).map(|index| cache.push(index, index)).collect();
         cache.evict();
         assert_eq!(here(&cache), [5, 6, 7, 8, 9]);
@@ -138,8 +145,8 @@ mod tests {
     }
 
     #[test]
-    fn bytes_are_bounded_too() {
-        let mut cache = Cache::new(0, 100, 25);
+    fn eviction_enforces_byte_limit() {
+        let mut cache = LogCache::new(0, 100, 25);
         for index in 0..4 {
             let stamp = cache.push(index, index);
             cache.set_durable(index, stamp, 10);
@@ -149,8 +156,8 @@ mod tests {
     }
 
     #[test]
-    fn a_late_commit_of_a_truncated_entry_does_not_mark_its_successor() {
-        let mut cache = Cache::new(3, 0, 0);
+    fn late_commit_of_truncated_entry_does_not_mark_its_replacement() {
+        let mut cache = LogCache::new(3, 0, 0);
         let old = cache.push(3, 30);
         cache.truncate_from(3);
         let new = cache.push(3, 31);
@@ -163,8 +170,8 @@ mod tests {
     }
 
     #[test]
-    fn ranges_outside_are_empty_not_wrong() {
-        let mut cache = Cache::new(5, 10, 1000);
+    fn uncached_ranges_are_empty() {
+        let mut cache = LogCache::new(5, 10, 1000);
         for index in 5..8 {
             cache.push(index, index);
         }

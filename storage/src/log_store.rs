@@ -11,13 +11,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::durable::{Disk, Done, Durable};
+use crate::durable::{DurableWriter, WriteBackend, WriteCallback};
 use crate::error::StorageError;
-use crate::former;
-use crate::header::Folder;
-use crate::histogram::{Durations, Sizes};
-use crate::log_cache::{CACHE_BYTES_MAX, CACHE_ENTRIES_MAX, Cache, Stamp};
-use crate::wal::{self, Places, Reader, Wal};
+use crate::header::DataDir;
+use crate::histogram::{DurationHistogram, SizeHistogram};
+use crate::legacy;
+use crate::log_cache::{CACHE_BYTES_MAX, CACHE_ENTRIES_MAX, EntryStamp, LogCache};
+use crate::wal::{self, EntryLocations, Wal, WalReader};
 
 /// A Raft log entry, which this crate only encodes and decodes.
 pub trait Record: Clone + Send + Sync + Sized + 'static {
@@ -33,65 +33,65 @@ pub trait Record: Clone + Send + Sync + Sized + 'static {
 
 /// The position up to which the log has been purged.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Purged {
+pub struct PurgedPosition {
     /// The last purged index.
     pub index: u64,
     /// The caller's metadata for that entry.
-    pub about: Vec<u8>,
+    pub meta: Vec<u8>,
 }
 
-struct State<R> {
+struct LogState<R> {
     vote: Option<Vec<u8>>,
     committed: Option<Vec<u8>>,
-    purged: Option<Purged>,
+    purged: Option<PurgedPosition>,
     /// The readable indexes.
     range: Range<u64>,
-    cache: Cache<R>,
+    cache: LogCache<R>,
 }
 
 enum Write<R> {
     Vote(Vec<u8>),
-    Append(Vec<(Stamp, R)>),
+    Append(Vec<(EntryStamp, R)>),
     TruncateFrom(u64),
-    Purge(Purged),
+    Purge(PurgedPosition),
     Committed(Vec<u8>),
 }
 
 /// An open Raft log. There is one per data directory, shared by reference.
 pub struct LogStore<R> {
-    state: Arc<Mutex<State<R>>>,
+    state: Arc<Mutex<LogState<R>>>,
     // Held while a change is applied in memory and queued, so that the order on disk matches the order in memory. It is
     // separate from the lock of `state`, which the writer needs in order to drain the queue.
-    order: Mutex<()>,
-    reader: Arc<Reader>,
-    syncs: Arc<Durations>,
-    sizes: Arc<Sizes>,
+    write_order: Mutex<()>,
+    reader: Arc<WalReader>,
+    syncs: Arc<DurationHistogram>,
+    sizes: Arc<SizeHistogram>,
     boots: u64,
     // Must be the last field: dropping it commits the queued writes.
-    durable: Durable<Write<R>>,
+    durable: DurableWriter<Write<R>>,
 }
 
 impl<R: Record> LogStore<R> {
     /// Opens and verifies a data directory's Raft log, and durably increments its boot count.
-    pub fn open(folder: &mut Folder) -> Result<Self, StorageError> {
-        Self::open_after(folder, 0)
+    pub fn open(dir: &mut DataDir) -> Result<Self, StorageError> {
+        Self::open_after(dir, 0)
     }
 
     /// Like [`Self::open`], for a directory that replaces one whose boot count was `boots`.
-    pub fn open_after(folder: &mut Folder, boots: u64) -> Result<Self, StorageError> {
-        Self::open_with(folder, boots, CACHE_ENTRIES_MAX, CACHE_BYTES_MAX)
+    pub fn open_after(dir: &mut DataDir, boots: u64) -> Result<Self, StorageError> {
+        Self::open_with(dir, boots, CACHE_ENTRIES_MAX, CACHE_BYTES_MAX)
     }
 
     fn open_with(
-        folder: &mut Folder,
+        dir: &mut DataDir,
         boots: u64,
         cache_entries_max: usize,
         cache_bytes_max: usize,
     ) -> Result<Self, StorageError> {
-        let mut wal = open_wal(folder)?;
+        let mut wal = open_wal(dir)?;
         let reader = Arc::clone(wal.reader());
         let range = reader.range();
-        let mut cache = Cache::new(range.end, cache_entries_max, cache_bytes_max);
+        let mut cache = LogCache::new(range.end, cache_entries_max, cache_bytes_max);
         for index in range.clone().rev() {
             let bytes = reader.entry(index)?;
             if !cache.push_older(index, decode(index, &bytes)?, bytes.len()) {
@@ -99,21 +99,21 @@ impl<R: Record> LogStore<R> {
             }
         }
         let boots = wal.state().boots.max(boots) + 1;
-        wal.opened(boots)?;
+        wal.record_boot(boots)?;
         wal.sync()?;
-        wal.sync_witness()?;
-        if folder.is_new() {
-            folder.set_ready()?;
+        wal.sync_high_water_mark()?;
+        if dir.is_new() {
+            dir.set_ready()?;
         }
-        let wal::State { vote, committed, purged, .. } = wal.state().clone();
-        let state = State { vote, committed, purged, range, cache };
+        let wal::WalState { vote, committed, purged, .. } = wal.state().clone();
+        let state = LogState { vote, committed, purged, range, cache };
         let state = Arc::new(Mutex::new(state));
-        let sizes = Arc::<Sizes>::default();
-        let (shared, counted) = (Arc::clone(&state), Arc::clone(&sizes));
+        let sizes = Arc::<SizeHistogram>::default();
+        let (shared, writer_sizes) = (Arc::clone(&state), Arc::clone(&sizes));
         let syncs = Arc::clone(wal.syncs());
-        let writer = LogWriter { wal, state: shared, sizes: counted };
-        let (order, durable) = (Mutex::new(()), Durable::start(writer)?);
-        Ok(Self { state, order, reader, syncs, sizes, boots, durable })
+        let writer = LogWriter { wal, state: shared, sizes: writer_sizes };
+        let (write_order, durable) = (Mutex::new(()), DurableWriter::start(writer)?);
+        Ok(Self { state, write_order, reader, syncs, sizes, boots, durable })
     }
 
     /// Returns the number of times that this directory has been opened, including this one.
@@ -122,12 +122,12 @@ impl<R: Record> LogStore<R> {
     }
 
     /// Returns the histogram of this process's sync durations, one per commit of the writer.
-    pub fn syncs(&self) -> &Arc<Durations> {
+    pub fn syncs(&self) -> &Arc<DurationHistogram> {
         &self.syncs
     }
 
     /// Returns the histogram of the encoded sizes of the entries that this process has made durable.
-    pub fn sizes(&self) -> &Arc<Sizes> {
+    pub fn sizes(&self) -> &Arc<SizeHistogram> {
         &self.sizes
     }
 
@@ -142,7 +142,7 @@ impl<R: Record> LogStore<R> {
     }
 
     /// Saves a vote. `done` is called once it is durable.
-    pub fn save_vote(&self, vote: Vec<u8>, done: Done) -> Result<(), StorageError> {
+    pub fn save_vote(&self, vote: Vec<u8>, done: WriteCallback) -> Result<(), StorageError> {
         self.durable.push(Write::Vote(vote), Some(done))
     }
 
@@ -158,7 +158,7 @@ impl<R: Record> LogStore<R> {
     }
 
     /// Returns the position up to which the log has been purged.
-    pub fn purged(&self) -> Option<Purged> {
+    pub fn purged(&self) -> Option<PurgedPosition> {
         self.state.lock().purged.clone()
     }
 
@@ -168,8 +168,8 @@ impl<R: Record> LogStore<R> {
     }
 
     /// Appends consecutive entries. They are readable when this returns, and `done` is called once they are durable.
-    pub fn append(&self, records: Vec<R>, done: Done) -> Result<(), StorageError> {
-        let _order = self.order.lock();
+    pub fn append(&self, records: Vec<R>, done: WriteCallback) -> Result<(), StorageError> {
+        let _order = self.write_order.lock();
         let mut state = self.state.lock();
         let mut stamped = Vec::with_capacity(records.len());
         for record in records {
@@ -193,7 +193,7 @@ impl<R: Record> LogStore<R> {
 
     /// Removes the entries from this index onwards.
     pub fn truncate_from(&self, index: u64) -> Result<(), StorageError> {
-        let _order = self.order.lock();
+        let _order = self.write_order.lock();
         let mut state = self.state.lock();
         state.cache.truncate_from(index);
         state.range.end = state.range.end.min(index.max(state.range.start));
@@ -202,8 +202,8 @@ impl<R: Record> LogStore<R> {
     }
 
     /// Removes the entries up to and including a position, which may be beyond the last entry.
-    pub fn purge(&self, purged: Purged) -> Result<(), StorageError> {
-        let _order = self.order.lock();
+    pub fn purge(&self, purged: PurgedPosition) -> Result<(), StorageError> {
+        let _order = self.write_order.lock();
         let mut state = self.state.lock();
         if state.purged.as_ref().is_some_and(|before| before.index >= purged.index) {
             return Ok(());
@@ -238,7 +238,7 @@ impl<R: Record> LogStore<R> {
                 // Purged, truncated or replaced while it was being read.
                 Err(_) if index < self.range().start => continue,
                 Err(_) if index >= self.range().end => return Ok(found),
-                Err(_) => self.read_again(index)?,
+                Err(_) => self.retry_read(index)?,
             };
             bytes_read += bytes;
             if bytes_read > bytes_max && !found.is_empty() {
@@ -262,7 +262,7 @@ impl<R: Record> LogStore<R> {
     }
 
     /// Retries a failed read, because another entry may have replaced the one that could not be read.
-    fn read_again(&self, index: u64) -> Result<(R, usize), StorageError> {
+    fn retry_read(&self, index: u64) -> Result<(R, usize), StorageError> {
         let state = self.state.lock();
         let cached = state.cache.read(index..index + 1).next();
         if let Some((record, bytes)) = cached {
@@ -274,27 +274,27 @@ impl<R: Record> LogStore<R> {
 }
 
 /// Opens or creates a data directory's WAL, first migrating an older format.
-fn open_wal(folder: &mut Folder) -> Result<Wal, StorageError> {
-    if folder.is_new() {
-        return Wal::create(folder, wal::State::default(), Places::default());
+fn open_wal(dir: &mut DataDir) -> Result<Wal, StorageError> {
+    if dir.is_new() {
+        return Wal::create(dir, wal::WalState::default(), EntryLocations::default());
     }
-    former::migrate(folder)?;
-    Wal::open(folder)
+    legacy::migrate(dir)?;
+    Wal::open(dir)
 }
 
 /// The writer thread's state.
 struct LogWriter<R> {
     wal: Wal,
-    state: Arc<Mutex<State<R>>>,
-    sizes: Arc<Sizes>,
+    state: Arc<Mutex<LogState<R>>>,
+    sizes: Arc<SizeHistogram>,
 }
 
-impl<R: Record> Disk for LogWriter<R> {
+impl<R: Record> WriteBackend for LogWriter<R> {
     type Write = Write<R>;
 
     fn commit(&mut self, writes: Vec<Write<R>>) -> Result<(), StorageError> {
-        let (mut vote, mut purges) = (None, false);
-        let mut appended: Vec<(u64, Stamp, usize)> = Vec::new();
+        let (mut vote, mut has_purged) = (None, false);
+        let mut appended: Vec<(u64, EntryStamp, usize)> = Vec::new();
         for write in writes {
             match write {
                 Write::Vote(bytes) => {
@@ -311,13 +311,13 @@ impl<R: Record> Disk for LogWriter<R> {
                 Write::TruncateFrom(index) => self.wal.truncate_from(index)?,
                 Write::Purge(purged) => {
                     self.wal.purge(&purged)?;
-                    purges = true;
+                    has_purged = true;
                 }
                 Write::Committed(bytes) => self.wal.committed(&bytes)?,
             }
         }
         self.wal.sync()?;
-        if purges {
+        if has_purged {
             self.wal.drop_purged()?;
         }
         let mut state = self.state.lock();
@@ -334,7 +334,7 @@ impl<R: Record> Disk for LogWriter<R> {
 
     fn close(&mut self) {
         // Best effort: a crash skips this too, but a current high-water mark detects more data loss.
-        if let Err(error) = self.wal.sync_witness() {
+        if let Err(error) = self.wal.sync_high_water_mark() {
             tracing::warn!(%error, "failed to sync the Raft log's high-water mark");
         }
     }

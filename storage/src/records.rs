@@ -2,14 +2,14 @@
 //!
 //! sled has no point-in-time snapshots, so the table on disk (the *base*) always holds the state at one position, and
 //! the caller keeps later changes in memory. The base advances by writing all changes up to a later position
-//! ([`Base::redo`]). The caller keeps those changes in its own file until that is done, and repeats it after a crash,
+//! ([`RecordBase::redo`]). The caller keeps those changes in its own file until that is done, and repeats it after a crash,
 //! which is safe because changes are idempotent.
 //!
 //! A base can be streamed consistently while it advances ([`RecordStream`]): old values that have not been read yet are
 //! saved before they are overwritten. There is one stream at a time, and it is cancelled if it would have to save too
 //! much.
 //!
-//! A base received from elsewhere is written to a new *generation* ([`Filling`]) alongside the active one. The caller
+//! A base received from elsewhere is written to a new *generation* ([`GenerationWriter`]) alongside the active one. The caller
 //! names the active generation when it opens the store, and all others are dropped as leftovers.
 //!
 //! sled recovers what it can and does not report what it lost. A checksum of all records is therefore stored with the
@@ -21,38 +21,38 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
-mod adding_up;
+mod checksum;
 mod progress;
 mod stream;
 
 pub use stream::RecordStream;
 
-use self::progress::{Progress, Sum};
-use self::stream::Streaming;
+use self::progress::{Progress, RecordsChecksum};
+use self::stream::StreamState;
+use crate::chunks::{self, JoinResult};
 use crate::database::Database;
 use crate::error::StorageError;
-use crate::header::Folder;
+use crate::header::DataDir;
 use crate::keys;
-use crate::pieces::{self, Joined};
-use crate::table::{self, Of, Table};
+use crate::table::{self, DatabaseKind, Table};
 
 /// Maximum length of a record's key, in bytes. The minimum is 1.
 pub const RECORD_KEY_MAX: usize = 64;
 /// Bytes to write between syncs. This keeps each sync short, because the Raft log's syncs wait behind it.
 const SYNC_BYTES: usize = 1024 * 1024;
 /// Bytes of changes to write while holding the lock that blocks consistent reads.
-const STRETCH_BYTES: usize = 32 * 1024;
+const WRITE_BATCH_BYTES: usize = 32 * 1024;
 
 /// A key and its value.
 pub type KeyValue = (Vec<u8>, Vec<u8>);
 
 /// A key and its new value, or `None` to remove it.
-pub type Change<'a> = (&'a [u8], Option<&'a [u8]>);
+pub type RecordChange<'a> = (&'a [u8], Option<&'a [u8]>);
 
 /// The records of a data directory.
 pub struct RecordStore {
     shared: Arc<Shared>,
-    valid: Mutex<Base>,
+    active: Mutex<RecordBase>,
 }
 
 struct Shared {
@@ -64,76 +64,83 @@ struct Shared {
 
 /// The records of one generation. Clones share them.
 #[derive(Clone)]
-pub struct Base {
+pub struct RecordBase {
     shared: Arc<Shared>,
     table: Table,
     generation: u64,
     progress: Arc<Mutex<Progress>>,
-    streaming: Arc<Mutex<Streaming>>,
+    streaming: Arc<Mutex<StreamState>>,
 }
 
 impl RecordStore {
     /// Opens a data directory's records with `generation` as the active one, and drops all others. A generation that
     /// was never filled is empty and at position 0.
-    pub fn open(folder: &Folder, generation: u64) -> Result<Self, StorageError> {
-        let path = folder.records_path();
-        let is_new = !Database::is_at(&path);
-        let db = Database::open(&path, Of::Records)?;
-        db.refuse_blobs()?;
+    pub fn open(dir: &DataDir, generation: u64) -> Result<Self, StorageError> {
+        let path = dir.records_path();
+        let is_new = !Database::exists_at(&path);
+        let db = Database::open(&path, DatabaseKind::Records)?;
+        db.ensure_no_blobs()?;
         let meta = db.table(keys::META)?;
         if is_new {
-            meta.insert(keys::FOLDER, &folder.id().0)?;
+            meta.insert(keys::DIR, &dir.id().0)?;
             db.sync()?;
-            db.sync_names(folder)?;
-        } else if meta.get(keys::FOLDER)?.as_deref() != Some(&folder.id().0[..]) {
+            db.sync_dir_entries(dir)?;
+        } else if meta.get(keys::DIR)?.as_deref() != Some(&dir.id().0[..]) {
             let path = path.display();
             return Err(StorageError::Corrupt(format!(
                 "{path} is truncated or belongs to another data directory"
             )));
         }
         let shared = Arc::new(Shared { db, meta, filling: AtomicBool::new(false) });
-        let valid = Base::open(&shared, generation)?;
-        valid.verify().map_err(|error| error.in_database(&path))?;
-        let valid = Mutex::new(valid);
-        let store = Self { shared, valid };
-        store.drop_others()?;
+        let active = RecordBase::open(&shared, generation)?;
+        active.verify().map_err(|error| error.in_database(&path))?;
+        let active = Mutex::new(active);
+        let store = Self { shared, active };
+        store.drop_inactive()?;
         Ok(store)
     }
 
     /// Returns the active generation.
-    pub fn valid(&self) -> Base {
-        self.valid.lock().clone()
+    pub fn active(&self) -> RecordBase {
+        self.active.lock().clone()
     }
 
     /// Starts a new generation, for a state received from elsewhere. Returns `None` if one is already being filled.
-    pub fn begin(&self) -> Result<Option<Filling>, StorageError> {
-        let Some(room) = Room::take(&self.shared) else { return Ok(None) };
-        let generation = self.valid.lock().generation + 1;
+    pub fn begin_generation(&self) -> Result<Option<GenerationWriter>, StorageError> {
+        let Some(permit) = FillPermit::try_acquire(&self.shared) else { return Ok(None) };
+        let generation = self.active.lock().generation + 1;
         self.shared.db.drop_table(keys::generation_name(generation))?;
         self.shared.meta.remove(keys::generation_position(generation))?;
-        let base = Base::open(&self.shared, generation)?;
-        Ok(Some(Filling { base, unsynced: 0, sum: Sum::default(), _room: room }))
+        let base = RecordBase::open(&self.shared, generation)?;
+        Ok(Some(GenerationWriter {
+            base,
+            unsynced: 0,
+            sum: RecordsChecksum::default(),
+            _permit: permit,
+        }))
     }
 
     /// Activates the next generation, once it has been filled. The previous generation's records stay until
-    /// [`Self::drop_others`], because they may still have readers.
-    pub fn switch_to(&self, generation: u64) -> Result<Base, StorageError> {
-        let base = Base::open(&self.shared, generation)?;
+    /// [`Self::drop_inactive`], because they may still have readers.
+    pub fn switch_to(&self, generation: u64) -> Result<RecordBase, StorageError> {
+        let base = RecordBase::open(&self.shared, generation)?;
         if base.position() == 0 {
-            return Err(StorageError::Corrupt(format!("generation {generation} of the records is incomplete")));
+            return Err(StorageError::Corrupt(format!(
+                "generation {generation} of the records is incomplete"
+            )));
         }
-        let before = std::mem::replace(&mut *self.valid.lock(), base.clone());
+        let before = std::mem::replace(&mut *self.active.lock(), base.clone());
         before.streaming.lock().retired = true;
         Ok(base)
     }
 
     /// Drops all generations except the active one.
-    pub fn drop_others(&self) -> Result<(), StorageError> {
-        let valid = self.valid.lock().generation;
+    pub fn drop_inactive(&self) -> Result<(), StorageError> {
+        let active = self.active.lock().generation;
         // A generation that is being filled is not a leftover.
-        let Some(_room) = Room::take(&self.shared) else { return Ok(()) };
+        let Some(_permit) = FillPermit::try_acquire(&self.shared) else { return Ok(()) };
         for name in self.shared.db.table_names() {
-            if keys::parse_generation(&name).is_some_and(|generation| generation != valid) {
+            if keys::parse_generation(&name).is_some_and(|generation| generation != active) {
                 self.shared.db.drop_table(name)?;
             }
         }
@@ -141,7 +148,7 @@ impl RecordStore {
     }
 }
 
-impl Base {
+impl RecordBase {
     fn open(shared: &Arc<Shared>, generation: u64) -> Result<Self, StorageError> {
         let table = shared.db.table(keys::generation_name(generation))?;
         let stored = shared.meta.get(keys::generation_position(generation))?;
@@ -180,32 +187,32 @@ impl Base {
 
     /// Returns a record's value.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
-        self.read(key).or_else(|_| self.read_between_writes(key))
+        self.read(key).or_else(|_| self.read_locked(key))
     }
 
     /// Reads a record while holding the write lock. An unlocked read can fail on a partially written record.
-    fn read_between_writes(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
-        let _between = self.streaming.lock();
+    fn read_locked(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
+        let _guard = self.streaming.lock();
         self.read(key)
     }
 
     fn read(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
         let found = table::values(self.table.prefix(keys::record_prefix(key)))?;
-        if found.is_empty() { Ok(None) } else { whole(key, &found).map(Some) }
+        if found.is_empty() { Ok(None) } else { join_value(key, &found).map(Some) }
     }
 
     /// Iterates over all records, ordered by key length and then by key. While the base advances, the result is not
     /// consistent with any single position.
     pub fn iter(&self) -> impl Iterator<Item = Result<KeyValue, StorageError>> + use<> {
-        stream::records(self.table.iter(), self.again())
+        stream::records(self.table.iter(), self.rereader())
     }
 
     /// Returns a function that rereads a record whose pieces were inconsistent.
-    fn again(
+    fn rereader(
         &self,
     ) -> impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError> + use<> {
         let base = self.clone();
-        move |key, _| base.read_between_writes(key)
+        move |key, _| base.read_locked(key)
     }
 
     /// Iterates over an inclusive range of keys of equal length, forwards or backwards. While the base advances, the
@@ -218,9 +225,9 @@ impl Base {
     ) -> Box<dyn Iterator<Item = Result<KeyValue, StorageError>>> {
         let pieces = self.table.range(keys::record_prefix(from)..=keys::last_piece(to));
         if backward {
-            Box::new(stream::records_backward(pieces.rev(), self.again()))
+            Box::new(stream::records_backward(pieces.rev(), self.rereader()))
         } else {
-            Box::new(stream::records(pieces, self.again()))
+            Box::new(stream::records(pieces, self.rereader()))
         }
     }
 
@@ -229,26 +236,26 @@ impl Base {
     pub fn redo<'a>(
         &self,
         position: u64,
-        changes: impl Iterator<Item = Change<'a>>,
+        changes: impl Iterator<Item = RecordChange<'a>>,
     ) -> Result<(), StorageError> {
-        self.streaming.lock().moving = true;
+        self.streaming.lock().is_advancing = true;
         // The last change to each key wins.
         let changes: BTreeMap<_, _> = changes.collect();
         let before = *self.progress.lock();
-        let begun = before.target.filter(|(target, _)| *target == position);
-        let sum = match begun {
+        let resumed = before.target.filter(|(target, _)| *target == position);
+        let sum = match resumed {
             Some((_, sum)) => sum,
             None => self.sum_after(before.sum, &changes)?,
         };
         // Record the target before the changes. The database preserves the order of writes.
         self.put_progress(Progress { target: Some((position, sum)), ..before })?;
-        let (mut gathered, mut bytes, mut unsynced) = (Vec::new(), 0, 0);
+        let (mut batch, mut bytes, mut unsynced) = (Vec::new(), 0, 0);
         for (key, value) in changes {
-            gathered.push((key, value));
+            batch.push((key, value));
             bytes += key.len() + value.map_or(0, <[u8]>::len);
-            if bytes > STRETCH_BYTES {
-                self.write(&gathered)?;
-                gathered.clear();
+            if bytes > WRITE_BATCH_BYTES {
+                self.write(&batch)?;
+                batch.clear();
                 unsynced += std::mem::take(&mut bytes);
             }
             if unsynced > SYNC_BYTES {
@@ -256,8 +263,8 @@ impl Base {
                 unsynced = 0;
             }
         }
-        self.write(&gathered)?;
-        if begun.is_some() && self.sum()? != sum {
+        self.write(&batch)?;
+        if resumed.is_some() && self.sum()? != sum {
             return Err(StorageError::Corrupt(format!(
                 "records of position {position} are missing"
             )));
@@ -265,15 +272,15 @@ impl Base {
         self.put_progress(Progress { position, sum, target: None })?;
         self.shared.db.sync()?;
         *self.progress.lock() = Progress { position, sum, target: None };
-        self.streaming.lock().moving = false;
+        self.streaming.lock().is_advancing = false;
         Ok(())
     }
 
     fn sum_after(
         &self,
-        mut sum: Sum,
+        mut sum: RecordsChecksum,
         changes: &BTreeMap<&[u8], Option<&[u8]>>,
-    ) -> Result<Sum, StorageError> {
+    ) -> Result<RecordsChecksum, StorageError> {
         for (key, value) in changes {
             if let Some(before) = self.get(key)? {
                 sum.remove(key, &before);
@@ -291,7 +298,7 @@ impl Base {
         Ok(())
     }
 
-    fn write(&self, changes: &[Change<'_>]) -> Result<(), StorageError> {
+    fn write(&self, changes: &[RecordChange<'_>]) -> Result<(), StorageError> {
         let mut streaming = self.streaming.lock();
         if streaming.retired {
             // Another generation is active now, so this one will not be read.
@@ -299,10 +306,10 @@ impl Base {
         }
         for (key, value) in changes {
             let before = table::keys(self.table.prefix(keys::record_prefix(key)))?;
-            if streaming.wants(key) {
-                streaming.remember(key, self.read(key)?);
+            if streaming.needs_old_value(key) {
+                streaming.save_old_value(key, self.read(key)?);
             }
-            let pieces = value.map_or_else(|| Ok(Vec::new()), |value| cut(key, value))?;
+            let pieces = value.map_or_else(|| Ok(Vec::new()), |value| split_value(key, value))?;
             let count = pieces.len();
             for (at, piece) in pieces.into_iter().enumerate() {
                 self.table.insert(keys::record_piece(key, at), piece)?;
@@ -318,14 +325,14 @@ impl Base {
 }
 
 /// A generation that is being filled. If it is never activated, it is a leftover.
-pub struct Filling {
-    base: Base,
+pub struct GenerationWriter {
+    base: RecordBase,
     unsynced: usize,
-    sum: Sum,
-    _room: Room,
+    sum: RecordsChecksum,
+    _permit: FillPermit,
 }
 
-impl Filling {
+impl GenerationWriter {
     /// Returns the generation number.
     pub fn generation(&self) -> u64 {
         self.base.generation
@@ -334,7 +341,7 @@ impl Filling {
     /// Adds a record.
     pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), StorageError> {
         self.sum.add(key, value);
-        for (at, piece) in cut(key, value)?.into_iter().enumerate() {
+        for (at, piece) in split_value(key, value)?.into_iter().enumerate() {
             self.unsynced += piece.len();
             self.base.table.insert(keys::record_piece(key, at), piece)?;
         }
@@ -353,33 +360,36 @@ impl Filling {
 }
 
 /// The exclusive permit to fill a generation.
-struct Room(Arc<Shared>);
+struct FillPermit(Arc<Shared>);
 
-impl Room {
-    fn take(shared: &Arc<Shared>) -> Option<Self> {
+impl FillPermit {
+    fn try_acquire(shared: &Arc<Shared>) -> Option<Self> {
         let was_taken = shared.filling.swap(true, Ordering::AcqRel);
         (!was_taken).then(|| Self(Arc::clone(shared)))
     }
 }
 
-impl Drop for Room {
+impl Drop for FillPermit {
     fn drop(&mut self) {
         self.0.filling.store(false, Ordering::Release);
     }
 }
 
-fn cut(key: &[u8], value: &[u8]) -> Result<Vec<Vec<u8>>, StorageError> {
+fn split_value(key: &[u8], value: &[u8]) -> Result<Vec<Vec<u8>>, StorageError> {
     if !(1..=RECORD_KEY_MAX).contains(&key.len()) {
-        return Err(StorageError::Stopped(format!("invalid record key length: {} bytes", key.len())));
+        return Err(StorageError::Stopped(format!(
+            "invalid record key length: {} bytes",
+            key.len()
+        )));
     }
     let too_large = || StorageError::Stopped(format!("record too large: {} bytes", value.len()));
-    pieces::cut(pieces::NO_LINK, value).ok_or_else(too_large)
+    chunks::split(chunks::NO_LINK, value).ok_or_else(too_large)
 }
 
-fn whole(key: &[u8], found: &[sled::IVec]) -> Result<Vec<u8>, StorageError> {
-    match pieces::join(pieces::NO_LINK, found.iter().map(AsRef::as_ref)) {
-        Joined::Whole(value, _) => Ok(value),
-        Joined::Incomplete | Joined::Damaged => {
+fn join_value(key: &[u8], found: &[sled::IVec]) -> Result<Vec<u8>, StorageError> {
+    match chunks::join(chunks::NO_LINK, found.iter().map(AsRef::as_ref)) {
+        JoinResult::Complete(value, _) => Ok(value),
+        JoinResult::Incomplete | JoinResult::Corrupt => {
             let key = String::from_utf8_lossy(key).into_owned();
             Err(StorageError::Corrupt(format!("the record {key:?} is corrupt")))
         }

@@ -18,10 +18,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::error::StorageError;
-use crate::header::FolderId;
+use crate::header::DataDirId;
 
 const MAGIC: &[u8; 8] = b"SV2SNAP1";
-const FOLDER_BYTES: usize = 16;
+const DIR_BYTES: usize = 16;
 /// Maximum size of a chunk, in bytes.
 const CHUNK_BYTES_MAX: usize = 256 * 1024;
 /// Maximum size of a snapshot's metadata, in bytes.
@@ -31,7 +31,7 @@ const META_BYTES_MAX: usize = 1024 * 1024;
 #[derive(Clone, Debug)]
 pub struct SnapshotFile {
     pub(crate) file: Arc<File>,
-    pub(crate) folder: Arc<Path>,
+    pub(crate) dir: Arc<Path>,
     pub(crate) name: Arc<str>,
     pub(crate) meta: Arc<[u8]>,
 }
@@ -55,9 +55,9 @@ impl SnapshotFile {
     /// Returns a reader for the body, from its start. Any number of readers can be used concurrently.
     pub fn reader(&self) -> SnapshotReader {
         SnapshotReader {
-            file: At { file: Arc::clone(&self.file), at: self.body_at() },
+            file: FileCursor { file: Arc::clone(&self.file), at: self.body_offset() },
             chunk: Vec::new(),
-            given: 0,
+            consumed: 0,
             hash: crc32fast::Hasher::new(),
             length: 0,
             ended: false,
@@ -75,29 +75,29 @@ impl SnapshotFile {
         StorageError::Corrupt(format!("snapshot {}: {error}", self.name))
     }
 
-    fn body_at(&self) -> u64 {
-        (MAGIC.len() + FOLDER_BYTES + 8 + self.meta.len()) as u64
+    fn body_offset(&self) -> u64 {
+        (MAGIC.len() + DIR_BYTES + 8 + self.meta.len()) as u64
     }
 
     /// Reads and verifies a file's header.
     pub(crate) fn open(
         file: File,
-        id: FolderId,
-        folder: &Path,
+        id: DataDirId,
+        dir: &Path,
         name: Arc<str>,
     ) -> Result<Self, StorageError> {
         let file = Arc::new(file);
-        let mut at = At { file: Arc::clone(&file), at: 0 };
+        let mut at = FileCursor { file: Arc::clone(&file), at: 0 };
         let meta = read_meta(&mut at, id)
             .map_err(|error| StorageError::Corrupt(format!("snapshot {name}: {error}")))?;
-        Ok(Self { file, folder: folder.into(), name, meta: meta.into() })
+        Ok(Self { file, dir: dir.into(), name, meta: meta.into() })
     }
 }
 
 /// Writes a snapshot's bytes. The caller must sync and rename the file.
 pub(crate) fn write(
     mut file: impl Write,
-    id: FolderId,
+    id: DataDirId,
     meta: &[u8],
     mut body: impl Read,
 ) -> Result<(), io::Error> {
@@ -132,22 +132,22 @@ fn write_frame(file: &mut impl Write, bytes: &[u8]) -> Result<(), io::Error> {
     file.write_all(bytes)
 }
 
-fn read_meta(file: &mut At, id: FolderId) -> Result<Vec<u8>, io::Error> {
+fn read_meta(file: &mut FileCursor, id: DataDirId) -> Result<Vec<u8>, io::Error> {
     let mut magic = [0; MAGIC.len()];
     file.read_exact(&mut magic)?;
     if &magic != MAGIC {
         return Err(io::Error::other("unknown snapshot format"));
     }
-    let mut folder = [0; FOLDER_BYTES];
-    file.read_exact(&mut folder)?;
-    if folder != id.0 {
+    let mut dir = [0; DIR_BYTES];
+    file.read_exact(&mut dir)?;
+    if dir != id.0 {
         return Err(io::Error::other("it belongs to another data directory"));
     }
     let length = read_u32(file)?;
     read_checked(file, length, META_BYTES_MAX)
 }
 
-fn read_checked(file: &mut At, length: u32, max: usize) -> Result<Vec<u8>, io::Error> {
+fn read_checked(file: &mut FileCursor, length: u32, max: usize) -> Result<Vec<u8>, io::Error> {
     let crc = read_u32(file)?;
     if length as usize > max {
         return Err(io::Error::other("a length field is corrupt"));
@@ -161,19 +161,19 @@ fn read_checked(file: &mut At, length: u32, max: usize) -> Result<Vec<u8>, io::E
     }
 }
 
-fn read_u32(file: &mut At) -> Result<u32, io::Error> {
+fn read_u32(file: &mut FileCursor) -> Result<u32, io::Error> {
     let mut bytes = [0; 4];
     file.read_exact(&mut bytes)?;
     Ok(u32::from_be_bytes(bytes))
 }
 
 /// A read cursor in a file that is shared with other readers.
-struct At {
+struct FileCursor {
     file: Arc<File>,
     at: u64,
 }
 
-impl Read for At {
+impl Read for FileCursor {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.file.read_at(buffer, self.at)?;
         self.at += read as u64;
@@ -183,9 +183,9 @@ impl Read for At {
 
 /// Reads a snapshot's body and verifies it incrementally.
 pub struct SnapshotReader {
-    file: At,
+    file: FileCursor,
     chunk: Vec<u8>,
-    given: usize,
+    consumed: usize,
     hash: crc32fast::Hasher,
     length: u64,
     ended: bool,
@@ -195,7 +195,7 @@ impl SnapshotReader {
     /// Reads the next chunk. Leaves the buffer empty at the end.
     fn next_chunk(&mut self) -> Result<(), io::Error> {
         self.chunk.clear();
-        self.given = 0;
+        self.consumed = 0;
         let length = read_u32(&mut self.file)?;
         if length > 0 {
             self.chunk = read_checked(&mut self.file, length, CHUNK_BYTES_MAX)?;
@@ -206,8 +206,9 @@ impl SnapshotReader {
         let crc = read_u32(&mut self.file)?;
         let mut total = [0; 8];
         self.file.read_exact(&mut total)?;
-        let whole = crc == self.hash.clone().finalize() && u64::from_be_bytes(total) == self.length;
-        if !whole || self.file.read(&mut [0])? != 0 {
+        let is_intact =
+            crc == self.hash.clone().finalize() && u64::from_be_bytes(total) == self.length;
+        if !is_intact || self.file.read(&mut [0])? != 0 {
             return Err(io::Error::other("the overall checksum or length does not match"));
         }
         self.ended = true;
@@ -217,13 +218,13 @@ impl SnapshotReader {
 
 impl Read for SnapshotReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.given == self.chunk.len() && !self.ended {
+        if self.consumed == self.chunk.len() && !self.ended {
             self.next_chunk()?;
         }
-        let rest = &self.chunk[self.given..];
+        let rest = &self.chunk[self.consumed..];
         let count = rest.len().min(buffer.len());
         buffer[..count].copy_from_slice(&rest[..count]);
-        self.given += count;
+        self.consumed += count;
         Ok(count)
     }
 }

@@ -15,13 +15,13 @@ use parking_lot::Mutex;
 
 use crate::error::StorageError;
 use crate::files;
-use crate::header::{Folder, FolderId};
+use crate::header::{DataDir, DataDirId};
 use crate::snapshot_file::{self, SnapshotFile};
 
 const CURRENT: &str = "current";
 const CURRENT_BYTES_MAX: u64 = 4096;
 
-struct Current {
+struct CurrentSnapshot {
     file: Option<SnapshotFile>,
     position: u64,
     /// Sequence number for the next file name, so that no name is reused.
@@ -31,31 +31,33 @@ struct Current {
 /// The snapshots directory.
 pub struct SnapshotStore {
     path: PathBuf,
-    folder: FolderId,
+    dir: DataDirId,
     /// Held while a snapshot is published, but not while its contents are written.
-    naming: Mutex<()>,
+    publish_lock: Mutex<()>,
     /// Never held during disk I/O, because Raft reads the current snapshot.
-    current: Mutex<Current>,
+    current: Mutex<CurrentSnapshot>,
 }
 
 impl SnapshotStore {
     /// Opens a data directory's snapshots and removes leftover files.
-    pub fn open(folder: &Folder) -> Result<Self, StorageError> {
-        let path = folder.snapshots_path();
-        files::create_folder(&path)?;
+    pub fn open(dir: &DataDir) -> Result<Self, StorageError> {
+        let path = dir.snapshots_path();
+        files::create_dir(&path)?;
         let current = match files::read_small(&path.join(CURRENT), CURRENT_BYTES_MAX)? {
-            None => Current { file: None, position: 0, number: 1 },
+            None => CurrentSnapshot { file: None, position: 0, number: 1 },
             Some(bytes) => {
                 let (name, position, number) = parse_current(&bytes).ok_or_else(|| {
-                    StorageError::Corrupt("the pointer to the current snapshot is unreadable".into())
+                    StorageError::Corrupt(
+                        "the pointer to the current snapshot is unreadable".into(),
+                    )
                 })?;
-                let file = open_file(folder.id(), &path, &name)?;
-                Current { file: Some(file), position, number: number + 1 }
+                let file = open_file(dir.id(), &path, &name)?;
+                CurrentSnapshot { file: Some(file), position, number: number + 1 }
             }
         };
-        let (naming, current) = (Mutex::default(), Mutex::new(current));
-        let store = Self { path, folder: folder.id(), naming, current };
-        store.remove_others()?;
+        let (publish_lock, current) = (Mutex::default(), Mutex::new(current));
+        let store = Self { path, dir: dir.id(), publish_lock, current };
+        store.remove_leftovers()?;
         Ok(store)
     }
 
@@ -89,13 +91,13 @@ impl SnapshotStore {
             .map_err(StorageError::io("create", &temporary))
             .and_then(|file| {
                 let mut writer = BufWriter::new(file);
-                snapshot_file::write(&mut writer, self.folder, meta, body)
+                snapshot_file::write(&mut writer, self.dir, meta, body)
                     .map_err(StorageError::io("write", &temporary))?;
                 let file = writer
                     .into_inner()
                     .map_err(|error| StorageError::io("write", &temporary)(error.into_error()))?;
                 file.sync_all().map_err(StorageError::io("sync", &temporary))?;
-                open_file(self.folder, &self.path, &name)
+                open_file(self.dir, &self.path, &name)
             });
         if written.is_err() {
             // Best effort: the next start removes the file otherwise.
@@ -113,9 +115,10 @@ impl SnapshotStore {
     ) -> Result<SnapshotFile, StorageError> {
         let temporary = self.path.join(&*prepared.name);
         let number = prepared.name.strip_suffix(".tmp").and_then(|number| number.parse().ok());
-        let number: u64 = number
-            .ok_or_else(|| StorageError::Stopped(format!("{} is already published", prepared.name)))?;
-        let _naming = self.naming.lock();
+        let number: u64 = number.ok_or_else(|| {
+            StorageError::Stopped(format!("{} is already published", prepared.name))
+        })?;
+        let _guard = self.publish_lock.lock();
         if let Some(file) = self.current().filter(|_| self.position() > position) {
             fs::remove_file(&temporary).map_err(StorageError::io("remove", &temporary))?;
             return Ok(file);
@@ -123,16 +126,16 @@ impl SnapshotStore {
         let name = file_name(position, number);
         let path = self.path.join(&name);
         fs::rename(&temporary, &path).map_err(StorageError::io("rename", &temporary))?;
-        files::sync_folder(&self.path)?;
-        files::replace(&self.path.join(CURRENT), print_current(&name).as_bytes())?;
+        files::sync_dir(&self.path)?;
+        files::replace(&self.path.join(CURRENT), encode_current(&name).as_bytes())?;
         let file = SnapshotFile { name: name.into(), ..prepared.clone() };
-        let before = {
+        let previous = {
             let mut current = self.current.lock();
             current.position = position;
             current.file.replace(file.clone())
         };
-        if let Some(before) = before {
-            let path = self.path.join(&*before.name);
+        if let Some(previous) = previous {
+            let path = self.path.join(&*previous.name);
             fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;
         }
         Ok(file)
@@ -140,7 +143,7 @@ impl SnapshotStore {
 
     /// Returns whether a file was prepared by this store and is not yet published.
     pub fn is_prepared(&self, file: &SnapshotFile) -> bool {
-        *file.folder == *self.path && file.name.ends_with(".tmp")
+        *file.dir == *self.path && file.name.ends_with(".tmp")
     }
 
     /// Returns the position of the newest snapshot, or 0 if there is none.
@@ -148,7 +151,7 @@ impl SnapshotStore {
         self.current.lock().position
     }
 
-    fn remove_others(&self) -> Result<(), StorageError> {
+    fn remove_leftovers(&self) -> Result<(), StorageError> {
         let current = self.current.lock();
         let kept = current.file.as_ref().map(|file| &*file.name);
         for item in fs::read_dir(&self.path).map_err(StorageError::io("list", &self.path))? {
@@ -163,17 +166,17 @@ impl SnapshotStore {
     }
 }
 
-fn open_file(id: FolderId, folder: &Path, name: &str) -> Result<SnapshotFile, StorageError> {
-    let path = folder.join(name);
+fn open_file(id: DataDirId, dir: &Path, name: &str) -> Result<SnapshotFile, StorageError> {
+    let path = dir.join(name);
     let file = File::open(&path).map_err(StorageError::io("open", &path))?;
-    SnapshotFile::open(file, id, folder, name.into())
+    SnapshotFile::open(file, id, dir, name.into())
 }
 
 fn file_name(position: u64, number: u64) -> String {
     format!("{position}-{number}.snap")
 }
 
-fn print_current(name: &str) -> String {
+fn encode_current(name: &str) -> String {
     format!("{name} {:08x}\n", crc32fast::hash(name.as_bytes()))
 }
 
@@ -182,8 +185,8 @@ fn parse_current(bytes: &[u8]) -> Option<(String, u64, u64)> {
     let (name, _) = text.split_once(' ')?;
     let (position, number) = name.strip_suffix(".snap")?.split_once('-')?;
     let (position, number) = (position.parse().ok()?, number.parse().ok()?);
-    let printed = print_current(&file_name(position, number));
-    (printed == text).then(|| (name.into(), position, number))
+    let encoded = encode_current(&file_name(position, number));
+    (encoded == text).then(|| (name.into(), position, number))
 }
 
 #[cfg(test)]
@@ -204,14 +207,14 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_of_any_size_comes_back_after_reopening() {
+    fn snapshot_of_any_size_survives_reopening() {
         for length in [0, 1, 256 * 1024, 256 * 1024 + 1, 1_000_000] {
             let dir = tempfile::tempdir().unwrap();
-            let folder = Folder::open(dir.path(), 1).unwrap();
-            let store = SnapshotStore::open(&folder).unwrap();
+            let dir = DataDir::open(dir.path(), 1).unwrap();
+            let store = SnapshotStore::open(&dir).unwrap();
             assert!(store.current().is_none());
             store.save(7, b"about it", &body(length)[..]).unwrap();
-            let store = SnapshotStore::open(&folder).unwrap();
+            let store = SnapshotStore::open(&dir).unwrap();
             let current = store.current().unwrap();
             assert_eq!(current.meta(), b"about it");
             assert_eq!(current.read().unwrap(), body(length));
@@ -219,10 +222,10 @@ mod tests {
     }
 
     #[test]
-    fn the_one_before_is_removed_but_stays_readable_for_who_holds_it() {
+    fn previous_snapshot_is_removed_but_readable_while_held() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::open(dir.path(), 1).unwrap();
-        let store = SnapshotStore::open(&folder).unwrap();
+        let dir = DataDir::open(dir.path(), 1).unwrap();
+        let store = SnapshotStore::open(&dir).unwrap();
         let old = store.save(7, b"old", &body(300_000)[..]).unwrap();
         store.save(9, b"new", &body(10)[..]).unwrap();
         assert_eq!(names(&store), ["9-2.snap", "current"]);
@@ -230,10 +233,10 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_position_never_replaces_a_later_one() {
+    fn earlier_snapshot_never_replaces_later_one() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::open(dir.path(), 1).unwrap();
-        let store = SnapshotStore::open(&folder).unwrap();
+        let dir = DataDir::open(dir.path(), 1).unwrap();
+        let store = SnapshotStore::open(&dir).unwrap();
         store.save(9, b"late", &body(10)[..]).unwrap();
         let current = store.save(7, b"early", &body(20)[..]).unwrap();
         assert_eq!(current.meta(), b"late");
@@ -243,36 +246,36 @@ mod tests {
     #[test]
     fn leftovers_of_an_interrupted_save_are_removed() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::open(dir.path(), 1).unwrap();
-        let store = SnapshotStore::open(&folder).unwrap();
+        let dir = DataDir::open(dir.path(), 1).unwrap();
+        let store = SnapshotStore::open(&dir).unwrap();
         store.save(7, b"", &body(10)[..]).unwrap();
         fs::write(store.path.join("2.tmp"), "half").unwrap();
         fs::write(store.path.join("9-2.snap"), "not pointed to").unwrap();
-        let store = SnapshotStore::open(&folder).unwrap();
+        let store = SnapshotStore::open(&dir).unwrap();
         assert_eq!(names(&store), ["7-1.snap", "current"]);
     }
 
     #[test]
-    fn no_changed_or_cut_snapshot_is_ever_served() {
+    fn modified_or_truncated_snapshot_is_never_returned() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::open(dir.path(), 1).unwrap();
-        let store = SnapshotStore::open(&folder).unwrap();
+        let dir = DataDir::open(dir.path(), 1).unwrap();
+        let store = SnapshotStore::open(&dir).unwrap();
         store.save(7, b"about", &body(600)[..]).unwrap();
         let path = store.path.join("7-1.snap");
         let whole = fs::read(&path).unwrap();
-        let served =
-            || SnapshotStore::open(&folder).and_then(|store| store.current().unwrap().read());
+        let read_current =
+            || SnapshotStore::open(&dir).and_then(|store| store.current().unwrap().read());
         for at in 0..whole.len() {
             let mut changed = whole.clone();
             changed[at] ^= 0x40;
             fs::write(&path, &changed).unwrap();
-            assert!(matches!(served(), Err(StorageError::Corrupt(_))), "changed at {at}");
+            assert!(matches!(read_current(), Err(StorageError::Corrupt(_))), "changed at {at}");
             fs::write(&path, &whole[..at]).unwrap();
-            assert!(matches!(served(), Err(StorageError::Corrupt(_))), "truncated at {at}");
+            assert!(matches!(read_current(), Err(StorageError::Corrupt(_))), "truncated at {at}");
         }
         fs::write(&path, [&whole[..], b"x"].concat()).unwrap();
-        assert!(matches!(served(), Err(StorageError::Corrupt(_))), "continued");
+        assert!(matches!(read_current(), Err(StorageError::Corrupt(_))), "continued");
         fs::write(&path, &whole).unwrap();
-        assert_eq!(served().unwrap(), body(600));
+        assert_eq!(read_current().unwrap(), body(600));
     }
 }

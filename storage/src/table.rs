@@ -19,7 +19,7 @@ pub(crate) type Pair = (IVec, IVec);
 
 /// The purpose of a database, for error messages.
 #[derive(Clone, Copy)]
-pub(crate) enum Of {
+pub(crate) enum DatabaseKind {
     Log,
     Records,
 }
@@ -28,16 +28,16 @@ pub(crate) enum Of {
 #[derive(Clone)]
 pub(crate) struct Table {
     tree: Tree,
-    of: Of,
+    kind: DatabaseKind,
 }
 
 impl Table {
-    pub(crate) fn new(tree: Tree, of: Of) -> Self {
-        Self { tree, of }
+    pub(crate) fn new(tree: Tree, kind: DatabaseKind) -> Self {
+        Self { tree, kind }
     }
 
     pub(crate) fn get(&self, key: impl AsRef<[u8]>) -> Result<Option<IVec>, StorageError> {
-        self.of.reading(|| self.tree.get(key))
+        self.kind.reading(|| self.tree.get(key))
     }
 
     pub(crate) fn insert(
@@ -45,33 +45,33 @@ impl Table {
         key: impl AsRef<[u8]>,
         value: impl Into<IVec>,
     ) -> Result<(), StorageError> {
-        self.of.writing(|| self.tree.insert(key, value).map(drop))
+        self.kind.writing(|| self.tree.insert(key, value).map(drop))
     }
 
     pub(crate) fn remove(&self, key: impl AsRef<[u8]>) -> Result<(), StorageError> {
-        self.of.writing(|| self.tree.remove(key).map(drop))
+        self.kind.writing(|| self.tree.remove(key).map(drop))
     }
 
     /// Iterates over a range in key order. The iterator can be reversed.
     pub(crate) fn range<K: AsRef<[u8]>>(&self, range: impl RangeBounds<K>) -> Pairs {
-        Pairs { iter: Some(self.tree.range(range)), of: self.of }
+        Pairs { iter: Some(self.tree.range(range)), kind: self.kind }
     }
 
     /// Iterates over the pairs whose keys start with this prefix.
     pub(crate) fn prefix(&self, prefix: impl AsRef<[u8]>) -> Pairs {
-        Pairs { iter: Some(self.tree.scan_prefix(prefix)), of: self.of }
+        Pairs { iter: Some(self.tree.scan_prefix(prefix)), kind: self.kind }
     }
 
     /// Iterates over all pairs.
     pub(crate) fn iter(&self) -> Pairs {
-        Pairs { iter: Some(self.tree.iter()), of: self.of }
+        Pairs { iter: Some(self.tree.iter()), kind: self.kind }
     }
 }
 
 /// An iterator over part of a table. Ends after the first error.
 pub(crate) struct Pairs {
     iter: Option<sled::Iter>,
-    of: Of,
+    kind: DatabaseKind,
 }
 
 impl Pairs {
@@ -80,7 +80,7 @@ impl Pairs {
         step: impl FnOnce(&mut sled::Iter) -> Option<sled::Result<Pair>>,
     ) -> Option<Result<Pair, StorageError>> {
         let iter = self.iter.as_mut()?;
-        let found = self.of.reading(|| step(iter).transpose()).transpose();
+        let found = self.kind.reading(|| step(iter).transpose()).transpose();
         if !matches!(found, Some(Ok(_))) {
             self.iter = None;
         }
@@ -116,54 +116,54 @@ impl DoubleEndedIterator for Pairs {
     }
 }
 
-impl Of {
+impl DatabaseKind {
     fn reading<T>(self, read: impl FnOnce() -> sled::Result<T>) -> Result<T, StorageError> {
-        let doing = match self {
+        let operation = match self {
             Self::Log => "read the Raft log",
             Self::Records => "read the records",
         };
-        asked_to_read(doing, read)
+        guarded_read(operation, read)
     }
 
     fn writing<T>(self, write: impl FnOnce() -> sled::Result<T>) -> Result<T, StorageError> {
-        let doing = match self {
+        let operation = match self {
             Self::Log => "write the Raft log",
             Self::Records => "write the records",
         };
-        asked_to_write(doing, write)
+        guarded_write(operation, write)
     }
 }
 
 /// Runs a sled read. A panic is reported as corruption.
-pub(crate) fn asked_to_read<T>(
-    doing: &'static str,
+pub(crate) fn guarded_read<T>(
+    operation: &'static str,
     read: impl FnOnce() -> sled::Result<T>,
 ) -> Result<T, StorageError> {
-    asked(doing, read, |doing| {
-        StorageError::Corrupt(format!("cannot {doing}: the stored data is inconsistent"))
+    guarded(operation, read, |operation| {
+        StorageError::Corrupt(format!("cannot {operation}: the stored data is inconsistent"))
     })
 }
 
 /// Runs a sled write. A panic is reported as a stopped store.
-pub(crate) fn asked_to_write<T>(
-    doing: &'static str,
+pub(crate) fn guarded_write<T>(
+    operation: &'static str,
     write: impl FnOnce() -> sled::Result<T>,
 ) -> Result<T, StorageError> {
-    asked(doing, write, |doing| {
-        StorageError::Stopped(format!("the database panicked: cannot {doing}"))
+    guarded(operation, write, |operation| {
+        StorageError::Stopped(format!("the database panicked: cannot {operation}"))
     })
 }
 
 /// Runs a sled operation and catches panics. After a panic, sled's in-memory state is undefined, so the caller must
 /// stop, as after any error.
-fn asked<T>(
-    doing: &'static str,
-    ask: impl FnOnce() -> sled::Result<T>,
-    panicked: fn(&str) -> StorageError,
+fn guarded<T>(
+    operation: &'static str,
+    call: impl FnOnce() -> sled::Result<T>,
+    on_panic: fn(&str) -> StorageError,
 ) -> Result<T, StorageError> {
-    match catch_unwind(AssertUnwindSafe(ask)) {
-        Ok(answer) => answer.map_err(StorageError::database(doing)),
-        Err(_) => Err(panicked(doing)),
+    match catch_unwind(AssertUnwindSafe(call)) {
+        Ok(result) => result.map_err(StorageError::database(operation)),
+        Err(_) => Err(on_panic(operation)),
     }
 }
 
@@ -172,11 +172,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_is_damage_where_it_reads_and_a_refusal_of_the_disk_where_it_writes() {
-        let read = Of::Log.reading::<()>(|| panic!("this page is not there")).unwrap_err();
+    fn read_panic_is_corruption_and_write_panic_stops_the_store() {
+        let read =
+            DatabaseKind::Log.reading::<()>(|| panic!("this page is not there")).unwrap_err();
         assert!(matches!(read, StorageError::Corrupt(_)), "{read:?}");
         assert!(read.to_string().contains("cannot read the Raft log"), "{read}");
-        let written = Of::Log.writing::<()>(|| panic!("no space")).unwrap_err();
+        let written = DatabaseKind::Log.writing::<()>(|| panic!("no space")).unwrap_err();
         assert!(matches!(written, StorageError::Stopped(_)), "{written:?}");
         assert!(written.advice().contains("then restart the node"), "{}", written.advice());
     }

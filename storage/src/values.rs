@@ -1,42 +1,42 @@
 //! Binary encoding of the integers and short values in the Raft log's metadata.
 
-use crate::log_store::Purged;
+use crate::log_store::PurgedPosition;
 
 /// The vote, the committed position and the purged position. Each is optional.
-pub(crate) type Values = (Option<Vec<u8>>, Option<Vec<u8>>, Option<Purged>);
+pub(crate) type LogMetadata = (Option<Vec<u8>>, Option<Vec<u8>>, Option<PurgedPosition>);
 
-pub(crate) fn u64_of(from: &mut &[u8]) -> Option<u64> {
+pub(crate) fn read_u64(from: &mut &[u8]) -> Option<u64> {
     let (number, rest) = from.split_first_chunk()?;
     *from = rest;
     Some(u64::from_be_bytes(*number))
 }
 
-pub(crate) fn u32_of(from: &mut &[u8]) -> Option<u32> {
+pub(crate) fn read_u32(from: &mut &[u8]) -> Option<u32> {
     let (number, rest) = from.split_first_chunk()?;
     *from = rest;
     Some(u32::from_be_bytes(*number))
 }
 
-/// Decodes the values that [`put`] encoded. They must be the end of the input.
-pub(crate) fn end_of(mut from: &[u8]) -> Option<Values> {
-    let (vote, committed) = (value_of(&mut from)?, value_of(&mut from)?);
-    let purged = match value_of(&mut from)? {
+/// Decodes the values that [`encode_metadata`] encoded. They must be the end of the input.
+pub(crate) fn decode_metadata(mut from: &[u8]) -> Option<LogMetadata> {
+    let (vote, committed) = (read_value(&mut from)?, read_value(&mut from)?);
+    let purged = match read_value(&mut from)? {
         None => None,
         Some(bytes) => {
-            let (index, about) = bytes.split_first_chunk()?;
-            Some(Purged { index: u64::from_be_bytes(*index), about: about.to_vec() })
+            let (index, meta) = bytes.split_first_chunk()?;
+            Some(PurgedPosition { index: u64::from_be_bytes(*index), meta: meta.to_vec() })
         }
     };
     from.is_empty().then_some((vote, committed, purged))
 }
 
-pub(crate) fn put(
+pub(crate) fn encode_metadata(
     vote: Option<&[u8]>,
     committed: Option<&[u8]>,
-    purged: Option<&Purged>,
+    purged: Option<&PurgedPosition>,
     to: &mut Vec<u8>,
 ) {
-    let purged = purged.map(|at| [&at.index.to_be_bytes()[..], &at.about].concat());
+    let purged = purged.map(|at| [&at.index.to_be_bytes()[..], &at.meta].concat());
     for value in [vote, committed, purged.as_deref()] {
         // The length is stored plus one, and 0 means `None`.
         let length = value.map_or(0, |value| value.len() + 1);
@@ -46,8 +46,8 @@ pub(crate) fn put(
     }
 }
 
-fn value_of(from: &mut &[u8]) -> Option<Option<Vec<u8>>> {
-    let Some(length) = u32_of(from)?.checked_sub(1) else { return Some(None) };
+fn read_value(from: &mut &[u8]) -> Option<Option<Vec<u8>>> {
+    let Some(length) = read_u32(from)?.checked_sub(1) else { return Some(None) };
     let (value, rest) = from.split_at_checked(length as usize)?;
     *from = rest;
     Some(Some(value.to_vec()))

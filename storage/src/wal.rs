@@ -5,7 +5,7 @@
 //! sync that does not change the file's length writes only the data.
 //!
 //! A crash leaves a prefix of the log, and every prefix is a valid earlier state. Recovery therefore undoes nothing: it
-//! reads up to the first frame whose checksum does not chain. The high-water mark ([`crate::witness`]) also counts
+//! reads up to the first frame whose checksum does not chain. The high-water mark ([`crate::high_water_mark`]) also counts
 //! frames, and detects a log that has lost its end.
 //!
 //! A full segment is synced before the next one starts. Each segment starts with a summary of the preceding state, so
@@ -18,10 +18,10 @@ use std::time::Instant;
 
 use crate::error::StorageError;
 use crate::files;
-use crate::header::{Folder, FolderId};
-use crate::histogram::Durations;
-use crate::log_store::Purged;
-use crate::witness::Witness;
+use crate::header::{DataDir, DataDirId};
+use crate::high_water_mark::HighWaterMark;
+use crate::histogram::DurationHistogram;
+use crate::log_store::PurgedPosition;
 
 mod frame;
 mod reader;
@@ -29,25 +29,25 @@ mod segments;
 mod state;
 
 use self::frame::{ENTRY_BYTES_MAX, Frame};
-pub(crate) use self::reader::{Reader, missing};
+pub(crate) use self::reader::{WalReader, missing};
 use self::segments::Segments;
-use self::state::Place;
-pub(crate) use self::state::{Places, State};
+use self::state::EntryLocation;
+pub(crate) use self::state::{EntryLocations, WalState};
 
 /// Size at which a segment is full. It is smaller in tests, so that they have more segments.
 const SEGMENT_BYTES: u64 = if cfg!(test) { 256 * 1024 } else { 8 * 1024 * 1024 };
 /// A segment grows in steps of this many bytes.
-const STEP_BYTES: u64 = SEGMENT_BYTES / 16;
+const GROWTH_BYTES: u64 = SEGMENT_BYTES / 16;
 /// Capacity that the frame buffer retains between writes.
 const BUFFER_BYTES: usize = 1024 * 1024;
 
 /// The WAL's writer. There is only one.
 pub(crate) struct Wal {
-    folder: FolderId,
-    reader: Arc<Reader>,
-    state: State,
-    witness: Witness,
-    syncs: Arc<Durations>,
+    dir: DataDirId,
+    reader: Arc<WalReader>,
+    state: WalState,
+    high_water_mark: HighWaterMark,
+    syncs: Arc<DurationHistogram>,
     file: File,
     segment: u32,
     /// Offset of the next write.
@@ -57,14 +57,14 @@ pub(crate) struct Wal {
     /// The chained checksum of the last frame.
     link: u32,
     /// Frames that have not been written yet.
-    waiting: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
 /// Returns the initial checksum for a segment, so that frames from another segment or data directory are not valid in
 /// it.
-fn seed(folder: FolderId, segment: u32) -> u32 {
+fn seed(dir: DataDirId, segment: u32) -> u32 {
     let mut hash = crc32fast::Hasher::new();
-    hash.update(&folder.0);
+    hash.update(&dir.0);
     hash.update(&segment.to_be_bytes());
     hash.finalize()
 }
@@ -72,122 +72,122 @@ fn seed(folder: FolderId, segment: u32) -> u32 {
 impl Wal {
     /// Creates a data directory's WAL, replacing any existing one. It continues from this state, and has no entries.
     pub(crate) fn create(
-        folder: &Folder,
-        state: State,
-        places: Places,
+        dir: &DataDir,
+        state: WalState,
+        locations: EntryLocations,
     ) -> Result<Self, StorageError> {
-        let path = folder.wal_path();
+        let path = dir.wal_path();
         if path.exists() {
             fs::remove_dir_all(&path).map_err(StorageError::io("remove", &path))?;
         }
-        files::create_folder(&path)?;
-        let segments = Segments::in_folder(path);
-        let (file, length) = segments.begin(1)?;
+        files::create_dir(&path)?;
+        let segments = Segments::in_dir(path);
+        let (file, length) = segments.create(1)?;
         let mut wal = Self {
-            folder: folder.id(),
-            reader: Arc::new(Reader::new(segments, places)),
+            dir: dir.id(),
+            reader: Arc::new(WalReader::new(segments, locations)),
             state,
-            witness: Witness::open(folder)?,
+            high_water_mark: HighWaterMark::open(dir)?,
             syncs: Arc::default(),
             file,
             segment: 1,
             at: 0,
             length,
             link: 0,
-            waiting: Vec::new(),
+            buffer: Vec::new(),
         };
-        wal.head()?;
+        wal.write_header()?;
         Ok(wal)
     }
 
     /// Opens a data directory's WAL and reads all of it.
-    pub(crate) fn open(folder: &Folder) -> Result<Self, StorageError> {
-        let path = folder.wal_path();
+    pub(crate) fn open(dir: &DataDir) -> Result<Self, StorageError> {
+        let path = dir.wal_path();
         if !path.is_dir() {
             return Err(StorageError::Corrupt(format!("{} is missing", path.display())));
         }
-        let witness = Witness::open(folder)?;
-        let segments = Segments::in_folder(path);
-        let found = Found::read(&segments, folder.id())?;
-        if found.state.number < witness.number() {
+        let high_water_mark = HighWaterMark::open(dir)?;
+        let segments = Segments::in_dir(path);
+        let recovered = RecoveredWal::read(&segments, dir.id())?;
+        if recovered.state.number < high_water_mark.frame_count() {
             return Err(StorageError::Corrupt(format!(
                 "the Raft log has lost its most recent writes (it has {} frames, but {} were written)",
-                found.state.number,
-                witness.number()
+                recovered.state.number,
+                high_water_mark.frame_count()
             )));
         }
-        if let Some(index) = found.places.lost() {
+        if let Some(index) = recovered.locations.first_missing() {
             return Err(missing(index));
         }
         for number in segments.numbers()? {
-            if number > found.segment || number < found.first {
+            if number > recovered.segment || number < recovered.first {
                 tracing::debug!(number, "removing an obsolete WAL segment");
-                segments.drop(number)?;
+                segments.discard(number)?;
             }
         }
-        let path = segments.path(found.segment);
+        let path = segments.path(recovered.segment);
         let open = File::options().read(true).write(true).open(&path);
         let file = open.map_err(StorageError::io("open", &path))?;
         Ok(Self {
-            folder: folder.id(),
-            reader: Arc::new(Reader::new(segments, found.places)),
-            state: found.state,
-            witness,
+            dir: dir.id(),
+            reader: Arc::new(WalReader::new(segments, recovered.locations)),
+            state: recovered.state,
+            high_water_mark,
             syncs: Arc::default(),
             file,
-            segment: found.segment,
-            at: found.end,
-            length: found.length,
-            link: found.link,
-            waiting: Vec::new(),
+            segment: recovered.segment,
+            at: recovered.end,
+            length: recovered.length,
+            link: recovered.link,
+            buffer: Vec::new(),
         })
     }
 
     /// Returns the reader, which can read entries concurrently with writing.
-    pub(crate) fn reader(&self) -> &Arc<Reader> {
+    pub(crate) fn reader(&self) -> &Arc<WalReader> {
         &self.reader
     }
 
     /// Returns the metadata, including the effect of buffered frames.
-    pub(crate) fn state(&self) -> &State {
+    pub(crate) fn state(&self) -> &WalState {
         &self.state
     }
 
     /// Returns the histogram of [`Self::sync`] durations.
-    pub(crate) fn syncs(&self) -> &Arc<Durations> {
+    pub(crate) fn syncs(&self) -> &Arc<DurationHistogram> {
         &self.syncs
     }
 
     /// Appends an entry, which must follow the last one.
     pub(crate) fn append(&mut self, index: u64, entry: &[u8]) -> Result<(), StorageError> {
         if entry.len() > ENTRY_BYTES_MAX {
-            let why = format!("entry {index} is too large: {} bytes", entry.len());
-            return Err(StorageError::Stopped(why));
+            let reason = format!("entry {index} is too large: {} bytes", entry.len());
+            return Err(StorageError::Stopped(reason));
         }
-        self.put(&Frame::Entry(index, entry))
+        self.push_frame(&Frame::Entry(index, entry))
     }
 
     /// Removes the entries from this index onwards.
     pub(crate) fn truncate_from(&mut self, index: u64) -> Result<(), StorageError> {
-        self.put(&Frame::TruncateFrom(index))
+        self.push_frame(&Frame::TruncateFrom(index))
     }
 
     /// Removes the entries up to and including an index.
-    pub(crate) fn purge(&mut self, purged: &Purged) -> Result<(), StorageError> {
-        self.put(&Frame::Purge(purged.index, &purged.about))
+    pub(crate) fn purge(&mut self, purged: &PurgedPosition) -> Result<(), StorageError> {
+        self.push_frame(&Frame::Purge(purged.index, &purged.meta))
     }
 
     pub(crate) fn vote(&mut self, vote: &[u8]) -> Result<(), StorageError> {
-        self.put(&Frame::Vote(vote))
+        self.push_frame(&Frame::Vote(vote))
     }
 
     pub(crate) fn committed(&mut self, committed: &[u8]) -> Result<(), StorageError> {
-        self.put(&Frame::Committed(committed))
+        self.push_frame(&Frame::Committed(committed))
     }
 
     /// Records a new boot count.
-    pub(crate) fn opened(&mut self, boots: u64) -> Result<(), StorageError> {
-        self.put(&Frame::Opened(boots))
+    pub(crate) fn record_boot(&mut self, boots: u64) -> Result<(), StorageError> {
+        self.push_frame(&Frame::Opened(boots))
     }
 
     /// Makes all frames durable without updating the high-water mark. For a migration's copy, which is not yet
@@ -199,42 +199,42 @@ impl Wal {
 
     /// Makes all frames durable, and updates the high-water mark.
     pub(crate) fn sync(&mut self) -> Result<(), StorageError> {
-        let began = Instant::now();
+        let started = Instant::now();
         self.write()?;
         self.sync_file()?;
-        self.syncs.add(began.elapsed());
-        self.witness.note(self.state.number)
+        self.syncs.add(started.elapsed());
+        self.high_water_mark.record(self.state.number)
     }
 
     /// Makes the high-water mark durable.
-    pub(crate) fn sync_witness(&mut self) -> Result<(), StorageError> {
-        self.witness.sync()
+    pub(crate) fn sync_high_water_mark(&mut self) -> Result<(), StorageError> {
+        self.high_water_mark.sync()
     }
 
     /// Drops the segments whose entries have all been durably purged.
     pub(crate) fn drop_purged(&self) -> Result<(), StorageError> {
-        let needed = self.reader.places.lock().first_segment().unwrap_or(self.segment);
+        let needed = self.reader.locations.lock().first_segment().unwrap_or(self.segment);
         for number in self.reader.segments.numbers()? {
             if number < needed {
-                self.reader.segments.drop(number)?;
+                self.reader.segments.discard(number)?;
             }
         }
         Ok(())
     }
 
-    fn put(&mut self, frame: &Frame<'_>) -> Result<(), StorageError> {
-        if self.at + self.waiting.len() as u64 >= SEGMENT_BYTES {
+    fn push_frame(&mut self, frame: &Frame<'_>) -> Result<(), StorageError> {
+        if self.at + self.buffer.len() as u64 >= SEGMENT_BYTES {
             self.next_segment()?;
         }
-        let (start, before) = (self.waiting.len(), self.link);
-        self.link = frame.put(before, &mut self.waiting);
-        let place = Place {
+        let (start, previous_link) = (self.buffer.len(), self.link);
+        self.link = frame.encode(previous_link, &mut self.buffer);
+        let location = EntryLocation {
             segment: self.segment,
-            at: u32::try_from(self.at + start as u64).expect("files are bounded"),
-            length: u32::try_from(self.waiting.len() - start).expect("entries are bounded"),
-            before,
+            offset: u32::try_from(self.at + start as u64).expect("files are bounded"),
+            length: u32::try_from(self.buffer.len() - start).expect("entries are bounded"),
+            previous_link,
         };
-        if self.state.add(&mut self.reader.places.lock(), frame, place) {
+        if self.state.apply(&mut self.reader.locations.lock(), frame, location) {
             Ok(())
         } else {
             Err(StorageError::Stopped("an entry would leave a gap in the Raft log".into()))
@@ -242,10 +242,10 @@ impl Wal {
     }
 
     /// Writes the first frame of a segment.
-    fn head(&mut self) -> Result<(), StorageError> {
-        let state = self.state.encode(&self.reader.places.lock(), self.link);
-        self.link = seed(self.folder, self.segment);
-        self.put(&Frame::Before(&state))
+    fn write_header(&mut self) -> Result<(), StorageError> {
+        let state = self.state.encode(&self.reader.locations.lock(), self.link);
+        self.link = seed(self.dir, self.segment);
+        self.push_frame(&Frame::SegmentHeader(&state))
     }
 
     fn next_segment(&mut self) -> Result<(), StorageError> {
@@ -253,23 +253,23 @@ impl Wal {
         self.write()?;
         self.sync_file()?;
         self.segment += 1;
-        (self.file, self.length) = self.reader.segments.begin(self.segment)?;
+        (self.file, self.length) = self.reader.segments.create(self.segment)?;
         self.at = 0;
-        self.head()
+        self.write_header()
     }
 
     fn write(&mut self) -> Result<(), StorageError> {
-        let end = self.at + self.waiting.len() as u64;
+        let end = self.at + self.buffer.len() as u64;
         if end > self.length {
-            self.length = end.next_multiple_of(STEP_BYTES);
-            let with_room = usize::try_from(self.length - self.at).expect("files are bounded");
-            self.waiting.resize(with_room, 0);
+            self.length = end.next_multiple_of(GROWTH_BYTES);
+            let padded_length = usize::try_from(self.length - self.at).expect("files are bounded");
+            self.buffer.resize(padded_length, 0);
         }
-        let written = self.file.write_all_at(&self.waiting, self.at);
+        let written = self.file.write_all_at(&self.buffer, self.at);
         written.map_err(StorageError::io("write", &self.reader.segments.path(self.segment)))?;
         self.at = end;
-        self.waiting.clear();
-        self.waiting.shrink_to(BUFFER_BYTES);
+        self.buffer.clear();
+        self.buffer.shrink_to(BUFFER_BYTES);
         Ok(())
     }
 
@@ -280,9 +280,9 @@ impl Wal {
 }
 
 /// The state recovered from the segment files.
-struct Found {
-    state: State,
-    places: Places,
+struct RecoveredWal {
+    state: WalState,
+    locations: EntryLocations,
     /// The first segment that was read. `segment` is the last.
     first: u32,
     segment: u32,
@@ -292,76 +292,75 @@ struct Found {
     link: u32,
 }
 
-impl Found {
-    fn read(segments: &Segments, folder: FolderId) -> Result<Self, StorageError> {
+impl RecoveredWal {
+    fn read(segments: &Segments, dir: DataDirId) -> Result<Self, StorageError> {
         let numbers = segments.numbers()?;
         // Segments are removed in order, so those before a gap were already being removed.
         let gap = numbers.windows(2).rposition(|pair| pair[0] + 1 != pair[1]);
-        let mut found: Option<Self> = None;
+        let mut recovered: Option<Self> = None;
         for number in numbers.iter().skip(gap.map_or(0, |at| at + 1)) {
             let path = segments.path(*number);
             let bytes = fs::read(&path).map_err(StorageError::io("read", &path))?;
-            let begins = Frame::take(seed(folder, *number), &bytes);
-            let cut = || StorageError::Corrupt(format!("{} is unreadable", path.display()));
-            let Some((Frame::Before(state), ..)) = begins else {
-                if found.is_none() || Some(number) == numbers.last() {
+            let first_frame = Frame::decode(seed(dir, *number), &bytes);
+            let unreadable = || StorageError::Corrupt(format!("{} is unreadable", path.display()));
+            let Some((Frame::SegmentHeader(state), ..)) = first_frame else {
+                if recovered.is_none() || Some(number) == numbers.last() {
                     // The segment was only just created, so nothing in it was acknowledged. Otherwise the high-water
                     // mark detects the loss.
                     break;
                 }
-                return Err(cut());
+                return Err(unreadable());
             };
-            let (state, places, link) = State::decode(state).ok_or_else(cut)?;
-            let found = match &mut found {
-                None => found.insert(Self {
+            let (state, locations, link) = WalState::decode(state).ok_or_else(unreadable)?;
+            let recovered = match &mut recovered {
+                None => recovered.insert(Self {
                     state,
-                    places,
+                    locations,
                     first: *number,
                     segment: 0,
                     end: 0,
                     length: 0,
                     link: 0,
                 }),
-                Some(found)
-                    if (&found.state, found.link, found.places.range())
-                        == (&state, link, places.range()) =>
+                Some(recovered)
+                    if (&recovered.state, recovered.link, recovered.locations.range())
+                        == (&state, link, locations.range()) =>
                 {
-                    found
+                    recovered
                 }
-                Some(found) => {
-                    let path = segments.path(found.segment);
-                    let why = format!("{} is truncated", path.display());
-                    return Err(StorageError::Corrupt(why));
+                Some(recovered) => {
+                    let path = segments.path(recovered.segment);
+                    let reason = format!("{} is truncated", path.display());
+                    return Err(StorageError::Corrupt(reason));
                 }
             };
-            (found.segment, found.length) = (*number, bytes.len() as u64);
-            found.take(seed(folder, *number), &bytes)?;
+            (recovered.segment, recovered.length) = (*number, bytes.len() as u64);
+            recovered.replay_segment(seed(dir, *number), &bytes)?;
         }
-        found.ok_or_else(|| {
-            let path = segments.folder().display();
-            StorageError::Corrupt(format!("{path} is truncated or belongs to another data directory"))
+        recovered.ok_or_else(|| {
+            let path = segments.dir().display();
+            StorageError::Corrupt(format!(
+                "{path} is truncated or belongs to another data directory"
+            ))
         })
     }
 
     /// Replays all frames of a segment.
-    fn take(&mut self, seed: u32, bytes: &[u8]) -> Result<(), StorageError> {
-        let (mut at, mut link) = (0, seed);
-        while let Some((frame, length, next)) = Frame::take(link, &bytes[at..]) {
-            let small = |number| u32::try_from(number).ok();
-            let place = small(at).zip(small(length)).map(|(at, length)| Place {
-                segment: self.segment,
-                at,
-                length,
-                before: link,
+    fn replay_segment(&mut self, seed: u32, bytes: &[u8]) -> Result<(), StorageError> {
+        let (mut offset, mut link) = (0, seed);
+        while let Some((frame, length, next)) = Frame::decode(link, &bytes[offset..]) {
+            let to_u32 = |number| u32::try_from(number).ok();
+            let location = to_u32(offset).zip(to_u32(length)).map(|(offset, length)| {
+                EntryLocation { segment: self.segment, offset, length, previous_link: link }
             });
-            let follows =
-                place.is_some_and(|place| self.state.add(&mut self.places, &frame, place));
+            let follows = location
+                .is_some_and(|location| self.state.apply(&mut self.locations, &frame, location));
             if !follows {
                 return Err(StorageError::Corrupt("the Raft log has a gap".into()));
             }
-            (at, link) = (at + length, next);
+            (offset, link) = (offset + length, next);
         }
-        (self.end, self.link) = (at as u64, link);
+        (self.end, self.link) = (offset as u64, link);
         Ok(())
     }
 }

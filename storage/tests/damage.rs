@@ -15,30 +15,32 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use serverv2_storage::{Done, Folder, LogStore, Purged, RecordStore, SnapshotStore, StorageError};
+use serverv2_storage::{
+    DataDir, LogStore, PurgedPosition, RecordStore, SnapshotStore, StorageError, WriteCallback,
+};
 
-use self::common::{Line, filled, from_env, waiter};
+use self::common::{TestEntry, filled, from_env, waiter};
 
 const CASES: u64 = 5;
 const SIZES: [usize; 4] = [200, 900, 5_000, 24_000];
 
 /// Returns one of several versions of the entry with this index.
-fn line(index: u64, version: u8) -> Line {
-    Line::filled(index, SIZES[(index % 4) as usize], index as u8 ^ version)
+fn line(index: u64, version: u8) -> TestEntry {
+    TestEntry::filled(index, SIZES[(index % 4) as usize], index as u8 ^ version)
 }
 
 /// Everything stored in a data directory.
 #[derive(PartialEq, Debug)]
 struct Contents {
     vote: Option<Vec<u8>>,
-    purged: Option<Purged>,
-    lines: Vec<Line>,
+    purged: Option<PurgedPosition>,
+    entries: Vec<TestEntry>,
     snapshot: (u64, Option<Vec<u8>>),
     records: (u64, BTreeMap<Vec<u8>, Vec<u8>>),
 }
 
 #[test]
-fn no_damage_is_ever_served() {
+fn corrupt_data_is_never_returned() {
     let seed = from_env("SEED").unwrap_or_else(|| rand::rng().random());
     println!("SEED={seed}");
     let mut rng = StdRng::seed_from_u64(seed);
@@ -49,8 +51,8 @@ fn no_damage_is_ever_served() {
         let copy = copy(whole.path());
         open(copy.path()).unwrap()
     };
-    assert_eq!(written.lines.last().unwrap().index, LAST);
-    let mut wrong = Vec::new();
+    assert_eq!(written.entries.last().unwrap().index, LAST);
+    let mut failures = Vec::new();
     let mut counts = BTreeMap::<(String, bool), usize>::new();
     for file in files(whole.path()) {
         for (what, damage) in damages(&whole.path().join(&file), other.path(), &file, &mut rng) {
@@ -59,18 +61,21 @@ fn no_damage_is_ever_served() {
             let what = format!("{} {what}", file.display());
             for time in ["first", "second"] {
                 let path = copy.path().to_owned();
-                let (told, outcome) = mpsc::channel();
-                let opening = std::thread::spawn(move || told.send(open(&path)).unwrap());
+                let (sender, outcome) = mpsc::channel();
+                let opening = std::thread::spawn(move || sender.send(open(&path)).unwrap());
                 let outcome = outcome.recv_timeout(Duration::from_secs(60));
                 match &outcome {
                     Err(mpsc::RecvTimeoutError::Timeout) => panic!("{what}: opening hangs"),
                     Err(mpsc::RecvTimeoutError::Disconnected) => {
-                        wrong.push(format!("{what}: panic"));
+                        failures.push(format!("{what}: panic"));
                     }
                     Ok(Err(_)) => {}
                     Ok(Ok(found)) if *found == written => {}
                     Ok(Ok(found)) => {
-                        wrong.push(format!("{what}: {time} {}", differs(found, &written)));
+                        failures.push(format!(
+                            "{what}: {time} {}",
+                            describe_difference(found, &written)
+                        ));
                     }
                 }
                 let name = format!("{} {}", file.display(), what.split(' ').nth(1).unwrap());
@@ -82,12 +87,13 @@ fn no_damage_is_ever_served() {
     for ((what, opened), count) in &counts {
         println!("{what}: {count} {}", if *opened { "opened" } else { "refused" });
     }
-    assert!(wrong.is_empty(), "{} failures:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
 }
 
-fn differs(found: &Contents, written: &Contents) -> String {
+fn describe_difference(found: &Contents, written: &Contents) -> String {
     let indexes = |contents: &Contents| {
-        contents.lines.first().map(|line| line.index)..contents.lines.last().map(|line| line.index)
+        contents.entries.first().map(|line| line.index)
+            ..contents.entries.last().map(|line| line.index)
     };
     format!(
         "votes {:?} {:?}, purged {:?}, entries {:?} of {:?} same {}, snapshots same {}, records at {} of {} same {}",
@@ -96,7 +102,7 @@ fn differs(found: &Contents, written: &Contents) -> String {
         found.purged,
         indexes(found),
         indexes(written),
-        found.lines == written.lines,
+        found.entries == written.entries,
         found.snapshot == written.snapshot,
         found.records.0,
         written.records.0,
@@ -105,7 +111,7 @@ fn differs(found: &Contents, written: &Contents) -> String {
 }
 
 enum Damage {
-    Cut(u64),
+    Truncate(u64),
     Flip(u64, u8),
     Remove,
     Replace(PathBuf),
@@ -114,7 +120,7 @@ enum Damage {
 impl Damage {
     fn apply(&self, path: &Path) {
         match self {
-            Self::Cut(length) => {
+            Self::Truncate(length) => {
                 fs::File::options().write(true).open(path).unwrap().set_len(*length).unwrap();
             }
             Self::Flip(at, bit) => {
@@ -137,12 +143,12 @@ fn damages(file: &Path, other: &Path, name: &Path, rng: &mut StdRng) -> Vec<(Str
     if length == 0 {
         return all;
     }
-    all.push(("emptied".to_owned(), Damage::Cut(0)));
+    all.push(("emptied".to_owned(), Damage::Truncate(0)));
     // Test more offsets in large files, where most bytes are not live data.
     let cases = from_env("DAMAGE_CASES").unwrap_or(CASES) * if length > 100_000 { 8 } else { 1 };
     for _ in 0..cases {
         let cut = rng.random_range(0..length);
-        all.push((format!("cut to {cut} of {length}"), Damage::Cut(cut)));
+        all.push((format!("cut to {cut} of {length}"), Damage::Truncate(cut)));
         let (at, bit) = (rng.random_range(0..length), rng.random_range(0..8));
         all.push((format!("flipped at {at} of {length}"), Damage::Flip(at, bit)));
     }
@@ -154,13 +160,13 @@ const LAST: u64 = 150;
 /// Writes typical node data, across several restarts.
 fn write(path: &Path, salt: u8) {
     for part in 0..3u8 {
-        let mut folder = Folder::open(path, 1).unwrap();
-        let log = LogStore::<Line>::open(&mut folder).unwrap();
-        let snapshots = SnapshotStore::open(&folder).unwrap();
-        let records = RecordStore::open(&folder, 0).unwrap();
-        let wait = |ask: &dyn Fn(Done) -> Result<(), StorageError>| {
+        let mut dir = DataDir::open(path, 1).unwrap();
+        let log = LogStore::<TestEntry>::open(&mut dir).unwrap();
+        let snapshots = SnapshotStore::open(&dir).unwrap();
+        let records = RecordStore::open(&dir, 0).unwrap();
+        let wait = |submit: &dyn Fn(WriteCallback) -> Result<(), StorageError>| {
             let (done, until_done) = waiter();
-            ask(done).unwrap();
+            submit(done).unwrap();
             until_done();
         };
         for step in 0..50 {
@@ -175,7 +181,7 @@ fn write(path: &Path, salt: u8) {
             wait(&|done| log.append(vec![line(index, salt)], done));
             log.save_committed(index.to_be_bytes().to_vec()).unwrap();
             if step == 20 {
-                log.purge(Purged { index: index - 12, about: b"about".to_vec() }).unwrap();
+                log.purge(PurgedPosition { index: index - 12, meta: b"about".to_vec() }).unwrap();
             }
         }
         let position = u64::from(part + 1) * 50 - 3;
@@ -187,7 +193,7 @@ fn write(path: &Path, salt: u8) {
                 })
                 .collect();
             let changes = changes.iter().map(|(key, value)| (&key[..], Some(&value[..])));
-            records.valid().redo(position - 3 + u64::from(step), changes).unwrap();
+            records.active().redo(position - 3 + u64::from(step), changes).unwrap();
         }
         drop((log, snapshots, records));
     }
@@ -195,10 +201,10 @@ fn write(path: &Path, salt: u8) {
 
 /// Opens a data directory as a node does, and reads all of it.
 fn open(path: &Path) -> Result<Contents, StorageError> {
-    let mut folder = Folder::open(path, 1)?;
-    let log = LogStore::<Line>::open(&mut folder)?;
-    let snapshots = SnapshotStore::open(&folder)?;
-    let records = RecordStore::open(&folder, 0)?.valid();
+    let mut dir = DataDir::open(path, 1)?;
+    let log = LogStore::<TestEntry>::open(&mut dir)?;
+    let snapshots = SnapshotStore::open(&dir)?;
+    let records = RecordStore::open(&dir, 0)?.active();
     // The records must match the snapshot's position. A node rejects them otherwise.
     if records.position() != snapshots.position() {
         return Err(StorageError::Stopped("the caller rejects these records".into()));
@@ -206,7 +212,7 @@ fn open(path: &Path) -> Result<Contents, StorageError> {
     Ok(Contents {
         vote: log.vote(),
         purged: log.purged(),
-        lines: log.read(0..u64::MAX, usize::MAX)?,
+        entries: log.read(0..u64::MAX, usize::MAX)?,
         snapshot: (snapshots.position(), snapshots.current().map(|file| file.read()).transpose()?),
         records: (records.position(), records.iter().collect::<Result<_, _>>()?),
     })
@@ -223,12 +229,12 @@ fn copy(from: &Path) -> tempfile::TempDir {
 
 fn files(path: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut folders = vec![path.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for item in fs::read_dir(folder).unwrap() {
+    let mut dirs = vec![path.to_owned()];
+    while let Some(dir) = dirs.pop() {
+        for item in fs::read_dir(dir).unwrap() {
             let item = item.unwrap().path();
             if item.is_dir() {
-                folders.push(item);
+                dirs.push(item);
             } else {
                 found.push(item.strip_prefix(path).unwrap().to_owned());
             }

@@ -12,23 +12,23 @@ mod common;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use serverv2_storage::{Folder, LogStore, Purged, RecordStore, SnapshotStore};
+use serverv2_storage::{DataDir, LogStore, PurgedPosition, RecordStore, SnapshotStore};
 
-use self::common::{Line, filled, from_env, waiter};
+use self::common::{TestEntry, filled, from_env, waiter};
 
 const MIB: u64 = 1024 * 1024;
 /// Number of entries between checkpoints.
-const CHECKPOINT: u64 = 1_024;
+const CHECKPOINT_ENTRIES: u64 = 1_024;
 /// Number of entries per append. Each append waits for the disk.
 const BATCH: u64 = 128;
 /// Number of log entries retained before a checkpoint.
-const KEPT: u64 = 1_500;
+const RETAINED_ENTRIES: u64 = 1_500;
 /// Number of records. Each checkpoint changes most of them.
 const RECORDS: u64 = 6_000;
 /// Size of a snapshot, in bytes, excluding the records that it changes.
-const MACHINE: usize = 512 * 1024;
+const STATE_MACHINE_BYTES: usize = 512 * 1024;
 /// Number of checkpoints between restarts.
-const RESTART: u64 = 12;
+const CHECKPOINTS_PER_RESTART: u64 = 12;
 
 /// Returns an entry's size. Most entries are small, and a few are large.
 fn size(index: u64) -> usize {
@@ -42,28 +42,28 @@ fn size(index: u64) -> usize {
 /// The open stores of a data directory, as on a node.
 struct Stores {
     // The stores must be dropped before the directory's lock is released.
-    log: LogStore<Line>,
+    log: LogStore<TestEntry>,
     snapshots: SnapshotStore,
     records: RecordStore,
-    _folder: Folder,
+    _dir: DataDir,
 }
 
 impl Stores {
     fn open(path: &Path) -> Self {
-        let mut folder = Folder::open(path, 1).unwrap();
+        let mut dir = DataDir::open(path, 1).unwrap();
         Self {
-            log: LogStore::open(&mut folder).unwrap(),
-            snapshots: SnapshotStore::open(&folder).unwrap(),
-            records: RecordStore::open(&folder, 0).unwrap(),
-            _folder: folder,
+            log: LogStore::open(&mut dir).unwrap(),
+            snapshots: SnapshotStore::open(&dir).unwrap(),
+            records: RecordStore::open(&dir, 0).unwrap(),
+            _dir: dir,
         }
     }
 
     fn append(&self, index: u64, count: u64) -> u64 {
-        let lines =
-            (index..index + count).map(|index| Line::filled(index, size(index), index as u8));
+        let entries =
+            (index..index + count).map(|index| TestEntry::filled(index, size(index), index as u8));
         let (done, until_done) = waiter();
-        self.log.append(lines.collect(), done).unwrap();
+        self.log.append(entries.collect(), done).unwrap();
         until_done();
         (index..index + count).map(|index| size(index) as u64).sum()
     }
@@ -71,13 +71,13 @@ impl Stores {
     /// Saves a snapshot with its changes, and advances the records to its position.
     fn checkpoint(&self, number: u64, position: u64, written: &mut Written) {
         let changes = changes(number);
-        let mut body = filled(MACHINE, number as u8);
+        let mut body = filled(STATE_MACHINE_BYTES, number as u8);
         changes.iter().for_each(|(key, value)| body.extend([&key[..], value].concat()));
         self.snapshots.save(position, b"about", &body[..]).unwrap();
         let changes = changes.iter().map(|(key, value)| (&key[..], Some(&value[..])));
-        self.records.valid().redo(position, changes).unwrap();
+        self.records.active().redo(position, changes).unwrap();
         written.snapshots += body.len() as u64;
-        written.records += (body.len() - MACHINE) as u64;
+        written.records += (body.len() - STATE_MACHINE_BYTES) as u64;
     }
 
     /// Returns the size of the readable entries, in bytes.
@@ -87,7 +87,7 @@ impl Stores {
 
     /// Returns the size of the snapshot and its records, in bytes.
     fn kept_state(&self) -> u64 {
-        let records = self.records.valid();
+        let records = self.records.active();
         let records =
             records.iter().map(|record| record.map(|(key, value)| key.len() + value.len()));
         let snapshot = self.snapshots.current().map_or(0, |file| file.read().unwrap().len());
@@ -103,12 +103,12 @@ fn changes(checkpoint: u64) -> Vec<([u8; 8], Vec<u8>)> {
 }
 
 /// Returns the disk usage of a directory, in bytes.
-fn used(path: &Path) -> u64 {
+fn disk_usage(path: &Path) -> u64 {
     let items = std::fs::read_dir(path).unwrap().map(|item| item.unwrap());
     items
         .map(|item| match item.file_type().unwrap().is_dir() {
-            true => used(&item.path()),
-            false => item.metadata().map_or(0, |about| about.blocks() * 512),
+            true => disk_usage(&item.path()),
+            false => item.metadata().map_or(0, |metadata| metadata.blocks() * 512),
         })
         .sum()
 }
@@ -128,13 +128,13 @@ impl Written {
 }
 
 #[test]
-fn a_folder_that_is_written_for_long_keeps_within_its_bound() {
+fn disk_usage_stays_bounded_over_long_run() {
     let dir = tempfile::tempdir().unwrap();
     let mut stores = Stores::open(dir.path());
-    let (mut written, mut index, mut most) = (Written::default(), 1, 0);
+    let (mut written, mut index, mut peak) = (Written::default(), 1, 0);
     let longer = from_env("SPACE_MIB").unwrap_or_default() * MIB;
     for checkpoint in 1.. {
-        for _ in 0..CHECKPOINT / BATCH {
+        for _ in 0..CHECKPOINT_ENTRIES / BATCH {
             written.log += stores.append(index, BATCH);
             index += BATCH;
         }
@@ -144,8 +144,8 @@ fn a_folder_that_is_written_for_long_keeps_within_its_bound() {
         let (kept_log, kept_state) = (stores.kept_log(), stores.kept_state());
         let bound = 3 * (kept_log + kept_state) + 64 * MIB;
         let [all, log, records, snapshots] =
-            ["", "wal", "records", "snapshots"].map(|part| used(&dir.path().join(part)));
-        most = most.max(all);
+            ["", "wal", "records", "snapshots"].map(|part| disk_usage(&dir.path().join(part)));
+        peak = peak.max(all);
         println!(
             "{} MiB written, {} + {} retained, {} used: {} + {} + {}; {} allowed",
             written.least() / MIB,
@@ -161,12 +161,12 @@ fn a_folder_that_is_written_for_long_keeps_within_its_bound() {
         if written.least() > bound.max(longer) {
             break;
         }
-        let purged = position.saturating_sub(KEPT);
-        stores.log.purge(Purged { index: purged, about: Vec::new() }).unwrap();
-        if checkpoint % RESTART == 0 {
+        let purged = position.saturating_sub(RETAINED_ENTRIES);
+        stores.log.purge(PurgedPosition { index: purged, meta: Vec::new() }).unwrap();
+        if checkpoint % CHECKPOINTS_PER_RESTART == 0 {
             drop(stores);
             stores = Stores::open(dir.path());
         }
     }
-    println!("{} MiB at most; {written:?}", most / MIB);
+    println!("{} MiB at most; {written:?}", peak / MIB);
 }

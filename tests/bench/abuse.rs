@@ -29,13 +29,13 @@ use futures::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use harness::cluster::Trio;
-use harness::light::{Ledger, Light, Manner};
-use harness::process::run_to_end;
-use harness::{DEADLINE, Dial, Http, Server};
-use hostile::{Enemy, Siege};
+use harness::cluster::TestCluster;
+use harness::light_player::{LightPlayer, PlayStats, PlayStyle};
+use harness::process::run_to_exit;
+use harness::{ClientBuilder, DEADLINE, Http, Server};
+use hostile::{AbuseLoad, AbusiveClient};
 
-const DIALS: usize = 32;
+const CONCURRENT_REQUESTS: usize = 32;
 /// Memory limit for a node at any time.
 const MEMORY_MIB_MAX: u64 = 400;
 /// Number of IP addresses that the abusive sockets use. Legitimate players share an address in groups of ten.
@@ -44,17 +44,17 @@ const HOSTILE_ADDRESSES: usize = 11;
 const BANS: usize = 10;
 
 #[derive(Clone, Copy)]
-struct Size {
+struct BenchSize {
     hostile: usize,
     battles: usize,
     seconds: usize,
 }
 
 /// Results of one run.
-struct Run {
+struct RunResult {
     /// Ack latencies by event, sorted in ascending order.
     acks: BTreeMap<&'static str, Vec<Duration>>,
-    broken: Vec<String>,
+    failures: Vec<String>,
 }
 
 #[tokio::main]
@@ -62,38 +62,39 @@ async fn main() -> ExitCode {
     harness::raise_open_files();
     let mut numbers = std::env::args().filter_map(|argument| argument.parse().ok());
     let mut number = |default| numbers.next().unwrap_or(default);
-    let size = Size { hostile: number(2_000), battles: number(200), seconds: number(60) };
+    let size = BenchSize { hostile: number(2_000), battles: number(200), seconds: number(60) };
 
     println!("{} battles for {} s, without abuse", size.battles, size.seconds);
-    let quiet = run(Size { hostile: 0, ..size }, "0").await;
-    let mut is_kept = quiet.tell(&quiet);
+    let baseline = run(BenchSize { hostile: 0, ..size }, "0").await;
+    let mut passed = baseline.report(&baseline);
     for per_address in ["0", "60"] {
         println!(
             "\nwith {} abusive sockets, ADDRESS_EVENTS_PER_SECOND={per_address}",
             size.hostile
         );
-        is_kept &= run(size, per_address).await.tell(&quiet);
+        passed &= run(size, per_address).await.report(&baseline);
     }
-    if is_kept { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-async fn run(Size { hostile, battles, seconds }: Size, per_address: &str) -> Run {
-    let trio = Trio::start_with(|_, it| {
+async fn run(BenchSize { hostile, battles, seconds }: BenchSize, per_address: &str) -> RunResult {
+    let trio = TestCluster::start_with(|_, it| {
         it.env("TRUST_PROXY", "127.0.0.1").env("ADDRESS_EVENTS_PER_SECOND", per_address)
     })
     .await;
-    let enemies = guests(&trio, hostile).await.into_iter().enumerate().map(|(at, player)| Enemy {
-        node: trio.nodes[at % 3].address(),
-        player,
-        from: address(200, at % HOSTILE_ADDRESSES),
-    });
-    let (terms, began) = (trio.terms().await, Instant::now());
-    let siege = Siege::begin(enemies.collect());
-    let ledger = Arc::<Ledger>::default();
+    let abusers =
+        guests(&trio, hostile).await.into_iter().enumerate().map(|(at, player)| AbusiveClient {
+            node: trio.nodes[at % 3].address(),
+            player,
+            from: address(200, at % HOSTILE_ADDRESSES),
+        });
+    let (terms, started_at) = (trio.terms().await, Instant::now());
+    let abuse = AbuseLoad::start(abusers.collect());
+    let ledger = Arc::<PlayStats>::default();
     let mut fights = fight(&trio, battles, &ledger).await;
     // Start measuring once all clients are connected.
-    sleep(hostile::VISIT).await;
-    let came = ledger.acks_of("ready");
+    sleep(hostile::CONNECTION_PERIOD).await;
+    let ready_players = ledger.acks_of("ready");
     ledger.acks.lock().clear();
     let mut memory = 0;
     for _ in 0..seconds {
@@ -105,101 +106,101 @@ async fn run(Size { hostile, battles, seconds }: Size, per_address: &str) -> Run
     let ban = slowest_ban(&trio).await;
 
     let (early, refusals) =
-        (ledger.ended_otherwise_than("all_pet_fainted"), ledger.refusals.lock().clone());
-    let promises = [
+        (ledger.ended_other_than("all_pet_fainted"), ledger.rejections.lock().clone());
+    let checks = [
         (trio.terms().await == terms, "there was an election".to_owned()),
         (memory <= MEMORY_MIB_MAX, "a node used too much memory".to_owned()),
-        (came >= 2 * battles, format!("only {came} players became ready")),
+        (ready_players >= 2 * battles, format!("only {ready_players} players became ready")),
         (early == 0, format!("battles ended early for {early} players")),
         (fights.try_join_next().is_none(), "a legitimate player was disconnected".to_owned()),
         (refusals.is_empty(), format!("legitimate players were rejected: {refusals:?}")),
     ];
-    let deeds = siege.end();
-    let rate =
-        |count: &AtomicU64| count.load(Ordering::Relaxed) as f64 / began.elapsed().as_secs_f64();
+    let counters = abuse.finish();
+    let rate = |count: &AtomicU64| {
+        count.load(Ordering::Relaxed) as f64 / started_at.elapsed().as_secs_f64()
+    };
     if hostile > 0 {
-        let (knocks, let_in) = (rate(&deeds.knocks), rate(&deeds.let_in));
-        let (messages, mb) = (rate(&deeds.messages), rate(&deeds.bytes) / 1e6);
+        let (attempts, accepted) = (rate(&counters.attempts), rate(&counters.accepted));
+        let (messages, mb) = (rate(&counters.messages), rate(&counters.bytes) / 1e6);
         println!(
-            "  per second: {knocks:.0} handshakes, {let_in:.0} accepted, {messages:.0} messages, {mb:.1} MB"
+            "  per second: {attempts:.0} handshakes, {accepted:.0} accepted, {messages:.0} messages, {mb:.1} MB"
         );
     }
-    println!(
-        "  peak node memory: {memory} MiB; slowest of {BANS} bans: {} ms",
-        ban.as_millis()
-    );
-    let broken = promises.into_iter().filter(|(holds, _)| !holds).map(|(_, text)| text);
-    Run { acks, broken: broken.collect() }
+    println!("  peak node memory: {memory} MiB; slowest of {BANS} bans: {} ms", ban.as_millis());
+    let failures = checks.into_iter().filter(|(holds, _)| !holds).map(|(_, text)| text);
+    RunResult { acks, failures: failures.collect() }
 }
 
-impl Run {
+impl RunResult {
     /// Prints the results, and returns whether all checks passed.
-    fn tell(&self, quiet: &Self) -> bool {
+    fn report(&self, baseline: &Self) -> bool {
         println!(
             "  {:24} {:>7} {:>8} {:>8} {:>10}",
             "ack of", "count", "p50 ms", "p99 ms", "p99 ratio"
         );
         // The 99th percentile needs at least 100 samples.
         for (name, took) in self.acks.iter().filter(|(_, took)| took.len() >= 100) {
-            let Some(alone) = quiet.acks.get(name) else { continue };
+            let Some(baseline_times) = baseline.acks.get(name) else { continue };
             let (p50, p99) = (ms_at(took, 0.5), ms_at(took, 0.99));
-            let ratio = p99 / ms_at(alone, 0.99);
+            let ratio = p99 / ms_at(baseline_times, 0.99);
             println!("  {name:24} {:7} {p50:8.1} {p99:8.1} {ratio:10.1}", took.len());
         }
-        match self.broken.is_empty() {
+        match self.failures.is_empty() {
             true => println!("  all checks passed"),
-            false => println!("  FAILED: {}", self.broken.join("; ")),
+            false => println!("  FAILED: {}", self.failures.join("; ")),
         }
-        self.broken.is_empty()
+        self.failures.is_empty()
     }
 }
 
 /// Starts legitimate players that play one battle after another. A task only ends if its player is disconnected.
-async fn fight(trio: &Trio, battles: usize, ledger: &Arc<Ledger>) -> JoinSet<()> {
-    let manner = Manner { think_ms: (1_500, 5_500), animates: 3, dreams: 0 };
+async fn fight(trio: &TestCluster, battles: usize, ledger: &Arc<PlayStats>) -> JoinSet<()> {
+    let manner = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 0 };
     let mut fights = JoinSet::new();
     for (at, id) in guests(trio, 2 * battles).await.iter().enumerate() {
-        let mut player = Light::connect(&trio.nodes[at % 3], id, address(100, at / 10)).await;
+        let mut player = LightPlayer::connect(&trio.nodes[at % 3], id, address(100, at / 10)).await;
         let ledger = ledger.clone();
-        fights.spawn(async move { while player.fight_once(at, manner, &ledger).await.is_ok() {} });
+        fights.spawn(
+            async move { while player.play_one_battle(at, manner, &ledger).await.is_ok() {} },
+        );
     }
     fights
 }
 
 /// Returns the longest time from starting the ban command until all of the player's sockets are closed.
-async fn slowest_ban(trio: &Trio) -> Duration {
+async fn slowest_ban(trio: &TestCluster) -> Duration {
     let mut slowest = Duration::ZERO;
     for (at, id) in guests(trio, BANS).await.iter().enumerate() {
         let open = async |node: &Server| {
-            let client = Dial::player(node, id).open().await;
+            let client = ClientBuilder::player(node, id).open().await;
             client.settle().await;
             client
         };
         let clients = join_all(trio.nodes.iter().map(open)).await;
-        let folder = trio.nodes[at % 3].folder().to_string_lossy();
-        let began = Instant::now();
-        run_to_end(&["ban", "player", "--data-dir", &folder, "--", id], &[]).await;
+        let dir = trio.nodes[at % 3].dir().to_string_lossy();
+        let started_at = Instant::now();
+        run_to_exit(&["ban", "player", "--data-dir", &dir, "--", id], &[]).await;
         join_all(clients.iter().map(|client| client.closed_within(DEADLINE))).await;
-        slowest = slowest.max(began.elapsed());
+        slowest = slowest.max(started_at.elapsed());
     }
     slowest
 }
 
 /// Creates guest accounts, from many different IP addresses.
-async fn guests(trio: &Trio, count: usize) -> Vec<String> {
+async fn guests(trio: &TestCluster, count: usize) -> Vec<String> {
     let make = async |at: usize| {
         let request = Http::post(&trio.nodes[at % 3], "/api/v1/auth/create-guest");
-        let answer = request.header("x-forwarded-for", &address(50, at).to_string()).send().await;
-        answer.json()["data"]["playerId"].as_str().expect("a guest is created").to_owned()
+        let response = request.header("x-forwarded-for", &address(50, at).to_string()).send().await;
+        response.json()["data"]["playerId"].as_str().expect("a guest is created").to_owned()
     };
-    futures::stream::iter((0..count).map(make)).buffered(DIALS).collect().await
+    futures::stream::iter((0..count).map(make)).buffered(CONCURRENT_REQUESTS).collect().await
 }
 
 fn address(network: u8, at: usize) -> Ipv4Addr {
     Ipv4Addr::new(127, network, 0, 1 + u8::try_from(at % 250).unwrap_or_default())
 }
 
-fn ms_at(sorted: &[Duration], share: f64) -> f64 {
-    let at = sorted.len().saturating_sub(1) as f64 * share;
+fn ms_at(sorted: &[Duration], quantile: f64) -> f64 {
+    let at = sorted.len().saturating_sub(1) as f64 * quantile;
     sorted.get(at as usize).map_or(0.0, |took| took.as_secs_f64() * 1_000.0)
 }

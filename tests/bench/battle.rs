@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use serverv2_battle::delta::Delta;
-use serverv2_battle::engine::{Battle, BattleEngine, Call, Sink, Viewer, Visible};
+use serverv2_battle::engine::{Battle, BattleEngine, CallContext, Sink, Viewer, Visible};
 use serverv2_battle::message::Message;
 use serverv2_battle::starter::sample_team_from;
 use serverv2_battle::team::normalize;
@@ -37,7 +37,7 @@ impl Sink for TwoSockets {
     fn message(&mut self, message: Message, state: &dyn Visible) {
         self.messages += 1;
         for (seat, last) in Seat::BOTH.into_iter().zip(&mut self.last) {
-            let view = state.look(Viewer::Player(seat)).into_pets().expect("built-in rules");
+            let view = state.view(Viewer::Player(seat)).into_pets().expect("built-in rules");
             let delta = Delta::between(last.as_ref(), &view);
             let text = serde_json::to_string(&message.on_wire(delta.as_ref()));
             self.bytes += text.map_or(0, |text| black_box(text).len() as u64);
@@ -47,9 +47,9 @@ impl Sink for TwoSockets {
 }
 
 /// Sink that discards messages, as during a replay until it has caught up.
-struct Nobody;
+struct NullSink;
 
-impl Sink for Nobody {
+impl Sink for NullSink {
     fn message(&mut self, message: Message, _state: &dyn Visible) {
         black_box(message);
     }
@@ -82,7 +82,7 @@ fn setup(engine: &BuiltinEngine, pack: &Pack, number: u32) -> BattleSetup {
 
 /// Plays a battle to its end, cycling through the available choices. Returns the numbers of turns and inputs.
 fn play(battle: &mut dyn Battle, number: u32, sink: &mut dyn Sink) -> (u32, u32) {
-    let call = |input| Call { now: LogTime(0), wall: WallTime(0), input };
+    let call = |input| CallContext { now: LogTime(0), wall: WallTime(0), input };
     let mut progress = battle.start(call(1), sink);
     let mut input = 1;
     while progress.result.is_none() {
@@ -93,14 +93,14 @@ fn play(battle: &mut dyn Battle, number: u32, sink: &mut dyn Sink) -> (u32, u32)
         input += 1;
         (_, progress) = battle.submit(seat, &available[choice], call(input), sink);
     }
-    (battle.look(Viewer::Observer).into_pets().expect("built-in rules").current_turn, input)
+    (battle.view(Viewer::Observer).into_pets().expect("built-in rules").current_turn, input)
 }
 
 /// Writes a production-sized pack that uses YAML merge keys.
-fn write_large_pack(folder: &Path) -> std::io::Result<()> {
+fn write_large_pack(dir: &Path) -> std::io::Result<()> {
     let manifest = r#"{"id": "large", "version": "1", "data": {"species": ["species.yaml"],
         "skills": ["skills.yaml"]}}"#;
-    std::fs::write(folder.join("pack.json"), manifest)?;
+    std::fs::write(dir.join("pack.json"), manifest)?;
     let mut species = String::new();
     for number in 0..LARGE_SPECIES {
         _ = write!(
@@ -119,7 +119,7 @@ fn write_large_pack(folder: &Path) -> std::io::Result<()> {
             );
         }
     }
-    std::fs::write(folder.join("species.yaml"), species)?;
+    std::fs::write(dir.join("species.yaml"), species)?;
     let mut skills = String::from(
         "- &base {id: skill_0, element: Fire, category: Physical, target: opponent, power: 60, \
          rage: 20, accuracy: 95}\n",
@@ -132,7 +132,7 @@ fn write_large_pack(folder: &Path) -> std::io::Result<()> {
             number % 150
         );
     }
-    std::fs::write(folder.join("skills.yaml"), skills)
+    std::fs::write(dir.join("skills.yaml"), skills)
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -144,10 +144,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     let load = started.elapsed() / LOADS;
     _ = writeln!(report, "load the starter pack            {load:?}");
 
-    let folder = tempfile::tempdir()?;
-    write_large_pack(folder.path())?;
+    let dir = tempfile::tempdir()?;
+    write_large_pack(dir.path())?;
     let started = Instant::now();
-    let large = Pack::from_folder(folder.path())?;
+    let large = Pack::from_dir(dir.path())?;
     assert_eq!(large.all_skills().count(), LARGE_SKILLS);
     _ = writeln!(report, "load a production-sized pack     {:?}", started.elapsed());
 
@@ -177,7 +177,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let battles: Vec<_> = setups.iter().map(|setup| engine.init(setup)).collect();
     let started = Instant::now();
     for (number, battle) in (0..).zip(battles) {
-        play(&mut *battle.expect("sample teams fit the pack"), number, &mut Nobody);
+        play(&mut *battle.expect("sample teams fit the pack"), number, &mut NullSink);
     }
     let elapsed = started.elapsed();
     _ = writeln!(report, "turn while catching up           {:?}", elapsed / turns);

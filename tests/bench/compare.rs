@@ -31,7 +31,7 @@ mod table;
 
 use std::path::Path;
 
-use sides::Side;
+use sides::ComparedServer;
 use table::Table;
 
 const LOADS: [&str; 2] = ["matches", "choices"];
@@ -39,18 +39,19 @@ const LOADS: [&str; 2] = ["matches", "choices"];
 #[tokio::main]
 async fn main() {
     harness::raise_open_files();
-    let asked: Vec<String> = std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
+    let selected: Vec<String> =
+        std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
     // If no server or no load is named, run all of them.
-    let is_asked = |name: &str, kind: &[&str]| {
-        let none = !asked.iter().any(|asked| kind.contains(&asked.as_str()));
-        none || asked.iter().any(|asked| asked == name)
+    let is_selected = |name: &str, kind: &[&str]| {
+        let none = !selected.iter().any(|selected| kind.contains(&selected.as_str()));
+        none || selected.iter().any(|selected| selected == name)
     };
     let mut table = Table::default();
-    for name in sides::NAMES.into_iter().filter(|name| is_asked(name, &sides::NAMES)) {
-        for load in LOADS.into_iter().filter(|load| is_asked(load, &LOADS)) {
+    for name in sides::NAMES.into_iter().filter(|name| is_selected(name, &sides::NAMES)) {
+        for load in LOADS.into_iter().filter(|load| is_selected(load, &LOADS)) {
             eprintln!("{name}: {load}");
             // Start new servers for each load, because the matched players are still in their rooms.
-            let side = Side::start(name).await;
+            let side = ComparedServer::start(name).await;
             let values = if load == LOADS[0] {
                 loads::matches(&side).await
             } else {
@@ -61,8 +62,8 @@ async fn main() {
     }
     println!("{table}");
     println!("{}", disk::limits());
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../bench");
-    match page::write(&folder, &table) {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../bench");
+    match page::write(&dir, &table) {
         Ok(path) => println!("\n{}", path.display()),
         Err(error) => eprintln!("cannot write the page: {error}"),
     }

@@ -20,9 +20,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde_json::json;
 
-use harness::cluster::Trio;
-use harness::light::Manner;
-use harness::roamers::Roamers;
+use harness::cluster::TestCluster;
+use harness::light_player::PlayStyle;
+use harness::roaming_players::RoamingPlayers;
 use harness::{Http, Server, eventually, guest};
 
 const BATTLES: usize = 50;
@@ -31,29 +31,29 @@ const KILLS: usize = 40;
 const CALLERS: usize = 16;
 const PAUSE: Duration = Duration::from_millis(10);
 /// Time for the cluster to settle before each kill.
-const CALM: Duration = Duration::from_millis(700);
+const SETTLE_TIME: Duration = Duration::from_millis(700);
 
 /// Measurements collected from the callers.
 #[derive(Default)]
-struct Observed {
+struct CallerStats {
     /// Time of the latest kill, until a command sent after it succeeds.
-    waiting: Mutex<Option<Instant>>,
+    killed_at: Mutex<Option<Instant>>,
     gap: Mutex<Option<Duration>>,
     /// Time of the last success, and the longest interval between successes since the last reset.
-    rhythm: Mutex<(Option<Instant>, Duration)>,
+    success_intervals: Mutex<(Option<Instant>, Duration)>,
     succeeded: AtomicU64,
     failed: AtomicU64,
 }
 
-impl Observed {
+impl CallerStats {
     fn success(&self, sent: Instant) {
         self.succeeded.fetch_add(1, Ordering::Relaxed);
         {
-            let (last, longest) = &mut *self.rhythm.lock();
+            let (last, longest) = &mut *self.success_intervals.lock();
             let pause = last.map_or(Duration::ZERO, |last| last.elapsed());
             (*last, *longest) = (Some(Instant::now()), pause.max(*longest));
         }
-        let mut waiting = self.waiting.lock();
+        let mut waiting = self.killed_at.lock();
         if let Some(killed) = waiting.filter(|killed| sent > *killed) {
             *self.gap.lock() = Some(killed.elapsed());
             *waiting = None;
@@ -62,10 +62,10 @@ impl Observed {
 }
 
 /// Renames guests through one node until that node is killed. Renames do not grow the state.
-struct Load(Vec<tokio::task::JoinHandle<()>>);
+struct RenameLoad(Vec<tokio::task::JoinHandle<()>>);
 
-impl Load {
-    async fn on(node: &Server, observed: &Arc<Observed>) -> Self {
+impl RenameLoad {
+    async fn start(node: &Server, observed: &Arc<CallerStats>) -> Self {
         let mut callers = Vec::new();
         for _ in 0..CALLERS {
             let rename = json!({"playerId": guest(node).await, "name": "Renamed"});
@@ -76,7 +76,7 @@ impl Load {
                     let path = "/api/v1/auth/update-player-name";
                     let request = Http::to(address, hyper::Method::PUT, path).json(&rename);
                     match request.exchange().await {
-                        Ok(answer) if answer.status.is_success() => observed.success(sent),
+                        Ok(response) if response.status.is_success() => observed.success(sent),
                         _ => drop(observed.failed.fetch_add(1, Ordering::Relaxed)),
                     }
                     tokio::time::sleep(PAUSE).await;
@@ -87,7 +87,7 @@ impl Load {
     }
 }
 
-impl Drop for Load {
+impl Drop for RenameLoad {
     fn drop(&mut self) {
         self.0.iter().for_each(tokio::task::JoinHandle::abort);
     }
@@ -108,50 +108,51 @@ async fn main() {
     let mut numbers = std::env::args().filter_map(|argument| argument.parse().ok());
     let mut number = |default| numbers.next().unwrap_or(default);
     let (battles, kills) = (number(BATTLES), number(KILLS));
-    let mut trio = Trio::start().await;
-    let manner = Manner { think_ms: (1_500, 5_500), animates: 3, dreams: 0 };
-    let roamers = Roamers::fight(&trio.nodes, battles, manner).await;
-    let observed = Arc::<Observed>::default();
+    let mut trio = TestCluster::start().await;
+    let manner = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 0 };
+    let roamers = RoamingPlayers::start(&trio.nodes, battles, manner).await;
+    let observed = Arc::<CallerStats>::default();
     let mut loads = Vec::new();
     for node in &trio.nodes {
-        loads.push(Load::on(node, &observed).await);
+        loads.push(RenameLoad::start(node, &observed).await);
     }
     println!("{battles} battles");
     println!("victim    kills  p50 ms  p90 ms  p99 ms  max ms  commands/s  failed on survivors");
     let victims =
         [(Victim::Leader, "leader"), (Victim::Follower, "follower"), (Victim::Stopped, "stopped")];
-    let asked = |name: &str| std::env::args().any(|argument| argument == name);
-    let all = !victims.iter().any(|(_, name)| asked(name));
-    for (victim, name) in victims.into_iter().filter(|(_, name)| all || asked(name)) {
+    let is_selected = |name: &str| std::env::args().any(|argument| argument == name);
+    let all = !victims.iter().any(|(_, name)| is_selected(name));
+    for (victim, name) in victims.into_iter().filter(|(_, name)| all || is_selected(name)) {
         let (mut gaps, mut failed) = (Vec::new(), 0);
-        let (began, before) = (Instant::now(), observed.succeeded.load(Ordering::Relaxed));
+        let (started_at, before) = (Instant::now(), observed.succeeded.load(Ordering::Relaxed));
         for _ in 0..kills {
-            tokio::time::sleep(CALM).await;
+            tokio::time::sleep(SETTLE_TIME).await;
             let leader = trio.leader(0).await;
             let dying = if victim == Victim::Follower { (leader + 1) % 3 } else { leader };
             // The victim's own callers would only count refused connections.
             loads[dying].0.drain(..).for_each(|caller| caller.abort());
-            roamers.places.set(dying, None);
+            roamers.addresses.set(dying, None);
             let failed_before = observed.failed.load(Ordering::Relaxed);
             if victim == Victim::Stopped {
-                observed.rhythm.lock().1 = Duration::ZERO;
+                observed.success_intervals.lock().1 = Duration::ZERO;
                 assert!(trio.nodes[dying].terminate().await.success());
-                gaps.push(observed.rhythm.lock().1);
+                gaps.push(observed.success_intervals.lock().1);
             } else {
-                *observed.waiting.lock() = Some(Instant::now());
+                *observed.killed_at.lock() = Some(Instant::now());
                 trio.nodes[dying].kill9();
                 let gap = || async { observed.gap.lock().take() };
                 gaps.extend(eventually("a command after the kill", gap, Option::is_some).await);
             }
             failed += observed.failed.load(Ordering::Relaxed) - failed_before;
             trio.nodes[dying].restart().await;
-            roamers.places.set(dying, Some(trio.nodes[dying].address()));
-            loads[dying] = Load::on(&trio.nodes[dying], &observed).await;
+            roamers.addresses.set(dying, Some(trio.nodes[dying].address()));
+            loads[dying] = RenameLoad::start(&trio.nodes[dying], &observed).await;
         }
         gaps.sort_unstable();
-        let at = |share: f64| gaps[((gaps.len() - 1) as f64 * share).ceil() as usize].as_millis();
+        let at =
+            |quantile: f64| gaps[((gaps.len() - 1) as f64 * quantile).ceil() as usize].as_millis();
         let rate = (observed.succeeded.load(Ordering::Relaxed) - before) as f64
-            / began.elapsed().as_secs_f64();
+            / started_at.elapsed().as_secs_f64();
         println!(
             "{name:8}  {kills:5}  {:6}  {:6}  {:6}  {:6}  {rate:10.0}  {failed:19}",
             at(0.5),
@@ -161,5 +162,5 @@ async fn main() {
         );
     }
     println!("battle endings, counted per player: {:?}", roamers.ledger.ends.lock());
-    println!("rejections: {:?}", roamers.ledger.refusals.lock());
+    println!("rejections: {:?}", roamers.ledger.rejections.lock());
 }

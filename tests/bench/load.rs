@@ -25,22 +25,22 @@ use futures::StreamExt;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use harness::cluster::Trio;
-use harness::disk::Disk;
-use harness::light::{Gone, Ledger, Light, Manner};
+use harness::cluster::TestCluster;
+use harness::disk::DiskCondition;
+use harness::light_player::{Disconnected, LightPlayer, PlayStats, PlayStyle};
 use harness::{Server, guest};
 
 const IDLE: usize = 10_000;
 const BATTLES: usize = 500;
 const SECONDS: usize = 60;
 /// Number of concurrent connection attempts.
-const DIALS: usize = 64;
+const CONCURRENT_REQUESTS: usize = 64;
 /// Number of clients per source IP address, each of which needs a port.
 const PER_ADDRESS: usize = 5_000;
 /// One in this many players connects to a follower.
-const ELSEWHERE: usize = 8;
+const FOLLOWER_EVERY: usize = 8;
 /// Kernel clock ticks per second in CPU accounting.
-const TICKS: f64 = 100.0;
+const TICKS_PER_SECOND: f64 = 100.0;
 
 #[tokio::main]
 async fn main() -> ExitCode {
@@ -51,44 +51,45 @@ async fn main() -> ExitCode {
 
     let slow_ms = u32::try_from(number(0)).unwrap_or(u32::MAX);
 
-    let trio = Trio::start_with(|_, options| {
+    let trio = TestCluster::start_with(|_, options| {
         let options = options.env("TURN_TIME_LIMIT", "10");
         if slow_ms > 0 { options.on_faulty_disk() } else { options }
     })
     .await;
     if slow_ms > 0 {
         println!("each sync takes {slow_ms} ms");
-        trio.nodes.iter().for_each(|node| node.disk().becomes(Disk::Slow(slow_ms)));
+        trio.nodes.iter().for_each(|node| node.disk().set_condition(DiskCondition::Slow(slow_ms)));
     }
     let leader = trio.leader(0).await;
-    let full = &trio.nodes[leader];
+    let loaded_node = &trio.nodes[leader];
     let terms = trio.terms().await;
     println!("{idle} idle sockets, {battles} battles, {seconds} s; terms {terms:?}");
     println!("load average before: {}", load_average());
 
-    let began = Instant::now();
-    let mut ids = guests(full, idle + 2 * battles).await;
-    println!("{} accounts in {:.1} s", ids.len(), began.elapsed().as_secs_f64());
+    let started_at = Instant::now();
+    let mut ids = guests(loaded_node, idle + 2 * battles).await;
+    println!("{} accounts in {:.1} s", ids.len(), started_at.elapsed().as_secs_f64());
     let idle_ids = ids.split_off(2 * battles);
 
-    let before = full.resident_kib();
-    let began = Instant::now();
-    let cut = Arc::new(AtomicUsize::new(0));
-    let live = |socket: Light| {
-        let cut = cut.clone();
+    let before = loaded_node.resident_kib();
+    let started_at = Instant::now();
+    let disconnected = Arc::new(AtomicUsize::new(0));
+    let spawn_idle = |socket: LightPlayer| {
+        let disconnected = disconnected.clone();
         tokio::spawn(async move {
             socket.idle().await;
-            cut.fetch_add(1, Ordering::Relaxed);
+            disconnected.fetch_add(1, Ordering::Relaxed);
         })
     };
     // Start each socket's task as soon as it connects, so that it responds to heartbeats while the others connect.
-    let dial = |(at, id): (usize, String)| connect(full, at, id);
+    let dial = |(at, id): (usize, String)| connect(loaded_node, at, id);
     let dials = futures::stream::iter(idle_ids.into_iter().enumerate().map(dial));
-    let sockets: Vec<_> = dials.buffer_unordered(DIALS).map(live).collect().await;
-    let took = began.elapsed().as_secs_f64();
+    let sockets: Vec<_> =
+        dials.buffer_unordered(CONCURRENT_REQUESTS).map(spawn_idle).collect().await;
+    let took = started_at.elapsed().as_secs_f64();
     // By then both kinds of heartbeat have been exchanged.
     tokio::time::sleep(Duration::from_secs(12)).await;
-    let after = full.resident_kib();
+    let after = loaded_node.resident_kib();
     println!(
         "idle sockets: connected in {took:.1} s ({:.0}/s); memory {} -> {} MiB, {:.1} KiB each",
         idle as f64 / took,
@@ -98,18 +99,18 @@ async fn main() -> ExitCode {
     );
     println!("{}", usage("idle for 10 s", &trio, &cpu(&trio), 10).await);
 
-    let ledger = Arc::<Ledger>::default();
+    let ledger = Arc::<PlayStats>::default();
     let followers = [&trio.nodes[(leader + 1) % 3], &trio.nodes[(leader + 2) % 3]];
-    let place = |at: usize| match at % (2 * ELSEWHERE) {
+    let node_for = |at: usize| match at % (2 * FOLLOWER_EVERY) {
         0 => followers[0],
-        ELSEWHERE => followers[1],
-        _ => full,
+        FOLLOWER_EVERY => followers[1],
+        _ => loaded_node,
     };
-    let dial = |(at, id): (usize, String)| connect(place(at), at, id);
+    let dial = |(at, id): (usize, String)| connect(node_for(at), at, id);
     let dials = futures::stream::iter(ids.into_iter().enumerate().map(dial));
-    let fighters: Vec<Light> = dials.buffered(DIALS).collect().await;
+    let fighters: Vec<LightPlayer> = dials.buffered(CONCURRENT_REQUESTS).collect().await;
     let until = Instant::now() + Duration::from_secs(seconds as u64);
-    let manner = Manner { think_ms: (1_500, 5_500), animates: 3, dreams: 24 };
+    let manner = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 24 };
     let fights: Vec<_> = fighters
         .into_iter()
         .enumerate()
@@ -118,7 +119,7 @@ async fn main() -> ExitCode {
             tokio::spawn(async move {
                 // Each player's last battle is interrupted when the program exits.
                 while Instant::now() < until {
-                    fighter.fight_once(team, manner, &ledger).await?;
+                    fighter.play_one_battle(team, manner, &ledger).await?;
                 }
                 Ok(())
             })
@@ -129,40 +130,44 @@ async fn main() -> ExitCode {
     println!("rooms: {}", trio.stats(leader).await["rooms"]);
     report(&ledger);
     let terms_after = trio.terms().await;
-    println!("idle sockets disconnected: {} of {}", cut.load(Ordering::Relaxed), sockets.len());
+    println!(
+        "idle sockets disconnected: {} of {}",
+        disconnected.load(Ordering::Relaxed),
+        sockets.len()
+    );
     println!("terms {terms:?} -> {terms_after:?}");
     println!("load average after: {}", load_average());
 
-    let mut broken = Vec::new();
-    let mut must = |holds: bool, text: &str| {
+    let mut failures = Vec::new();
+    let mut check = |holds: bool, text: &str| {
         if !holds {
-            broken.push(text.to_owned());
+            failures.push(text.to_owned());
         }
     };
-    must(terms == terms_after, "there was an election");
-    must(cut.load(Ordering::Relaxed) == 0, "idle sockets were disconnected");
-    must(ledger.acks_of("ready") >= 2 * battles, "not all players became ready");
-    must(ledger.ended_otherwise_than("all_pet_fainted") == 0, "battles ended early");
-    must(ledger.refusals.lock().is_empty(), "legitimate players were rejected");
-    let (lost, hung) = suffered(fights).await;
-    must(lost == 0, &format!("{lost} players were disconnected"));
-    must(hung == 0, &format!("{hung} players timed out"));
-    if broken.is_empty() {
+    check(terms == terms_after, "there was an election");
+    check(disconnected.load(Ordering::Relaxed) == 0, "idle sockets were disconnected");
+    check(ledger.acks_of("ready") >= 2 * battles, "not all players became ready");
+    check(ledger.ended_other_than("all_pet_fainted") == 0, "battles ended early");
+    check(ledger.rejections.lock().is_empty(), "legitimate players were rejected");
+    let (lost, hung) = count_failed_players(fights).await;
+    check(lost == 0, &format!("{lost} players were disconnected"));
+    check(hung == 0, &format!("{hung} players timed out"));
+    if failures.is_empty() {
         println!("all checks passed");
         return ExitCode::SUCCESS;
     }
-    eprintln!("FAILED: {}", broken.join("; "));
+    eprintln!("FAILED: {}", failures.join("; "));
     ExitCode::FAILURE
 }
 
 /// Returns how many players were disconnected, and how many timed out.
-async fn suffered(fights: Vec<JoinHandle<Result<(), Gone>>>) -> (usize, usize) {
+async fn count_failed_players(fights: Vec<JoinHandle<Result<(), Disconnected>>>) -> (usize, usize) {
     let (mut lost, mut hung) = (0, 0);
     // Unfinished tasks are still in a battle.
     for fight in fights.into_iter().filter(JoinHandle::is_finished) {
         match fight.await {
             Ok(Ok(())) => {}
-            Ok(Err(Gone)) => lost += 1,
+            Ok(Err(Disconnected)) => lost += 1,
             Err(_) => hung += 1,
         }
     }
@@ -171,16 +176,19 @@ async fn suffered(fights: Vec<JoinHandle<Result<(), Gone>>>) -> (usize, usize) {
 
 /// Creates guest accounts.
 async fn guests(server: &Server, count: usize) -> Vec<String> {
-    futures::stream::iter((0..count).map(|_| guest(server))).buffer_unordered(DIALS).collect().await
+    futures::stream::iter((0..count).map(|_| guest(server)))
+        .buffer_unordered(CONCURRENT_REQUESTS)
+        .collect()
+        .await
 }
 
 /// Connects a player. Uses several local IP addresses, because each has a limited number of ports.
-async fn connect(server: &Server, at: usize, id: String) -> Light {
+async fn connect(server: &Server, at: usize, id: String) -> LightPlayer {
     let from = Ipv4Addr::new(127, 0, 0, u8::try_from(2 + at / PER_ADDRESS).unwrap_or(255));
-    Light::connect(server, &id, from).await
+    LightPlayer::connect(server, &id, from).await
 }
 
-fn cpu(trio: &Trio) -> Vec<u64> {
+fn cpu(trio: &TestCluster) -> Vec<u64> {
     trio.nodes.iter().map(cpu_ticks).collect()
 }
 
@@ -194,18 +202,18 @@ fn cpu_ticks(node: &Server) -> u64 {
 }
 
 /// Waits, and returns a summary of the nodes' CPU and memory use in that time.
-async fn usage(what: &str, trio: &Trio, before: &[u64], seconds: usize) -> String {
-    let began = Instant::now();
+async fn usage(what: &str, trio: &TestCluster, before: &[u64], seconds: usize) -> String {
+    let started_at = Instant::now();
     tokio::time::sleep(Duration::from_secs(seconds as u64)).await;
-    let took = began.elapsed().as_secs_f64();
+    let took = started_at.elapsed().as_secs_f64();
     let nodes = trio.nodes.iter().zip(before).map(|(node, before)| {
-        let share = (cpu_ticks(node) - before) as f64 / TICKS / took * 100.0;
+        let share = (cpu_ticks(node) - before) as f64 / TICKS_PER_SECOND / took * 100.0;
         format!("{share:.0} % of a core, {} MiB", node.resident_kib() / 1024)
     });
     format!("{what}: {}", nodes.collect::<Vec<_>>().join("; "))
 }
 
-fn report(ledger: &Ledger) {
+fn report(ledger: &PlayStats) {
     println!("acks                      count   p50 ms   p99 ms   max ms");
     for (name, took) in ledger.acks.lock().iter_mut() {
         took.sort_unstable();
@@ -213,7 +221,7 @@ fn report(ledger: &Ledger) {
             |share: f64| took[((took.len() - 1) as f64 * share) as usize].as_secs_f64() * 1_000.0;
         println!("{name:24} {:6}  {:7.1}  {:7.1}  {:7.1}", took.len(), at(0.5), at(0.99), at(1.0));
     }
-    println!("rejections: {:?}", ledger.refusals.lock());
+    println!("rejections: {:?}", ledger.rejections.lock());
     println!("battle endings, counted per player: {:?}", ledger.ends.lock());
 }
 

@@ -27,33 +27,33 @@ use rand::rngs::StdRng;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use harness::cluster::Trio;
+use harness::cluster::TestCluster;
 use harness::links::Links;
 use harness::redis::Redis;
 use harness::{Http, Server, jwt};
-use parts::book::{Book, Chapter, Wait, quantile};
-use parts::duo::{Duo, Manner, Queue};
 use parts::player::Lost;
+use parts::player_pair::{BattlePacing, PairGate, PlayerPair};
+use parts::recorder::{LatencyKind, Recorder, WindowStats, quantile};
 
 const BATTLES: usize = 60;
 const LONG_S: usize = 30;
 const SHORT_S: usize = 10;
-const MANNER: Manner = Manner { think_ms: (500, 1_500), turns_max: 40 };
+const MANNER: BattlePacing = BattlePacing { think_ms: (500, 1_500), turns_max: 40 };
 /// Interval between logins on each node.
-const LOGINS: Duration = Duration::from_millis(500);
+const LOGIN_INTERVAL: Duration = Duration::from_millis(500);
 /// Warm-up time before measurements start.
-const WARM: Duration = Duration::from_secs(10);
+const WARM_UP: Duration = Duration::from_secs(10);
 /// Time after its recovery within which Redis must be resynchronised.
-const PROMISED: Duration = Duration::from_secs(5);
+const RESYNC_LIMIT: Duration = Duration::from_secs(5);
 /// Timeout for measuring the resynchronisation.
-const PATIENCE: Duration = Duration::from_secs(20);
-const LOOK: Duration = Duration::from_millis(50);
+const TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Acceptable increase of the p99 latency over the baseline, in milliseconds.
-const LATER_MS: f64 = 50.0;
+const P99_INCREASE_MAX_MS: f64 = 50.0;
 
 /// The Redis faults, in order. Each starts from the state that the previous one left.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Fault {
+enum RedisFault {
     Killed,
     RestartedEmpty,
     Flushed,
@@ -62,7 +62,7 @@ enum Fault {
     Full,
 }
 
-impl Fault {
+impl RedisFault {
     const ALL: [(Self, &str); 6] = [
         (Self::Killed, "killed"),
         (Self::RestartedEmpty, "restarted empty"),
@@ -72,18 +72,18 @@ impl Fault {
         (Self::Full, "maxmemory reached"),
     ];
 
-    fn lasts(self, long: Duration, short: Duration) -> Duration {
+    fn duration(self, long: Duration, short: Duration) -> Duration {
         match self {
             Self::Killed | Self::CutFromLeader | Self::Full => long,
             Self::RestartedEmpty | Self::Flushed | Self::Paused => short,
         }
     }
 
-    async fn begin(self, redis: &mut Redis, links: &Links, leader: usize) {
+    async fn inject(self, redis: &mut Redis, links: &Links, leader: usize) {
         match self {
             Self::Killed => redis.kill(),
             Self::RestartedEmpty => redis.start_again().await,
-            Self::Flushed => redis.ask(&redis::cmd("FLUSHALL")),
+            Self::Flushed => redis.query(&redis::cmd("FLUSHALL")),
             Self::Paused => redis.pause(),
             Self::CutFromLeader => links.isolate(leader),
             Self::Full => redis.limit_memory(1),
@@ -91,16 +91,16 @@ impl Fault {
     }
 
     /// Whether Redis must be resynchronised from the start of the fault.
-    fn is_a_return(self) -> bool {
+    fn resyncs_at_start(self) -> bool {
         matches!(self, Self::RestartedEmpty | Self::Flushed)
     }
 
     /// Whether Redis must be resynchronised from the end of the fault.
-    fn is_over_at_the_end(self) -> bool {
+    fn resyncs_at_end(self) -> bool {
         matches!(self, Self::Paused | Self::CutFromLeader | Self::Full)
     }
 
-    fn end(self, redis: &Redis, links: &Links) {
+    fn heal(self, redis: &Redis, links: &Links) {
         match self {
             Self::Killed | Self::RestartedEmpty | Self::Flushed => {}
             Self::Paused => redis.unpause(),
@@ -122,75 +122,81 @@ async fn main() -> ExitCode {
     let mut redis = Redis::start().await;
     // Each node reaches Redis through its own proxy, in all windows.
     let links = Links::to(&[redis.port(); 3]).await;
-    let trio = Trio::start_with(|at, options| {
+    let trio = TestCluster::start_with(|at, options| {
         let url = format!("redis://{}", links.address(at, at));
         options.env("GUEST_AUTH", "token").env("REDIS_URL", &url)
     })
     .await;
-    let book = Arc::<Book>::default();
+    let recorder = Arc::<Recorder>::default();
     let nodes = &trio.nodes;
-    let queue = Queue::new(Duration::ZERO);
+    let queue = PairGate::new(Duration::ZERO);
     let load = async {
         let duos =
-            futures::future::join_all((0..battles).map(|at| fight(nodes, at, &queue, &book)));
-        let clerks = futures::future::join_all((0..3).map(|at| keep_accounts(nodes, at, &book)));
-        tokio::join!(duos, clerks);
+            futures::future::join_all((0..battles).map(|at| fight(nodes, at, &queue, &recorder)));
+        let account_loops =
+            futures::future::join_all((0..3).map(|at| run_account_requests(nodes, at, &recorder)));
+        tokio::join!(duos, account_loops);
     };
     println!("{battles} battles; faults of {} s and {} s", long.as_secs(), short.as_secs());
     let mut report = Report::default();
     let faults = async {
-        sleep(WARM).await;
-        report.add("warming up", &Chapter::default(), &book.take(), Told::NotAsked);
+        sleep(WARM_UP).await;
+        report.add(
+            "warming up",
+            &WindowStats::default(),
+            &recorder.take(),
+            ResyncResult::NotMeasured,
+        );
         let mut revoked = Vec::new();
-        for (fault, name) in Fault::ALL {
-            let lasts = fault.lasts(long, short);
+        for (fault, name) in RedisFault::ALL {
+            let duration = fault.duration(long, short);
             // Redis is still down from the previous fault, so there is no baseline window.
-            if fault != Fault::RestartedEmpty {
-                sleep(lasts).await;
+            if fault != RedisFault::RestartedEmpty {
+                sleep(duration).await;
             }
-            let before = book.take();
+            let before = recorder.take();
             let leader = trio.leader(0).await;
-            fault.begin(&mut redis, &links, leader).await;
-            let begun = Instant::now();
-            let mut told = Told::NotAsked;
-            if fault.is_a_return() {
-                told = told_all(&redis, nodes, leader, &revoked).await;
+            fault.inject(&mut redis, &links, leader).await;
+            let started_at = Instant::now();
+            let mut resync = ResyncResult::NotMeasured;
+            if fault.resyncs_at_start() {
+                resync = wait_for_resync(&redis, nodes, leader, &revoked).await;
             }
             revoked.push(log_out(&nodes[leader]).await);
-            sleep(lasts.saturating_sub(begun.elapsed())).await;
-            let amid = book.take();
-            fault.end(&redis, &links);
-            if fault.is_over_at_the_end() {
-                told = told_all(&redis, nodes, leader, &revoked).await;
+            sleep(duration.saturating_sub(started_at.elapsed())).await;
+            let during = recorder.take();
+            fault.heal(&redis, &links);
+            if fault.resyncs_at_end() {
+                resync = wait_for_resync(&redis, nodes, leader, &revoked).await;
             }
-            report.add(name, &before, &amid, told);
+            report.add(name, &before, &during, resync);
         }
     };
     tokio::select! {
         () = load => {}
         () = faults => {}
     }
-    report.end()
+    report.finish()
 }
 
 /// Plays successive battles between two players on two nodes.
-async fn fight(nodes: &[Server], at: usize, queue: &Queue, book: &Arc<Book>) {
-    let places = [0, 1].map(|further| nodes[(at + further) % nodes.len()].address());
-    for life in 0.. {
-        let mut rng = StdRng::seed_from_u64((at + 1_000 * life) as u64);
+async fn fight(nodes: &[Server], at: usize, queue: &PairGate, recorder: &Arc<Recorder>) {
+    let addresses = [0, 1].map(|further| nodes[(at + further) % nodes.len()].address());
+    for attempt in 0.. {
+        let mut rng = StdRng::seed_from_u64((at + 1_000 * attempt) as u64);
         // Start again with new players after a loss, which has already been recorded.
-        let Err(Lost) = live(places, queue, &mut rng, book).await;
+        let Err(Lost) = play_until_lost(addresses, queue, &mut rng, recorder).await;
     }
 }
 
-async fn live(
-    places: [SocketAddr; 2],
-    queue: &Queue,
+async fn play_until_lost(
+    addresses: [SocketAddr; 2],
+    queue: &PairGate,
     rng: &mut StdRng,
-    book: &Arc<Book>,
+    recorder: &Arc<Recorder>,
 ) -> Result<Infallible, Lost> {
-    let players = [account(places[0]).await, account(places[1]).await];
-    let mut duo = Duo::connect(places, &players, book).await?;
+    let players = [account(addresses[0]).await, account(addresses[1]).await];
+    let mut duo = PlayerPair::connect(addresses, &players, recorder).await?;
     loop {
         duo.fight(queue, MANNER, rng).await?;
     }
@@ -199,42 +205,42 @@ async fn live(
 /// Creates a guest and returns the player id and access token.
 async fn account(node: SocketAddr) -> (String, Option<String>) {
     let path = "/api/v1/auth/create-guest";
-    let made = Http::to(node, Method::POST, path).send().await.json();
+    let created = Http::to(node, Method::POST, path).send().await.json();
     let text = |value: &Value| value.as_str().expect("a string").to_owned();
-    let data = &made["data"];
+    let data = &created["data"];
     (text(&data["playerId"]), Some(text(&data["auth"]["accessToken"])))
 }
 
 /// Repeatedly logs in, refreshes the token, lists sessions and logs out on one node.
-async fn keep_accounts(nodes: &[Server], at: usize, book: &Arc<Book>) {
+async fn run_account_requests(nodes: &[Server], at: usize, recorder: &Arc<Recorder>) {
     let node = &nodes[at];
     let timed = async |request: Http| -> Value {
-        let began = Instant::now();
+        let started_at = Instant::now();
         match request.exchange().await {
-            Ok(answer) => {
-                book.waited(Wait::Account, began.elapsed());
-                if !answer.status.is_success() {
-                    book.refused(answer.status.to_string());
+            Ok(response) => {
+                recorder.record_latency(LatencyKind::Account, started_at.elapsed());
+                if !response.status.is_success() {
+                    recorder.record_rejection(response.status.to_string());
                 }
-                serde_json::from_slice(&answer.body).unwrap_or_default()
+                serde_json::from_slice(&response.body).unwrap_or_default()
             }
             Err(_) => {
-                book.lost();
+                recorder.lost();
                 Value::Null
             }
         }
     };
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     loop {
-        let made = timed(Http::post(node, "/api/v1/auth/create-guest")).await;
-        let token = json!({"refreshToken": made["data"]["auth"]["refreshToken"]});
+        let created = timed(Http::post(node, "/api/v1/auth/create-guest")).await;
+        let token = json!({"refreshToken": created["data"]["auth"]["refreshToken"]});
         let next = timed(Http::post(node, "/api/v1/auth/refresh").json(&token)).await;
         let bearer = format!("Bearer {}", text(&next["data"]["accessToken"]));
-        let path = format!("/api/v1/sessions/sessions/{}", text(&made["data"]["playerId"]));
+        let path = format!("/api/v1/sessions/sessions/{}", text(&created["data"]["playerId"]));
         timed(Http::get(node, &path).header("authorization", &bearer)).await;
         let logout = Http::post(node, "/api/v1/auth/logout").header("authorization", &bearer);
         timed(logout).await;
-        sleep(LOGINS).await;
+        sleep(LOGIN_INTERVAL).await;
     }
 }
 
@@ -250,34 +256,42 @@ async fn log_out(node: &Server) -> String {
 
 /// Measures the time until Redis is up to date: the mirror's index, the given revocations, and a heartbeat from each
 /// instance.
-async fn told_all(redis: &Redis, nodes: &[Server], leader: usize, revoked: &[String]) -> Told {
-    let (began, wall_s) = (Instant::now(), jwt::now());
+async fn wait_for_resync(
+    redis: &Redis,
+    nodes: &[Server],
+    leader: usize,
+    revoked: &[String],
+) -> ResyncResult {
+    let (started_at, wall_s) = (Instant::now(), jwt::now());
     let health = Http::get(&nodes[leader], "/health").send().await.json();
     let applied = health["cluster"]["details"]["raft"]["appliedIndex"].as_u64().expect("an index");
-    let ask = |command: &mut redis::Cmd| -> Option<u64> { redis.ask(command) };
-    while began.elapsed() < PATIENCE {
-        let index = ask(redis::cmd("HGET").arg("arcadia:mirror:applied").arg("index"));
-        let there = |token: &String| {
+    let query = |command: &mut redis::Cmd| -> Option<u64> { redis.query(command) };
+    while started_at.elapsed() < TIMEOUT {
+        let index = query(redis::cmd("HGET").arg("arcadia:mirror:applied").arg("index"));
+        let is_blacklisted = |token: &String| {
             let key = format!("arcadia:auth:blacklist:{}", jwt::id(token));
-            ask(redis::cmd("EXISTS").arg(key)) == Some(1)
+            query(redis::cmd("EXISTS").arg(key)) == Some(1)
         };
-        let lives = |node: usize| {
+        let has_heartbeat = |node: usize| {
             let key = format!("arcadia:service:instance:node-{}", node + 1);
-            let at = ask(redis::cmd("HGET").arg(key).arg("lastHeartbeat"));
+            let at = query(redis::cmd("HGET").arg(key).arg("lastHeartbeat"));
             at.is_some_and(|at| at >= wall_s * 1_000)
         };
-        if index >= Some(applied) && revoked.iter().all(there) && (0..nodes.len()).all(lives) {
-            return Told::After(began.elapsed());
+        if index >= Some(applied)
+            && revoked.iter().all(is_blacklisted)
+            && (0..nodes.len()).all(has_heartbeat)
+        {
+            return ResyncResult::After(started_at.elapsed());
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
-    Told::Never
+    ResyncResult::Never
 }
 
 /// Result of waiting for Redis to be resynchronised.
 #[derive(Clone, Copy)]
-enum Told {
-    NotAsked,
+enum ResyncResult {
+    NotMeasured,
     After(Duration),
     Never,
 }
@@ -286,12 +300,18 @@ enum Told {
 #[derive(Default)]
 struct Report {
     rows: usize,
-    broken: Vec<String>,
-    later: Vec<String>,
+    failures: Vec<String>,
+    slowdowns: Vec<String>,
 }
 
 impl Report {
-    fn add(&mut self, name: &str, before: &Chapter, amid: &Chapter, told: Told) {
+    fn add(
+        &mut self,
+        name: &str,
+        before: &WindowStats,
+        during: &WindowStats,
+        resync: ResyncResult,
+    ) {
         if self.rows == 0 {
             println!(
                 "\nfault                what                 count   p50 ms   p99 ms   before: count   p50 ms   \
@@ -299,7 +319,7 @@ impl Report {
             );
         }
         self.rows += 1;
-        for (of, times) in &amid.times {
+        for (of, times) in &during.times {
             let at = |share| quantile(times, share);
             print!(
                 "{name:20} {:18} {:7}  {:7.1}  {:7.1}",
@@ -308,44 +328,46 @@ impl Report {
                 at(0.5),
                 at(0.99)
             );
-            let Some(calm) = before.times.get(of).filter(|calm| calm.len() > 1) else {
+            let Some(baseline) = before.times.get(of).filter(|baseline| baseline.len() > 1) else {
                 println!();
                 continue;
             };
-            let later = at(0.99) - quantile(calm, 0.99);
-            let (p50, p99) = (quantile(calm, 0.5), quantile(calm, 0.99));
-            println!("   {:13}  {p50:7.1}  {p99:7.1}   {later:12.1}", calm.len());
-            if later > LATER_MS {
-                self.later.push(format!("{name}, {}: {later:.0} ms", of.name()));
+            let increase = at(0.99) - quantile(baseline, 0.99);
+            let (p50, p99) = (quantile(baseline, 0.5), quantile(baseline, 0.99));
+            println!("   {:13}  {p50:7.1}  {p99:7.1}   {increase:12.1}", baseline.len());
+            if increase > P99_INCREASE_MAX_MS {
+                self.slowdowns.push(format!("{name}, {}: {increase:.0} ms", of.name()));
             }
         }
-        let Chapter { matches, turns, lost, refusals, .. } = amid;
+        let WindowStats { matches, turns, lost, refusals, .. } = during;
         println!("{name:20} {matches} matches, {turns} turns; lost {lost}, rejected {refusals:?}");
-        for (when, of) in [("before", before), ("amid", amid)] {
+        for (when, of) in [("before", before), ("amid", during)] {
             if of.lost > 0 || !of.refusals.is_empty() {
-                self.broken
+                self.failures
                     .push(format!("{when} {name}: lost {}, rejected {:?}", of.lost, of.refusals));
             }
         }
-        match told {
-            Told::NotAsked => {}
-            Told::After(time) => {
+        match resync {
+            ResyncResult::NotMeasured => {}
+            ResyncResult::After(time) => {
                 println!("{name:20} resynchronised {:.1} s after recovery", time.as_secs_f64());
-                if time > PROMISED {
-                    self.broken.push(format!("{name}: resynchronised only after {time:?}"));
+                if time > RESYNC_LIMIT {
+                    self.failures.push(format!("{name}: resynchronised only after {time:?}"));
                 }
             }
-            Told::Never => self.broken.push(format!("{name}: not resynchronised within {PATIENCE:?}")),
+            ResyncResult::Never => {
+                self.failures.push(format!("{name}: not resynchronised within {TIMEOUT:?}"))
+            }
         }
     }
 
-    fn end(self) -> ExitCode {
-        println!("p99 increased by more than {LATER_MS} ms: {:?}", self.later);
-        if self.broken.is_empty() {
+    fn finish(self) -> ExitCode {
+        println!("p99 increased by more than {P99_INCREASE_MAX_MS} ms: {:?}", self.slowdowns);
+        if self.failures.is_empty() {
             println!("all checks passed");
             return ExitCode::SUCCESS;
         }
-        eprintln!("FAILED: {}", self.broken.join("; "));
+        eprintln!("FAILED: {}", self.failures.join("; "));
         ExitCode::FAILURE
     }
 }

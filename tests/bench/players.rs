@@ -20,9 +20,9 @@ use serverv2_raft::{Cluster, ClusterSecret, NodeConfig};
 const PLAYERS: u64 = 1_000_000;
 const CALLERS: u64 = 1_024;
 /// Number of accounts per output line.
-const LINE: u64 = 100_000;
+const ACCOUNTS_PER_LINE: u64 = 100_000;
 /// The stopped node misses the number of accounts divided by this.
-const MISSED: u64 = 3;
+const MISSED_DIVISOR: u64 = 3;
 const PROBES: usize = 500;
 
 fn main() {
@@ -30,44 +30,44 @@ fn main() {
     subscriber.with_ansi(false).with_writer(std::io::stdout).init();
     let players = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(PLAYERS);
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    runtime.block_on(alone(players));
-    runtime.block_on(three(players / MISSED));
+    runtime.block_on(bench_single_node(players));
+    runtime.block_on(bench_catch_up(players / MISSED_DIVISOR));
 }
 
-async fn alone(players: u64) {
+async fn bench_single_node(players: u64) {
     println!("one node: accounts, accounts/s, memory MiB, disk MiB");
     let dir = tempfile::tempdir().unwrap();
     let config = NodeConfig::new(NodeId(1), dir.path().to_path_buf());
     let cluster = start(&config).await;
-    let mut made = 0;
-    while made < players {
-        let until = (made + LINE).min(players);
-        let began = Instant::now();
-        create(&cluster, made..until).await;
-        let rate = (until - made) as f64 / began.elapsed().as_secs_f64();
-        made = until;
-        println!("{made:>9} {rate:>8.0} {:>6} {:>6}", memory_mib(), disk_mib(dir.path()));
+    let mut created = 0;
+    while created < players {
+        let until = (created + ACCOUNTS_PER_LINE).min(players);
+        let started_at = Instant::now();
+        create(&cluster, created..until).await;
+        let rate = (until - created) as f64 / started_at.elapsed().as_secs_f64();
+        created = until;
+        println!("{created:>9} {rate:>8.0} {:>6} {:>6}", memory_mib(), disk_mib(dir.path()));
     }
     // Few of these accounts are in memory.
     let mut reads = Vec::new();
     for number in (0..players).step_by((players / 1_000) as usize) {
-        let began = Instant::now();
+        let started_at = Instant::now();
         assert!(cluster.read(|_, records| records.player(player(number))).value.is_some());
-        reads.push(began.elapsed());
+        reads.push(started_at.elapsed());
     }
     println!("reads of accounts: {}", quantiles(&mut reads));
     cluster.shutdown().await;
     drop(cluster);
     let before = memory_mib();
-    let began = Instant::now();
+    let started_at = Instant::now();
     let cluster = start(&config).await;
-    let took = began.elapsed();
+    let took = started_at.elapsed();
     let count = cluster.read(|_, records| records.player_count()).value;
     println!("start with {count} accounts: {took:?}, memory {before} -> {} MiB", memory_mib());
     cluster.shutdown().await;
 }
 
-async fn three(missed: u64) {
+async fn bench_catch_up(missed: u64) {
     let dirs: Vec<_> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
     let listeners: Vec<_> =
         (0..3).map(|_| Arc::new(TcpListener::bind("127.0.0.1:0").unwrap())).collect();
@@ -82,10 +82,10 @@ async fn three(missed: u64) {
         ..NodeConfig::new(NodeId(at as u64 + 1), dirs[at].path().to_path_buf())
     };
     let configs = [config(0), config(1), config(2)];
-    let (first, second, away) =
+    let (first, second, lagging) =
         tokio::join!(start(&configs[0]), start(&configs[1]), start(&configs[2]));
-    away.shutdown().await;
-    drop(away);
+    lagging.shutdown().await;
+    drop(lagging);
     create(&first, 0..missed).await;
     let mut before = probe(&first, || true).await;
     println!(
@@ -93,7 +93,7 @@ async fn three(missed: u64) {
         quantiles(&mut before)
     );
     let applied = first.status().applied;
-    let began = Instant::now();
+    let started_at = Instant::now();
     let returning = config(2);
     let returning = tokio::spawn(async move { start(&returning).await });
     let mut during = probe(&first, || returning.is_finished()).await;
@@ -103,7 +103,7 @@ async fn three(missed: u64) {
     }
     println!(
         "it caught up after {:?}; commit latency meanwhile: {}",
-        began.elapsed(),
+        started_at.elapsed(),
         quantiles(&mut during)
     );
     assert_eq!(node.read(|_, records| records.player_count()).value, missed);
@@ -141,13 +141,13 @@ async fn create(cluster: &Cluster, numbers: std::ops::Range<u64>) {
 }
 
 /// Measures the latency of sequential commands.
-async fn probe(cluster: &Cluster, over: impl Fn() -> bool) -> Vec<Duration> {
+async fn probe(cluster: &Cluster, is_done: impl Fn() -> bool) -> Vec<Duration> {
     let mut took = Vec::new();
-    while took.len() < PROBES || !over() {
-        let began = Instant::now();
+    while took.len() < PROBES || !is_done() {
+        let started_at = Instant::now();
         let rename = RenamePlayer { player: player(1), name: "Probe".into() };
         cluster.propose(rename, None).await.unwrap();
-        took.push(began.elapsed());
+        took.push(started_at.elapsed());
     }
     took
 }
@@ -177,12 +177,12 @@ fn memory_mib() -> u64 {
 fn disk_mib(path: &Path) -> u64 {
     let bytes = |path: &Path| -> u64 {
         let mut sum = 0;
-        let mut folders = vec![path.to_path_buf()];
-        while let Some(folder) = folders.pop() {
-            for item in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+        let mut dirs = vec![path.to_path_buf()];
+        while let Some(dir) = dirs.pop() {
+            for item in std::fs::read_dir(dir).into_iter().flatten().flatten() {
                 match item.metadata() {
-                    Ok(about) if about.is_dir() => folders.push(item.path()),
-                    Ok(about) => sum += about.len(),
+                    Ok(metadata) if metadata.is_dir() => dirs.push(item.path()),
+                    Ok(metadata) => sum += metadata.len(),
                     Err(_) => {}
                 }
             }

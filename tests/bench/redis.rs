@@ -22,27 +22,27 @@ use rand::rngs::StdRng;
 use serde_json::json;
 use tokio::time::sleep;
 
-use harness::cluster::Trio;
+use harness::cluster::TestCluster;
 use harness::redis::Redis;
-use harness::relay::Relay;
+use harness::relay::SmtpRelay;
 use harness::{Http, Server, guest};
-use parts::book::{Book, Chapter};
-use parts::costs::{Costs, print};
-use parts::duo::{Duo, Manner, Queue};
-use parts::player::{Heard, Player};
+use parts::costs::{RedisCosts, print};
+use parts::player::{Player, PlayerEvent};
+use parts::player_pair::{BattlePacing, PairGate, PlayerPair};
+use parts::recorder::{Recorder, WindowStats};
 
 const SECONDS: usize = 60;
 const ANNOUNCEMENTS: usize = 500;
 const MATCHES_PER_MINUTE: usize = 1_000;
 const ADMIN: &str = "ann@game.example";
-const NEWS: &str = "announcement";
+const ANNOUNCEMENT_EVENT: &str = "announcement";
 /// Number of player pairs. It exceeds the number of concurrent battles, so some are always waiting to queue.
-const DUOS: usize = 120;
+const PLAYER_PAIRS: usize = 120;
 /// Two battle lengths, to separate the cost of a turn from that of a match.
-const FEW: Manner = Manner { think_ms: (300, 900), turns_max: 2 };
-const MANY: Manner = Manner { think_ms: (300, 900), turns_max: 8 };
+const SHORT_BATTLES: BattlePacing = BattlePacing { think_ms: (300, 900), turns_max: 2 };
+const LONG_BATTLES: BattlePacing = BattlePacing { think_ms: (300, 900), turns_max: 8 };
 /// Warm-up time before measurements start.
-const WARM: Duration = Duration::from_secs(10);
+const WARM_UP: Duration = Duration::from_secs(10);
 /// Pause between announcements.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -54,11 +54,11 @@ async fn main() {
     let span = Duration::from_secs(number(SECONDS) as u64);
     let (announcements, per_minute) = (number(ANNOUNCEMENTS), number(MATCHES_PER_MINUTE));
 
-    let relay = Relay::start().await;
+    let relay = SmtpRelay::start().await;
     for with_redis in [false, true] {
         let redis = Redis::start().await;
-        let trio = Trio::start_with(|_, options| {
-            let options = relay.used_by(options).env("ADMIN_EMAILS", ADMIN);
+        let trio = TestCluster::start_with(|_, options| {
+            let options = relay.configure(options).env("ADMIN_EMAILS", ADMIN);
             if with_redis { options.env("REDIS_URL", redis.url()) } else { options }
         })
         .await;
@@ -70,53 +70,59 @@ async fn main() {
 }
 
 /// Sends sequential announcements through one node to a player on each node.
-async fn announce(nodes: &[Server], relay: &Relay, count: usize, with_redis: bool) {
+async fn announce(nodes: &[Server], relay: &SmtpRelay, count: usize, with_redis: bool) {
     let token = admin(&nodes[0], relay).await;
-    let book = Arc::<Book>::default();
+    let recorder = Arc::<Recorder>::default();
     let mut players = Vec::new();
     for node in nodes {
         let id = guest(node).await;
-        let mut player =
-            Player::connect(node.address(), &id, None, &book).await.expect("a guest can connect");
+        let mut player = Player::connect(node.address(), &id, None, &recorder)
+            .await
+            .expect("a guest can connect");
         // The session is open once this is acked.
-        player.ask("getServerState", &[]).await.expect("the request is acked");
+        player.request("getServerState", &[]).await.expect("the request is acked");
         players.push(player);
     }
     let (mut here, mut there, mut apart) = (Vec::new(), Vec::new(), Vec::new());
     for number in 0..count {
-        let body = json!({"to": "all", "event": NEWS, "data": number});
+        let body = json!({"to": "all", "event": ANNOUNCEMENT_EVENT, "data": number});
         let request = Http::post(&nodes[0], "/api/v1/cluster/announce").json(&body);
         let request = request.header("authorization", &format!("Bearer {token}"));
         let sent = Instant::now();
-        let telling = tokio::spawn(request.send());
-        let mut heard = Vec::new();
+        let sending = tokio::spawn(request.send());
+        let mut received = Vec::new();
         for player in &mut players {
-            let is_it = |_, heard: &mut Heard| match heard {
-                Heard::Told(name, data) => name == NEWS && *data == number,
+            let is_announcement = |_, received: &mut PlayerEvent| match received {
+                PlayerEvent::Other(name, data) => name == ANNOUNCEMENT_EVENT && *data == number,
                 _ => false,
             };
-            heard.push(player.until(is_it).await.expect("every player receives the announcement"));
+            received.push(
+                player
+                    .until(is_announcement)
+                    .await
+                    .expect("every player receives the announcement"),
+            );
         }
-        assert_eq!(telling.await.expect("the request task does not panic").status, 200);
-        here.push(heard[0] - sent);
-        for other in &heard[1..] {
+        assert_eq!(sending.await.expect("the request task does not panic").status, 200);
+        here.push(received[0] - sent);
+        for other in &received[1..] {
             there.push(*other - sent);
-            apart.push(other.saturating_duration_since(heard[0]));
+            apart.push(other.saturating_duration_since(received[0]));
         }
         sleep(PAUSE).await;
     }
-    let way = if with_redis { "through Redis" } else { "between peers" };
-    println!("announcements {way}: {count}, a socket on each of three nodes");
+    let transport = if with_redis { "through Redis" } else { "between peers" };
+    println!("announcements {transport}: {count}, a socket on each of three nodes");
     print("request to a socket on the same node", &mut here, "ms");
     print("request to a socket on another node", &mut there, "ms");
     print("difference between the two", &mut apart, "ms");
 }
 
 /// Binds the admin's email address to a new player, and returns the access token.
-async fn admin(node: &Server, relay: &Relay) -> String {
+async fn admin(node: &Server, relay: &SmtpRelay) -> String {
     let id = guest(node).await;
-    let ask = json!({"email": ADMIN, "playerId": id, "purpose": "bind"});
-    let sent = Http::post(node, "/api/v1/email/send-verification-code").json(&ask).send().await;
+    let body = json!({"email": ADMIN, "playerId": id, "purpose": "bind"});
+    let sent = Http::post(node, "/api/v1/email/send-verification-code").json(&body).send().await;
     assert_eq!(sent.status, 200, "{sent:?}");
     let code = relay.code_to(ADMIN).await;
     let code = json!({"email": ADMIN, "code": code, "playerId": id});
@@ -125,23 +131,24 @@ async fn admin(node: &Server, relay: &Relay) -> String {
 }
 
 /// Runs matches at a steady rate, first with few turns and then with many.
-async fn loads(redis: &Redis, trio: &Trio, span: Duration, per_minute: usize) {
-    let idle = Costs::over(redis, trio, span, Chapter::default).await;
+async fn loads(redis: &Redis, trio: &TestCluster, span: Duration, per_minute: usize) {
+    let idle = RedisCosts::measure(redis, trio, span, WindowStats::default).await;
     println!("\nidle: {}", idle.rates());
     let mut loads = Vec::new();
-    for manner in [FEW, MANY] {
-        let (book, over) = (Arc::<Book>::default(), AtomicBool::new(false));
-        let queue = Queue::new(Duration::from_secs(60) / u32::try_from(per_minute).unwrap_or(1));
-        let duos = (0..DUOS).map(|at| fight(&trio.nodes, at, manner, &queue, &book, &over));
+    for pacing in [SHORT_BATTLES, LONG_BATTLES] {
+        let (recorder, stop) = (Arc::<Recorder>::default(), AtomicBool::new(false));
+        let queue = PairGate::new(Duration::from_secs(60) / u32::try_from(per_minute).unwrap_or(1));
+        let duos =
+            (0..PLAYER_PAIRS).map(|at| fight(&trio.nodes, at, pacing, &queue, &recorder, &stop));
         let measured = async {
-            sleep(WARM).await;
-            drop(book.take());
-            let costs = Costs::over(redis, trio, span, || book.take()).await;
-            over.store(true, Ordering::Relaxed);
+            sleep(WARM_UP).await;
+            drop(recorder.take());
+            let costs = RedisCosts::measure(redis, trio, span, || recorder.take()).await;
+            stop.store(true, Ordering::Relaxed);
             costs
         };
         let (_, mut costs) = tokio::join!(futures::future::join_all(duos), measured);
-        let Chapter { times, matches, turns, lost, refusals } = &mut costs.chapter;
+        let WindowStats { times, matches, turns, lost, refusals } = &mut costs.player_stats;
         println!(
             "\n{:.0} matches per minute, {:.1} turns each; lost {lost}, rejected {refusals:?}",
             *matches as f64 / costs.seconds * 60.0,
@@ -155,40 +162,50 @@ async fn loads(redis: &Redis, trio: &Trio, span: Duration, per_minute: usize) {
         loads.push(costs);
     }
     println!("\ncost per match and per turn, above that of three idle nodes:");
-    price("commands, including in scripts", &idle, &loads, |costs| costs.commands.values().sum());
-    price("mirror scripts", &idle, &loads, |costs| {
+    print_unit_costs("commands, including in scripts", &idle, &loads, |costs| {
+        costs.commands.values().sum()
+    });
+    print_unit_costs("mirror scripts", &idle, &loads, |costs| {
         costs.commands.get("evalsha").copied().unwrap_or_default()
     });
-    price("round trips", &idle, &loads, |costs| costs.trips.values().sum());
+    print_unit_costs("round trips", &idle, &loads, |costs| costs.trips.values().sum());
 }
 
 /// Solves for the cost per match and per turn, from two loads with different numbers of each.
-fn price(what: &str, idle: &Costs, loads: &[Costs], of: impl Fn(&Costs) -> f64) {
+fn print_unit_costs(
+    what: &str,
+    idle: &RedisCosts,
+    loads: &[RedisCosts],
+    of: impl Fn(&RedisCosts) -> f64,
+) {
     let [few, many] = loads else { return };
-    let rest = of(idle) / idle.seconds;
-    let above = |costs: &Costs| of(costs) - rest * costs.seconds;
-    let numbers = |costs: &Costs| (costs.chapter.matches as f64, costs.chapter.turns as f64);
+    let idle_rate = of(idle) / idle.seconds;
+    let above = |costs: &RedisCosts| of(costs) - idle_rate * costs.seconds;
+    let numbers =
+        |costs: &RedisCosts| (costs.player_stats.matches as f64, costs.player_stats.turns as f64);
     let ((m1, t1), (m2, t2)) = (numbers(few), numbers(many));
     let determinant = m1 * t2 - m2 * t1;
-    let a_match = (above(few) * t2 - above(many) * t1) / determinant;
-    let a_turn = (m1 * above(many) - m2 * above(few)) / determinant;
-    println!("  {what:36} idle {rest:6.1}/s; per match {a_match:6.2}, per turn {a_turn:6.2}");
+    let per_match = (above(few) * t2 - above(many) * t1) / determinant;
+    let per_turn = (m1 * above(many) - m2 * above(few)) / determinant;
+    println!(
+        "  {what:36} idle {idle_rate:6.1}/s; per match {per_match:6.2}, per turn {per_turn:6.2}"
+    );
 }
 
 /// Plays battles until `over` is set.
 async fn fight(
     nodes: &[Server],
     at: usize,
-    manner: Manner,
-    queue: &Queue,
-    book: &Arc<Book>,
-    over: &AtomicBool,
+    pacing: BattlePacing,
+    queue: &PairGate,
+    recorder: &Arc<Recorder>,
+    stop: &AtomicBool,
 ) {
     let mut rng = StdRng::seed_from_u64(at as u64);
     let [here, there] = [0, 1].map(|further| &nodes[(at + further) % nodes.len()]);
     let players = [(guest(here).await, None), (guest(there).await, None)];
     let nodes = [here.address(), there.address()];
     // The lost connection has already been recorded.
-    let Ok(mut duo) = Duo::connect(nodes, &players, book).await else { return };
-    while !over.load(Ordering::Relaxed) && duo.fight(queue, manner, &mut rng).await.is_ok() {}
+    let Ok(mut duo) = PlayerPair::connect(nodes, &players, recorder).await else { return };
+    while !stop.load(Ordering::Relaxed) && duo.fight(queue, pacing, &mut rng).await.is_ok() {}
 }

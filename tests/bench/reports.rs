@@ -39,7 +39,7 @@ const CREATORS: u64 = 1_024;
 const PAIRS: u64 = 256;
 /// Number of turns in each report.
 const TURNS: u64 = 12;
-const QUESTIONS: usize = 200;
+const REQUESTS_PER_ROUTE: usize = 200;
 
 fn main() {
     let mut numbers = std::env::args().filter_map(|argument| argument.parse().ok());
@@ -48,28 +48,28 @@ fn main() {
     let dir = tempfile::tempdir().unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(fill(dir.path(), reports, players));
-    runtime.block_on(ask(dir.path(), reports));
+    runtime.block_on(query_routes(dir.path(), reports));
     runtime.shutdown_background();
 }
 
-async fn fill(folder: &Path, reports: u64, players: u64) {
+async fn fill(dir: &Path, reports: u64, players: u64) {
     let engines = Engines::load(None).unwrap();
     let config = NodeConfig {
         packs: engines.packs().to_vec(),
-        ..NodeConfig::new(NodeId(1), folder.to_path_buf())
+        ..NodeConfig::new(NodeId(1), dir.to_path_buf())
     };
     let (cluster, mut feed) = Cluster::start(config).await.unwrap();
     tokio::spawn(async move { while feed.recv().await.is_some() {} });
     let pack = engines.packs()[0].clone();
     cluster.propose(ActivatePack { pack }, None).await.unwrap();
     cluster.propose(SetReports { enabled: true }, None).await.unwrap();
-    let began = Instant::now();
+    let started_at = Instant::now();
     create(&cluster, players).await;
-    println!("{players} accounts in {:?}, {}", began.elapsed(), costs(folder));
+    println!("{players} accounts in {:?}, {}", started_at.elapsed(), resource_usage(dir));
     let rendered = rendered();
     println!("a report of {TURNS} turns has {} bytes, compressed", rendered.len());
     let rendered = Blob(rendered.into());
-    let began = Instant::now();
+    let started_at = Instant::now();
     // Pairs join one at a time, so that the two players of a pair are matched.
     let joining = Arc::new(tokio::sync::Mutex::new(()));
     let next = Arc::new(AtomicU64::new(0));
@@ -91,7 +91,11 @@ async fn fill(folder: &Path, reports: u64, players: u64) {
     for pair in fighting.collect::<Vec<_>>() {
         pair.await.unwrap();
     }
-    println!("{reports} battles and reports in {:?}, {}", began.elapsed(), costs(folder));
+    println!(
+        "{reports} battles and reports in {:?}, {}",
+        started_at.elapsed(),
+        resource_usage(dir)
+    );
     cluster.shutdown().await;
 }
 
@@ -102,7 +106,7 @@ async fn fight(
     rendered: &Blob,
 ) {
     let room = {
-        let _alone = joining.lock().await;
+        let _guard = joining.lock().await;
         for session in both {
             let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1_000 };
             let (session, socket, team) = (session.clone(), "k".parse().unwrap(), "[]".into());
@@ -153,23 +157,27 @@ fn rendered() -> Vec<u8> {
     encoder.finish().unwrap()
 }
 
-async fn ask(folder: &Path, reports: u64) {
-    let flags = [("DATA_DIR", folder.to_str().unwrap()), ("LOG_LEVEL", "off")];
+async fn query_routes(dir: &Path, reports: u64) {
+    let flags = [("DATA_DIR", dir.to_str().unwrap()), ("LOG_LEVEL", "off")];
     let flags = flags.map(|(name, value)| (name, value.to_owned()));
     let sources = Sources { flags: flags.into(), env: &|_| None, file: None };
     let settings = config::load(Mode::Dev, &sources).unwrap();
-    let began = Instant::now();
+    let started_at = Instant::now();
     let readiness = Arc::<LocalReadiness>::default();
     let app = server::start(settings, readiness, LocalConnections::new(100, None)).await.unwrap();
-    println!("started in {:?}, {}", began.elapsed(), costs(folder));
+    println!("started in {:?}, {}", started_at.elapsed(), resource_usage(dir));
     let service = server::run::service(&app);
     let first = get(&service, "/api/v1/battles?limit=1").await;
     assert_eq!(first["total"], reports);
     let id = first["data"][0]["id"].as_str().unwrap().to_owned();
     let player = first["data"][0]["player_a_id"].as_str().unwrap().to_owned();
-    let began = Instant::now();
+    let started_at = Instant::now();
     assert_eq!(get(&service, "/api/v1/players?search=yer%20999").await["data"][0]["wins"], 0);
-    println!("first search, which reads all names: {:?}, {}", began.elapsed(), costs(folder));
+    println!(
+        "first search, which reads all names: {:?}, {}",
+        started_at.elapsed(),
+        resource_usage(dir)
+    );
     for (what, path) in [
         ("the newest 20, in full", "/api/v1/battles".to_owned()),
         ("the newest 100, in full", "/api/v1/battles?limit=100".to_owned()),
@@ -184,14 +192,14 @@ async fn ask(folder: &Path, reports: u64) {
         ("a search with no results", "/api/v1/players?search=nobody".to_owned()),
     ] {
         let mut took = Vec::new();
-        for _ in 0..QUESTIONS {
-            let began = Instant::now();
+        for _ in 0..REQUESTS_PER_ROUTE {
+            let started_at = Instant::now();
             get(&service, &path).await;
-            took.push(began.elapsed());
+            took.push(started_at.elapsed());
         }
         println!("{what:<28} {}", quantiles(&mut took));
     }
-    println!("after all queries: {}", costs(folder));
+    println!("after all queries: {}", resource_usage(dir));
     app.cluster.shutdown().await;
 }
 
@@ -243,16 +251,16 @@ fn quantiles(took: &mut [Duration]) -> String {
     format!("p50 {:?}, p99 {:?}, max {:?}", at(0.5), at(0.99), at(1.0))
 }
 
-fn costs(folder: &Path) -> String {
+fn resource_usage(dir: &Path) -> String {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap_or_default();
     let kib: Option<u64> = line.split_whitespace().nth(1).and_then(|kib| kib.parse().ok());
-    let (mut bytes, mut folders) = (0, vec![folder.to_path_buf()]);
-    while let Some(folder) = folders.pop() {
-        for item in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+    let (mut bytes, mut dirs) = (0, vec![dir.to_path_buf()]);
+    while let Some(dir) = dirs.pop() {
+        for item in std::fs::read_dir(dir).into_iter().flatten().flatten() {
             match item.metadata() {
-                Ok(about) if about.is_dir() => folders.push(item.path()),
-                Ok(about) => bytes += about.len(),
+                Ok(metadata) if metadata.is_dir() => dirs.push(item.path()),
+                Ok(metadata) => bytes += metadata.len(),
                 Err(_) => {}
             }
         }

@@ -24,7 +24,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use serde_json::json;
 
-use harness::cluster::Trio;
+use harness::cluster::TestCluster;
 use harness::process::Options;
 use harness::{Http, Server, eventually, guest};
 
@@ -32,7 +32,7 @@ const SECONDS: u64 = 60;
 /// Number of callers per node.
 const CALLERS: usize = 16;
 /// Range of the time under load before each disturbance.
-const CALM_MS: std::ops::Range<u64> = 500..4_000;
+const LOAD_PHASE_MS: std::ops::Range<u64> = 500..4_000;
 const SNAPSHOT_ENTRIES: &str = "100";
 const KEEP_ENTRIES: &str = "100";
 /// Delay before a caller retries after a failure.
@@ -43,16 +43,16 @@ struct Caller {
     guest: String,
     /// The last number that was acknowledged, and the last that was requested.
     acknowledged: AtomicU64,
-    asked: AtomicU64,
+    requested: AtomicU64,
     busy: AtomicBool,
 }
 
 /// State shared by the callers.
 #[derive(Default)]
-struct Load {
+struct RenameLoad {
     /// Each node's address, or `None` while it is down.
     nodes: [Mutex<Option<SocketAddr>>; 3],
-    resting: AtomicBool,
+    paused: AtomicBool,
     acknowledged: AtomicU64,
     failed: AtomicU64,
 }
@@ -61,7 +61,7 @@ struct Load {
 struct Counts {
     kills: u64,
     kills_of_all: u64,
-    ended_by_themselves: u64,
+    unexpected_exits: u64,
     panics: u64,
     checks: u64,
 }
@@ -75,12 +75,12 @@ async fn main() {
     let seed = argument(1).unwrap_or_else(|| rand::rng().random());
     println!("{seconds} s, seed {seed}");
     let mut rng = StdRng::seed_from_u64(seed);
-    let restless = |_, options: Options| {
+    let frequent_snapshots = |_, options: Options| {
         let options = options.env("RAFT_SNAPSHOT_ENTRIES", SNAPSHOT_ENTRIES).may_panic(&[""]);
         options.env("RAFT_KEEP_ENTRIES", KEEP_ENTRIES)
     };
-    let mut trio = Trio::start_with(restless).await;
-    let load = Arc::<Load>::default();
+    let mut trio = TestCluster::start_with(frequent_snapshots).await;
+    let load = Arc::<RenameLoad>::default();
     let mut callers = Vec::new();
     for at in 0..3 {
         *load.nodes[at].lock() = Some(trio.nodes[at].address());
@@ -89,30 +89,35 @@ async fn main() {
             let caller = Arc::new(Caller {
                 guest,
                 acknowledged: AtomicU64::new(0),
-                asked: AtomicU64::new(0),
+                requested: AtomicU64::new(0),
                 busy: AtomicBool::new(false),
             });
             callers.push(caller.clone());
             tokio::spawn(call(caller, at, load.clone()));
         }
     }
-    let (began, mut counts, mut lines) = (Instant::now(), Counts::default(), 0);
-    while began.elapsed() < Duration::from_secs(seconds) {
-        tokio::time::sleep(Duration::from_millis(rng.random_range(CALM_MS))).await;
+    let (started_at, mut counts, mut lines) = (Instant::now(), Counts::default(), 0);
+    while started_at.elapsed() < Duration::from_secs(seconds) {
+        tokio::time::sleep(Duration::from_millis(rng.random_range(LOAD_PHASE_MS))).await;
         disturb(&mut trio, &load, &mut rng, &mut counts).await;
         check(&trio, &load, &callers).await;
         counts.checks += 1;
-        if began.elapsed().as_secs() / 60 >= lines {
+        if started_at.elapsed().as_secs() / 60 >= lines {
             lines += 1;
-            line(began, &load, &counts, &trio).await;
+            print_progress(started_at, &load, &counts, &trio).await;
         }
     }
-    line(began, &load, &counts, &trio).await;
+    print_progress(started_at, &load, &counts, &trio).await;
 }
 
-async fn line(began: Instant, load: &Load, counts: &Counts, trio: &Trio) {
+async fn print_progress(
+    started_at: Instant,
+    load: &RenameLoad,
+    counts: &Counts,
+    trio: &TestCluster,
+) {
     let status = Http::get(&trio.nodes[0], "/cluster/status").send().await.json();
-    let elapsed = began.elapsed();
+    let elapsed = started_at.elapsed();
     let acknowledged = load.acknowledged.load(Ordering::Relaxed);
     println!(
         "{:5.0} s: {acknowledged} acknowledged ({:.0}/s), {} failed, {counts:?}, term {}, index {}, \
@@ -127,20 +132,20 @@ async fn line(began: Instant, load: &Load, counts: &Counts, trio: &Trio) {
 }
 
 /// Sends renames back to back, pausing only after a failure.
-async fn call(caller: Arc<Caller>, node: usize, load: Arc<Load>) {
+async fn call(caller: Arc<Caller>, node: usize, load: Arc<RenameLoad>) {
     loop {
         caller.busy.store(true, Ordering::SeqCst);
         let address = *load.nodes[node].lock();
-        let Some(address) = address.filter(|_| !load.resting.load(Ordering::SeqCst)) else {
+        let Some(address) = address.filter(|_| !load.paused.load(Ordering::SeqCst)) else {
             caller.busy.store(false, Ordering::SeqCst);
             tokio::time::sleep(PAUSE).await;
             continue;
         };
-        let number = caller.asked.fetch_add(1, Ordering::SeqCst) + 1;
+        let number = caller.requested.fetch_add(1, Ordering::SeqCst) + 1;
         let rename = json!({"playerId": caller.guest, "name": format!("n{number}")});
         let request = Http::to(address, Method::PUT, "/api/v1/auth/update-player-name");
         match request.json(&rename).exchange().await {
-            Ok(answer) if answer.status.is_success() => {
+            Ok(response) if response.status.is_success() => {
                 caller.acknowledged.store(number, Ordering::SeqCst);
                 load.acknowledged.fetch_add(1, Ordering::Relaxed);
             }
@@ -153,7 +158,7 @@ async fn call(caller: Arc<Caller>, node: usize, load: Arc<Load>) {
 }
 
 /// Kills zero, one or all nodes, then restarts every node that is down.
-async fn disturb(trio: &mut Trio, load: &Load, rng: &mut StdRng, counts: &mut Counts) {
+async fn disturb(trio: &mut TestCluster, load: &RenameLoad, rng: &mut StdRng, counts: &mut Counts) {
     let victims = match rng.random_range(0..8) {
         0 => vec![0, 1, 2],
         1 => Vec::new(),
@@ -162,9 +167,9 @@ async fn disturb(trio: &mut Trio, load: &Load, rng: &mut StdRng, counts: &mut Co
     counts.kills += victims.len() as u64;
     counts.kills_of_all += u64::from(victims.len() == 3);
     for (at, node) in trio.nodes.iter_mut().enumerate() {
-        let (has_ended, has_panicked) = (node.has_ended(), node.has_panicked());
+        let (has_ended, has_panicked) = (node.has_exited(), node.has_panicked());
         counts.panics += u64::from(has_panicked);
-        counts.ended_by_themselves += u64::from(has_ended);
+        counts.unexpected_exits += u64::from(has_ended);
         if has_ended {
             println!("node {} exited on its own\n{}", at + 1, node.log_tail());
         }
@@ -175,37 +180,37 @@ async fn disturb(trio: &mut Trio, load: &Load, rng: &mut StdRng, counts: &mut Co
     }
     tokio::time::sleep(Duration::from_millis(rng.random_range(0..1_500))).await;
     trio.restart_dead().await;
-    for (place, node) in load.nodes.iter().zip(&trio.nodes) {
-        *place.lock() = Some(node.address());
+    for (address_slot, node) in load.nodes.iter().zip(&trio.nodes) {
+        *address_slot.lock() = Some(node.address());
     }
 }
 
 /// Pauses the callers and checks that every node has all acknowledged renames.
-async fn check(trio: &Trio, load: &Load, callers: &[Arc<Caller>]) {
-    load.resting.store(true, Ordering::SeqCst);
-    let at_work = || async { callers.iter().any(|caller| caller.busy.load(Ordering::SeqCst)) };
-    eventually("rest", at_work, |at_work| !at_work).await;
+async fn check(trio: &TestCluster, load: &RenameLoad, callers: &[Arc<Caller>]) {
+    load.paused.store(true, Ordering::SeqCst);
+    let any_busy = || async { callers.iter().any(|caller| caller.busy.load(Ordering::SeqCst)) };
+    eventually("rest", any_busy, |any_busy| !any_busy).await;
     for caller in callers {
         for node in &trio.nodes {
             let acknowledged = caller.acknowledged.load(Ordering::SeqCst);
-            let asked = caller.asked.load(Ordering::SeqCst);
+            let requested = caller.requested.load(Ordering::SeqCst);
             let known = |number: &Option<u64>| {
-                number.is_some_and(|number| (acknowledged..=asked).contains(&number))
+                number.is_some_and(|number| (acknowledged..=requested).contains(&number))
             };
-            let what = format!("number from {acknowledged} to {asked} of {}", caller.guest);
+            let what = format!("number from {acknowledged} to {requested} of {}", caller.guest);
             eventually(&what, || number(node, &caller.guest), known).await;
         }
     }
-    load.resting.store(false, Ordering::SeqCst);
+    load.paused.store(false, Ordering::SeqCst);
 }
 
 /// Returns the number in a guest's name on a node, or 0 if the guest still has its initial name.
 async fn number(node: &Server, guest: &str) -> Option<u64> {
     let path = format!("/api/v1/auth/check-player/{guest}");
-    let answer = Http::get(node, &path).exchange().await.ok()?;
-    if !answer.status.is_success() {
+    let response = Http::get(node, &path).exchange().await.ok()?;
+    if !response.status.is_success() {
         return None;
     }
-    let name = answer.json()["data"]["playerName"].as_str()?.to_owned();
+    let name = response.json()["data"]["playerName"].as_str()?.to_owned();
     Some(name.strip_prefix('n').and_then(|number| number.parse().ok()).unwrap_or(0))
 }

@@ -8,7 +8,7 @@ const SOURCE: &str = include_str!("disk.c");
 
 /// Behaviour of the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Disk {
+pub(crate) enum DiskCondition {
     /// Works normally.
     Healthy,
     /// Every sync fails.
@@ -27,17 +27,17 @@ pub(crate) struct FaultyDisk {
 impl FaultyDisk {
     pub(crate) fn new() -> Self {
         let disk = Self { control: tempfile::tempdir().expect("create the control directory") };
-        disk.becomes(Disk::Healthy);
+        disk.set_condition(DiskCondition::Healthy);
         disk
     }
 
     /// Atomically sets the behaviour for subsequent calls.
-    pub(crate) fn becomes(&self, disk: Disk) {
+    pub(crate) fn set_condition(&self, disk: DiskCondition) {
         let text = match disk {
-            Disk::Healthy => "ok".to_owned(),
-            Disk::Broken => "eio".to_owned(),
-            Disk::Slow(ms) => format!("slow {ms}"),
-            Disk::Full => "enospc".to_owned(),
+            DiskCondition::Healthy => "ok".to_owned(),
+            DiskCondition::Broken => "eio".to_owned(),
+            DiskCondition::Slow(ms) => format!("slow {ms}"),
+            DiskCondition::Full => "enospc".to_owned(),
         };
         let new = self.control.path().join("new");
         fs::write(&new, text).expect("write the control file");
@@ -45,12 +45,12 @@ impl FaultyDisk {
     }
 
     /// Returns the environment variables that the process needs.
-    pub(crate) fn env(&self, folder: &Path) -> [(&'static str, PathBuf); 3] {
+    pub(crate) fn env(&self, dir: &Path) -> [(&'static str, PathBuf); 3] {
         static LIBRARY: OnceLock<PathBuf> = OnceLock::new();
         let library = LIBRARY.get_or_init(|| super::library::compiled("disk", SOURCE));
         // The library compares against the canonical path.
-        let folder = folder.canonicalize().expect("the directory exists");
-        [("LD_PRELOAD", library.clone()), ("DISK_DIR", folder), ("DISK_CONTROL", self.file())]
+        let dir = dir.canonicalize().expect("the directory exists");
+        [("LD_PRELOAD", library.clone()), ("DISK_DIR", dir), ("DISK_CONTROL", self.file())]
     }
 
     fn file(&self) -> PathBuf {

@@ -22,43 +22,43 @@ impl PowerCut {
     }
 
     /// Returns the environment variables that the process needs.
-    pub(crate) fn env(&self, folder: &Path) -> [(&'static str, PathBuf); 3] {
+    pub(crate) fn env(&self, dir: &Path) -> [(&'static str, PathBuf); 3] {
         // The library compares against the canonical path.
-        let folder = folder.canonicalize().expect("the directory exists");
+        let dir = dir.canonicalize().expect("the directory exists");
         [
             ("LD_PRELOAD", library().to_owned()),
-            ("POWERCUT_DIR", folder),
+            ("POWERCUT_DIR", dir),
             ("POWERCUT_IMAGE", self.image.path().to_owned()),
         ]
     }
 
     /// Discards the dead process's unsynced writes. Returns the number of directory entries and files that changed.
-    pub(crate) fn roll_back(&self, folder: &Path) -> usize {
+    pub(crate) fn roll_back(&self, dir: &Path) -> usize {
         if !self.image.path().join("whole").exists() {
             // The process died before the initial image was complete.
-            self.forget();
+            self.clear_image();
             return 0;
         }
         self.finish_syncs();
-        let inode = fs::metadata(folder).expect("the directory exists").ino();
+        let inode = fs::metadata(dir).expect("the directory exists").ino();
         let rebuilt = self.image.path().join("rebuilt");
         fs::create_dir(&rebuilt).expect("create a directory");
         self.rebuild(&rebuilt, inode);
-        let undone = differences(folder, &rebuilt);
-        for item in fs::read_dir(folder).expect("list the directory").flatten() {
+        let undone = differences(dir, &rebuilt);
+        for item in fs::read_dir(dir).expect("list the directory").flatten() {
             let path = item.path();
             let removed =
                 if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
             removed.expect("remove the old entry");
         }
         for item in fs::read_dir(&rebuilt).expect("list the directory").flatten() {
-            fs::rename(item.path(), folder.join(item.file_name())).expect("move the rebuilt entry");
+            fs::rename(item.path(), dir.join(item.file_name())).expect("move the rebuilt entry");
         }
-        self.forget();
+        self.clear_image();
         undone
     }
 
-    fn forget(&self) {
+    fn clear_image(&self) {
         for item in fs::read_dir(self.image.path()).expect("list the directory").flatten() {
             fs::remove_dir_all(item.path()).expect("clear the image");
         }
@@ -75,16 +75,17 @@ impl PowerCut {
             let file = file.expect("open the image");
             let pending = fs::read(item.path()).expect("read the pending sync");
             let mut rest = &pending[..];
-            while let Some((head, behind)) = rest.split_first_chunk::<16>() {
+            while let Some((head, remaining)) = rest.split_first_chunk::<16>() {
                 let number = |at: usize| {
                     i64::from_ne_bytes(head[at..at + 8].try_into().expect("eight bytes"))
                 };
                 let count = u64::try_from(number(8)).expect("a length");
-                rest = behind;
+                rest = remaining;
                 if let Ok(at) = u64::try_from(number(0)) {
-                    let bytes = &behind[..usize::try_from(count).expect("the length fits in usize")];
+                    let bytes =
+                        &remaining[..usize::try_from(count).expect("the length fits in usize")];
                     file.write_all_at(bytes, at).expect("write the image");
-                    rest = &behind[bytes.len()..];
+                    rest = &remaining[bytes.len()..];
                 } else {
                     file.set_len(count).expect("truncate the image");
                 }

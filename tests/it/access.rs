@@ -15,11 +15,11 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::control::{operate, said};
-use crate::email::registered;
+use crate::control::{run_cli, success_output};
+use crate::email::register;
 use crate::harness::jwt::{self, SECRET};
 use crate::harness::process::Options;
-use crate::harness::relay::Relay;
+use crate::harness::relay::SmtpRelay;
 use crate::harness::{Http, Server, guest};
 
 const ADMIN: &str = "admin@game.example";
@@ -29,31 +29,31 @@ const PAGE: &str = "docs/protocol/access.md";
 struct Caller {
     /// The caller's column name in the document.
     name: &'static str,
-    about: String,
-    proof: Proof,
+    subject: String,
+    credential: Credential,
 }
 
-enum Proof {
+enum Credential {
     None,
     /// An access token for this player.
     Token(String),
     /// A console token, as printed by `serverv2 console`.
-    Pass(String),
+    ConsoleToken(String),
 }
 
 impl Caller {
     /// Returns the caller's token. Access tokens are new each time, because some routes revoke the caller's token.
     fn token(&self) -> Option<String> {
-        static MADE: AtomicU32 = AtomicU32::new(0);
-        let number = MADE.fetch_add(1, Ordering::Relaxed);
-        match &self.proof {
-            Proof::None => None,
-            Proof::Token(player) => Some(jwt::access(player, &format!("{number:_<21}"))),
-            Proof::Pass(pass) => Some(pass.clone()),
+        static NEXT_TOKEN: AtomicU32 = AtomicU32::new(0);
+        let number = NEXT_TOKEN.fetch_add(1, Ordering::Relaxed);
+        match &self.credential {
+            Credential::None => None,
+            Credential::Token(player) => Some(jwt::access(player, &format!("{number:_<21}"))),
+            Credential::ConsoleToken(console_token) => Some(console_token.clone()),
         }
     }
 
-    fn signs(&self, request: Http) -> Http {
+    fn authorise(&self, request: Http) -> Http {
         match self.token() {
             Some(token) => request.header("authorization", &format!("Bearer {token}")),
             None => request,
@@ -62,64 +62,66 @@ impl Caller {
 }
 
 /// A server and one caller of each kind.
-struct Cast {
+struct AccessFixture {
     server: Server,
     callers: [Caller; 9],
-    _relay: Relay,
+    _relay: SmtpRelay,
 }
 
-impl Cast {
+impl AccessFixture {
     async fn start() -> Self {
-        let relay = Relay::start().await;
-        let options = relay.used_by(Options::default()).env("JWT_SECRET", SECRET);
+        let relay = SmtpRelay::start().await;
+        let options = relay.configure(Options::default()).env("JWT_SECRET", SECRET);
         let options = options.env("CLUSTER_ENABLED", "true").env("SOCKET_EVENTS_BURST", "10000");
         let server = options.env("ADMIN_EMAILS", ADMIN).start().await;
-        let player = async |email| registered(&server, &relay, email).await.0;
+        let player = async |email| register(&server, &relay, email).await.0;
         let (ann, cat) = (player("ann@game.example").await, player("cat@game.example").await);
-        said(&operate(&server, &["ban", "player", &cat]).await);
-        let pass = async |command: &[&str]| {
-            let told = said(&operate(&server, command).await);
-            let pass = told.lines().next().and_then(|url| url.rsplit(['#', '=']).next());
-            Proof::Pass(pass.expect("the output has a URL with a console token").to_owned())
+        success_output(&run_cli(&server, &["ban", "player", &cat]).await);
+        let console_token = async |command: &[&str]| {
+            let output = success_output(&run_cli(&server, command).await);
+            let console_token = output.lines().next().and_then(|url| url.rsplit(['#', '=']).next());
+            Credential::ConsoleToken(
+                console_token.expect("the output has a URL with a console token").to_owned(),
+            )
         };
-        let about_ann = |name, proof| Caller { name, about: ann.clone(), proof };
+        let about_ann = |name, credential| Caller { name, subject: ann.clone(), credential };
         // Ann comes after all the callers that refer to Ann, because Ann's requests may delete the account.
         let callers = [
-            about_ann("nobody", Proof::None),
-            about_ann("other guest", Proof::Token(guest(&server).await)),
-            about_ann("other player", Proof::Token(player("bob@game.example").await)),
-            about_ann("admin", Proof::Token(player(ADMIN).await)),
-            about_ann("read-only", pass(&["console", "--read-only"]).await),
-            about_ann("operator", pass(&["console"]).await),
-            Caller { name: "guest", about: guest(&server).await, proof: Proof::None },
-            about_ann("registered", Proof::Token(ann.clone())),
-            Caller { name: "banned", about: cat.clone(), proof: Proof::Token(cat) },
+            about_ann("nobody", Credential::None),
+            about_ann("other guest", Credential::Token(guest(&server).await)),
+            about_ann("other player", Credential::Token(player("bob@game.example").await)),
+            about_ann("admin", Credential::Token(player(ADMIN).await)),
+            about_ann("read-only", console_token(&["console", "--read-only"]).await),
+            about_ann("operator", console_token(&["console"]).await),
+            Caller { name: "guest", subject: guest(&server).await, credential: Credential::None },
+            about_ann("registered", Credential::Token(ann.clone())),
+            Caller { name: "banned", subject: cat.clone(), credential: Credential::Token(cat) },
         ];
         Self { server, callers, _relay: relay }
     }
 }
 
 /// One table of the document, identified by its first column heading.
-struct Table {
+struct AccessTable {
     columns: Vec<&'static str>,
     rows: BTreeMap<(String, String), String>,
 }
 
-impl Table {
-    fn of(what: &'static str, who: impl IntoIterator<Item = &'static str>) -> Self {
-        Self { columns: [what].into_iter().chain(who).collect(), rows: BTreeMap::new() }
+impl AccessTable {
+    fn new(what: &'static str, callers: impl IntoIterator<Item = &'static str>) -> Self {
+        Self { columns: [what].into_iter().chain(callers).collect(), rows: BTreeMap::new() }
     }
 
     /// Appends the next cell to a row.
-    fn note(&mut self, name: &str, method: &str, may: bool) {
+    fn record(&mut self, name: &str, method: &str, allowed: bool) {
         let title = || format!("| {} |", format!("{method} `{name}`").trim());
         let row = self.rows.entry((name.to_owned(), method.to_owned())).or_insert_with(title);
-        row.push_str(if may { " yes |" } else { " |" });
+        row.push_str(if allowed { " yes |" } else { " |" });
     }
 
-    fn assert_on_page(self) {
+    fn assert_matches_docs(self) {
         static WRITING: Mutex<()> = Mutex::new(());
-        let _alone = WRITING.lock();
+        let _guard = WRITING.lock();
         let head =
             [format!("| {} |", self.columns.join(" | ")), "|---".repeat(self.columns.len()) + "|"];
         let tried: Vec<String> = head.into_iter().chain(self.rows.into_values()).collect();

@@ -5,13 +5,13 @@
 use serde_json::{Value, json};
 
 use crate::harness::battle::messages;
-use crate::harness::knowledge::{assert_nothing_hidden_was_seen, assert_same_story, unknown_pet};
 use crate::harness::socket::{Record, events};
-use crate::harness::{Duel, Fighter, Server, team};
+use crate::harness::visibility::{assert_no_hidden_data_leaked, assert_same_messages, unknown_pet};
+use crate::harness::{Duel, Server, TestPlayer, team};
 
 /// Runs each test twice: with no grace period, so that a disconnected player loses as on the Node server, and with a
 /// one-minute grace period. Players that stay connected must see no difference.
-macro_rules! whatever_the_grace {
+macro_rules! with_and_without_grace {
     ($($test:ident)*) => {
         mod without_grace {
             $(#[tokio::test]
@@ -19,7 +19,7 @@ macro_rules! whatever_the_grace {
                 super::$test(super::Server::with("DISCONNECT_GRACE_PERIOD_TTL", "0").start().await).await;
             })*
         }
-        mod with_a_minute {
+        mod with_grace {
             $(#[tokio::test]
             async fn $test() {
                 super::$test(super::Server::with("DISCONNECT_GRACE_PERIOD_TTL", "60").start().await).await;
@@ -28,28 +28,28 @@ macro_rules! whatever_the_grace {
     };
 }
 
-whatever_the_grace! {
-    whole_battles_keep_every_promise_to_both_clients
-    the_state_right_after_the_match_is_unstarted_with_a_hidden_bench
-    pets_without_ids_get_different_ones
-    nothing_happens_before_both_are_ready
-    choices_are_on_offer_when_they_are_asked_for
-    a_choice_may_be_replaced_until_the_turn_is_resolved
-    choices_that_are_not_legal_are_refused
-    a_surrender_counts_only_when_the_foe_has_chosen
+with_and_without_grace! {
+    full_battles_are_consistent_for_both_clients
+    state_after_the_match_is_unstarted_with_a_hidden_bench
+    pets_without_ids_get_unique_ids
+    battle_starts_only_when_both_are_ready
+    choices_are_available_when_prompted
+    choice_can_be_replaced_until_the_turn_resolves
+    illegal_choices_are_rejected
+    surrender_takes_effect_once_the_opponent_has_chosen
     if_both_surrender_player_b_wins
-    an_ended_battle_can_be_looked_at_for_a_while_and_then_is_gone
-    the_same_two_clients_can_fight_again_at_once
-    a_bystander_and_another_session_of_a_player_hear_nothing_of_a_battle
+    ended_battle_is_readable_for_a_while_and_then_removed
+    same_clients_can_start_a_new_battle_immediately
+    bystanders_and_other_sessions_get_no_battle_events
 }
 
 /// Waits for `roomClosed`, and asserts that it follows exactly one `BATTLE_END` (row 22).
-async fn assert_closed_properly(fighter: &Fighter, room: &str) {
+async fn assert_closed_properly(fighter: &TestPlayer, room: &str) {
     let closed = fighter.client.event("roomClosed").await;
     assert_eq!(*closed.arg(), json!({"roomId": room}));
     fighter.client.settle().await;
     let records = fighter.client.records();
-    let places: Vec<(usize, &str)> = events(&records)
+    let positions: Vec<(usize, &str)> = events(&records)
         .enumerate()
         .filter_map(|(at, event)| match (event.name.as_str(), event.arg()["type"].as_str()) {
             ("battleEvent", Some("BATTLE_END")) => Some((at, "end")),
@@ -57,21 +57,21 @@ async fn assert_closed_properly(fighter: &Fighter, room: &str) {
             _ => None,
         })
         .collect();
-    let ends = places.iter().filter(|(_, what)| *what == "end").count();
+    let ends = positions.iter().filter(|(_, what)| *what == "end").count();
     assert_eq!(ends, 1, "exactly one BATTLE_END");
-    assert_eq!(places[0].1, "end", "BATTLE_END precedes roomClosed");
+    assert_eq!(positions[0].1, "end", "BATTLE_END precedes roomClosed");
 }
 
-async fn whole_battles_keep_every_promise_to_both_clients(server: Server) {
+async fn full_battles_are_consistent_for_both_clients(server: Server) {
     for seed in [1, 2] {
         let duel = Duel::started(&server).await;
         let (end_a, end_b) = duel.play(seed, -1, false).await;
         assert_eq!(end_a.data, end_b.data);
         assert_eq!(end_a.data["reason"], "all_pet_fainted");
         let (a, b) = (messages(&duel.a.client), messages(&duel.b.client));
-        assert_same_story(&a, &b);
-        assert_nothing_hidden_was_seen(&duel.a.id, &duel.b.id, &a);
-        assert_nothing_hidden_was_seen(&duel.b.id, &duel.a.id, &b);
+        assert_same_messages(&a, &b);
+        assert_no_hidden_data_leaked(&duel.a.id, &duel.b.id, &a);
+        assert_no_hidden_data_leaked(&duel.b.id, &duel.a.id, &b);
         for fighter in [&duel.a, &duel.b] {
             assert_closed_properly(fighter, &duel.room).await;
         }
@@ -95,9 +95,9 @@ async fn whole_battles_keep_every_promise_to_both_clients(server: Server) {
     }
 }
 
-async fn the_state_right_after_the_match_is_unstarted_with_a_hidden_bench(server: Server) {
+async fn state_after_the_match_is_unstarted_with_a_hidden_bench(server: Server) {
     let duel = Duel::paired(&server).await;
-    for (own, foe) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
+    for (own, opponent) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
         let state = own.state().await;
         let head = (&state["status"], &state["currentPhase"], &state["currentTurn"]);
         assert_eq!(head, (&json!("Unstarted"), &json!("SELECTION_PHASE"), &json!(0)));
@@ -105,7 +105,7 @@ async fn the_state_right_after_the_match_is_unstarted_with_a_hidden_bench(server
         let player = |id: &str| {
             state["players"].as_array().unwrap().iter().find(|p| p["id"] == id).unwrap().clone()
         };
-        let theirs = player(&foe.id);
+        let theirs = player(&opponent.id);
         let team = theirs["team"].as_array().unwrap();
         assert_eq!(
             (&team[0]["isUnknown"], &theirs["rage"], &theirs["maxRage"]),
@@ -124,7 +124,7 @@ async fn the_state_right_after_the_match_is_unstarted_with_a_hidden_bench(server
     }
 }
 
-async fn pets_without_ids_get_different_ones(server: Server) {
+async fn pets_without_ids_get_unique_ids(server: Server) {
     let duel = Duel::paired(&server).await;
     let state = duel.a.state().await;
     let pets = state["players"]
@@ -138,7 +138,7 @@ async fn pets_without_ids_get_different_ones(server: Server) {
     assert!(ids.iter().all(|id| id.len() == 21));
 }
 
-async fn nothing_happens_before_both_are_ready(server: Server) {
+async fn battle_starts_only_when_both_are_ready(server: Server) {
     let duel = Duel::paired(&server).await;
     for _ in 0..2 {
         assert_eq!(
@@ -148,7 +148,7 @@ async fn nothing_happens_before_both_are_ready(server: Server) {
         );
     }
     let (code, details) =
-        duel.a.client.refused("submitPlayerSelection", &[duel.a.surrender()]).await;
+        duel.a.client.rejected("submitPlayerSelection", &[duel.a.surrender()]).await;
     assert_eq!((code.as_str(), details.as_str()), ("BATTLE_ACTION_ERROR", "INVALID_SELECTION"));
     assert_eq!(duel.a.state().await["status"], "Unstarted");
     for fighter in [&duel.a, &duel.b] {
@@ -158,13 +158,17 @@ async fn nothing_happens_before_both_are_ready(server: Server) {
     // A legacy client sends no ack callback.
     duel.b.client.emit("ready", &[]).await;
     for fighter in [&duel.a, &duel.b] {
-        assert_eq!(fighter.message("BATTLE_START").await.sequence, 0, "sequence numbers start at 0");
+        assert_eq!(
+            fighter.message("BATTLE_START").await.sequence,
+            0,
+            "sequence numbers start at 0"
+        );
         fighter.message("TURN_ACTION").await;
-        fighter.assert_in_step().await;
+        fighter.assert_state_in_sync().await;
     }
 }
 
-async fn choices_are_on_offer_when_they_are_asked_for(server: Server) {
+async fn choices_are_available_when_prompted(server: Server) {
     let duel = Duel::started(&server).await;
     for fighter in [&duel.a, &duel.b] {
         assert_eq!(
@@ -192,7 +196,7 @@ async fn choices_are_on_offer_when_they_are_asked_for(server: Server) {
     }
 }
 
-async fn a_choice_may_be_replaced_until_the_turn_is_resolved(server: Server) {
+async fn choice_can_be_replaced_until_the_turn_resolves(server: Server) {
     let duel = Duel::started(&server).await;
     duel.a.attack().await;
     let switch = duel.a.available_of("switch-pet").await;
@@ -208,22 +212,22 @@ async fn a_choice_may_be_replaced_until_the_turn_is_resolved(server: Server) {
     assert!(used <= 1, "only B used a skill");
 }
 
-async fn choices_that_are_not_legal_are_refused(server: Server) {
+async fn illegal_choices_are_rejected(server: Server) {
     let duel = Duel::started(&server).await;
     let a = &duel.a;
     let state = a.state().await;
     let own = &state["players"][0];
     let legal = a.available_of("use-skill").await;
-    let foes_skill = duel.b.available_of("use-skill").await["skill"].clone();
+    let opponent_skill = duel.b.available_of("use-skill").await["skill"].clone();
     let refused = async |choice: Value| {
         let (code, details) =
-            a.client.refused("submitPlayerSelection", std::slice::from_ref(&choice)).await;
+            a.client.rejected("submitPlayerSelection", std::slice::from_ref(&choice)).await;
         assert_eq!(code, "BATTLE_ACTION_ERROR", "{choice}");
         details
     };
     let skill = |skill: &Value| json!({"type": "use-skill", "player": a.id, "skill": skill, "target": "opponent"});
     let switch = |pet: &Value| json!({"type": "switch-pet", "player": a.id, "pet": pet});
-    assert_eq!(refused(skill(&foes_skill)).await, "INVALID_SELECTION", "the opponent's skill");
+    assert_eq!(refused(skill(&opponent_skill)).await, "INVALID_SELECTION", "the opponent's skill");
     assert_eq!(
         refused(skill(&own["team"][1]["skills"][0]["id"])).await,
         "INVALID_SELECTION",
@@ -256,7 +260,7 @@ async fn choices_that_are_not_legal_are_refused(server: Server) {
     a.submit(&other_target).await;
 }
 
-async fn a_surrender_counts_only_when_the_foe_has_chosen(server: Server) {
+async fn surrender_takes_effect_once_the_opponent_has_chosen(server: Server) {
     let duel = Duel::started(&server).await;
     duel.a.submit(&duel.a.surrender()).await;
     for fighter in [&duel.a, &duel.b] {
@@ -288,20 +292,21 @@ async fn if_both_surrender_player_b_wins(server: Server) {
     assert_eq!(end.data, json!({"winner": duel.b.id, "reason": "surrender"}));
 }
 
-async fn an_ended_battle_can_be_looked_at_for_a_while_and_then_is_gone(server: Server) {
+async fn ended_battle_is_readable_for_a_while_and_then_removed(server: Server) {
     let duel = Duel::started(&server).await;
     duel.a.submit(&duel.a.surrender()).await;
     duel.b.attack().await;
     duel.a.client.event("roomClosed").await;
     let state = duel.a.state().await;
     assert_eq!(state["status"], "Ended", "readable after a normal end");
-    let late = async || duel.a.client.refused("submitPlayerSelection", &[duel.a.surrender()]).await;
+    let late =
+        async || duel.a.client.rejected("submitPlayerSelection", &[duel.a.surrender()]).await;
     let too_late = ("BATTLE_ACTION_ERROR".to_owned(), "INVALID_SELECTION".to_owned());
     assert_eq!(late().await, too_late);
     let gone = crate::harness::eventually(
         "removal of the room",
-        || duel.a.client.ask("getState", &[]),
-        |answer| answer["status"] == "ERROR",
+        || duel.a.client.request("getState", &[]),
+        |ack| ack["status"] == "ERROR",
     );
     let gone = gone.await;
     assert_eq!(
@@ -312,7 +317,7 @@ async fn an_ended_battle_can_be_looked_at_for_a_while_and_then_is_gone(server: S
     assert_eq!(duel.a.client.ok("getServerState", &[]).await["rooms"], 0);
 }
 
-async fn the_same_two_clients_can_fight_again_at_once(server: Server) {
+async fn same_clients_can_start_a_new_battle_immediately(server: Server) {
     let duel = Duel::started(&server).await;
     duel.a.submit(&duel.a.surrender()).await;
     duel.b.attack().await;
@@ -348,17 +353,20 @@ async fn the_same_two_clients_can_fight_again_at_once(server: Server) {
     assert!(last_closed < last_match, "a late roomClosed would close the client's next battle");
 }
 
-async fn a_bystander_and_another_session_of_a_player_hear_nothing_of_a_battle(server: Server) {
-    let bystander = Fighter::new(&server, 2).await;
+async fn bystanders_and_other_sessions_get_no_battle_events(server: Server) {
+    let bystander = TestPlayer::new(&server, 2).await;
     let duel = Duel::started(&server).await;
-    let tab = crate::harness::Dial::player(&server, &duel.a.id).session("second-tab").open().await;
+    let tab = crate::harness::ClientBuilder::player(&server, &duel.a.id)
+        .session("second-tab")
+        .open()
+        .await;
     duel.attack_once(-1).await;
     for client in [&bystander.client, &tab] {
         client.settle().await;
         assert!(
             client.events("battleEvent").is_empty() && client.events("matchSuccess").is_empty()
         );
-        assert_eq!(client.refused("getState", &[]).await.1, "BATTLE_NOT_FOUND");
+        assert_eq!(client.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
         assert_eq!(client.ok("getAvailableSelection", &[]).await, json!([]));
         assert_eq!(client.ok("isTimerEnabled", &[]).await, json!(false));
     }

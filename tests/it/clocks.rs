@@ -1,15 +1,15 @@
 //! Battle clocks and animations (contract 5.8, 3.5.9; row 21). The limits are set low to keep the tests short.
 
+mod host_pause;
 mod outage;
-mod standstill;
 
 use serde_json::{Value, json};
 
 use crate::harness::battle::messages;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Server, eventually};
+use crate::harness::{Duel, Server, TestPlayer, eventually};
 
-async fn timer(fighter: &Fighter) -> Value {
+async fn timer(fighter: &TestPlayer) -> Value {
     fighter.client.ok("getPlayerTimerState", &[json!({"playerId": fighter.id})]).await
 }
 
@@ -18,7 +18,7 @@ fn turn_left(timer: &Value) -> f64 {
 }
 
 #[tokio::test]
-async fn who_does_not_choose_in_time_gets_the_first_choice_on_offer() {
+async fn turn_timeout_picks_the_first_available_choice() {
     let server = Server::with("TURN_TIME_LIMIT", "1").start().await;
     let duel = Duel::paired(&server).await;
     duel.a.client.emit("ready", &[]).await;
@@ -35,16 +35,16 @@ async fn who_does_not_choose_in_time_gets_the_first_choice_on_offer() {
         })
         .map(|m| m.data["skill"].as_str().unwrap().to_owned())
         .collect();
-    let mut wanted: Vec<&str> =
+    let mut expected: Vec<&str> =
         [&for_a[0], &for_b[0]].map(|choice| choice["skill"].as_str().unwrap()).to_vec();
     used.sort_unstable();
     used.dedup();
-    wanted.sort_unstable();
-    assert_eq!(used, wanted, "both used the skill that was listed first");
+    expected.sort_unstable();
+    assert_eq!(used, expected, "both used the skill that was listed first");
 }
 
 #[tokio::test]
-async fn who_has_used_up_all_his_time_loses_at_once() {
+async fn player_out_of_total_time_loses_immediately() {
     let server =
         Options::default().env("TURN_TIME_LIMIT", "2").env("TOTAL_TIME_LIMIT", "2").start().await;
     let duel = Duel::started(&server).await;
@@ -57,7 +57,7 @@ async fn who_has_used_up_all_his_time_loses_at_once() {
 }
 
 #[tokio::test]
-async fn timers_tell_who_is_thinking() {
+async fn timers_run_only_for_the_player_who_has_not_chosen() {
     let server = Server::start().await;
     let duel = Duel::paired(&server).await;
     let config = json!({
@@ -84,13 +84,14 @@ async fn timers_tell_who_is_thinking() {
         json!(duel.a.id),
         "defaults to the caller"
     );
-    let nobody = json!({"playerId": "AAAAAAAAAAAAAAAAAAAAA"});
-    assert_eq!(duel.a.client.ok("getPlayerTimerState", &[nobody]).await, Value::Null);
+    let unknown_player = json!({"playerId": "AAAAAAAAAAAAAAAAAAAAA"});
+    assert_eq!(duel.a.client.ok("getPlayerTimerState", &[unknown_player]).await, Value::Null);
 
-    let began = turn_left(&timer(&duel.b).await);
-    assert!(began > 0.0 && began <= 30.0);
+    let initial = turn_left(&timer(&duel.b).await);
+    assert!(initial > 0.0 && initial <= 30.0);
     let thinking =
-        eventually("the clock to advance", || timer(&duel.b), |now| turn_left(now) < began - 0.3).await;
+        eventually("the clock to advance", || timer(&duel.b), |now| turn_left(now) < initial - 0.3)
+            .await;
     let (turn, total) = (turn_left(&thinking), thinking["remainingTotalTime"].as_f64().unwrap());
     assert!((30.0 - turn - (1500.0 - total)).abs() < 0.05, "both clocks run together: {thinking}");
     let waiting = timer(&duel.a).await;
@@ -98,7 +99,7 @@ async fn timers_tell_who_is_thinking() {
 }
 
 #[tokio::test]
-async fn no_clock_advances_while_an_animation_is_played() {
+async fn clocks_pause_during_an_animation() {
     let server = Server::start().await;
     let duel = Duel::started(&server).await;
     let pet = duel.a.state().await["players"][0]["activePet"].clone();
@@ -106,35 +107,39 @@ async fn no_clock_advances_while_an_animation_is_played() {
     let id = duel.a.client.ok("startAnimation", &[animation]).await;
     assert!(id.as_str().is_some_and(|id| id.len() == 21), "{id}");
 
-    let stood = timer(&duel.b).await;
+    let paused = timer(&duel.b).await;
     let passed = |now: &Value| {
-        now["lastUpdateTime"].as_u64().unwrap() - stood["lastUpdateTime"].as_u64().unwrap()
+        now["lastUpdateTime"].as_u64().unwrap() - paused["lastUpdateTime"].as_u64().unwrap()
     };
     let later =
         eventually("a second of wall time", || timer(&duel.b), |now| passed(now) > 1_000).await;
-    assert!((turn_left(&later) - turn_left(&stood)).abs() < 0.001, "{stood} {later}");
+    assert!((turn_left(&later) - turn_left(&paused)).abs() < 0.001, "{paused} {later}");
 
     duel.b.client.emit("endAnimation", &[json!({"animationId": "AAAAAAAAAAAAAAAAAAAAA"})]).await;
     duel.a
         .client
         .emit("reportAnimationEnd", &[json!({"animationId": id, "actualDuration": 900})])
         .await;
-    eventually("running clocks", || timer(&duel.b), |now| turn_left(now) < turn_left(&stood) - 0.2)
-        .await;
+    eventually(
+        "running clocks",
+        || timer(&duel.b),
+        |now| turn_left(now) < turn_left(&paused) - 0.2,
+    )
+    .await;
 }
 
 #[tokio::test]
-async fn an_animation_that_is_never_ended_ends_by_force() {
+async fn unfinished_animation_is_ended_by_the_server() {
     let server = Server::start().await;
     let duel = Duel::started(&server).await;
     let animation = json!({"source": "skill_x", "expectedDuration": 100, "ownerId": duel.b.id});
     duel.b.client.ok("startAnimation", &[animation]).await;
-    let stood = turn_left(&timer(&duel.a).await);
-    eventually("running clocks", || timer(&duel.a), |now| turn_left(now) < stood - 0.2).await;
+    let paused = turn_left(&timer(&duel.a).await);
+    eventually("running clocks", || timer(&duel.a), |now| turn_left(now) < paused - 0.2).await;
 }
 
 #[tokio::test]
-async fn a_turn_does_not_time_out_while_an_animation_is_played() {
+async fn turn_does_not_time_out_during_an_animation() {
     let server = Server::with("TURN_TIME_LIMIT", "1").start().await;
     let duel = Duel::paired(&server).await;
     duel.a.client.emit("ready", &[]).await;

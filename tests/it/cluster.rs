@@ -4,7 +4,7 @@
 mod drain;
 mod encrypted;
 mod failpoint;
-mod far;
+mod high_latency;
 mod identity;
 mod partition;
 mod pause;
@@ -18,35 +18,35 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use crate::harness::battle::messages;
-use crate::harness::cluster::Trio;
-use crate::harness::guests::{Callers, missing};
-use crate::harness::knowledge::assert_same_story;
+use crate::harness::cluster::TestCluster;
+use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::process::Options;
-use crate::harness::{Dial, Duel, Fighter, Http, eventually, guest, team};
+use crate::harness::visibility::assert_same_messages;
+use crate::harness::{ClientBuilder, Duel, Http, TestPlayer, eventually, guest, team};
 
 #[tokio::test]
-async fn two_players_on_different_nodes_are_paired_and_fight_to_the_end() {
-    let trio = Trio::start().await;
+async fn players_on_different_nodes_are_matched_and_finish_a_battle() {
+    let trio = TestCluster::start().await;
     for (one, other) in [(0, 1), (1, 2), (2, 0)] {
-        let a = Fighter::new(&trio.nodes[one], 0).await;
-        let b = Fighter::new(&trio.nodes[other], 1).await;
+        let a = TestPlayer::new(&trio.nodes[one], 0).await;
+        let b = TestPlayer::new(&trio.nodes[other], 1).await;
         let duel = Duel::pair(a, b).await;
         duel.ready().await;
         let (end, same) = duel.play(5, -1, false).await;
         assert_eq!(end.data, same.data);
-        assert_same_story(&messages(&duel.a.client), &messages(&duel.b.client));
+        assert_same_messages(&messages(&duel.a.client), &messages(&duel.b.client));
         duel.a.client.event("roomClosed").await;
         duel.b.client.event("roomClosed").await;
     }
 }
 
 #[tokio::test]
-async fn the_leader_dies_with_a_player_on_it_and_the_battle_goes_on() {
-    let mut trio = Trio::start().await;
+async fn battle_continues_when_the_leader_dies_with_a_player_on_it() {
+    let mut trio = TestCluster::start().await;
     let leader = trio.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    let a = Fighter::new(&trio.nodes[leader], 0).await;
-    let b = Fighter::new(&trio.nodes[second], 1).await;
+    let a = TestPlayer::new(&trio.nodes[leader], 0).await;
+    let b = TestPlayer::new(&trio.nodes[second], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let last = duel.attack_once(-1).await;
@@ -60,9 +60,9 @@ async fn the_leader_dies_with_a_player_on_it_and_the_battle_goes_on() {
     let turn = duel.b.message_after(last, "TURN_END").await;
     assert_eq!(turn.sequence, duel.a.message_after(last, "TURN_END").await.sequence);
 
-    let asked = duel.b.wait_until_asked(turn.sequence).await;
-    duel.a.wait_until_asked(turn.sequence).await;
-    let (end, same) = duel.play(7, asked, true).await;
+    let prompt = duel.b.wait_for_prompt(turn.sequence).await;
+    duel.a.wait_for_prompt(turn.sequence).await;
+    let (end, same) = duel.play(7, prompt, true).await;
     assert_eq!(end.data, same.data, "both players saw the same end");
 
     trio.nodes[leader].restart().await;
@@ -70,12 +70,12 @@ async fn the_leader_dies_with_a_player_on_it_and_the_battle_goes_on() {
 }
 
 #[tokio::test]
-async fn a_followers_death_fails_no_command() {
-    let mut trio = Trio::start().await;
+async fn follower_death_fails_no_command() {
+    let mut trio = TestCluster::start().await;
     let leader = trio.leader(0).await;
     let [second, dying] = [(leader + 1) % 3, (leader + 2) % 3];
-    let a = Fighter::new(&trio.nodes[leader], 0).await;
-    let b = Fighter::new(&trio.nodes[second], 1).await;
+    let a = TestPlayer::new(&trio.nodes[leader], 0).await;
+    let b = TestPlayer::new(&trio.nodes[second], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     trio.nodes[dying].kill9();
@@ -84,8 +84,8 @@ async fn a_followers_death_fails_no_command() {
 }
 
 #[tokio::test]
-async fn a_leader_that_is_asked_to_stop_ends_in_order_and_the_others_go_on() {
-    let mut trio = Trio::start().await;
+async fn leader_shuts_down_cleanly_and_the_others_continue() {
+    let mut trio = TestCluster::start().await;
     let leader = trio.leader(0).await;
     let duel = Duel::started(&trio.nodes[(leader + 1) % 3]).await;
     assert!(trio.nodes[leader].terminate().await.success());
@@ -94,42 +94,45 @@ async fn a_leader_that_is_asked_to_stop_ends_in_order_and_the_others_go_on() {
 }
 
 #[tokio::test]
-async fn a_leader_that_is_asked_to_stop_hands_over_under_load_in_one_election() {
-    let mut trio = Trio::start().await;
+async fn leader_shutdown_under_load_takes_one_election() {
+    let mut trio = TestCluster::start().await;
     let leader = trio.leader(0).await;
     let others = [(leader + 1) % 3, (leader + 2) % 3];
     let term = trio.terms().await[others[0]];
-    let callers = others.map(|at| Callers::on(std::slice::from_ref(&trio.nodes[at]), 4));
-    callers[0].more(50).await;
+    let callers = others.map(|at| GuestCreators::start(std::slice::from_ref(&trio.nodes[at]), 4));
+    callers[0].wait_for_more(50).await;
     let log = trio.nodes[leader].log();
     assert!(trio.nodes[leader].terminate().await.success());
-    assert!(log.find(|line| line.contains("transferred leadership")).is_some(), "leadership was transferred before it exited");
+    assert!(
+        log.find(|line| line.contains("transferred leadership")).is_some(),
+        "leadership was transferred before it exited"
+    );
     for callers in &callers {
-        callers.more(50).await;
+        callers.wait_for_more(50).await;
     }
-    let mut told = Vec::new();
+    let mut acknowledged = Vec::new();
     for callers in callers {
-        told.extend(callers.stop().await);
+        acknowledged.extend(callers.stop().await);
     }
     trio.nodes[leader].restart().await;
     assert_eq!(trio.terms().await[others[0]], term + 1, "there was exactly one election");
-    assert_eq!(missing(&trio.nodes, &told).await, Vec::<String>::new());
+    assert_eq!(missing(&trio.nodes, &acknowledged).await, Vec::<String>::new());
 }
 
 #[tokio::test]
-async fn all_nodes_are_killed_and_battles_rooms_and_queue_go_on_after_the_restart() {
-    let mut trio = Trio::start().await;
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[1], 1).await;
+async fn battles_rooms_and_queue_survive_killing_all_nodes() {
+    let mut trio = TestCluster::start().await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel.attack_once(-1).await;
     duel.a.attack().await;
-    let c = Fighter::new(&trio.nodes[2], 4).await;
-    let d = Fighter::new(&trio.nodes[0], 5).await;
+    let c = TestPlayer::new(&trio.nodes[2], 4).await;
+    let d = TestPlayer::new(&trio.nodes[0], 5).await;
     let mut room = Duel::pair(c, d).await;
     room.a.client.ok("ready", &[]).await;
-    let mut waiting = Fighter::new(&trio.nodes[2], 2).await;
+    let mut waiting = TestPlayer::new(&trio.nodes[2], 2).await;
     waiting.join().await;
     let (before, before_it_begins) = (duel.b.state().await, room.b.state().await);
 
@@ -148,25 +151,25 @@ async fn all_nodes_are_killed_and_battles_rooms_and_queue_go_on_after_the_restar
     room.b.client.ok("ready", &[]).await;
     let begins = room.a.message("BATTLE_START").await;
     assert_eq!(begins.sequence, 0, "the battle had not started, and the first ready survived");
-    let (asked, same) = tokio::join!(room.a.wait_until_asked(0), room.b.wait_until_asked(0));
-    assert_eq!(asked, same);
+    let (prompt, same) = tokio::join!(room.a.wait_for_prompt(0), room.b.wait_for_prompt(0));
+    assert_eq!(prompt, same);
 
     waiting.reconnect(&trio.nodes[0]).await;
     waiting.join().await;
-    let late = Fighter::new(&trio.nodes[1], 3).await;
+    let late = TestPlayer::new(&trio.nodes[1], 3).await;
     late.join().await;
     assert_eq!(waiting.matched().await, late.matched().await, "the ticket survived");
     assert_eq!(waiting.state().await["players"][0]["id"], json!(waiting.id));
 }
 
 #[tokio::test]
-async fn two_hundred_players_who_join_anywhere_at_once_end_in_a_hundred_rooms() {
-    let trio = Trio::start().await;
+async fn two_hundred_concurrent_joins_yield_a_hundred_rooms() {
+    let trio = TestCluster::start().await;
     let mut joining = Vec::new();
     for number in 0..200 {
         let server = &trio.nodes[number % 3];
         let id = guest(server).await;
-        let client = Dial::player(server, &id).open().await;
+        let client = ClientBuilder::player(server, &id).open().await;
         joining.push((id, client));
     }
     let joins = joining.iter().map(|(id, client)| {
@@ -188,10 +191,10 @@ async fn two_hundred_players_who_join_anywhere_at_once_end_in_a_hundred_rooms() 
 }
 
 #[tokio::test]
-async fn an_ended_battle_can_be_looked_at_through_a_node_that_had_no_part_in_it() {
-    let trio = Trio::start().await;
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[1], 1).await;
+async fn ended_battle_is_readable_through_an_uninvolved_node() {
+    let trio = TestCluster::start().await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel.b.submit(&duel.b.surrender()).await;
@@ -203,22 +206,22 @@ async fn an_ended_battle_can_be_looked_at_through_a_node_that_had_no_part_in_it(
 }
 
 #[tokio::test]
-async fn a_join_retried_through_another_node_is_answered_the_same_and_counts_once() {
-    let trio = Trio::start().await;
+async fn join_retried_on_another_node_is_idempotent() {
+    let trio = TestCluster::start().await;
     let id = guest(&trio.nodes[0]).await;
     let team = team::schema(0, &id);
     let key = json!({"requestId": "join-1"});
-    let first = Dial::player(&trio.nodes[0], &id).session("tab").open().await;
-    let answer = first.ok("joinMatchmaking", &[team.clone(), key.clone()]).await;
-    let second = Dial::player(&trio.nodes[1], &id).session("tab").open().await;
-    assert_eq!(second.ok("joinMatchmaking", &[team, key]).await, answer);
+    let first = ClientBuilder::player(&trio.nodes[0], &id).session("tab").open().await;
+    let reply = first.ok("joinMatchmaking", &[team.clone(), key.clone()]).await;
+    let second = ClientBuilder::player(&trio.nodes[1], &id).session("tab").open().await;
+    assert_eq!(second.ok("joinMatchmaking", &[team, key]).await, reply);
     let queued = || async { trio.stats(2).await["matchmaking"]["queueSize"].as_u64() };
     eventually("one ticket on the third node", queued, |queued| *queued == Some(1)).await;
 }
 
 #[tokio::test]
-async fn what_is_changed_through_one_node_every_other_one_tells_in_the_next_moment() {
-    let trio = Trio::start().await;
+async fn write_on_one_node_is_immediately_visible_on_the_others() {
+    let trio = TestCluster::start().await;
     let id = guest(&trio.nodes[0]).await;
     for round in 0..60 {
         let name = format!("name {round}");
@@ -227,19 +230,19 @@ async fn what_is_changed_through_one_node_every_other_one_tells_in_the_next_mome
         assert_eq!(renaming.send().await.status, 200);
         for other in [(round + 1) % 3, (round + 2) % 3] {
             let path = format!("/api/v1/auth/check-player/{id}");
-            let told = Http::get(&trio.nodes[other], &path).send().await.json();
-            assert_eq!(told["data"]["playerName"], name, "node {other}");
+            let response = Http::get(&trio.nodes[other], &path).send().await.json();
+            assert_eq!(response["data"]["playerName"], name, "node {other}");
         }
     }
 }
 
 #[tokio::test]
-async fn two_sessions_of_a_player_on_two_nodes_are_never_paired_and_a_cancel_counts_everywhere() {
-    let trio = Trio::start().await;
+async fn sessions_of_one_player_are_not_matched_and_cancel_is_global() {
+    let trio = TestCluster::start().await;
     let id = guest(&trio.nodes[0]).await;
     let [one, two] = [
-        Dial::player(&trio.nodes[0], &id).session("one").open().await,
-        Dial::player(&trio.nodes[1], &id).session("two").open().await,
+        ClientBuilder::player(&trio.nodes[0], &id).session("one").open().await,
+        ClientBuilder::player(&trio.nodes[1], &id).session("two").open().await,
     ];
     for client in [&one, &two] {
         client.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
@@ -247,7 +250,7 @@ async fn two_sessions_of_a_player_on_two_nodes_are_never_paired_and_a_cancel_cou
     let queued = || async { trio.stats(2).await["matchmaking"]["queueSize"].as_u64() };
     eventually("two tickets on the third node", queued, |queued| *queued == Some(2)).await;
     one.ok("cancelMatchmaking", &[]).await;
-    let other = Fighter::new(&trio.nodes[2], 1).await;
+    let other = TestPlayer::new(&trio.nodes[2], 1).await;
     other.join().await;
     let room = other.matched().await;
     assert_eq!(two.event("matchSuccess").await.arg()["data"]["roomId"], json!(room));
@@ -255,12 +258,12 @@ async fn two_sessions_of_a_player_on_two_nodes_are_never_paired_and_a_cancel_cou
 }
 
 #[tokio::test]
-async fn a_leader_whose_process_died_is_succeeded_without_waiting_for_the_timeout() {
+async fn dead_leader_is_replaced_before_the_election_timeout() {
     // The timeouts exceed any test's wait, so only detecting the closed connection can trigger an election.
-    let patient = |_, options: Options| {
+    let long_election_timeouts = |_, options: Options| {
         options.env("RAFT_ELECTION_MIN_MS", "40000").env("RAFT_ELECTION_MAX_MS", "60000")
     };
-    let mut trio = Trio::start_with(patient).await;
+    let mut trio = TestCluster::start_with(long_election_timeouts).await;
     let leader = trio.leader(0).await;
     trio.nodes[leader].kill9();
     let duel = Duel::paired(&trio.nodes[(leader + 1) % 3]).await;

@@ -4,30 +4,30 @@
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
-use crate::harness::cluster::Trio;
+use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::{Database, PASSWORD};
 use crate::harness::process::Options;
 use crate::harness::team::schema;
-use crate::harness::{Answer, Dial, Fighter, Http, Server, eventually, guest};
+use crate::harness::{ClientBuilder, Http, HttpResponse, Server, TestPlayer, eventually, guest};
 
 mod adoption;
-mod away;
-mod clashes;
+mod conflicts;
 mod defaults;
 mod failover;
+mod outage;
 mod poolers;
+mod privileges;
 mod ratings;
-mod rights;
 mod tls;
 
 const SEND: &str = "/api/v1/email/send-verification-code";
 const BIND: &str = "/api/v1/email/bind";
 
-async fn check(server: &Server, player: &str) -> Answer {
+async fn check(server: &Server, player: &str) -> HttpResponse {
     Http::get(server, &format!("/api/v1/auth/check-player/{player}")).send().await
 }
 
-async fn post(server: &Server, path: &str, body: &Value) -> Answer {
+async fn post(server: &Server, path: &str, body: &Value) -> HttpResponse {
     Http::post(server, path).json(body).send().await
 }
 
@@ -42,9 +42,9 @@ async fn code(server: &Server, database: &Database, email: &str, player: &str) -
     let mail = mail.expect("the line was found");
     let mut numbers = mail.split(|c: char| !c.is_ascii_digit()).filter(|word| word.len() == 6);
     let code = numbers.find(|word| !mail.contains(&format!("{word}Z"))).expect("six digits");
-    let kept =
+    let stored =
         database.sql(&format!("select code from email_verification_codes where email = '{email}'"));
-    assert!(kept.len() == 6 && kept.starts_with('h'), "{kept}");
+    assert!(stored.len() == 6 && stored.starts_with('h'), "{stored}");
     code.to_owned()
 }
 
@@ -53,16 +53,16 @@ fn with_code(email: &str, code: &str, player: &str) -> Value {
 }
 
 /// Runs a server that is expected to fail at startup, and returns its exit code and output.
-async fn refusal(options: Options) -> (Option<i32>, String) {
-    let output = options.run_to_end().await;
+async fn failed_start(options: Options) -> (Option<i32>, String) {
+    let output = options.run_to_exit().await;
     let text = [output.stdout, output.stderr].concat();
     (output.status.code(), String::from_utf8_lossy(&text).into_owned())
 }
 
 #[tokio::test]
-async fn supabases_api_alone_is_refused_with_where_to_find_the_connection_string() {
+async fn supabase_api_url_alone_is_rejected_with_advice() {
     let api = ("SUPABASE_URL", "https://project.supabase.co");
-    let (code, text) = refusal(Server::with(api.0, api.1)).await;
+    let (code, text) = failed_start(Server::with(api.0, api.1)).await;
     assert_eq!(code, Some(2), "{text}");
     for part in ["DATABASE_URL", "connection", "Session pooler", "[YOUR-PASSWORD]"] {
         assert!(text.contains(part), "{part}: {text}");
@@ -76,13 +76,13 @@ async fn supabases_api_alone_is_refused_with_where_to_find_the_connection_string
 }
 
 #[tokio::test]
-async fn a_connection_string_that_leads_nowhere_is_refused_without_showing_it() {
+async fn bad_connection_string_is_rejected_and_redacted() {
     for url in [
         format!("postgres://owner:{PASSWORD}@127.0.0.1:port/game"),
         format!("mysql://owner:{PASSWORD}@127.0.0.1/game"),
         format!("postgres://owner:{PASSWORD}@127.0.0.1/game?sslmode=sometimes"),
     ] {
-        let (code, text) = refusal(Server::with("DATABASE_URL", &url)).await;
+        let (code, text) = failed_start(Server::with("DATABASE_URL", &url)).await;
         assert_eq!(code, Some(2), "{text}");
         assert!(text.contains("DATABASE_URL is (hidden)"), "{text}");
         assert!(!text.contains(PASSWORD), "{text}");
@@ -90,99 +90,103 @@ async fn a_connection_string_that_leads_nowhere_is_refused_without_showing_it() 
     // Correct address, wrong password.
     let database = Database::fresh().await;
     let url = database.url.replace(PASSWORD, "another-password");
-    let (code, text) = refusal(Server::with("DATABASE_URL", &url)).await;
+    let (code, text) = failed_start(Server::with("DATABASE_URL", &url)).await;
     assert_eq!(code, Some(1), "{text}");
     assert!(text.contains("cannot connect to the database") && text.contains("28P01"), "{text}");
     assert!(!text.contains("another-password"), "{text}");
 }
 
 #[tokio::test]
-async fn the_password_is_in_no_log_answer_or_help() {
+async fn password_never_appears_in_logs_responses_or_help() {
     let database = Database::fresh().await;
-    let server = database.used_by(Server::with("LOG_LEVEL", "trace")).start().await;
+    let server = database.configure(Server::with("LOG_LEVEL", "trace")).start().await;
     let id = guest(&server).await;
     code(&server, &database, "ann@game.example", &id).await;
     for path in ["/health", "/cluster/status", "/metrics", "/ready"] {
-        let answer = Http::get(&server, path).send().await;
-        let text = String::from_utf8_lossy(&answer.body).into_owned();
+        let response = Http::get(&server, path).send().await;
+        let text = String::from_utf8_lossy(&response.body).into_owned();
         assert!(!text.contains(PASSWORD), "{path}: {text}");
     }
     assert_eq!(server.log().find(|line| line.contains(PASSWORD)), None);
-    let help = database.used_by(Options::default()).arg("--help").run_to_end().await;
+    let help = database.configure(Options::default()).arg("--help").run_to_exit().await;
     let text = String::from_utf8_lossy(&help.stdout).into_owned();
     assert!(text.contains("DATABASE_URL") && !text.contains(PASSWORD), "{text}");
 }
 
 #[tokio::test]
-async fn players_outlive_the_cluster_that_made_them_and_play_with_those_of_another() {
+async fn players_in_the_database_outlive_their_cluster() {
     let database = Database::fresh().await;
     let id = {
-        let server = database.used_by(Options::default()).start().await;
+        let server = database.configure(Options::default()).start().await;
         guest(&server).await
     };
-    let server = database.used_by(Options::default()).start().await;
+    let server = database.configure(Options::default()).start().await;
     assert_eq!(check(&server, &id).await.status, StatusCode::OK);
-    Dial::player(&server, &id).open().await.settle().await;
+    ClientBuilder::player(&server, &id).open().await.settle().await;
 }
 
 #[tokio::test]
-async fn a_cluster_keeps_its_players_where_it_began_to() {
+async fn cluster_cannot_change_its_player_store() {
     let (one, other) = (Database::fresh().await, Database::fresh().await);
-    let mut server = one.used_by(Options::default()).start().await;
+    let mut server = one.configure(Options::default()).start().await;
     let id = guest(&server).await;
 
     // Try another database, and no database by leaving the setting empty.
     for (url, text) in [(&*other.url, "points to a different database"), ("", "set DATABASE_URL")] {
         server.terminate().await;
-        server.change("DATABASE_URL", url);
+        server.set_env("DATABASE_URL", url);
         server.start_again();
         let log = server.log();
-        assert_eq!(server.died().await.code(), Some(1));
+        assert_eq!(server.wait_for_exit().await.code(), Some(1));
         assert!(log.find(|line| line.contains(text)).is_some(), "{}", log.tail());
-        server.change("DATABASE_URL", &one.url);
+        server.set_env("DATABASE_URL", &one.url);
         server.restart().await;
         assert_eq!(check(&server, &id).await.status, StatusCode::OK);
     }
 
-    assert_eq!(other.sql("select to_regclass('players') is null"), "t", "no tables were created there");
+    assert_eq!(
+        other.sql("select to_regclass('players') is null"),
+        "t",
+        "no tables were created there"
+    );
 
     // Nor can a cluster without a database switch to one.
     let mut server = Server::start().await;
     guest(&server).await;
     server.terminate().await;
-    server.change("DATABASE_URL", &one.url);
+    server.set_env("DATABASE_URL", &one.url);
     server.start_again();
     let log = server.log();
-    assert_eq!(server.died().await.code(), Some(1));
+    assert_eq!(server.wait_for_exit().await.code(), Some(1));
     assert!(log.find(|line| line.contains("in its embedded records")).is_some(), "{}", log.tail());
     assert_eq!(one.sql("select count(*) from players"), "1");
 }
 
 #[tokio::test]
-async fn a_node_with_other_settings_is_refused_by_the_others() {
+async fn node_with_different_database_settings_is_rejected() {
     let database = Database::fresh().await;
-    let mut trio = Trio::start_with(|_, options| database.used_by(options)).await;
+    let mut trio = TestCluster::start_with(|_, options| database.configure(options)).await;
     trio.nodes[2].terminate().await;
-    trio.nodes[2].change("DATABASE_URL", "");
+    trio.nodes[2].set_env("DATABASE_URL", "");
     trio.nodes[2].start_again();
     let log = trio.nodes[2].log();
-    assert_eq!(trio.nodes[2].died().await.code(), Some(1));
+    assert_eq!(trio.nodes[2].wait_for_exit().await.code(), Some(1));
     assert!(log.find(|line| line.contains("set DATABASE_URL")).is_some(), "{}", log.tail());
     guest(&trio.nodes[0]).await;
 }
 
 #[tokio::test]
-async fn a_retried_request_is_done_once_through_whichever_node() {
+async fn retried_request_is_applied_once_across_nodes() {
     let database = Database::fresh().await;
-    let trio = Trio::start_with(|_, options| database.used_by(options)).await;
+    let trio = TestCluster::start_with(|_, options| database.configure(options)).await;
     let create = |at: usize| {
         let request = Http::post(&trio.nodes[at], "/api/v1/auth/create-guest");
         request.header("idempotency-key", "once").send()
     };
     let (one, two, three) = tokio::join!(create(0), create(1), create(2));
     let id = one.json()["data"]["playerId"].clone();
-    for answer in [two, three, create(1).await] {
-        assert_eq!(answer.json()["data"]["playerId"], id);
+    for response in [two, three, create(1).await] {
+        assert_eq!(response.json()["data"]["playerId"], id);
     }
     assert_eq!(database.sql("select count(*) from players"), "1");
 
@@ -199,15 +203,15 @@ async fn a_retried_request_is_done_once_through_whichever_node() {
 }
 
 #[tokio::test]
-async fn matches_show_the_names_that_the_database_has() {
+async fn matches_show_player_names_from_the_database() {
     let database = Database::fresh().await;
-    let trio = Trio::start_with(|_, options| database.used_by(options)).await;
+    let trio = TestCluster::start_with(|_, options| database.configure(options)).await;
     let mut fighters = Vec::new();
     for (at, name) in [(0, "Ännchen"), (1, "Bob")] {
         let id = guest(&trio.nodes[at]).await;
         database.sql(&format!("update players set name = '{name}' where id = '{id}'"));
-        let client = Dial::player(&trio.nodes[at], &id).session("tab").open().await;
-        fighters.push(Fighter { team: schema(2, &id), session: "tab".to_owned(), id, client });
+        let client = ClientBuilder::player(&trio.nodes[at], &id).session("tab").open().await;
+        fighters.push(TestPlayer { team: schema(2, &id), session: "tab".to_owned(), id, client });
     }
     for fighter in &fighters {
         fighter.join().await;

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::harness::cluster::Trio;
-use crate::harness::disk::Disk;
-use crate::harness::guests::{Callers, missing};
+use crate::harness::cluster::TestCluster;
+use crate::harness::disk::DiskCondition;
+use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::process::Options;
 use crate::harness::{Http, Server, eventually};
 
@@ -15,116 +15,121 @@ const CALLERS: usize = 6;
 
 /// Expected panics. The records database panics when its last handle is dropped on a disk that fails to sync. The node
 /// is exiting at that point, and each test checks how it exits.
-const BROKEN: &[&str] = &["/sled-", "the Raft log writer panicked"];
+const EXPECTED_PANICS: &[&str] = &["/sled-", "the Raft log writer panicked"];
 
 fn faulty(options: Options) -> Options {
-    options.on_faulty_disk().on_mortal_disk().may_panic(BROKEN)
+    options.on_faulty_disk().on_power_loss_disk().may_panic(EXPECTED_PANICS)
 }
 
 /// Waits for the node to exit because of a disk error, and checks its error message.
-async fn ends(node: &mut Server, why: &str) {
+async fn assert_exits(node: &mut Server, cause: &str) {
     let log = node.log();
-    let status = node.died().await;
+    let status = node.wait_for_exit().await;
     assert_eq!(status.code(), Some(1), "{}", log.tail());
-    let said = log.find(|line| line.contains("the server failed") && line.contains(why));
-    let said = said.unwrap_or_else(|| panic!("the node did not log the cause\n{}", log.tail()));
-    assert!(said.contains("restart it") || said.contains("then restart the node"), "the node logged no advice: {said}");
+    let message = log.find(|line| line.contains("the server failed") && line.contains(cause));
+    let message =
+        message.unwrap_or_else(|| panic!("the node did not log the cause\n{}", log.tail()));
+    assert!(
+        message.contains("restart it") || message.contains("then restart the node"),
+        "the node logged no advice: {message}"
+    );
 }
 
-async fn a_lone_node_ends(disk: Disk, why: &str) {
+async fn check_single_node_exits(disk: DiskCondition, cause: &str) {
     let mut node = [faulty(Options::default()).start().await];
-    let callers = Callers::on(&node, CALLERS);
-    callers.more(30).await;
-    node[0].disk().becomes(disk);
-    ends(&mut node[0], why).await;
-    let told = callers.stop().await;
+    let callers = GuestCreators::start(&node, CALLERS);
+    callers.wait_for_more(30).await;
+    node[0].disk().set_condition(disk);
+    assert_exits(&mut node[0], cause).await;
+    let acknowledged = callers.stop().await;
     node[0].roll_back_disk();
-    node[0].disk().becomes(Disk::Healthy);
+    node[0].disk().set_condition(DiskCondition::Healthy);
     node[0].restart().await;
-    assert_eq!(missing(&node, &told).await, Vec::<String>::new());
-    Callers::on(&node, CALLERS).more(10).await;
+    assert_eq!(missing(&node, &acknowledged).await, Vec::<String>::new());
+    GuestCreators::start(&node, CALLERS).wait_for_more(10).await;
 }
 
-async fn a_node_of_three_ends(disk: Disk, why: &str, leads: bool) {
-    let mut trio = Trio::start_with(|_, options| faulty(options)).await;
+async fn check_cluster_node_exits(disk: DiskCondition, cause: &str, is_leader: bool) {
+    let mut trio = TestCluster::start_with(|_, options| faulty(options)).await;
     let leader = trio.leader(0).await;
-    let victim = if leads { leader } else { (leader + 1) % 3 };
-    let callers = Callers::on(&trio.nodes, CALLERS);
-    callers.more(30).await;
-    trio.nodes[victim].disk().becomes(disk);
-    ends(&mut trio.nodes[victim], why).await;
-    callers.more(30).await;
-    let told = callers.stop().await;
+    let victim = if is_leader { leader } else { (leader + 1) % 3 };
+    let callers = GuestCreators::start(&trio.nodes, CALLERS);
+    callers.wait_for_more(30).await;
+    trio.nodes[victim].disk().set_condition(disk);
+    assert_exits(&mut trio.nodes[victim], cause).await;
+    callers.wait_for_more(30).await;
+    let acknowledged = callers.stop().await;
     trio.nodes[victim].roll_back_disk();
-    trio.nodes[victim].disk().becomes(Disk::Healthy);
+    trio.nodes[victim].disk().set_condition(DiskCondition::Healthy);
     trio.nodes[victim].restart().await;
-    assert_eq!(missing(&trio.nodes, &told).await, Vec::<String>::new());
-    Callers::on(&trio.nodes[victim..=victim], CALLERS).more(10).await;
+    assert_eq!(missing(&trio.nodes, &acknowledged).await, Vec::<String>::new());
+    GuestCreators::start(&trio.nodes[victim..=victim], CALLERS).wait_for_more(10).await;
 }
 
 #[tokio::test]
-async fn a_lone_node_whose_disk_does_not_sync_ends_and_has_lost_nothing() {
-    a_lone_node_ends(Disk::Broken, "Input/output error").await;
+async fn single_node_exits_on_sync_failure_without_data_loss() {
+    check_single_node_exits(DiskCondition::Broken, "Input/output error").await;
 }
 
 #[tokio::test]
-async fn a_lone_node_whose_disk_is_full_ends_and_has_lost_nothing() {
-    a_lone_node_ends(Disk::Full, "No space left on device").await;
+async fn single_node_exits_on_full_disk_without_data_loss() {
+    check_single_node_exits(DiskCondition::Full, "No space left on device").await;
 }
 
 #[tokio::test]
-async fn a_follower_whose_disk_does_not_sync_ends_and_the_others_go_on() {
-    a_node_of_three_ends(Disk::Broken, "Input/output error", false).await;
+async fn follower_exits_on_sync_failure_and_cluster_continues() {
+    check_cluster_node_exits(DiskCondition::Broken, "Input/output error", false).await;
 }
 
 #[tokio::test]
-async fn a_leader_whose_disk_does_not_sync_ends_and_the_others_go_on() {
-    a_node_of_three_ends(Disk::Broken, "Input/output error", true).await;
+async fn leader_exits_on_sync_failure_and_cluster_continues() {
+    check_cluster_node_exits(DiskCondition::Broken, "Input/output error", true).await;
 }
 
 #[tokio::test]
-async fn a_follower_whose_disk_is_full_ends_and_the_others_go_on() {
-    a_node_of_three_ends(Disk::Full, "No space left on device", false).await;
+async fn follower_exits_on_full_disk_and_cluster_continues() {
+    check_cluster_node_exits(DiskCondition::Full, "No space left on device", false).await;
 }
 
 #[tokio::test]
-async fn a_leader_whose_disk_is_full_ends_and_the_others_go_on() {
-    a_node_of_three_ends(Disk::Full, "No space left on device", true).await;
+async fn leader_exits_on_full_disk_and_cluster_continues() {
+    check_cluster_node_exits(DiskCondition::Full, "No space left on device", true).await;
 }
 
 /// Returns the distinct pairs of term and leader that the nodes report.
-async fn reigns(trio: &Trio) -> BTreeSet<(u64, Option<u64>)> {
-    let mut reigns = BTreeSet::new();
+async fn leaderships(trio: &TestCluster) -> BTreeSet<(u64, Option<u64>)> {
+    let mut leaderships = BTreeSet::new();
     for node in &trio.nodes {
         let status = Http::get(node, "/cluster/status").send().await.json();
         let raft = &status["raft"];
-        reigns.insert((raft["term"].as_u64().expect("a term"), raft["leader"].as_u64()));
+        leaderships.insert((raft["term"].as_u64().expect("a term"), raft["leader"].as_u64()));
     }
-    reigns
+    leaderships
 }
 
-async fn a_slow_disk_costs_no_election(leads: bool) {
-    let mut trio = Trio::start_with(|_, options: Options| options.on_faulty_disk()).await;
+async fn check_slow_disk_causes_no_election(is_leader: bool) {
+    let mut trio = TestCluster::start_with(|_, options: Options| options.on_faulty_disk()).await;
     let leader = trio.leader(0).await;
-    let victim = if leads { leader } else { (leader + 1) % 3 };
-    let known = || reigns(&trio);
-    let before = eventually("all nodes to agree on the leader", known, |reigns| reigns.len() == 1).await;
-    trio.nodes[victim].disk().becomes(Disk::Slow(200));
-    let callers = Callers::on(&trio.nodes, CALLERS);
-    callers.more(120).await;
-    assert_eq!(reigns(&trio).await, before);
-    let told = callers.stop().await;
-    trio.nodes[victim].disk().becomes(Disk::Healthy);
-    assert_eq!(missing(&trio.nodes, &told).await, Vec::<String>::new());
+    let victim = if is_leader { leader } else { (leader + 1) % 3 };
+    let known = || leaderships(&trio);
+    let before =
+        eventually("all nodes to agree on the leader", known, |reigns| reigns.len() == 1).await;
+    trio.nodes[victim].disk().set_condition(DiskCondition::Slow(200));
+    let callers = GuestCreators::start(&trio.nodes, CALLERS);
+    callers.wait_for_more(120).await;
+    assert_eq!(leaderships(&trio).await, before);
+    let acknowledged = callers.stop().await;
+    trio.nodes[victim].disk().set_condition(DiskCondition::Healthy);
+    assert_eq!(missing(&trio.nodes, &acknowledged).await, Vec::<String>::new());
     trio.nodes.iter_mut().for_each(Server::kill9);
 }
 
 #[tokio::test]
-async fn a_follower_whose_disk_is_slow_costs_no_election() {
-    a_slow_disk_costs_no_election(false).await;
+async fn slow_follower_disk_causes_no_election() {
+    check_slow_disk_causes_no_election(false).await;
 }
 
 #[tokio::test]
-async fn a_leader_whose_disk_is_slow_costs_no_election() {
-    a_slow_disk_costs_no_election(true).await;
+async fn slow_leader_disk_causes_no_election() {
+    check_slow_disk_causes_no_election(true).await;
 }

@@ -7,27 +7,27 @@ use jsonschema::Validator;
 use serde_json::{Value, json};
 
 use crate::harness::socket::events;
-use crate::harness::{Client, Dial, Duel, Fighter, Http, Server, guest};
+use crate::harness::{Client, ClientBuilder, Duel, Http, Server, TestPlayer, guest};
 
 /// The AsyncAPI document.
-struct Events(Value);
+struct AsyncApi(Value);
 
-impl Events {
-    async fn of(server: &Server) -> Self {
-        let answer = Http::get(server, "/asyncapi.json").send().await;
-        assert_eq!(answer.status, 200);
-        let mut document = answer.json();
-        close(&mut document);
+impl AsyncApi {
+    async fn fetch(server: &Server) -> Self {
+        let response = Http::get(server, "/asyncapi.json").send().await;
+        assert_eq!(response.status, 200);
+        let mut document = response.json();
+        forbid_extra_keys(&mut document);
         Self(document)
     }
 
     fn names(&self, action: &str) -> BTreeSet<&str> {
         let operations = self.0["operations"].as_object().expect("operations");
-        let such = operations.iter().filter(|(_, operation)| operation["action"] == action);
-        such.map(|(name, _)| name.as_str()).collect()
+        let matching = operations.iter().filter(|(_, operation)| operation["action"] == action);
+        matching.map(|(name, _)| name.as_str()).collect()
     }
 
-    fn assert_fits(&self, channel: &str, name: &str, value: &Value) {
+    fn assert_valid(&self, channel: &str, name: &str, value: &Value) {
         let payload = &self.0["channels"][channel]["messages"][name]["payload"];
         assert!(payload.is_object(), "{name} has no payload: {value}");
         let schema = json!({"components": self.0["components"], "allOf": [payload]});
@@ -36,36 +36,36 @@ impl Events {
         assert!(errors.is_empty(), "{channel} {name}: {errors:#?}\n{value:#}");
     }
 
-    fn takes(&self, name: &str, value: &Value) {
-        self.assert_fits("events", name, value);
+    fn assert_event(&self, name: &str, value: &Value) {
+        self.assert_valid("events", name, value);
     }
 
-    async fn ask(&self, client: &Client, name: &str, payload: Option<Value>) -> Value {
+    async fn request(&self, client: &Client, name: &str, payload: Option<Value>) -> Value {
         if let Some(payload) = &payload {
-            self.takes(name, payload);
+            self.assert_event(name, payload);
         }
-        let ack = client.ask(name, payload.as_slice()).await;
-        self.assert_fits("acknowledgements", name, &ack);
+        let ack = client.request(name, payload.as_slice()).await;
+        self.assert_valid("acknowledgements", name, &ack);
         ack
     }
 }
 
 /// Forbids undocumented keys in all object schemas.
-pub(crate) fn close(value: &mut Value) {
+pub(crate) fn forbid_extra_keys(value: &mut Value) {
     match value {
         Value::Object(object) => {
             if object.get("properties").is_some_and(Value::is_object) && object.contains_key("type")
             {
                 object.entry("additionalProperties").or_insert(json!(false));
             }
-            object.values_mut().for_each(close);
+            object.values_mut().for_each(forbid_extra_keys);
         }
-        Value::Array(values) => values.iter_mut().for_each(close),
+        Value::Array(values) => values.iter_mut().for_each(forbid_extra_keys),
         _ => {}
     }
 }
 
-const QUESTIONS: [&str; 6] = [
+const QUERIES: [&str; 6] = [
     "getServerState",
     "getState",
     "getAvailableSelection",
@@ -75,49 +75,49 @@ const QUESTIONS: [&str; 6] = [
 ];
 
 #[tokio::test]
-async fn all_that_is_said_in_a_battle_is_described() {
+async fn all_battle_traffic_matches_the_asyncapi_document() {
     let server = Server::start().await;
-    let document = Events::of(&server).await;
-    let idle = Dial::player(&server, &guest(&server).await).open().await;
-    for question in QUESTIONS {
-        document.ask(&idle, question, None).await;
+    let document = AsyncApi::fetch(&server).await;
+    let idle = ClientBuilder::player(&server, &guest(&server).await).open().await;
+    for query in QUERIES {
+        document.request(&idle, query, None).await;
     }
-    document.ask(&idle, "ready", None).await;
-    let refused = idle.ask("joinMatchmaking", &[json!({"name": "", "team": []})]).await;
-    document.assert_fits("acknowledgements", "joinMatchmaking", &refused);
-    let opened = document.ask(&idle, "createPrivateRoom", Some(json!({"config": {}}))).await;
-    let friend = Dial::player(&server, &guest(&server).await).open().await;
+    document.request(&idle, "ready", None).await;
+    let rejected = idle.request("joinMatchmaking", &[json!({"name": "", "team": []})]).await;
+    document.assert_valid("acknowledgements", "joinMatchmaking", &rejected);
+    let opened = document.request(&idle, "createPrivateRoom", Some(json!({"config": {}}))).await;
+    let friend = ClientBuilder::player(&server, &guest(&server).await).open().await;
     let code = json!({"roomCode": opened["data"]["roomCode"]});
-    document.ask(&friend, "joinPrivateRoom", Some(code)).await;
+    document.request(&friend, "joinPrivateRoom", Some(code)).await;
     idle.event("privateRoomEvent").await;
 
     let mut duel = Duel::started(&server).await;
     let asked = duel.a.message("TURN_ACTION").await.sequence;
     for fighter in [&duel.a, &duel.b] {
-        document.takes("joinMatchmaking", &fighter.team);
-        document.takes("joinMatchmaking", &json!({"playerSchema": fighter.team}));
-        for question in QUESTIONS {
-            document.ask(&fighter.client, question, None).await;
+        document.assert_event("joinMatchmaking", &fighter.team);
+        document.assert_event("joinMatchmaking", &json!({"playerSchema": fighter.team}));
+        for query in QUERIES {
+            document.request(&fighter.client, query, None).await;
         }
         let asked = json!({"playerId": fighter.id});
-        document.ask(&fighter.client, "getPlayerTimerState", Some(asked)).await;
+        document.request(&fighter.client, "getPlayerTimerState", Some(asked)).await;
         for choice in fighter.available().await {
-            document.takes("submitPlayerSelection", &choice);
+            document.assert_event("submitPlayerSelection", &choice);
         }
     }
     let animation = json!({"source": "x", "expectedDuration": 1, "ownerId": duel.a.id});
-    let started = document.ask(&duel.a.client, "startAnimation", Some(animation)).await;
+    let started = document.request(&duel.a.client, "startAnimation", Some(animation)).await;
     let ended = json!({"animationId": started["data"], "actualDuration": 1});
-    document.takes("endAnimation", &ended);
+    document.assert_event("endAnimation", &ended);
     duel.a.client.emit("endAnimation", &[ended]).await;
     // One player disconnects and reconnects.
-    let Duel { a, b: Fighter { id, session, team, client }, room } = duel;
-    client.cut();
+    let Duel { a, b: TestPlayer { id, session, team, client }, room } = duel;
+    client.disconnect();
     a.client.event("opponentDisconnected").await;
-    let client = Dial::player(&server, &id).session(&session).open().await;
+    let client = ClientBuilder::player(&server, &id).session(&session).open().await;
     a.client.event("opponentReconnected").await;
     client.event("reconnectTest").await;
-    duel = Duel { a, b: Fighter { id, session, team, client }, room };
+    duel = Duel { a, b: TestPlayer { id, session, team, client }, room };
     duel.play(3, asked, true).await;
 
     for _ in 0..60 {
@@ -125,16 +125,16 @@ async fn all_that_is_said_in_a_battle_is_described() {
     }
     idle.event("rateLimitWarning").await;
 
-    let mut heard = BTreeSet::new();
+    let mut received = BTreeSet::new();
     for client in [&duel.a.client, &duel.b.client] {
         client.event("roomClosed").await;
         client.event("updateState").await;
     }
     for client in [&duel.a.client, &duel.b.client, &idle] {
         for event in events(&client.records()) {
-            heard.insert(event.name.clone());
+            received.insert(event.name.clone());
             if event.name != "ping" {
-                document.assert_fits("events", &event.name, event.arg());
+                document.assert_valid("events", &event.name, event.arg());
             }
         }
     }
@@ -142,23 +142,23 @@ async fn all_that_is_said_in_a_battle_is_described() {
     described.remove("connect_error");
     // This event needs a different pack. `tests/js/rules/teams.test.mjs` covers it.
     described.remove("matchmakingError");
-    assert_eq!(heard.iter().map(String::as_str).collect::<BTreeSet<_>>(), described);
+    assert_eq!(received.iter().map(String::as_str).collect::<BTreeSet<_>>(), described);
 }
 
 #[tokio::test]
-async fn the_events_described_are_those_that_are_answered() {
+async fn every_documented_request_gets_a_matching_ack() {
     let server = Server::start().await;
-    let document = Events::of(&server).await;
-    let client = Dial::player(&server, &guest(&server).await).open().await;
+    let document = AsyncApi::fetch(&server).await;
+    let client = ClientBuilder::player(&server, &guest(&server).await).open().await;
     for name in document.names("receive") {
         let message = &document.0["channels"]["events"]["messages"][name];
         let payload = message.get("payload").map(|_| json!({}));
         let acknowledged = document.0["operations"][name].get("reply").is_some();
         if acknowledged {
-            document.assert_fits(
+            document.assert_valid(
                 "acknowledgements",
                 name,
-                &client.ask(name, payload.as_slice()).await,
+                &client.request(name, payload.as_slice()).await,
             );
         }
     }

@@ -7,11 +7,11 @@ use hyper::StatusCode;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use crate::harness::cluster::Trio;
+use crate::account_storage::{AccountStorage, for_each_account_storage};
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::relay::Relay;
-use crate::harness::{Answer, Dial, Http, Server, eventually, guest};
-use crate::kept::{Kept, wherever_players_are_kept};
+use crate::harness::relay::SmtpRelay;
+use crate::harness::{ClientBuilder, Http, HttpResponse, Server, eventually, guest};
 
 const SEND: &str = "/api/v1/email/send-verification-code";
 const VERIFY: &str = "/api/v1/email/verify-code";
@@ -22,25 +22,26 @@ const CODE_BAD: &str = "验证码无效或已过期";
 const TAKEN: &str = "该邮箱已被其他玩家绑定";
 
 /// Posts a request, retrying while the response is 503.
-async fn post(server: &Server, path: &str, body: &Value) -> Answer {
+async fn post(server: &Server, path: &str, body: &Value) -> HttpResponse {
     post_with(server, path, body, None).await
 }
 
-async fn post_with(server: &Server, path: &str, body: &Value, token: Option<&str>) -> Answer {
-    let ask = || {
+async fn post_with(server: &Server, path: &str, body: &Value, token: Option<&str>) -> HttpResponse {
+    let send = || {
         let mut request = Http::post(server, path).json(body);
         if let Some(token) = token {
             request = request.header("authorization", &format!("Bearer {token}"));
         }
         request.send()
     };
-    eventually("a response", ask, |answer| answer.status != StatusCode::SERVICE_UNAVAILABLE).await
+    eventually("a response", send, |response| response.status != StatusCode::SERVICE_UNAVAILABLE)
+        .await
 }
 
 #[track_caller]
-fn refused(answer: &Answer, status: u16, message: &str) {
-    let body = answer.json();
-    assert_eq!((answer.status.as_u16(), &body["message"]), (status, &json!(message)), "{body}");
+fn assert_rejected(response: &HttpResponse, status: u16, message: &str) {
+    let body = response.json();
+    assert_eq!((response.status.as_u16(), &body["message"]), (status, &json!(message)), "{body}");
 }
 
 fn to_bind(email: &str, player: &str) -> Value {
@@ -52,13 +53,13 @@ fn with_code(email: &str, code: &str, player: &str) -> Value {
 }
 
 /// Returns a different code.
-fn wrong(code: &str) -> &'static str {
+fn wrong_code(code: &str) -> &'static str {
     if code == "111111" { "222222" } else { "111111" }
 }
 
 /// Registers a new guest: requests a code, reads it from the mailbox and binds the email address. Returns the player id
 /// and the bind response.
-pub(crate) async fn registered(server: &Server, relay: &Relay, email: &str) -> (String, Value) {
+pub(crate) async fn register(server: &Server, relay: &SmtpRelay, email: &str) -> (String, Value) {
     let id = guest(server).await;
     let sent = post(server, SEND, &to_bind(email, &id)).await;
     assert_eq!(sent.status, StatusCode::OK, "{sent:?}");
@@ -68,22 +69,25 @@ pub(crate) async fn registered(server: &Server, relay: &Relay, email: &str) -> (
     (id, bound.json())
 }
 
-pub(crate) fn access(answer: &Value) -> &str {
-    answer["auth"]["accessToken"].as_str().expect("an access token")
+pub(crate) fn access_token(response: &Value) -> &str {
+    response["auth"]["accessToken"].as_str().expect("an access token")
 }
 
-wherever_players_are_kept! {
-    a_code_arrives_in_a_mail_that_every_reader_can_read
-    without_a_relay_the_mail_is_written_to_the_log
-    a_relay_that_refuses_hangs_or_closes_is_a_failure_and_the_code_counts
-    a_guest_registers_and_is_known_by_token_from_then_on_on_every_node
-    limits_hold_over_three_nodes_and_outlive_the_death_of_all
-    of_two_players_with_one_code_at_two_nodes_one_gets_the_address
+for_each_account_storage! {
+    code_is_sent_in_a_well_formed_multipart_email
+    email_is_logged_without_smtp_relay
+    relay_failure_returns_500_and_counts_towards_rate_limit
+    registered_player_needs_token_on_every_node
+    code_limits_are_cluster_wide_and_survive_full_restart
+    concurrent_binds_with_one_code_have_one_winner
 }
 
-async fn a_code_arrives_in_a_mail_that_every_reader_can_read(kept: Kept) {
-    let relay = Relay::start().await;
-    let server = kept.by(relay.used_by(Options::default().env("LOG_LEVEL", "debug"))).start().await;
+async fn code_is_sent_in_a_well_formed_multipart_email(store: AccountStorage) {
+    let relay = SmtpRelay::start().await;
+    let server = store
+        .configure(relay.configure(Options::default().env("LOG_LEVEL", "debug")))
+        .start()
+        .await;
     let id = guest(&server).await;
     let sent = post(&server, SEND, &to_bind("ann@game.example", &id)).await;
     assert_eq!(sent.json(), json!({"success": true, "message": "验证码已发送，请查收邮件"}));
@@ -103,24 +107,24 @@ async fn a_code_arrives_in_a_mail_that_every_reader_can_read(kept: Kept) {
         assert!(text.contains("绑定邮箱") && text.contains("游客-"), "{text}");
     }
     // Neither the email address nor the code may appear in the logs. A timestamp may happen to look like the code.
-    let moment = format!("{code}Z");
+    let timestamp_suffix = format!("{code}Z");
     for secret in ["ann@game.example", &code] {
-        let told = server.log().find(|line| line.replace(&moment, "").contains(secret));
-        assert_eq!(told, None, "the logs contain {secret}");
+        let logged = server.log().find(|line| line.replace(&timestamp_suffix, "").contains(secret));
+        assert_eq!(logged, None, "the logs contain {secret}");
     }
 }
 
-async fn without_a_relay_the_mail_is_written_to_the_log(kept: Kept) {
-    let server = kept.start().await;
+async fn email_is_logged_without_smtp_relay(store: AccountStorage) {
+    let server = store.start().await;
     let id = guest(&server).await;
     post(&server, SEND, &to_bind("ann@game.example", &id)).await;
-    let written = || async { server.says("您正在进行绑定邮箱操作") };
+    let written = || async { server.has_logged("您正在进行绑定邮箱操作") };
     eventually("the email in the logs", written, |written| *written).await;
-    server.tells("ann@game.example").await;
+    server.wait_for_log("ann@game.example").await;
 }
 
-async fn a_relay_that_refuses_hangs_or_closes_is_a_failure_and_the_code_counts(kept: Kept) {
-    let refusing = Relay::that_refuses().await;
+async fn relay_failure_returns_500_and_counts_towards_rate_limit(store: AccountStorage) {
+    let refusing = SmtpRelay::start_rejecting().await;
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let closing = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let (silent_port, closing_port) =
@@ -137,29 +141,33 @@ async fn a_relay_that_refuses_hangs_or_closes_is_a_failure_and_the_code_counts(k
             .env("SMTP_PORT", &port.to_string())
     };
     let options =
-        [refusing.used_by(Options::default()), by_port(silent_port), by_port(closing_port)];
+        [refusing.configure(Options::default()), by_port(silent_port), by_port(closing_port)];
     // With a database, the three servers share their codes, so each needs its own email address.
     let emails = ["ann@game.example", "bob@game.example", "cat@game.example"];
     for (options, email) in options.into_iter().zip(emails) {
-        let server = kept.by(options).start().await;
+        let server = store.configure(options).start().await;
         let id = guest(&server).await;
-        let wanted = to_bind(email, &id);
-        refused(&post(&server, SEND, &wanted).await, 500, "验证码发送失败，请稍后重试");
-        let again = post(&server, SEND, &wanted).await;
-        refused(&again, 429, "发送过于频繁，请稍后再试");
+        let body = to_bind(email, &id);
+        assert_rejected(&post(&server, SEND, &body).await, 500, "验证码发送失败，请稍后重试");
+        let again = post(&server, SEND, &body).await;
+        assert_rejected(&again, 429, "发送过于频繁，请稍后再试");
         assert_eq!(again.json()["rateLimitSeconds"], 60);
-        server.tells("failed to email a verification code").await;
-        assert!(!server.says(email), "the relay's reply must not be logged, because it quotes the address");
+        server.wait_for_log("failed to email a verification code").await;
+        assert!(
+            !server.has_logged(email),
+            "the relay's reply must not be logged, because it quotes the address"
+        );
     }
     drop(silent);
     closes.abort();
 }
 
-async fn a_guest_registers_and_is_known_by_token_from_then_on_on_every_node(kept: Kept) {
-    let relay = Relay::start().await;
-    let trio = Trio::start_with(|_, options| kept.by(relay.used_by(options))).await;
+async fn registered_player_needs_token_on_every_node(store: AccountStorage) {
+    let relay = SmtpRelay::start().await;
+    let trio =
+        TestCluster::start_with(|_, options| store.configure(relay.configure(options))).await;
     let [one, two, three] = &trio.nodes[..] else { panic!("three nodes") };
-    let (id, bound) = registered(one, &relay, "ann@game.example").await;
+    let (id, bound) = register(one, &relay, "ann@game.example").await;
     let player = &bound["player"];
     assert_eq!((&player["id"], &player["email"]), (&json!(id), &json!("ann@game.example")));
     assert_eq!((&player["is_registered"], &player["email_verified"]), (&json!(true), &json!(true)));
@@ -167,18 +175,24 @@ async fn a_guest_registers_and_is_known_by_token_from_then_on_on_every_node(kept
     // From now on the token is required and sufficient, also on other nodes.
     let rename = |name: &str| json!({"playerId": id, "name": name});
     let path = "/api/v1/auth/update-player-name";
-    let unnamed = || Http::put(two, path).json(&rename("Eve")).send();
-    let answer = eventually("the other node to apply the registration", unnamed, |it| it.status == 401).await;
-    answer.assert_error(401, "TOKEN_REQUIRED_FOR_REGISTERED_USER", None);
-    let token = access(&bound);
-    let named = || {
+    let rename_without_token = || Http::put(two, path).json(&rename("Eve")).send();
+    let response =
+        eventually("the other node to apply the registration", rename_without_token, |it| {
+            it.status == 401
+        })
+        .await;
+    response.assert_error(401, "TOKEN_REQUIRED_FOR_REGISTERED_USER", None);
+    let token = access_token(&bound);
+    let rename_with_token = || {
         let bearer = format!("Bearer {token}");
         Http::put(two, path).header("authorization", &bearer).json(&rename("Ann")).send()
     };
-    eventually("a new name", named, |it| it.status == 200).await;
-    let Err(text) = Dial::player(three, &id).try_open().await else { panic!("connected without a token") };
+    eventually("a new name", rename_with_token, |it| it.status == 200).await;
+    let Err(text) = ClientBuilder::player(three, &id).try_open().await else {
+        panic!("connected without a token")
+    };
     assert_eq!(text, "TOKEN_REQUIRED_FOR_REGISTERED_USER");
-    Dial::player(three, &id).token(token).open().await.settle().await;
+    ClientBuilder::player(three, &id).token(token).open().await.settle().await;
 
     // Recover the account on another device, through another node.
     let recover = json!({"email": "ann@game.example", "purpose": "recover"});
@@ -195,26 +209,28 @@ async fn a_guest_registers_and_is_known_by_token_from_then_on_on_every_node(kept
     let recovered = recovered.json();
     assert_eq!(recovered["player"]["id"], json!(id));
     assert_eq!(recovered["player"]["name"], "Ann");
-    Dial::player(one, &id).token(access(&recovered)).open().await.settle().await;
-    refused(&post(one, RECOVER, &body).await, 400, CODE_BAD);
+    ClientBuilder::player(one, &id).token(access_token(&recovered)).open().await.settle().await;
+    assert_rejected(&post(one, RECOVER, &body).await, 400, CODE_BAD);
 
     // Unbinding makes the player a guest again.
-    let unbound = post_with(two, UNBIND, &json!({"playerId": id}), Some(access(&recovered))).await;
+    let unbound =
+        post_with(two, UNBIND, &json!({"playerId": id}), Some(access_token(&recovered))).await;
     assert_eq!(unbound.json(), json!({"success": true, "message": "邮箱解绑成功"}));
-    let open = || async { Dial::player(three, &id).try_open().await.is_ok() };
+    let open = || async { ClientBuilder::player(three, &id).try_open().await.is_ok() };
     eventually("a connection without a token", open, |open| *open).await;
     let path = "/api/v1/email/check-binding?email=ann@game.example";
     assert_eq!(Http::get(three, path).send().await.json(), json!({"bound": false}));
 }
 
-async fn limits_hold_over_three_nodes_and_outlive_the_death_of_all(kept: Kept) {
-    let relay = Relay::start().await;
+async fn code_limits_are_cluster_wide_and_survive_full_restart(store: AccountStorage) {
+    let relay = SmtpRelay::start().await;
     let limited = |_, options: Options| {
-        kept.by(relay.used_by(options))
+        store
+            .configure(relay.configure(options))
             .env("EMAIL_CODES_PER_IP", "3")
             .env("EMAIL_CODES_PER_ADDRESS", "2")
     };
-    let mut trio = Trio::start_with(limited).await;
+    let mut trio = TestCluster::start_with(limited).await;
     let id = guest(&trio.nodes[0]).await;
     for (node, email) in ["a@x.example", "b@x.example", "c@x.example"].iter().enumerate() {
         let sent = post(&trio.nodes[node], SEND, &to_bind(email, &id)).await;
@@ -223,33 +239,38 @@ async fn limits_hold_over_three_nodes_and_outlive_the_death_of_all(kept: Kept) {
     let too_often = "发送过于频繁，请稍后再试";
     // The first is too soon after a code that another node sent. The second exceeds the limit per IP address.
     for (node, email) in [(1, "a@x.example"), (2, "d@x.example")] {
-        refused(&post(&trio.nodes[node], SEND, &to_bind(email, &id)).await, 429, too_often);
+        assert_rejected(&post(&trio.nodes[node], SEND, &to_bind(email, &id)).await, 429, too_often);
     }
     assert_eq!(relay.count(), 3);
     let code = relay.code_to("b@x.example").await;
     for node in [0, 1] {
-        let verify = json!({"email": "b@x.example", "code": wrong(&code), "playerId": id, "purpose": "bind"});
-        refused(&post(&trio.nodes[node], VERIFY, &verify).await, 400, CODE_BAD);
+        let verify = json!({"email": "b@x.example", "code": wrong_code(&code), "playerId": id, "purpose": "bind"});
+        assert_rejected(&post(&trio.nodes[node], VERIFY, &verify).await, 400, CODE_BAD);
     }
 
     trio.nodes.iter_mut().for_each(Server::kill9);
     trio.restart_dead().await;
-    refused(&post(&trio.nodes[0], SEND, &to_bind("d@x.example", &id)).await, 429, too_often);
+    assert_rejected(
+        &post(&trio.nodes[0], SEND, &to_bind("d@x.example", &id)).await,
+        429,
+        too_often,
+    );
     // Failed attempts survive the restart too, so three more invalidate the code.
     let bind = |code: &str| with_code("b@x.example", code, &id);
     for node in [2, 1, 0] {
-        let answer = post(&trio.nodes[node], BIND, &bind(wrong(&code))).await;
-        refused(&answer, 400, CODE_BAD);
+        let response = post(&trio.nodes[node], BIND, &bind(wrong_code(&code))).await;
+        assert_rejected(&response, 400, CODE_BAD);
     }
-    refused(&post(&trio.nodes[1], BIND, &bind(&code)).await, 400, CODE_BAD);
+    assert_rejected(&post(&trio.nodes[1], BIND, &bind(&code)).await, 400, CODE_BAD);
     let code = relay.code_to("c@x.example").await;
     let bound = post(&trio.nodes[2], BIND, &with_code("c@x.example", &code, &id)).await;
     assert_eq!(bound.status, StatusCode::OK, "a code also survives the restart: {bound:?}");
 }
 
-async fn of_two_players_with_one_code_at_two_nodes_one_gets_the_address(kept: Kept) {
-    let relay = Relay::start().await;
-    let trio = Trio::start_with(|_, options| kept.by(relay.used_by(options))).await;
+async fn concurrent_binds_with_one_code_have_one_winner(store: AccountStorage) {
+    let relay = SmtpRelay::start().await;
+    let trio =
+        TestCluster::start_with(|_, options| store.configure(relay.configure(options))).await;
     let (ann, bob) = (guest(&trio.nodes[0]).await, guest(&trio.nodes[1]).await);
     for round in 0..5 {
         let email = format!("race{round}@x.example");
@@ -267,29 +288,29 @@ async fn of_two_players_with_one_code_at_two_nodes_one_gets_the_address(kept: Ke
         let &[winner] = &won[..] else { panic!("round {round}: {both:?}") };
         // The error depends on which check fails first.
         let lost = &both[1 - winner];
-        let why = lost.json()["message"].clone();
-        assert!(lost.status == 400 && (why == CODE_BAD || why == TAKEN), "{lost:?}");
+        let message = lost.json()["message"].clone();
+        assert!(lost.status == 400 && (message == CODE_BAD || message == TAKEN), "{lost:?}");
         let path = format!("/api/v1/email/check-binding?email={email}");
         let owner = Http::get(&trio.nodes[2], &path).send().await.json();
         assert_eq!(owner["playerId"], json!(by[winner].1));
         // The loser can no longer request a code for this email address.
         let loser = to_bind(&email, &by[1 - winner].1);
-        refused(&post(&trio.nodes[2], SEND, &loser).await, 400, TAKEN);
+        assert_rejected(&post(&trio.nodes[2], SEND, &loser).await, 400, TAKEN);
     }
     // These two never used a code, so they are still guests.
     for id in [ann, bob] {
-        Dial::player(&trio.nodes[2], &id).open().await.settle().await;
+        ClientBuilder::player(&trio.nodes[2], &id).open().await.settle().await;
     }
 }
 
 #[tokio::test]
-async fn other_ways_to_send_mail_are_refused_with_what_to_do() {
+async fn unsupported_email_providers_are_rejected_with_advice() {
     for provider in ["sendgrid", "ses"] {
-        let output = Options::default().env("EMAIL_PROVIDER", provider).run_to_end().await;
+        let output = Options::default().env("EMAIL_PROVIDER", provider).run_to_exit().await;
         let text = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(2), "{text}");
         assert!(text.contains("EMAIL_PROVIDER") && text.contains("SMTP relays"), "{text}");
     }
-    let output = Options::default().env("EMAIL_PROVIDER", "smtp").run_to_end().await;
+    let output = Options::default().env("EMAIL_PROVIDER", "smtp").run_to_exit().await;
     assert!(String::from_utf8_lossy(&output.stderr).contains("SMTP_HOST is not set"));
 }

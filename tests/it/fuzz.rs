@@ -10,10 +10,10 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Duel, Http, Raw, Server, codec, connected_guest, guest, team};
+use crate::harness::{Client, Duel, Http, RawSocket, Server, codec, connected_guest, guest, team};
 
 /// Events that are always acknowledged.
-const ANSWERED: &[&str] = &[
+const ACKED_EVENTS: &[&str] = &[
     "getServerState",
     "joinMatchmaking",
     "cancelMatchmaking",
@@ -35,7 +35,7 @@ const WEBSOCKETS: usize = 60;
 const POLLING_SESSIONS: usize = 20;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_honest_battle_is_played_to_its_end_beside_clients_that_send_anything() {
+async fn battle_finishes_while_other_clients_send_random_input() {
     let given = std::env::var("FUZZ_SEED").ok().and_then(|seed| seed.parse().ok());
     let seed: u64 = given.unwrap_or_else(rand::random);
     println!("FUZZ_SEED={seed}");
@@ -43,10 +43,10 @@ async fn an_honest_battle_is_played_to_its_end_beside_clients_that_send_anything
     // Start the battle before any fuzzing client can queue.
     let duel = Duel::started(&server).await;
     let rng = |part: u64| StdRng::seed_from_u64(seed.wrapping_add(part));
-    let spoilers = futures::future::join_all((0..CLIENTS).map(|n| payloads(&server, rng(n))));
+    let fuzzers = futures::future::join_all((0..CLIENTS).map(|n| payloads(&server, rng(n))));
     let (ends, ..) = tokio::join!(
         duel.play(seed, -1, false),
-        spoilers,
+        fuzzers,
         frames(&server, rng(100)),
         polling(&server, rng(101)),
     );
@@ -72,23 +72,23 @@ async fn payloads(server: &Server, mut rng: StdRng) {
             let event = ["endAnimation", "reportAnimationEnd"].choose(&mut rng).expect("two");
             client.emit(event, &args).await;
         } else {
-            let event = ANSWERED.choose(&mut rng).expect("some");
-            assert_answered(&client, event, &args).await;
+            let event = ACKED_EVENTS.choose(&mut rng).expect("some");
+            assert_acked(&client, event, &args).await;
         }
     }
     client.settle().await;
 }
 
-async fn assert_answered(client: &Client, event: &str, args: &[Value]) {
-    let answer = client.ask(event, args).await;
+async fn assert_acked(client: &Client, event: &str, args: &[Value]) {
+    let reply = client.request(event, args).await;
     let stable = |code: &str| {
         let fits = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
         !code.is_empty() && code.chars().all(fits)
     };
-    let refused = answer["status"] == "ERROR" && answer["code"].as_str().is_some_and(stable);
-    assert!(answer["status"] == "SUCCESS" || refused, "{event} {args:?}: {answer}");
-    assert_ne!(answer["code"], "INTERNAL_ERROR", "{event} {args:?}: {answer}");
-    assert_ne!(answer["details"], "INTERNAL_ERROR", "{event} {args:?}: {answer}");
+    let rejected = reply["status"] == "ERROR" && reply["code"].as_str().is_some_and(stable);
+    assert!(reply["status"] == "SUCCESS" || rejected, "{event} {args:?}: {reply}");
+    assert_ne!(reply["code"], "INTERNAL_ERROR", "{event} {args:?}: {reply}");
+    assert_ne!(reply["details"], "INTERNAL_ERROR", "{event} {args:?}: {reply}");
 }
 
 fn payload(id: &str, rng: &mut StdRng) -> Value {
@@ -102,13 +102,13 @@ fn payload(id: &str, rng: &mut StdRng) -> Value {
         _ => any_json(rng, 4),
     };
     for _ in 0..rng.random_range(0..4) {
-        spoil(&mut value, rng);
+        mutate(&mut value, rng);
     }
     value
 }
 
 /// Replaces, removes or duplicates a random part of a value.
-fn spoil(value: &mut Value, rng: &mut StdRng) {
+fn mutate(value: &mut Value, rng: &mut StdRng) {
     match value {
         Value::Object(object) if !object.is_empty() && rng.random_ratio(5, 6) => {
             let at = rng.random_range(0..object.len());
@@ -116,7 +116,7 @@ fn spoil(value: &mut Value, rng: &mut StdRng) {
             if rng.random_ratio(1, 6) {
                 object.remove(&key);
             } else {
-                spoil(&mut object[&key], rng);
+                mutate(&mut object[&key], rng);
             }
         }
         Value::Array(items) if !items.is_empty() && rng.random_ratio(5, 6) => {
@@ -124,7 +124,7 @@ fn spoil(value: &mut Value, rng: &mut StdRng) {
             match rng.random_range(0..6) {
                 0 => drop(items.remove(at)),
                 1 => items.push(items[at].clone()),
-                _ => spoil(&mut items[at], rng),
+                _ => mutate(&mut items[at], rng),
             }
         }
         other => *other = any_json(rng, 2),
@@ -171,7 +171,7 @@ const FRAMES: &[&str] = &[
 ];
 
 /// Mutates a frame or packet by deleting, duplicating or inserting characters.
-fn slipped(text: &str, rng: &mut StdRng) -> String {
+fn mutate_text(text: &str, rng: &mut StdRng) -> String {
     let mut chars: Vec<char> = text.chars().collect();
     for _ in 0..rng.random_range(0..4) {
         let at = rng.random_range(0..=chars.len());
@@ -196,7 +196,7 @@ fn slipped(text: &str, rng: &mut StdRng) -> String {
 async fn frames(server: &Server, mut rng: StdRng) {
     let id = guest(server).await;
     for _ in 0..WEBSOCKETS {
-        let mut raw = Raw::open(server, &id).await;
+        let mut raw = RawSocket::open(server, &id).await;
         let mut joined = true;
         if rng.random_ratio(3, 4) {
             joined = raw.send("40").await;
@@ -207,15 +207,15 @@ async fn frames(server: &Server, mut rng: StdRng) {
                 rng.fill(&mut bytes[..]);
                 raw.send_binary(bytes).await
             } else {
-                raw.send(&slipped(FRAMES.choose(&mut rng).expect("some"), &mut rng)).await
+                raw.send(&mutate_text(FRAMES.choose(&mut rng).expect("some"), &mut rng)).await
             };
             if !(joined && sent) {
                 break;
             }
         }
         for text in raw.drain().await {
-            if let Err(why) = codec::decode(&text) {
-                panic!("the server sent an invalid frame: {why}");
+            if let Err(error) = codec::decode(&text) {
+                panic!("the server sent an invalid frame: {error}");
             }
         }
     }
@@ -235,7 +235,7 @@ async fn polling(server: &Server, mut rng: StdRng) {
         post(server, &path, "40".to_owned()).await;
         for _ in 0..rng.random_range(1..6) {
             let packets: Vec<String> = (0..rng.random_range(1..4))
-                .map(|_| slipped(FRAMES.choose(&mut rng).expect("some"), &mut rng))
+                .map(|_| mutate_text(FRAMES.choose(&mut rng).expect("some"), &mut rng))
                 .collect();
             post(server, &path, packets.join("\u{1e}")).await;
         }
@@ -247,22 +247,22 @@ async fn polling(server: &Server, mut rng: StdRng) {
                 .collect::<String>()
         };
         let path = format!("/socket.io/?{}", odd(&mut rng));
-        assert_sane(Http::get(server, &path).exchange()).await;
+        assert_no_server_error(Http::get(server, &path).exchange()).await;
     }
 }
 
 async fn post(server: &Server, path: &str, body: String) {
     let post = Http::post(server, path).header("content-type", "text/plain;charset=UTF-8");
-    assert_sane(post.body(body).exchange()).await;
+    assert_no_server_error(post.body(body).exchange()).await;
 }
 
 /// Asserts that the response is not a 5xx. A closed connection or a pending poll is also acceptable.
-async fn assert_sane(
+async fn assert_no_server_error(
     exchange: impl Future<
-        Output = Result<crate::harness::Answer, Box<dyn std::error::Error + Send + Sync>>,
+        Output = Result<crate::harness::HttpResponse, Box<dyn std::error::Error + Send + Sync>>,
     >,
 ) {
-    if let Ok(Ok(answer)) = tokio::time::timeout(Duration::from_secs(2), exchange).await {
-        assert!(answer.status.as_u16() < 500, "{answer:?}");
+    if let Ok(Ok(reply)) = tokio::time::timeout(Duration::from_secs(2), exchange).await {
+        assert!(reply.status.as_u16() < 500, "{reply:?}");
     }
 }

@@ -7,13 +7,13 @@ use serde_json::json;
 
 use crate::harness::battle::messages;
 use crate::harness::socket::events;
-use crate::harness::{Client, Dial, Duel, Fighter, Server, eventually, team};
+use crate::harness::{Client, ClientBuilder, Duel, Server, TestPlayer, eventually, team};
 
 const GRACE: &str = "DISCONNECT_GRACE_PERIOD_TTL";
 /// A loopback address that the server sees as a different host.
-const ELSEWHERE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 77);
+const OTHER_HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 77);
 
-async fn assert_wins_by_surrender(fighter: &Fighter, room: &str) {
+async fn assert_wins_by_surrender(fighter: &TestPlayer, room: &str) {
     let end = fighter.message("BATTLE_END").await;
     assert_eq!(end.data, json!({"winner": fighter.id, "reason": "surrender"}));
     let closed = fighter.client.event("roomClosed").await;
@@ -22,20 +22,20 @@ async fn assert_wins_by_surrender(fighter: &Fighter, room: &str) {
 }
 
 /// Waits until the server has noticed a disconnect and counts only `others` players as online.
-async fn noticed(client: &Client, others: u64) {
+async fn wait_for_online_count(client: &Client, others: u64) {
     let online = || async { client.ok("getServerState", &[]).await["onlinePlayers"].as_u64() };
     eventually("drop in the online count", online, |online| *online == Some(others)).await;
 }
 
 #[tokio::test]
-async fn without_grace_a_disconnect_is_a_defeat_at_once() {
+async fn disconnect_without_grace_period_loses_immediately() {
     let server = Server::with(GRACE, "0").start().await;
     let Duel { a, b, room } = Duel::started(&server).await;
-    a.client.cut();
+    a.client.disconnect();
     assert_wins_by_surrender(&b, &room).await;
     let gone = eventually(
         "removal of the room",
-        || b.client.ask("getState", &[]),
+        || b.client.request("getState", &[]),
         |answer| answer["status"] == "ERROR",
     );
     let gone = gone.await;
@@ -46,7 +46,7 @@ async fn without_grace_a_disconnect_is_a_defeat_at_once() {
 }
 
 #[tokio::test]
-async fn without_grace_a_disconnect_before_the_start_ends_the_battle_too() {
+async fn disconnect_without_grace_period_ends_unstarted_battle() {
     let server = Server::with(GRACE, "0").start().await;
     let Duel { a, b, room } = Duel::paired(&server).await;
     b.client.leave().await;
@@ -59,24 +59,24 @@ async fn without_grace_a_disconnect_before_the_start_ends_the_battle_too() {
 }
 
 #[tokio::test]
-async fn within_the_grace_the_same_session_goes_on_where_it_was() {
+async fn same_session_resumes_battle_within_grace_period() {
     let server = Server::start().await;
     let mut duel = Duel::started(&server).await;
     let next = duel.attack_once(-1).await;
     let before = duel.a.state().await;
-    let Fighter { id, session, team, client } = duel.a;
-    client.cut();
-    noticed(&duel.b.client, 1).await;
+    let TestPlayer { id, session, team, client } = duel.a;
+    client.disconnect();
+    wait_for_online_count(&duel.b.client, 1).await;
     duel.b.attack().await;
     assert!(duel.b.client.events("roomClosed").is_empty());
 
-    let client = Dial::player(&server, &id).session(&session).open().await;
-    duel.a = Fighter { id, session, team, client };
+    let client = ClientBuilder::player(&server, &id).session(&session).open().await;
+    duel.a = TestPlayer { id, session, team, client };
     assert_eq!(duel.a.client.resume().await, before, "nothing was resolved meanwhile");
     duel.a.attack().await;
     let turn_end = duel.b.message_after(next, "TURN_END").await;
     assert_eq!(duel.a.message_after(next, "TURN_END").await.data, turn_end.data);
-    duel.a.assert_in_step().await;
+    duel.a.assert_state_in_sync().await;
     let (a, b) = tokio::join!(
         duel.a.play(5, turn_end.sequence, false),
         duel.b.play(6, turn_end.sequence, false)
@@ -85,96 +85,97 @@ async fn within_the_grace_the_same_session_goes_on_where_it_was() {
 }
 
 #[tokio::test]
-async fn a_choice_of_the_opponent_during_the_absence_is_seen_after_the_return() {
+async fn turn_played_while_disconnected_is_visible_after_reconnect() {
     let server = Server::with("TURN_TIME_LIMIT", "2").start().await;
     let mut duel = Duel::started(&server).await;
-    let Fighter { id, session, team, client } = duel.a;
-    client.cut();
-    noticed(&duel.b.client, 1).await;
+    let TestPlayer { id, session, team, client } = duel.a;
+    client.disconnect();
+    wait_for_online_count(&duel.b.client, 1).await;
     // The disconnected player's clock keeps running, so the server chooses for them and the turn ends.
     let turn_end = duel.b.message("TURN_END").await;
-    let client = Dial::player(&server, &id).session(&session).open().await;
-    duel.a = Fighter { id, session, team, client };
+    let client = ClientBuilder::player(&server, &id).session(&session).open().await;
+    duel.a = TestPlayer { id, session, team, client };
     let state = duel.a.client.resume().await;
     assert!(state["sequenceId"].as_i64().unwrap() >= turn_end.sequence, "{state}");
     assert!(state["currentTurn"].as_u64().unwrap() >= 1);
 }
 
 #[tokio::test]
-async fn after_the_grace_the_battle_is_lost() {
+async fn battle_is_lost_after_grace_period() {
     let server = Server::with(GRACE, "1").start().await;
     let Duel { a, b, room } = Duel::started(&server).await;
     let (id, session) = (a.id.clone(), a.session.clone());
-    a.client.cut();
+    a.client.disconnect();
     assert_wins_by_surrender(&b, &room).await;
-    let late = Dial::player(&server, &id).session(&session).open().await;
-    assert_eq!(late.refused("getState", &[]).await.1, "BATTLE_NOT_FOUND");
+    let late = ClientBuilder::player(&server, &id).session(&session).open().await;
+    assert_eq!(late.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
     assert_eq!(late.ok("getAvailableSelection", &[]).await, json!([]));
     late.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
 }
 
 #[tokio::test]
-async fn a_new_session_from_the_same_address_takes_the_lost_ones_seat() {
+async fn new_session_from_same_ip_takes_disconnected_seat() {
     let server = Server::start().await;
     let mut duel = Duel::started(&server).await;
-    let Fighter { id, team, client, .. } = duel.a;
-    client.cut();
-    noticed(&duel.b.client, 1).await;
+    let TestPlayer { id, team, client, .. } = duel.a;
+    client.disconnect();
+    wait_for_online_count(&duel.b.client, 1).await;
     let session = "a-new-tab".to_owned();
-    let client = Dial::player(&server, &id).session(&session).open().await;
+    let client = ClientBuilder::player(&server, &id).session(&session).open().await;
     assert_eq!(client.resume().await["status"], "On");
-    duel.a = Fighter { id, session, team, client };
+    duel.a = TestPlayer { id, session, team, client };
     duel.attack_once(1).await;
 }
 
 #[tokio::test]
-async fn a_stranger_who_knows_a_guests_id_gets_neither_seat_nor_surrender() {
+async fn guest_id_from_another_ip_cannot_take_seat_or_forfeit_battle() {
     let server = Server::start().await;
     let Duel { a, b, .. } = Duel::started(&server).await;
     let (id, session) = (a.id.clone(), a.session.clone());
-    a.client.cut();
-    noticed(&b.client, 1).await;
-    let stranger = Dial::player(&server, &id).session("stranger").from(ELSEWHERE).open().await;
-    let anonymous = Dial::player(&server, &id).from(ELSEWHERE).open().await;
-    for intruder in [&stranger, &anonymous] {
-        assert_eq!(intruder.refused("getState", &[]).await.1, "BATTLE_NOT_FOUND");
+    a.client.disconnect();
+    wait_for_online_count(&b.client, 1).await;
+    let impostor =
+        ClientBuilder::player(&server, &id).session("stranger").from(OTHER_HOST).open().await;
+    let anonymous = ClientBuilder::player(&server, &id).from(OTHER_HOST).open().await;
+    for intruder in [&impostor, &anonymous] {
+        assert_eq!(intruder.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
         assert_eq!(intruder.ok("getAvailableSelection", &[]).await, json!([]));
         intruder.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
     }
     assert!(messages(&b.client).iter().all(|m| m.kind != "BATTLE_END"), "the battle continues");
-    let back = Dial::player(&server, &id).session(&session).open().await;
+    let back = ClientBuilder::player(&server, &id).session(&session).open().await;
     assert_eq!(back.resume().await["status"], "On");
 }
 
 #[tokio::test]
-async fn a_tab_that_was_connected_all_along_never_touches_the_battle() {
+async fn already_connected_tab_does_not_affect_battle() {
     let server = Server::start().await;
-    let a = Fighter::new(&server, 0).await;
-    let tab = Dial::player(&server, &a.id).session("other-tab").open().await;
-    let duel = Duel::pair(a, Fighter::new(&server, 1).await).await;
+    let a = TestPlayer::new(&server, 0).await;
+    let tab = ClientBuilder::player(&server, &a.id).session("other-tab").open().await;
+    let duel = Duel::pair(a, TestPlayer::new(&server, 1).await).await;
     duel.ready().await;
     let Duel { a, b, .. } = duel;
     let (id, session) = (a.id.clone(), a.session.clone());
-    a.client.cut();
+    a.client.disconnect();
     // The tab keeps the player online, so the online count does not show the disconnect. Only the tab's restrictions
     // can be checked.
-    assert_eq!(tab.refused("getState", &[]).await.1, "BATTLE_NOT_FOUND");
+    assert_eq!(tab.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
     tab.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
     b.client.settle().await;
     assert!(messages(&b.client).iter().all(|m| m.kind != "BATTLE_END"));
-    let back = Dial::player(&server, &id).session(&session).open().await;
+    let back = ClientBuilder::player(&server, &id).session(&session).open().await;
     assert_eq!(back.resume().await["status"], "On");
 }
 
 /// Checks the events, and their order, that a reconnected client receives when it queues again instead of resuming its
 /// battle.
-async fn assert_queueing_again_ends_the_old_battle(server: &Server, returning: Dial) {
+async fn assert_queueing_again_ends_the_old_battle(server: &Server, returning: ClientBuilder) {
     let duel = Duel::started(server).await;
     let Duel { a, b, room } = duel;
     let id = a.id.clone();
-    a.client.cut();
-    noticed(&b.client, 1).await;
-    let client = returning.of_player(&id).open().await;
+    a.client.disconnect();
+    wait_for_online_count(&b.client, 1).await;
+    let client = returning.with_player(&id).open().await;
     client.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
     assert_wins_by_surrender(&b, &room).await;
     // The ticket exists, so the previous opponent can be matched again.
@@ -184,22 +185,23 @@ async fn assert_queueing_again_ends_the_old_battle(server: &Server, returning: D
     client.settle().await;
     let records = client.records();
     let names: Vec<&str> = events(&records).map(|event| event.name.as_str()).collect();
-    let found = names.iter().position(|name| *name == "matchSuccess").expect("the event was just received");
+    let found =
+        names.iter().position(|name| *name == "matchSuccess").expect("the event was just received");
     assert!(!names[found..].contains(&"roomClosed"), "a late roomClosed would end the next battle");
 }
 
 #[tokio::test]
-async fn a_seed_client_that_returns_and_queues_ends_its_old_battle_first() {
+async fn client_without_session_id_ends_old_battle_when_queueing() {
     let server = Server::start().await;
-    assert_queueing_again_ends_the_old_battle(&server, Dial::query(&server, "")).await;
+    assert_queueing_again_ends_the_old_battle(&server, ClientBuilder::query(&server, "")).await;
 }
 
 #[tokio::test]
-async fn a_session_that_inherited_a_seat_and_queues_ends_that_battle_first() {
+async fn session_with_inherited_seat_ends_battle_when_queueing() {
     let server = Server::start().await;
     assert_queueing_again_ends_the_old_battle(
         &server,
-        Dial::query(&server, "").session("another-tab"),
+        ClientBuilder::query(&server, "").session("another-tab"),
     )
     .await;
 }

@@ -6,9 +6,11 @@ use std::net::Ipv4Addr;
 use serde_json::json;
 
 use crate::harness::socket::Record;
-use crate::harness::{Client, Dial, Raw, Server, connected_guest, eventually, guest};
+use crate::harness::{
+    Client, ClientBuilder, RawSocket, Server, connected_guest, eventually, guest,
+};
 
-async fn refusal(dial: Dial) -> String {
+async fn connect_error(dial: ClientBuilder) -> String {
     match dial.try_open().await {
         Ok(_) => panic!("the handshake was accepted"),
         Err(text) => text,
@@ -16,35 +18,42 @@ async fn refusal(dial: Dial) -> String {
 }
 
 #[tokio::test]
-async fn a_handshake_without_a_player_is_refused() {
+async fn handshake_without_player_id_is_refused() {
     let server = Server::start().await;
-    assert_eq!(refusal(Dial::query(&server, "")).await, "PLAYER_ID_REQUIRED");
-    assert_eq!(refusal(Dial::query(&server, "playerId=&")).await, "PLAYER_ID_REQUIRED");
+    assert_eq!(connect_error(ClientBuilder::query(&server, "")).await, "PLAYER_ID_REQUIRED");
+    assert_eq!(
+        connect_error(ClientBuilder::query(&server, "playerId=&")).await,
+        "PLAYER_ID_REQUIRED"
+    );
 }
 
 #[tokio::test]
-async fn a_handshake_of_nobody_is_refused() {
+async fn handshake_with_unknown_player_is_refused() {
     let server = Server::start().await;
-    for nobody in ["AAAAAAAAAAAAAAAAAAAAA", "x", "%F0%9F%90%A0", "a%00b", &"y".repeat(2000)] {
+    for unknown_id in ["AAAAAAAAAAAAAAAAAAAAA", "x", "%F0%9F%90%A0", "a%00b", &"y".repeat(2000)] {
         assert_eq!(
-            refusal(Dial::query(&server, &format!("playerId={nobody}&"))).await,
+            connect_error(ClientBuilder::query(&server, &format!("playerId={unknown_id}&"))).await,
             "PLAYER_NOT_FOUND",
-            "{nobody}"
+            "{unknown_id}"
         );
     }
 }
 
 #[tokio::test]
-async fn a_guest_needs_no_token_and_a_wrong_one_does_not_matter() {
+async fn guest_needs_no_token_and_invalid_token_is_ignored() {
     let server = Server::start().await;
     let id = guest(&server).await;
-    Dial::player(&server, &id).open().await.settle().await;
-    Dial::player(&server, &id).token("not.a.token").open().await.settle().await;
-    Dial::query(&server, &format!("playerId={id}&token=nonsense&")).open().await.settle().await;
+    ClientBuilder::player(&server, &id).open().await.settle().await;
+    ClientBuilder::player(&server, &id).token("not.a.token").open().await.settle().await;
+    ClientBuilder::query(&server, &format!("playerId={id}&token=nonsense&"))
+        .open()
+        .await
+        .settle()
+        .await;
 }
 
 #[tokio::test]
-async fn the_transport_opens_with_the_contracts_numbers() {
+async fn open_packet_has_contract_parameters() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
     let open = client.records().into_iter().find_map(|record| match record {
@@ -59,10 +68,10 @@ async fn the_transport_opens_with_the_contracts_numbers() {
 }
 
 #[tokio::test]
-async fn packets_sent_in_the_instant_after_connecting_are_answered_in_order() {
+async fn events_sent_right_after_connect_are_acked_in_order() {
     let server = Server::start().await;
     let id = guest(&server).await;
-    let mut raw = Raw::open(&server, &id).await;
+    let mut raw = RawSocket::open(&server, &id).await;
     assert!(raw.send("40").await);
     raw.text_where("CONNECT response", |text| text.starts_with("40")).await;
     for packet in [r#"423["getServerState"]"#, r#"424["cancelMatchmaking"]"#, r#"425["getState"]"#]
@@ -78,7 +87,7 @@ async fn packets_sent_in_the_instant_after_connecting_are_answered_in_order() {
 }
 
 #[tokio::test]
-async fn the_server_state_counts_who_is_there() {
+async fn server_state_counts_online_players() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
     let state = client.ok("getServerState", &[]).await;
@@ -88,12 +97,12 @@ async fn the_server_state_counts_who_is_there() {
     );
     let (_, _other) = connected_guest(&server).await;
     // The other session is committed shortly after its connection is confirmed.
-    let asked = || client.ok("getServerState", &[]);
-    eventually("second player", asked, |state| state["onlinePlayers"] == 2).await;
+    let get_state = || client.ok("getServerState", &[]);
+    eventually("second player", get_state, |state| state["onlinePlayers"] == 2).await;
 }
 
 #[tokio::test]
-async fn queries_without_a_battle_give_the_contracts_answers() {
+async fn queries_without_battle_return_contract_acks() {
     let server = Server::start().await;
     let (id, client) = connected_guest(&server).await;
     assert_eq!(client.ok("isTimerEnabled", &[]).await, json!(false));
@@ -101,25 +110,25 @@ async fn queries_without_a_battle_give_the_contracts_answers() {
     assert_eq!(client.ok("getAllPlayerTimerStates", &[]).await, json!([]));
     assert_eq!(client.ok("getTimerConfig", &[]).await, json!({}));
     assert_eq!(
-        client.refused("getState", &[]).await,
+        client.rejected("getState", &[]).await,
         ("GET_STATE_ERROR".into(), "BATTLE_NOT_FOUND".into())
     );
     assert_eq!(client.ok("getAvailableSelection", &[]).await, json!([]));
     let surrender = json!({"type": "surrender", "player": id});
-    let (code, details) = client.refused("submitPlayerSelection", &[surrender]).await;
+    let (code, details) = client.rejected("submitPlayerSelection", &[surrender]).await;
     assert_eq!((code.as_str(), details.as_str()), ("BATTLE_ACTION_ERROR", "INVALID_SELECTION"));
     let animation = json!({"source": "x", "expectedDuration": 500, "ownerId": id});
     assert_eq!(client.ok("startAnimation", &[animation]).await, json!("disabled"));
-    assert_eq!(client.refused("ready", &[]).await.0, "ROOM_NOT_FOUND");
+    assert_eq!(client.rejected("ready", &[]).await.0, "ROOM_NOT_FOUND");
 }
 
 #[tokio::test]
-async fn events_without_a_callback_and_unknown_events_are_answered_with_nothing() {
+async fn unknown_events_and_events_without_callback_get_no_ack() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
     client.emit("getServerState", &[]).await;
     client.emit("noSuchEvent", &[json!(1)]).await;
-    let unanswered = client.emit_for_ack("noSuchEvent", &[json!({"a": 1})]).await;
+    let unacked = client.emit_for_ack("noSuchEvent", &[json!({"a": 1})]).await;
     client.settle().await;
     let records = client.records();
     let acks: Vec<u64> = records
@@ -127,11 +136,11 @@ async fn events_without_a_callback_and_unknown_events_are_answered_with_nothing(
         .filter_map(|r| if let Record::Ack { id, .. } = r { Some(*id) } else { None })
         .collect();
     assert_eq!(acks.len(), 1, "only the last request is acked: {acks:?}");
-    assert!(!acks.contains(&unanswered));
+    assert!(!acks.contains(&unacked));
 }
 
 #[tokio::test]
-async fn something_that_is_no_callback_in_the_callbacks_place_is_ignored() {
+async fn non_callback_trailing_argument_is_ignored() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
     for odd in [json!(5), json!("callback"), json!(null), json!([]), json!({"f": 1})] {
@@ -142,12 +151,14 @@ async fn something_that_is_no_callback_in_the_callbacks_place_is_ignored() {
 }
 
 #[tokio::test]
-async fn clients_of_many_addresses_are_served() {
+async fn one_player_can_connect_from_several_ip_addresses() {
     let server = Server::start().await;
     let id = guest(&server).await;
     let mut clients: Vec<Client> = Vec::new();
     for last in 1..=5 {
-        clients.push(Dial::player(&server, &id).from(Ipv4Addr::new(127, 0, 0, last)).open().await);
+        clients.push(
+            ClientBuilder::player(&server, &id).from(Ipv4Addr::new(127, 0, 0, last)).open().await,
+        );
     }
     assert_eq!(
         clients[0].ok("getServerState", &[]).await["onlinePlayers"],

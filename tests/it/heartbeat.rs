@@ -8,9 +8,9 @@ use crate::harness::{Server, connected_guest, eventually};
 const PERIOD: Duration = Duration::from_millis(5_000);
 
 #[tokio::test]
-async fn a_socket_that_answers_pings_stays_and_a_silent_one_is_cut() {
+async fn responsive_socket_stays_and_silent_one_is_disconnected() {
     let server = Server::start().await;
-    let (_, lively) = connected_guest(&server).await;
+    let (_, responsive) = connected_guest(&server).await;
     let (_, silent) = connected_guest(&server).await;
     silent.go_silent();
     let connected = tokio::time::Instant::now();
@@ -31,27 +31,31 @@ async fn a_socket_that_answers_pings_stays_and_a_silent_one_is_cut() {
         "disconnected after {lived:?}, before the contract's 10 s"
     );
 
-    let pings = lively.wait("third ping", count(3)).await;
+    let pings = responsive.wait("third ping", count(3)).await;
     for pair in pings.windows(2) {
-        let apart = pair[1] - pair[0];
+        let interval = pair[1] - pair[0];
         assert!(
-            apart > PERIOD.mul_f64(0.5) && apart < PERIOD.mul_f64(2.0),
-            "pings {apart:?} apart"
+            interval > PERIOD.mul_f64(0.5) && interval < PERIOD.mul_f64(2.0),
+            "pings {interval:?} apart"
         );
     }
-    assert!(!lively.is_closed());
-    lively.settle().await;
-    let online = || async { lively.ok("getServerState", &[]).await["onlinePlayers"].clone() };
+    assert!(!responsive.is_closed());
+    responsive.settle().await;
+    let online = || async { responsive.ok("getServerState", &[]).await["onlinePlayers"].clone() };
     eventually("the silent client is offline", online, |online| *online == 1).await;
 }
 
 #[tokio::test]
-async fn everybody_is_told_the_server_state_periodically() {
+async fn server_state_is_broadcast_periodically() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
-    let told = client.event("updateState").await;
+    let update = client.event("updateState").await;
     for key in ["onlinePlayers", "matchmakingQueue", "rooms", "playersInRooms"] {
-        assert!(told.arg()[key].is_u64(), "{key} in {}", told.raw);
+        assert!(update.arg()[key].is_u64(), "{key} in {}", update.raw);
     }
-    assert!(told.arg().get("status").is_none(), "the state must not be in an envelope: {}", told.raw);
+    assert!(
+        update.arg().get("status").is_none(),
+        "the state must not be in an envelope: {}",
+        update.raw
+    );
 }

@@ -8,19 +8,19 @@ mod recovery;
 use std::process::Output;
 
 use crate::harness::Server;
-use crate::harness::cluster::Trio;
+use crate::harness::cluster::TestCluster;
 use crate::harness::eventually;
-use crate::harness::process::run_to_end;
+use crate::harness::process::run_to_exit;
 use crate::metrics::scrape;
 
 /// Runs a command on a data directory until it exits.
-async fn on_folder(folder: &std::path::Path, command: &[&str]) -> Output {
-    let folder = folder.to_str().expect("the temporary directory's path is valid UTF-8");
-    run_to_end(&[command, &["--data-dir", folder]].concat(), &[]).await
+async fn run_on_dir(dir: &std::path::Path, command: &[&str]) -> Output {
+    let dir = dir.to_str().expect("the temporary directory's path is valid UTF-8");
+    run_to_exit(&[command, &["--data-dir", dir]].concat(), &[]).await
 }
 
 /// Waits until all nodes have the same applied index.
-async fn settled(nodes: &[Server]) {
+async fn wait_until_applied(nodes: &[Server]) {
     let applied = || async {
         let mut all = Vec::new();
         for node in nodes {
@@ -28,11 +28,13 @@ async fn settled(nodes: &[Server]) {
         }
         all
     };
-    eventually("the same applied index on all nodes", applied, |all| all.windows(2).all(|two| two[0] == two[1]))
-        .await;
+    eventually("the same applied index on all nodes", applied, |all| {
+        all.windows(2).all(|two| two[0] == two[1])
+    })
+    .await;
 }
 
 /// Kills all nodes at once.
-fn kill_all(trio: &mut Trio) {
+fn kill_all(trio: &mut TestCluster) {
     trio.nodes.iter_mut().for_each(Server::kill9);
 }

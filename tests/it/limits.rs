@@ -5,10 +5,10 @@
 
 mod bodies;
 mod elsewhere;
-mod late;
 mod players;
 mod sockets;
 mod texts;
+mod timeouts;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,21 +19,21 @@ use crate::harness::process::Options;
 use crate::harness::{Server, connected_guest};
 
 /// Tests one row against a server, given the documented limit.
-type Trial = for<'a> fn(&'a Server, usize) -> BoxFuture<'a, ()>;
+type LimitCheck = for<'a> fn(&'a Server, usize) -> BoxFuture<'a, ()>;
 
 /// Checks, keyed by the text in the first column of their rows.
-type Trials = &'static [(&'static str, Trial)];
+type LimitChecks = &'static [(&'static str, LimitCheck)];
 
-const ALL: &[Trials] = &[
-    bodies::TRIALS,
-    bodies::RATES,
-    late::TRIALS,
-    players::TRIALS,
-    players::CROWDS,
-    sockets::TRIALS,
-    sockets::FEW_PLACES,
-    sockets::HASTY,
-    texts::TRIALS,
+const ALL: &[LimitChecks] = &[
+    bodies::CHECKS,
+    bodies::RATE_CHECKS,
+    timeouts::CHECKS,
+    players::CHECKS,
+    players::SPECTATOR_CHECKS,
+    sockets::CHECKS,
+    sockets::POLLING_CHECKS,
+    sockets::EVENT_QUEUE_CHECKS,
+    texts::CHECKS,
 ];
 
 /// Memory limit of the server in MiB. An idle server needs 80. Request bodies being read may use 128, plus as much
@@ -42,9 +42,9 @@ const MEMORY_MIB: u32 = 512;
 
 /// A row of a limits table: its description and the maximum that is accepted.
 #[derive(Debug)]
-struct Row {
-    what: String,
-    most: usize,
+struct LimitRow {
+    title: String,
+    limit: usize,
 }
 
 fn root() -> &'static Path {
@@ -52,13 +52,13 @@ fn root() -> &'static Path {
 }
 
 /// Parses all rows of the page.
-fn rows() -> Vec<Row> {
+fn rows() -> Vec<LimitRow> {
     let page = fs::read_to_string(root().join("docs/protocol/limits.md")).expect("read limits.md");
     let cells = page.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| What |"));
     let rows = cells.map(|line| {
         let cells: Vec<&str> = line.split(" | ").collect();
-        let what = cells[0].trim_start_matches("| ").to_owned();
-        Row { most: number(cells[1]), what }
+        let title = cells[0].trim_start_matches("| ").to_owned();
+        LimitRow { limit: number(cells[1]), title }
     });
     rows.collect()
 }
@@ -67,7 +67,8 @@ fn rows() -> Vec<Row> {
 fn number(text: &str) -> usize {
     let mut words = text.split(' ');
     let number = words.next().unwrap_or_default().replace(',', "");
-    let number: usize = number.parse().unwrap_or_else(|_| panic!("{text} does not start with a number"));
+    let number: usize =
+        number.parse().unwrap_or_else(|_| panic!("{text} does not start with a number"));
     match words.next() {
         Some("KiB") => number << 10,
         Some("MiB") => number << 20,
@@ -77,27 +78,27 @@ fn number(text: &str) -> usize {
 }
 
 /// Returns the documented limit for a row.
-fn most(what: &str) -> usize {
-    let row = rows().into_iter().find(|row| row.what == what);
-    row.unwrap_or_else(|| panic!("limits.md has no row for {what}")).most
+fn limit(title: &str) -> usize {
+    let row = rows().into_iter().find(|row| row.title == title);
+    row.unwrap_or_else(|| panic!("limits.md has no row for {title}")).limit
 }
 
-fn poor(options: Options) -> Options {
+fn with_memory_limit(options: Options) -> Options {
     options.memory_mib(MEMORY_MIB)
 }
 
 /// Runs these checks in sequence, then verifies that the server still serves clients.
-async fn try_each(server: &Server, trials: Trials) {
-    for (what, trial) in trials {
-        eprintln!("checking: {what}");
-        trial(server, most(what)).await;
+async fn run_checks(server: &Server, checks: LimitChecks) {
+    for (title, check) in checks {
+        eprintln!("checking: {title}");
+        check(server, limit(title)).await;
     }
     let (_, client) = connected_guest(server).await;
     client.settle().await;
 }
 
-fn files(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).expect("list the directory").flatten() {
+fn files(dir: &Path, found: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(dir).expect("list the directory").flatten() {
         match entry.path() {
             path if path.is_dir() => files(&path, found),
             path => found.push(path),
@@ -106,27 +107,30 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
 }
 
 #[test]
-fn each_limit_is_tried() {
+fn every_documented_limit_has_a_test() {
     let (rows, mut paths) = (rows(), Vec::new());
     assert!(rows.len() > 60, "too few rows found: has the format of limits.md changed?");
-    for folder in ["src", "crates", "raft", "rules/src", "tests/it"] {
-        files(&root().join(folder), &mut paths);
+    for dir in ["src", "crates", "raft", "rules/src", "tests/it"] {
+        files(&root().join(dir), &mut paths);
     }
     let is_code = |path: &&PathBuf| path.extension().is_some_and(|it| it == "rs");
     let read = |path| fs::read_to_string(path).expect("read a source file");
     let sources: String = paths.iter().filter(is_code).map(read).collect();
     // A golden script of the state machine also counts as a test.
-    let is_there = |test: &str| {
+    let exists = |test: &str| {
         sources.contains(&format!("fn {test}(")) || paths.iter().any(|path| path.ends_with(test))
     };
-    let here: Vec<&str> = ALL.iter().copied().flatten().map(|(what, _)| *what).collect();
-    let elsewhere = elsewhere::TRIED_BY.iter();
-    let gone: Vec<_> = elsewhere.clone().filter(|(_, test)| !is_there(test)).collect();
-    assert!(gone.is_empty(), "tests/it/limits/elsewhere.rs lists tests that do not exist: {gone:?}");
-    let tried: Vec<&str> = here.into_iter().chain(elsewhere.map(|(what, _)| *what)).collect();
-    let untried: Vec<_> = rows.iter().filter(|row| !tried.contains(&&*row.what)).collect();
-    assert!(untried.is_empty(), "these rows of limits.md have no test: {untried:#?}");
+    let here: Vec<&str> = ALL.iter().copied().flatten().map(|(title, _)| *title).collect();
+    let elsewhere = elsewhere::TESTED_BY.iter();
+    let missing: Vec<_> = elsewhere.clone().filter(|(_, test)| !exists(test)).collect();
+    assert!(
+        missing.is_empty(),
+        "tests/it/limits/elsewhere.rs lists tests that do not exist: {missing:?}"
+    );
+    let tested: Vec<&str> = here.into_iter().chain(elsewhere.map(|(title, _)| *title)).collect();
+    let untested: Vec<_> = rows.iter().filter(|row| !tested.contains(&&*row.title)).collect();
+    assert!(untested.is_empty(), "these rows of limits.md have no test: {untested:#?}");
     let unknown: Vec<_> =
-        tried.iter().filter(|what| rows.iter().all(|row| row.what != **what)).collect();
+        tested.iter().filter(|title| rows.iter().all(|row| row.title != **title)).collect();
     assert!(unknown.is_empty(), "limits.md has no row for these checks: {unknown:#?}");
 }

@@ -3,13 +3,13 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::cluster::Trio;
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::team::{schema, secret_name};
-use crate::harness::{Duel, Fighter, Server, eventually, jwt};
-use crate::tokens::{Holder, by, refresh, wanting_tokens};
+use crate::harness::{Duel, Server, TestPlayer, eventually, jwt};
+use crate::tokens::{GuestTokens, refresh, request_with_token, require_tokens};
 
-fn talkative(options: Options) -> Options {
+fn with_debug_logs(options: Options) -> Options {
     options.env("LOG_FORMAT", "json").env("LOG_LEVEL", "debug")
 }
 
@@ -21,10 +21,10 @@ fn line(node: &Server, wanted: impl Fn(&Value) -> bool) -> Option<Value> {
 }
 
 #[tokio::test]
-async fn a_choice_is_followed_by_one_request_id_to_the_socket_on_the_other_node() {
-    let trio = Trio::start_with(|_, options| talkative(options)).await;
+async fn request_id_traces_selection_to_socket_on_other_node() {
+    let trio = TestCluster::start_with(|_, options| with_debug_logs(options)).await;
     let [one, other] = [&trio.nodes[0], &trio.nodes[1]];
-    let duel = Duel::pair(Fighter::new(one, 0).await, Fighter::new(other, 1).await).await;
+    let duel = Duel::pair(TestPlayer::new(one, 0).await, TestPlayer::new(other, 1).await).await;
     duel.ready().await;
     // B selects last, so B's selection triggers the turn.
     duel.attack_once(-1).await;
@@ -34,7 +34,7 @@ async fn a_choice_is_followed_by_one_request_id_to_the_socket_on_the_other_node(
             && line["request.id"].is_string()
     });
     let request = proposed.expect("the event is logged")["request.id"].clone();
-    let told = || async {
+    let emitted = || async {
         line(one, |line| {
             let span = &line["span"];
             line["event"] == "battleEvent"
@@ -42,28 +42,36 @@ async fn a_choice_is_followed_by_one_request_id_to_the_socket_on_the_other_node(
                 && span["request.id"] == request
         })
     };
-    let told = eventually("log line on the other node", told, Option::is_some).await;
-    let told = told.expect("the log line exists");
-    assert_eq!((&told["node.id"], &told["span"]["room.id"]), (&json!(1), &json!(duel.room)));
-    assert!(told["span"]["raft.index"].is_u64() && told["span"]["raft.term"].is_u64(), "{told}");
+    let emitted = eventually("log line on the other node", emitted, Option::is_some).await;
+    let emitted = emitted.expect("the log line exists");
+    assert_eq!((&emitted["node.id"], &emitted["span"]["room.id"]), (&json!(1), &json!(duel.room)));
+    assert!(
+        emitted["span"]["raft.index"].is_u64() && emitted["span"]["raft.term"].is_u64(),
+        "{emitted}"
+    );
     let applied = line(other, |line| line["request.id"] == request && line["raft.index"].is_u64());
-    assert_eq!(applied.expect("the proposal is logged")["raft.index"], told["span"]["raft.index"]);
+    assert_eq!(
+        applied.expect("the proposal is logged")["raft.index"],
+        emitted["span"]["raft.index"]
+    );
 }
 
 #[tokio::test]
-async fn no_token_and_no_team_is_in_the_log_however_talkative() {
-    let server = talkative(wanting_tokens(Options::default())).start().await;
-    let ann = Holder::of(&server).await;
+async fn debug_logs_contain_no_tokens_or_teams() {
+    let server = with_debug_logs(require_tokens(Options::default())).start().await;
+    let ann = GuestTokens::create(&server).await;
     let client = ann.dial(&server).open().await;
     client.ok("joinMatchmaking", &[schema(0, &ann.id)]).await;
-    client.refused("joinMatchmaking", &[json!({"name": secret_name(9, &ann.id)})]).await;
+    client.rejected("joinMatchmaking", &[json!({"name": secret_name(9, &ann.id)})]).await;
     let (status, pair) = refresh(&ann.refresh, &server).await;
     assert_eq!(status, 200);
     let access = pair["accessToken"].as_str().expect("a token");
-    let logout = by(access, &server, hyper::Method::POST, "/api/v1/auth/logout").send().await;
+    let logout = request_with_token(access, &server, hyper::Method::POST, "/api/v1/auth/logout")
+        .send()
+        .await;
     assert_eq!(logout.status, 200);
     client.closed_within(crate::harness::DEADLINE).await;
-    server.tells(&ann.id).await;
+    server.wait_for_log(&ann.id).await;
     let secret = |text: &Value| text.as_str().expect("a token").to_owned();
     let tokens = [secret(&pair["accessToken"]), secret(&pair["refreshToken"])];
     for secret in [&ann.access, &ann.refresh, &tokens[0], &tokens[1], &jwt::SECRET.to_owned()] {

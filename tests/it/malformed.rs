@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Duel, Fighter, Server, connected_guest};
+use crate::harness::{Client, Duel, Server, TestPlayer, connected_guest};
 
 /// Returns values that are not a valid payload of any event.
-fn nonsense() -> Vec<Value> {
+fn malformed_payloads() -> Vec<Value> {
     let mut deep = json!(1);
     for _ in 0..60 {
         deep = json!([deep]);
@@ -35,43 +35,43 @@ fn nonsense() -> Vec<Value> {
     ]
 }
 
-async fn assert_all_refused(client: &Client, event: &str) {
-    for payload in nonsense() {
-        client.refused(event, &[payload]).await;
+async fn assert_all_rejected(client: &Client, event: &str) {
+    for payload in malformed_payloads() {
+        client.rejected(event, &[payload]).await;
     }
-    client.refused(event, &[]).await;
+    client.rejected(event, &[]).await;
     client.settle().await;
 }
 
 #[tokio::test]
-async fn nonsense_to_join_with_is_refused() {
+async fn malformed_join_is_rejected() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
-    assert_all_refused(&client, "joinMatchmaking").await;
+    assert_all_rejected(&client, "joinMatchmaking").await;
     assert_eq!(client.ok("getServerState", &[]).await["matchmakingQueue"], 0);
 }
 
 #[tokio::test]
-async fn a_team_may_come_with_much_that_is_not_asked_for() {
+async fn unknown_fields_in_team_are_ignored() {
     let server = Server::start().await;
-    let fighter = Fighter::new(&server, 0).await;
+    let fighter = TestPlayer::new(&server, 0).await;
     let mut payload = fighter.team.clone();
     payload["notes"] = json!("x".repeat(3_000_000));
     payload["team"][0]["history"] = json!([[["deep"]]]);
     assert_eq!(fighter.client.ok("joinMatchmaking", &[payload]).await["status"], "QUEUED");
-    let (code, details) = fighter.client.refused("joinMatchmaking", &[]).await;
+    let (code, details) = fighter.client.rejected("joinMatchmaking", &[]).await;
     assert_eq!((&*code, &*details), ("VALIDATION_ERROR", "Invalid player data: Required"));
 }
 
 #[tokio::test]
-async fn nonsense_to_choose_is_refused_in_a_battle_and_outside() {
+async fn malformed_selection_is_rejected_in_and_outside_battle() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
-    assert_all_refused(&client, "submitPlayerSelection").await;
+    assert_all_rejected(&client, "submitPlayerSelection").await;
     let duel = Duel::started(&server).await;
-    for payload in nonsense() {
+    for payload in malformed_payloads() {
         let (code, details) =
-            duel.a.client.refused("submitPlayerSelection", std::slice::from_ref(&payload)).await;
+            duel.a.client.rejected("submitPlayerSelection", std::slice::from_ref(&payload)).await;
         assert_eq!(
             (code.as_str(), details.as_str()),
             ("BATTLE_ACTION_ERROR", "INVALID_SELECTION_DATA"),
@@ -82,17 +82,17 @@ async fn nonsense_to_choose_is_refused_in_a_battle_and_outside() {
 }
 
 #[tokio::test]
-async fn nonsense_to_animate_stops_no_clock_and_sends_nobody_away() {
+async fn malformed_animation_events_do_not_affect_battle() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
-    for payload in nonsense() {
+    for payload in malformed_payloads() {
         assert_eq!(client.ok("startAnimation", &[payload]).await, json!("disabled"));
     }
     let duel = Duel::started(&server).await;
-    for payload in nonsense() {
+    for payload in malformed_payloads() {
         assert_eq!(duel.a.client.ok("startAnimation", &[payload]).await, json!("disabled"));
     }
-    for payload in nonsense() {
+    for payload in malformed_payloads() {
         duel.a.client.emit("endAnimation", std::slice::from_ref(&payload)).await;
         duel.a.client.emit("reportAnimationEnd", &[payload]).await;
     }
@@ -100,23 +100,23 @@ async fn nonsense_to_animate_stops_no_clock_and_sends_nobody_away() {
 }
 
 #[tokio::test]
-async fn nonsense_about_timers_is_always_answered() {
+async fn malformed_timer_request_is_always_acked() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
-    for payload in nonsense() {
-        let answer = client.ask("getPlayerTimerState", &[payload]).await;
-        assert!(answer["status"] == "SUCCESS" || answer["code"].is_string(), "{answer}");
+    for payload in malformed_payloads() {
+        let ack = client.request("getPlayerTimerState", &[payload]).await;
+        assert!(ack["status"] == "SUCCESS" || ack["code"].is_string(), "{ack}");
     }
     let duel = Duel::started(&server).await;
-    for payload in nonsense() {
-        let answer = duel.a.client.ask("getPlayerTimerState", &[payload]).await;
-        assert!(answer["status"] == "SUCCESS" || answer["code"].is_string(), "{answer}");
+    for payload in malformed_payloads() {
+        let ack = duel.a.client.request("getPlayerTimerState", &[payload]).await;
+        assert!(ack["status"] == "SUCCESS" || ack["code"].is_string(), "{ack}");
     }
     duel.attack_once(-1).await;
 }
 
 #[tokio::test]
-async fn events_without_payload_do_not_mind_one() {
+async fn events_without_payload_ignore_one() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
     for event in [

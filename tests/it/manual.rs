@@ -15,9 +15,9 @@ use tempfile::TempDir;
 
 use crate::harness::jwt::SECRET;
 use crate::harness::ports::Port;
-use crate::harness::process::{Options, run_to_end};
+use crate::harness::process::{Options, run_to_exit};
 use crate::harness::{Http, Server, eventually};
-use crate::members::listens;
+use crate::members::wait_until_listening;
 
 const README: &str = "README.md";
 const DEPLOY: &str = "docs/deploy.md";
@@ -26,11 +26,11 @@ const BACKUP: &str = "docs/backup.md";
 const UPGRADE: &str = "docs/upgrade.md";
 
 /// The hosts named in the manual.
-const MACHINES: [&str; 6] = ["game1", "game2", "game3", "game4", "new1", "new3"];
+const HOSTS: [&str; 6] = ["game1", "game2", "game3", "game4", "new1", "new3"];
 /// Prefixes of documented commands that these tests do not run, with the reason.
 const NOT_RUN: [(&str, &str); 1] = [("make ", "it builds the project and runs the tests")];
 /// Prefixes that are stripped from commands.
-const BEFORE: [&str; 5] = [
+const COMMAND_PREFIXES: [&str; 5] = [
     "until ",
     "sudo -u serverv2 ",
     "sudo ",
@@ -46,16 +46,16 @@ const PRETEND: &str = "SERVERV2_PRETEND_LEVEL";
 /// A fenced block.
 struct Block {
     /// Page and line number.
-    place: String,
+    location: String,
     language: String,
-    machines: Vec<String>,
+    hosts: Vec<String>,
     text: String,
 }
 
 /// A command and its documented output.
 struct Step {
     command: String,
-    shown: String,
+    expected: String,
 }
 
 fn read(page: &str) -> String {
@@ -64,11 +64,11 @@ fn read(page: &str) -> String {
 }
 
 /// Returns all pages in a directory, recursively.
-fn pages(folder: &str) -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
+fn pages(dir: &str) -> Vec<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(dir);
     let items = fs::read_dir(path).expect("list the directory").flatten();
     let pages = items.flat_map(|item| {
-        let name = format!("{folder}/{}", item.file_name().to_string_lossy());
+        let name = format!("{dir}/{}", item.file_name().to_string_lossy());
         if item.path().is_dir() { pages(&name) } else { vec![name] }
     });
     pages.filter(|page| page.ends_with(".md")).collect()
@@ -81,12 +81,12 @@ fn blocks(page: &str) -> Vec<Block> {
         // Blocks inside lists are indented.
         let line = line.trim_start();
         match (line.strip_prefix("```"), open.take()) {
-            (Some(about), None) => {
-                let mut words = about.split_whitespace().map(str::to_owned);
+            (Some(info), None) => {
+                let mut words = info.split_whitespace().map(str::to_owned);
                 open = Some(Block {
-                    place: format!("{page}:{at}"),
+                    location: format!("{page}:{at}"),
                     language: words.next().unwrap_or_default(),
-                    machines: words.collect(),
+                    hosts: words.collect(),
                     text: String::new(),
                 });
             }
@@ -115,9 +115,9 @@ impl Block {
             };
             match (command, steps.last_mut()) {
                 (Some(command), _) => {
-                    steps.push(Step { command: command.to_owned(), shown: String::new() });
+                    steps.push(Step { command: command.to_owned(), expected: String::new() });
                 }
-                (None, Some(step)) => step.shown += &format!("{line}\n"),
+                (None, Some(step)) => step.expected += &format!("{line}\n"),
                 (None, None) => {}
             }
         }
@@ -128,7 +128,7 @@ impl Block {
 /// Splits a command into words, without prefixes, variable assignments, pipes or redirections.
 fn words(command: &str) -> Vec<String> {
     let mut command = command.replace("cargo run --release -- ", "serverv2 ");
-    for before in BEFORE {
+    for before in COMMAND_PREFIXES {
         command = command.strip_prefix(before).unwrap_or(&command).to_owned();
     }
     let own = command.split([';', '|', '>', '#']).next().unwrap_or_default();
@@ -138,29 +138,29 @@ fn words(command: &str) -> Vec<String> {
 }
 
 /// Normalises output for comparison, ignoring numbers, whitespace and which node is the leader.
-fn plain(text: &str) -> String {
+fn normalised(text: &str) -> String {
     let text: String = text.chars().map(|it| if it.is_ascii_digit() { '0' } else { it }).collect();
     let words = text.replace("leader", "voter");
     let words: Vec<&str> = words.split_whitespace().collect();
-    let mut plain = words.join(" ");
-    while plain.contains("00") {
-        plain = plain.replace("00", "0");
+    let mut normalised = words.join(" ");
+    while normalised.contains("00") {
+        normalised = normalised.replace("00", "0");
     }
-    plain
+    normalised
 }
 
 /// Returns whether the actual output contains all documented parts in order.
-fn fits(shown: &str, said: &str) -> bool {
-    let (shown, said) = (plain(shown), plain(said));
-    let mut rest = &*said;
-    shown.split('…').map(str::trim).all(|part| {
+fn output_matches(expected: &str, actual: &str) -> bool {
+    let (expected, actual) = (normalised(expected), normalised(actual));
+    let mut rest = &*actual;
+    expected.split('…').map(str::trim).all(|part| {
         let found = rest.split_once(part);
         rest = found.map_or(rest, |(_, rest)| rest);
         found.is_some()
     })
 }
 
-struct Machine {
+struct Host {
     server: Server,
     /// The peer port.
     port: Port,
@@ -168,16 +168,16 @@ struct Machine {
 
 /// The hosts that the manual refers to.
 struct World {
-    machines: BTreeMap<&'static str, Machine>,
+    hosts: BTreeMap<&'static str, Host>,
     /// Temporary directory for the data directories and backups.
-    place: TempDir,
+    temp_dir: TempDir,
 }
 
 impl World {
     fn new() -> Self {
-        let place = tempfile::tempdir().expect("create a temporary directory");
-        let machines = MACHINES.map(|name| {
-            let port = Port::take();
+        let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+        let hosts = HOSTS.map(|name| {
+            let port = Port::reserve();
             let options = Options::default()
                 .production()
                 .env("BIND_HOST", "127.0.0.1")
@@ -188,17 +188,17 @@ impl World {
                 // Prevent nodes from being marked dead because the test host is busy. Nodes that stop announce it
                 // themselves.
                 .env("NODE_GONE_AFTER_MS", "600000");
-            let folder = tempfile::tempdir_in(place.path()).expect("create a temporary directory");
-            (name, Machine { server: options.on(folder), port })
+            let dir = tempfile::tempdir_in(temp_dir.path()).expect("create a temporary directory");
+            (name, Host { server: options.with_dir(dir), port })
         });
-        Self { machines: machines.into(), place }
+        Self { hosts: hosts.into(), temp_dir }
     }
 
     /// Forms a three-node cluster as documented, optionally emulating an older feature level.
     async fn formed(level: &str) -> Self {
         let mut world = Self::new();
-        for machine in world.machines.values_mut() {
-            machine.server.change(PRETEND, level);
+        for host in world.hosts.values_mut() {
+            host.server.set_env(PRETEND, level);
         }
         let blocks = blocks(CLUSTER);
         let forming = blocks.iter().take_while(|block| block.language != "console");
@@ -212,106 +212,114 @@ impl World {
     }
 
     fn server(&mut self, name: &str) -> &mut Server {
-        &mut self.machines.get_mut(name).expect("the host is one of the manual's").server
+        &mut self.hosts.get_mut(name).expect("the host is one of the manual's").server
     }
 
     /// Returns the substitutions for a host, as (text in the manual, value in the test).
-    fn here(&self, name: &str) -> Vec<(String, String)> {
+    fn substitutions(&self, name: &str) -> Vec<(String, String)> {
         let path =
             |path: &Path| path.to_str().expect("the temporary path is valid UTF-8").to_owned();
         let mut here = vec![
-            ("/var/lib/serverv2".to_owned(), path(self.machines[name].server.folder())),
-            ("/var/backups/serverv2".to_owned(), path(&self.place.path().join("backups"))),
+            ("/var/lib/serverv2".to_owned(), path(self.hosts[name].server.dir())),
+            ("/var/backups/serverv2".to_owned(), path(&self.temp_dir.path().join("backups"))),
             ("activate-pack spring".to_owned(), "activate-pack starter".to_owned()),
         ];
-        here.extend(self.machines.iter().map(|(name, machine)| {
-            (format!("{name}:18102"), format!("127.0.0.1:{}", machine.port.number))
+        here.extend(self.hosts.iter().map(|(name, host)| {
+            (format!("{name}:18102"), format!("127.0.0.1:{}", host.port.number))
         }));
         here
     }
 
     async fn run_all(&mut self, blocks: &[Block]) {
-        assert!(blocks.iter().any(|block| !block.machines.is_empty()), "the page has no runnable block");
+        assert!(
+            blocks.iter().any(|block| !block.hosts.is_empty()),
+            "the page has no runnable block"
+        );
         for block in blocks {
             self.run(block).await;
         }
     }
 
     async fn run(&mut self, block: &Block) {
-        for name in &block.machines {
+        for name in &block.hosts {
             if block.language == "ini" {
-                self.set(name, block);
+                self.apply_settings(name, block);
             }
             for step in block.steps() {
-                eprintln!("{} on {name}: {}", block.place, step.command);
-                self.take(name, &step).await;
+                eprintln!("{} on {name}: {}", block.location, step.command);
+                self.run_step(name, &step).await;
             }
         }
     }
 
     /// Applies an `ini` block to a host. A block for several hosts shows the settings of the first.
-    fn set(&mut self, name: &str, block: &Block) {
-        let here = self.here(name);
+    fn apply_settings(&mut self, name: &str, block: &Block) {
+        let here = self.substitutions(name);
         let lines = block.text.lines().filter(|line| !line.starts_with('#'));
         for (key, value) in lines.filter_map(|line| line.split_once('=')) {
             let value = match key {
-                "NODE_ID" if block.machines.len() > 1 => {
-                    name.trim_start_matches(char::is_alphabetic)
-                }
+                "NODE_ID" if block.hosts.len() > 1 => name.trim_start_matches(char::is_alphabetic),
                 "CLUSTER_INSTANCE_HOST" => name,
                 _ => value,
             };
             if value != "…" {
                 let value =
                     here.iter().fold(value.to_owned(), |it, (from, to)| it.replace(from, to));
-                self.server(name).change(key, &value);
+                self.server(name).set_env(key, &value);
             }
         }
     }
 
-    async fn take(&mut self, name: &str, step: &Step) {
-        let here = self.here(name);
-        let command =
-            here.iter().fold(step.command.clone(), |text, (there, here)| text.replace(there, here));
+    async fn run_step(&mut self, name: &str, step: &Step) {
+        let here = self.substitutions(name);
+        let command = here
+            .iter()
+            .fold(step.command.clone(), |text, (documented, here)| text.replace(documented, here));
         let words = words(&command);
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        let said = match &words[..] {
+        let actual = match &words[..] {
             ["serverv2", "dev", flags @ ..] => {
                 let options =
                     flags.iter().fold(Options::default(), |options, flag| options.arg(flag));
                 *self.server(name) = options.start().await;
                 return;
             }
-            ["serverv2", args @ ..] => self.operate(name, args, &here, &step.shown).await,
-            ["curl", args @ ..] => self.ask(name, args).await,
+            ["serverv2", args @ ..] => self.operate(name, args, &here, &step.expected).await,
+            ["curl", args @ ..] => self.run_curl(name, args).await,
             ["systemctl", "start", "serverv2"] => {
                 self.server(name).start_again();
-                return listens(&format!("it=127.0.0.1:{}", self.machines[name].port.number)).await;
+                return wait_until_listening(&format!(
+                    "it=127.0.0.1:{}",
+                    self.hosts[name].port.number
+                ))
+                .await;
             }
             ["systemctl", "stop", "serverv2"] => {
                 assert!(self.server(name).terminate().await.success());
                 return;
             }
-            ["install", "-d", .., folder] => return fs::create_dir_all(folder).expect("create the directory"),
+            ["install", "-d", .., dir] => {
+                return fs::create_dir_all(dir).expect("create the directory");
+            }
             // Installing the new binary ends the emulation.
             ["install", .., "/usr/local/bin/serverv2"] => {
-                return self.server(name).change(PRETEND, "");
+                return self.server(name).set_env(PRETEND, "");
             }
             ["rsync", .., to] => {
                 let (to, _) = to.split_once(':').expect("the destination is on another host");
-                let mut machine = self.machines.remove(to).expect("the host is one of the manual's");
-                machine.server.swap_folders(self.server(name));
-                let to = MACHINES.into_iter().find(|name| *name == to).expect("the host is known");
-                self.machines.insert(to, machine);
+                let mut host = self.hosts.remove(to).expect("the host is one of the manual's");
+                host.server.swap_dirs(self.server(name));
+                let to = HOSTS.into_iter().find(|name| *name == to).expect("the host is known");
+                self.hosts.insert(to, host);
                 return;
             }
             _ => panic!("unsupported command `{}`", step.command),
         };
         assert!(
-            fits(&step.shown, &said),
-            "`{}` printed\n{said}\ninstead of\n{}",
+            output_matches(&step.expected, &actual),
+            "`{}` printed\n{actual}\ninstead of\n{}",
             step.command,
-            step.shown
+            step.expected
         );
     }
 
@@ -321,59 +329,60 @@ impl World {
         name: &str,
         args: &[&str],
         here: &[(String, String)],
-        shown: &str,
+        expected: &str,
     ) -> String {
         // Without this flag, `recover` is a dry run and exits with code 2.
-        let has_looked = args.contains(&"recover") && !args.contains(&"--lose-the-others");
-        let code = if has_looked { 2 } else { 0 };
+        let is_dry_run = args.contains(&"recover") && !args.contains(&"--lose-the-others");
+        let code = if is_dry_run { 2 } else { 0 };
         let run = || async {
-            let output = run_to_end(args, &[]).await;
+            let output = run_to_exit(args, &[]).await;
             let [out, err] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
-            let said =
-                here.iter().fold(out + err, |it, (there, here)| it.replace(here, there).into());
-            (output.status.code(), said.into_owned())
+            let actual = here
+                .iter()
+                .fold(out + err, |it, (documented, here)| it.replace(here, documented).into());
+            (output.status.code(), actual.into_owned())
         };
         let may_change = args.contains(&"status");
-        let wanted = |(status, said): &(Option<i32>, String)| {
-            *status == Some(code) && (!may_change || fits(shown, said))
+        let wanted = |(status, actual): &(Option<i32>, String)| {
+            *status == Some(code) && (!may_change || output_matches(expected, actual))
         };
-        let (_, said) = eventually(&args.join(" "), run, wanted).await;
+        let (_, actual) = eventually(&args.join(" "), run, wanted).await;
         if args[0] == "drain" {
-            assert!(self.server(name).died().await.success());
+            assert!(self.server(name).wait_for_exit().await.success());
         }
-        said
+        actual
     }
 
-    async fn ask(&mut self, name: &str, args: &[&str]) -> String {
+    async fn run_curl(&mut self, name: &str, args: &[&str]) -> String {
         let (method, url) = match args {
             [url] => (Method::GET, url),
             ["-X", "POST", url] => (Method::POST, url),
             _ => panic!("unsupported arguments for curl: {args:?}"),
         };
         let path: Vec<&str> = url.splitn(4, '/').collect();
-        let answer = Http::new(self.server(name), method, &format!("/{}", path[3])).send().await;
-        assert!(answer.status.is_success(), "{url}: {answer:?}");
-        String::from_utf8_lossy(&answer.body).into_owned()
+        let response = Http::new(self.server(name), method, &format!("/{}", path[3])).send().await;
+        assert!(response.status.is_success(), "{url}: {response:?}");
+        String::from_utf8_lossy(&response.body).into_owned()
     }
 }
 
 #[tokio::test]
-async fn the_first_steps_of_the_readme_are_right() {
+async fn readme_quick_start_works() {
     World::new().run_all(&blocks(README)).await;
 }
 
 #[tokio::test]
-async fn the_page_on_deployment_shows_what_is_said() {
+async fn deployment_page_matches_actual_output() {
     World::formed("").await.run_all(&blocks(DEPLOY)).await;
 }
 
 #[tokio::test]
-async fn a_cluster_is_formed_and_changed_as_its_page_says() {
+async fn cluster_page_commands_work() {
     World::new().run_all(&blocks(CLUSTER)).await;
 }
 
 #[tokio::test]
-async fn a_cluster_is_backed_up_restored_and_recovered_as_its_page_says() {
+async fn backup_page_commands_work() {
     let mut world = World::formed("").await;
     let mut all = blocks(BACKUP);
     let stop = all.iter().position(|block| block.text.contains("systemctl stop"));
@@ -388,41 +397,43 @@ async fn a_cluster_is_backed_up_restored_and_recovered_as_its_page_says() {
 }
 
 #[tokio::test]
-async fn a_cluster_is_upgraded_as_its_page_says() {
+async fn upgrade_page_commands_work() {
     World::formed("1").await.run_all(&blocks(UPGRADE)).await;
 }
 
 #[tokio::test]
-async fn every_command_of_the_manual_is_one_that_the_program_takes() {
+async fn every_documented_command_parses() {
     let (mut commands, mut wrong) = (BTreeSet::new(), Vec::new());
     for page in pages("docs").into_iter().chain([README.to_owned()]) {
         for block in blocks(&page) {
-            let is_run = !block.machines.is_empty();
+            let is_run = !block.hosts.is_empty();
             for Step { command, .. } in block.steps() {
-                let has_reason = NOT_RUN.iter().any(|(begin, _)| command.starts_with(begin));
+                let has_reason = NOT_RUN.iter().any(|(prefix, _)| command.starts_with(prefix));
                 let must_run = [README, CLUSTER, BACKUP, UPGRADE].contains(&&*page);
                 if !is_run && !has_reason && must_run {
-                    wrong.push(format!("{}: {command}: no test runs it", block.place));
+                    wrong.push(format!("{}: {command}: no test runs it", block.location));
                 }
-                commands.insert((words(&command), block.place.clone()));
+                commands.insert((words(&command), block.location.clone()));
             }
         }
         // Also check inline commands, except abbreviated ones.
         let text = read(&page);
         let inline = text.split('`').filter(|it| it.starts_with("serverv2 ") && !it.contains('…'));
         let filled = inline.map(|text| {
-            PLACEHOLDERS.iter().fold(text.to_owned(), |it, (what, with)| it.replace(what, with))
+            PLACEHOLDERS
+                .iter()
+                .fold(text.to_owned(), |it, (placeholder, with)| it.replace(placeholder, with))
         });
         commands.extend(filled.map(|command| (words(&command), page.clone())));
     }
-    for (words, place) in commands {
+    for (words, location) in commands {
         let [program, args @ ..] = &words[..] else { continue };
         if program == "serverv2" {
             let args: Vec<&str> = args.iter().map(String::as_str).chain(["--help"]).collect();
-            let output = run_to_end(&args, &[]).await;
+            let output = run_to_exit(&args, &[]).await;
             if !output.status.success() {
-                let why = String::from_utf8_lossy(&output.stderr);
-                wrong.push(format!("{place}: {}: {why}", words.join(" ")));
+                let stderr = String::from_utf8_lossy(&output.stderr);
+                wrong.push(format!("{location}: {}: {stderr}", words.join(" ")));
             }
         }
     }

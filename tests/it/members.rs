@@ -2,19 +2,19 @@
 
 mod change;
 mod moved;
-mod refused;
+mod rejected;
 mod removed;
 
 use serde_json::Value;
 use tokio::net::TcpStream;
 
-use crate::control::{operate, said};
-use crate::harness::cluster::Trio;
+use crate::control::{run_cli, success_output};
+use crate::harness::cluster::TestCluster;
 use crate::harness::{Server, eventually};
 
 /// Returns a node's `cluster status` as JSON.
 pub(crate) async fn status(server: &Server) -> Value {
-    let text = said(&operate(server, &["cluster", "status", "--json"]).await);
+    let text = success_output(&run_cli(server, &["cluster", "status", "--json"]).await);
     serde_json::from_str(&text).expect("the status is JSON")
 }
 
@@ -28,42 +28,46 @@ async fn voters(server: &Server) -> Vec<u64> {
 
 /// Runs a `cluster` subcommand that must succeed, and returns its output.
 pub(crate) async fn cluster(server: &Server, command: &[&str]) -> String {
-    said(&operate(server, &[&["cluster"], command].concat()).await)
+    success_output(&run_cli(server, &[&["cluster"], command].concat()).await)
 }
 
 /// Waits until a node listens for peers, given a peer entry such as `4=127.0.0.1:20000`.
-pub(crate) async fn listens(place: &str) {
-    let (_, address) = place.split_once('=').expect("a peer entry is ID=ADDRESS");
-    let reach = || TcpStream::connect(address);
-    eventually("connection to the peer port", reach, Result::is_ok).await.expect("reached");
+pub(crate) async fn wait_until_listening(peer: &str) {
+    let (_, address) = peer.split_once('=').expect("a peer entry is ID=ADDRESS");
+    let connect = || TcpStream::connect(address);
+    eventually("connection to the peer port", connect, Result::is_ok).await.expect("reached");
 }
 
 /// Starts a node with this id and adds it as a learner.
-async fn join(trio: &mut Trio, id: usize, by: usize) -> Server {
-    let newcomer = trio.newcomer(id);
+async fn join(trio: &mut TestCluster, id: usize, via: usize) -> Server {
+    let newcomer = trio.joining_node(id);
     let mut node = newcomer.options.launch();
-    listens(&newcomer.place).await;
-    let added = cluster(&trio.nodes[by], &["add", &newcomer.place]).await;
+    wait_until_listening(&newcomer.member_spec).await;
+    let added = cluster(&trio.nodes[via], &["add", &newcomer.member_spec]).await;
     assert!(added.contains(&format!("node {id} is a learner")), "{added}");
     node.until_ready().await;
     node
 }
 
 #[tokio::test]
-async fn the_kernel_looks_whether_the_other_end_of_a_peers_connection_is_still_there() {
-    let trio = Trio::start().await;
+async fn peer_connections_use_tcp_keepalive() {
+    let trio = TestCluster::start().await;
     // Columns: number, local address, remote address, state, queued bytes, timer. State 01 is established. Timer 02 is
     // keep-alive, and timer 01 is retransmission.
     let timers = || async {
         let table = std::fs::read_to_string("/proc/net/tcp").expect("read /proc/net/tcp");
         let rows = table.lines().map(|row| row.split_whitespace().collect::<Vec<_>>());
         let ours = (0..3).map(|at| format!(":{:04X}", trio.peer_port(at))).collect::<Vec<_>>();
-        let of_peers = |row: &Vec<&str>| {
+        let is_peer_connection = |row: &Vec<&str>| {
             let ends = [row[1], row[2]];
             row[3] == "01" && ours.iter().any(|port| ends.iter().any(|end| end.ends_with(port)))
         };
-        rows.skip(1).filter(of_peers).map(|row| row[5][..2].to_owned()).collect::<Vec<_>>()
+        rows.skip(1)
+            .filter(is_peer_connection)
+            .map(|row| row[5][..2].to_owned())
+            .collect::<Vec<_>>()
     };
-    let watched = |timers: &Vec<String>| timers.len() >= 6 && timers.iter().all(|it| it != "00");
-    eventually("timer on each peer connection", timers, watched).await;
+    let all_have_timers =
+        |timers: &Vec<String>| timers.len() >= 6 && timers.iter().all(|it| it != "00");
+    eventually("timer on each peer connection", timers, all_have_timers).await;
 }

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use hyper::StatusCode;
 use tokio::task::JoinSet;
 
-use self::exposition::Page;
-use crate::control::{operate, said};
-use crate::harness::cluster::Trio;
+use self::exposition::MetricsPage;
+use crate::control::{run_cli, success_output};
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Dial, Duel, Http, Server, connected_guest, eventually, guest};
+use crate::harness::{ClientBuilder, Duel, Http, Server, connected_guest, eventually, guest};
 
 /// Metric names of the Node server that existing dashboards query.
 const CONTRACT: [(&str, &str); 12] = [
@@ -31,21 +31,26 @@ const CONTRACT: [(&str, &str); 12] = [
 ];
 
 /// Scrapes the metrics page, which may be cached for 200 ms.
-pub(crate) async fn scrape(server: &Server) -> Page {
-    let answer = Http::get(server, "/metrics").send().await;
-    assert_eq!(answer.status, StatusCode::OK);
-    assert_eq!(answer.header("content-type"), "text/plain; charset=utf-8");
-    Page::parse(std::str::from_utf8(&answer.body).expect("the page is UTF-8"))
+pub(crate) async fn scrape(server: &Server) -> MetricsPage {
+    let response = Http::get(server, "/metrics").send().await;
+    assert_eq!(response.status, StatusCode::OK);
+    assert_eq!(response.header("content-type"), "text/plain; charset=utf-8");
+    MetricsPage::parse(std::str::from_utf8(&response.body).expect("the page is UTF-8"))
 }
 
 /// Scrapes until a series reaches at least this value.
-async fn reaches(server: &Server, series: &str, labels: &[(&str, &str)], least: f64) -> Page {
-    let what = format!("{series}{labels:?} of {least}");
-    eventually(&what, || scrape(server), |page| page.sum(series, labels) >= least).await
+async fn scrape_until(
+    server: &Server,
+    series: &str,
+    labels: &[(&str, &str)],
+    min: f64,
+) -> MetricsPage {
+    let what = format!("{series}{labels:?} of {min}");
+    eventually(&what, || scrape(server), |page| page.sum(series, labels) >= min).await
 }
 
 /// Returns the values of each label.
-fn label_values(page: &Page) -> BTreeMap<&str, BTreeSet<&str>> {
+fn label_values(page: &MetricsPage) -> BTreeMap<&str, BTreeSet<&str>> {
     let mut values = BTreeMap::<_, BTreeSet<_>>::new();
     for (label, value) in page.samples.iter().flat_map(|sample| &sample.labels) {
         values.entry(label.as_str()).or_default().insert(value.as_str());
@@ -54,10 +59,10 @@ fn label_values(page: &Page) -> BTreeMap<&str, BTreeSet<&str>> {
 }
 
 #[tokio::test]
-async fn the_names_of_the_contract_are_there_with_their_types_labels_and_buckets() {
+async fn contract_metrics_exist_with_types_labels_and_buckets() {
     let server = Server::start().await;
     guest(&server).await;
-    let page = reaches(&server, "http_requests_total", &[], 1.0).await;
+    let page = scrape_until(&server, "http_requests_total", &[], 1.0).await;
     for (name, kind) in CONTRACT {
         assert_eq!(page.kind(name), Some(kind), "{name}");
     }
@@ -67,9 +72,13 @@ async fn the_names_of_the_contract_are_there_with_their_types_labels_and_buckets
     let create =
         [("method", "POST"), ("route", "/api/v1/auth/create-guest"), ("status_code", "200")];
     assert_eq!(page.sum("http_requests_total", &create), 1.0);
-    assert_eq!(page.sum("serverv2_http_requests_total", &create), 1.0, "the alias must have the same value");
+    assert_eq!(
+        page.sum("serverv2_http_requests_total", &create),
+        1.0,
+        "the alias must have the same value"
+    );
     let bounds: Vec<_> = page
-        .of("http_request_duration_seconds_bucket", &create)
+        .matching("http_request_duration_seconds_bucket", &create)
         .filter_map(|sample| sample.label("le"))
         .collect();
     assert_eq!(bounds, ["0.001", "0.005", "0.01", "0.05", "0.1", "0.5", "1", "5", "10", "+Inf"]);
@@ -79,27 +88,27 @@ async fn the_names_of_the_contract_are_there_with_their_types_labels_and_buckets
 }
 
 #[tokio::test]
-async fn the_numbers_move_when_guests_are_made_and_players_pair_and_fight() {
+async fn metrics_follow_guest_creation_pairing_and_battles() {
     let server = Server::start().await;
     let before = scrape(&server).await;
     let duel = Duel::started(&server).await;
-    let page = reaches(&server, "battle_rooms_active", &[], 1.0).await;
-    let is = |series: &str, labels: &[(&str, &str)]| page.sum(series, labels);
-    assert_eq!((is("serverv2_ready", &[]), is("serverv2_raft_is_leader", &[])), (1.0, 1.0));
-    assert_eq!(is("serverv2_state", &[("state", "ready")]), 1.0);
-    assert_eq!(is("socket_connections_active", &[]), 2.0);
-    assert_eq!((is("serverv2_sockets", &[]), is("serverv2_sessions", &[])), (2.0, 2.0));
-    assert_eq!(is("serverv2_cluster_players", &[("state", "connected")]), 2.0);
-    assert_eq!(is("serverv2_cluster_rooms", &[("state", "active")]), 1.0);
+    let page = scrape_until(&server, "battle_rooms_active", &[], 1.0).await;
+    let value = |series: &str, labels: &[(&str, &str)]| page.sum(series, labels);
+    assert_eq!((value("serverv2_ready", &[]), value("serverv2_raft_is_leader", &[])), (1.0, 1.0));
+    assert_eq!(value("serverv2_state", &[("state", "ready")]), 1.0);
+    assert_eq!(value("socket_connections_active", &[]), 2.0);
+    assert_eq!((value("serverv2_sockets", &[]), value("serverv2_sessions", &[])), (2.0, 2.0));
+    assert_eq!(value("serverv2_cluster_players", &[("state", "connected")]), 2.0);
+    assert_eq!(value("serverv2_cluster_rooms", &[("state", "active")]), 1.0);
     assert_eq!(
-        (is("serverv2_battle_replicas", &[]), is("matchmaking_queue_size", &[])),
+        (value("serverv2_battle_replicas", &[]), value("matchmaking_queue_size", &[])),
         (1.0, 0.0)
     );
     for event in ["joinMatchmaking", "ready"] {
-        assert_eq!(is("serverv2_socket_events_total", &[("event", event)]), 2.0, "{event}");
+        assert_eq!(value("serverv2_socket_events_total", &[("event", event)]), 2.0, "{event}");
     }
-    assert!(is("serverv2_raft_elections_total", &[]) >= 1.0);
-    for (grows, labels) in [
+    assert!(value("serverv2_raft_elections_total", &[]) >= 1.0);
+    for (series, labels) in [
         ("serverv2_raft_index", &[("upto", "applied")][..]),
         ("serverv2_raft_entries_applied_total", &[]),
         ("serverv2_raft_commands_applied_total", &[]),
@@ -110,24 +119,27 @@ async fn the_numbers_move_when_guests_are_made_and_players_pair_and_fight() {
         ("serverv2_log_entry_size_bytes_sum", &[]),
         ("process_cpu_seconds_total", &[]),
     ] {
-        assert!(is(grows, labels) > before.sum(grows, labels), "{grows}{labels:?} must increase");
+        assert!(
+            value(series, labels) > before.sum(series, labels),
+            "{series}{labels:?} must increase"
+        );
     }
     assert!(
-        is("process_open_fds", &[]) > 2.0
-            && is("process_open_fds", &[]) < is("process_max_fds", &[])
+        value("process_open_fds", &[]) > 2.0
+            && value("process_open_fds", &[]) < value("process_max_fds", &[])
     );
-    let resident = is("process_resident_memory_bytes", &[]) / 1024.0;
+    let resident = value("process_resident_memory_bytes", &[]) / 1024.0;
     let kernel = server.resident_kib() as f64;
     assert!(resident > kernel / 2.0 && resident < kernel * 2.0, "{resident} KiB, not {kernel}");
 
     duel.play(3, -1, false).await;
     let ended = [("state", "ended")];
-    let page = reaches(&server, "serverv2_cluster_rooms", &ended, 1.0).await;
+    let page = scrape_until(&server, "serverv2_cluster_rooms", &ended, 1.0).await;
     assert_eq!(page.sum("battle_rooms_active", &[]), 0.0);
 }
 
 #[tokio::test]
-async fn a_socket_that_is_cut_is_counted_under_its_reason_once() {
+async fn disconnected_socket_is_counted_once_under_its_reason() {
     let options = Options::default().env("SOCKET_EVENTS_PER_SECOND", "1");
     let options = options.env("SOCKET_EVENTS_BURST", "2").env("SOCKET_OVERRUNS_MAX", "1");
     let server = options.start().await;
@@ -135,14 +147,19 @@ async fn a_socket_that_is_cut_is_counted_under_its_reason_once() {
     for _ in 0..20 {
         client.emit("getServerState", &[]).await;
     }
-    let page = reaches(&server, "serverv2_sockets_cut_total", &[("reason", "flood")], 1.0).await;
+    let page =
+        scrape_until(&server, "serverv2_sockets_cut_total", &[("reason", "flood")], 1.0).await;
     assert_eq!(page.sum("serverv2_sockets_cut_total", &[]), 1.0);
-    eventually("drop to zero sockets", || scrape(&server), |page| page.sum("serverv2_sockets", &[]) == 0.0)
-        .await;
+    eventually(
+        "drop to zero sockets",
+        || scrape(&server),
+        |page| page.sum("serverv2_sockets", &[]) == 0.0,
+    )
+    .await;
 }
 
 #[tokio::test]
-async fn events_above_the_rate_are_counted() {
+async fn rate_limited_events_are_counted() {
     let options = Options::default().env("SOCKET_EVENTS_PER_SECOND", "1");
     let options = options.env("SOCKET_EVENTS_BURST", "2").env("SOCKET_OVERRUNS_MAX", "1000");
     let server = options.start().await;
@@ -151,38 +168,42 @@ async fn events_above_the_rate_are_counted() {
         client.emit("getServerState", &[]).await;
     }
     let what = [("what", "socket_events")];
-    let page = reaches(&server, "serverv2_rate_limited_total", &what, 10.0).await;
+    let page = scrape_until(&server, "serverv2_rate_limited_total", &what, 10.0).await;
     let event = [("event", "getServerState")];
-    assert!(page.sum("serverv2_socket_events_total", &event) >= 10.0, "rejected events must be counted too");
+    assert!(
+        page.sum("serverv2_socket_events_total", &event) >= 10.0,
+        "rejected events must be counted too"
+    );
 }
 
 #[tokio::test]
-async fn who_is_not_let_in_and_who_asks_too_often_is_counted() {
+async fn rejected_handshakes_and_rate_limited_requests_are_counted() {
     let server = Options::default().env("RATE_LIMIT_AUTH", "1").start().await;
     let id = guest(&server).await;
-    let refused = Http::get(&server, &format!("/api/v1/auth/check-player/{id}")).send().await;
-    assert_eq!(refused.status, 429);
+    let rejected = Http::get(&server, &format!("/api/v1/auth/check-player/{id}")).send().await;
+    assert_eq!(rejected.status, 429);
     let what = [("what", "http_requests")];
-    reaches(&server, "serverv2_rate_limited_total", &what, 1.0).await;
-    let unknown = Dial::player(&server, "AAAAAAAAAAAAAAAAAAAAA").try_open().await;
+    scrape_until(&server, "serverv2_rate_limited_total", &what, 1.0).await;
+    let unknown = ClientBuilder::player(&server, "AAAAAAAAAAAAAAAAAAAAA").try_open().await;
     assert_eq!(unknown.err().as_deref(), Some("PLAYER_NOT_FOUND"));
     let reason = [("reason", "PLAYER_NOT_FOUND")];
-    let page = reaches(&server, "serverv2_handshakes_refused_total", &reason, 1.0).await;
+    let page = scrape_until(&server, "serverv2_handshakes_refused_total", &reason, 1.0).await;
     assert_eq!(page.sum("serverv2_handshakes_refused_total", &[]), 1.0);
 }
 
 #[tokio::test]
-async fn nobodys_id_is_on_the_page_and_clients_cannot_make_up_series() {
+async fn metrics_contain_no_ids_and_clients_cannot_create_series() {
     let server = Server::start().await;
     let duel = Duel::started(&server).await;
     Http::get(&server, &format!("/api/v1/auth/check-player/{}", duel.a.id)).send().await;
-    let before = reaches(&server, "battle_rooms_active", &[], 1.0).await;
+    let before = scrape_until(&server, "battle_rooms_active", &[], 1.0).await;
     for made_up in ["one", "two", "three"] {
         Http::get(&server, &format!("/{made_up}/{}", duel.b.id)).send().await;
-        let method = hyper::Method::from_bytes(made_up.as_bytes()).expect("any token is a valid HTTP method");
+        let method = hyper::Method::from_bytes(made_up.as_bytes())
+            .expect("any token is a valid HTTP method");
         Http::new(&server, method, "/health").send().await;
     }
-    let page = reaches(&server, "http_requests_total", &[("route", "none")], 3.0).await;
+    let page = scrape_until(&server, "http_requests_total", &[("route", "none")], 3.0).await;
     for id in [&duel.a.id, &duel.b.id, &duel.a.session, &duel.b.session, &duel.room] {
         assert!(!page.text.contains(id.as_str()), "{id} is on the page");
     }
@@ -195,7 +216,7 @@ async fn nobodys_id_is_on_the_page_and_clients_cannot_make_up_series() {
 }
 
 #[tokio::test]
-async fn many_scrapes_at_once_get_one_page_while_players_fight() {
+async fn concurrent_scrapes_share_cached_page_during_battle() {
     let server = Server::start().await;
     let duel = Duel::started(&server).await;
     let address = server.address();
@@ -213,19 +234,19 @@ async fn many_scrapes_at_once_get_one_page_while_players_fight() {
         }
         scrapes.join_all().await.into_iter().flatten().collect::<BTreeSet<_>>()
     };
-    let began = std::time::Instant::now();
+    let started = std::time::Instant::now();
     let (pages, (end, same)) = tokio::join!(scraping, duel.play(5, -1, false));
     // At most one page is rendered per 200 ms, however busy the host is.
-    let bound = began.elapsed().as_millis() / 200 + 1;
+    let bound = started.elapsed().as_millis() / 200 + 1;
     assert!((pages.len() as u128) <= bound, "{} pages, {bound} at most", pages.len());
     assert_eq!(end.data, same.data);
     for page in pages {
-        Page::parse(std::str::from_utf8(&page).expect("the page is UTF-8"));
+        MetricsPage::parse(std::str::from_utf8(&page).expect("the page is UTF-8"));
     }
 }
 
 #[tokio::test]
-async fn a_node_outside_of_cluster_mode_tells_the_same() {
+async fn metrics_are_served_outside_cluster_mode() {
     let server = Server::with("CLUSTER_ENABLED", "false").start().await;
     let page = scrape(&server).await;
     assert_eq!(page.kind("socket_connections_active"), Some("gauge"));
@@ -233,25 +254,25 @@ async fn a_node_outside_of_cluster_mode_tells_the_same() {
 }
 
 #[tokio::test]
-async fn one_of_three_nodes_leads_and_all_agree_on_the_cluster() {
-    let trio = Trio::start().await;
+async fn three_nodes_report_one_leader_and_same_cluster_metrics() {
+    let trio = TestCluster::start().await;
     Duel::started(&trio.nodes[0]).await;
     let mut leaders = 0.0;
-    let mut homes = 0.0;
+    let mut coordinators = 0.0;
     for (at, node) in trio.nodes.iter().enumerate() {
-        let page = reaches(node, "serverv2_cluster_rooms", &[("state", "active")], 1.0).await;
+        let page = scrape_until(node, "serverv2_cluster_rooms", &[("state", "active")], 1.0).await;
         assert_eq!(page.samples[0].label("instance_id"), Some(&*format!("node-{}", at + 1)));
         assert_eq!(page.sum("serverv2_raft_members", &[]), 3.0);
         assert_eq!(page.sum("serverv2_cluster_nodes", &[("state", "healthy")]), 3.0);
         assert_eq!(page.sum("serverv2_raft_has_leader", &[]), 1.0);
         leaders += page.sum("serverv2_raft_is_leader", &[]);
-        homes += page.sum("battle_rooms_active", &[]);
+        coordinators += page.sum("battle_rooms_active", &[]);
     }
-    assert_eq!((leaders, homes), (1.0, 1.0));
+    assert_eq!((leaders, coordinators), (1.0, 1.0));
 }
 
 #[tokio::test]
-async fn who_comes_back_to_a_battle_and_when_a_backup_was_made_is_counted() {
+async fn battle_reconnects_and_last_backup_time_are_reported() {
     let server = Server::with("DISCONNECT_GRACE_PERIOD_TTL", "1").start().await;
     let mut duel = Duel::started(&server).await;
     let returned = async |outcome: &'static str| {
@@ -259,15 +280,18 @@ async fn who_comes_back_to_a_battle_and_when_a_backup_was_made_is_counted() {
     };
     duel.a.reconnect(&server).await;
     let Duel { a, b, .. } = duel;
-    a.client.cut();
+    a.client.disconnect();
     b.client.event("roomClosed").await;
-    eventually("reconnect counted as too late", || returned("too_late"), |count| *count > 0.5).await;
+    eventually("reconnect counted as too late", || returned("too_late"), |count| *count > 0.5)
+        .await;
 
     let backup =
         || async { scrape(&server).await.sum("serverv2_last_backup_timestamp_seconds", &[]) };
     assert!(backup().await < 1.0, "no backup has been made yet");
-    let folder = tempfile::tempdir().expect("create a temporary directory");
-    let to = folder.path().join("backup");
-    said(&operate(&server, &["backup", "--to", to.to_str().expect("the path is valid UTF-8")]).await);
+    let dir = tempfile::tempdir().expect("create a temporary directory");
+    let to = dir.path().join("backup");
+    success_output(
+        &run_cli(&server, &["backup", "--to", to.to_str().expect("the path is valid UTF-8")]).await,
+    );
     eventually("backup timestamp", backup, |at| *at > 1.7e9).await;
 }

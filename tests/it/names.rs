@@ -4,28 +4,28 @@
 use hyper::StatusCode;
 use serde_json::json;
 
-use crate::harness::names::{Gone, SHARED, known_to};
+use crate::harness::names::{SHARED_NAME, UnresponsiveHost, with_resolver};
 use crate::harness::postgres::Database;
 use crate::harness::process::Options;
 use crate::harness::redis::Redis;
-use crate::harness::relay::Relay;
+use crate::harness::relay::SmtpRelay;
 use crate::harness::{Http, eventually, guest};
 
 #[tokio::test]
-async fn a_database_is_found_behind_an_address_that_has_gone() {
+async fn database_client_skips_dead_address() {
     let database = Database::fresh().await;
-    let _gone = Gone::beside(database.port);
-    let url = database.url.replace("127.0.0.1", SHARED);
-    let server = known_to(Options::default()).env("DATABASE_URL", &url).start().await;
+    let _gone = UnresponsiveHost::at_port(database.port);
+    let url = database.url.replace("127.0.0.1", SHARED_NAME);
+    let server = with_resolver(Options::default()).env("DATABASE_URL", &url).start().await;
     let id = guest(&server).await;
     assert_eq!(database.sql("select id from players"), id);
 }
 
 #[tokio::test]
-async fn a_relay_is_found_behind_an_address_that_has_gone() {
-    let relay = Relay::start().await;
-    let _gone = Gone::beside(relay.port());
-    let options = known_to(relay.used_by(Options::default())).env("SMTP_HOST", SHARED);
+async fn smtp_client_skips_dead_address() {
+    let relay = SmtpRelay::start().await;
+    let _gone = UnresponsiveHost::at_port(relay.port());
+    let options = with_resolver(relay.configure(Options::default())).env("SMTP_HOST", SHARED_NAME);
     let server = options.start().await;
     let body =
         json!({"email": "ann@game.example", "playerId": guest(&server).await, "purpose": "bind"});
@@ -35,11 +35,11 @@ async fn a_relay_is_found_behind_an_address_that_has_gone() {
 }
 
 #[tokio::test]
-async fn a_redis_is_found_behind_an_address_that_has_gone() {
+async fn redis_client_skips_dead_address() {
     let redis = Redis::start().await;
-    let _gone = Gone::beside(redis.port());
-    let url = format!("redis://{SHARED}:{}", redis.port());
-    let server = known_to(Options::default()).env("REDIS_URL", &url).start().await;
-    let told = || async { Http::get(&server, "/health").send().await.json()["cluster"].clone() };
-    eventually("healthy Redis connection", told, |told| told["status"] == "healthy").await;
+    let _gone = UnresponsiveHost::at_port(redis.port());
+    let url = format!("redis://{SHARED_NAME}:{}", redis.port());
+    let server = with_resolver(Options::default()).env("REDIS_URL", &url).start().await;
+    let health = || async { Http::get(&server, "/health").send().await.json()["cluster"].clone() };
+    eventually("healthy Redis connection", health, |health| health["status"] == "healthy").await;
 }

@@ -13,21 +13,21 @@ use crate::harness::process::{BINARY, address_of, signal};
 use crate::harness::{Http, Server, eventually};
 
 /// A server process whose output streams the test controls.
-struct Talker {
+struct VerboseServer {
     process: Child,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
     /// Socket addresses of the server, or of the nodes that it started.
     at: Vec<SocketAddr>,
 }
 
-impl Talker {
+impl VerboseServer {
     /// Starts `serverv2 dev` with trace logging.
-    fn start(args: &[&str], errors: Stdio) -> Self {
-        let folder = tempfile::tempdir().expect("create a temporary directory");
+    fn start(args: &[&str], stderr: Stdio) -> Self {
+        let dir = tempfile::tempdir().expect("create a temporary directory");
         let mut command = Command::new(BINARY);
-        command.args(["dev", "--port", "0", "--data-dir"]).arg(folder.path()).args(args);
-        command.env_clear().env("LOG_LEVEL", "trace,openraft=trace").current_dir(folder.path());
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(errors);
+        command.args(["dev", "--port", "0", "--data-dir"]).arg(dir.path()).args(args);
+        command.env_clear().env("LOG_LEVEL", "trace,openraft=trace").current_dir(dir.path());
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(stderr);
         let mut process = command.spawn().expect("start the server binary");
         let mut out = BufReader::new(process.stdout.take().expect("stdout is piped")).lines();
         let ready = out.find_map(|line| {
@@ -38,22 +38,27 @@ impl Talker {
         let nodes = ready["nodes"].as_array().cloned().unwrap_or_else(|| vec![ready.clone()]);
         let at = nodes.iter().map(|node| address_of(&node["http"])).collect();
         // Standard output is no longer read from here on.
-        Self { process, _folder: folder, at }
+        Self { process, _dir: dir, at }
     }
 
-    fn errors(&mut self) -> ChildStderr {
+    fn stderr(&mut self) -> ChildStderr {
         self.process.stderr.take().expect("stderr is piped")
     }
 
     /// Creates guests on each node until it reports dropped log lines, then checks that it still serves.
-    async fn serves_and_counts(&self) {
+    async fn assert_serves_and_counts_drops(&self) {
         for at in &self.at {
-            eventually("count of dropped log lines", || self.guest_and_lost(*at), |lost| *lost > 0).await;
-            self.guest_and_lost(*at).await;
+            eventually(
+                "count of dropped log lines",
+                || self.create_guests_and_read_drops(*at),
+                |lost| *lost > 0,
+            )
+            .await;
+            self.create_guests_and_read_drops(*at).await;
         }
     }
 
-    async fn guest_and_lost(&self, at: SocketAddr) -> u64 {
+    async fn create_guests_and_read_drops(&self, at: SocketAddr) -> u64 {
         for _ in 0..20 {
             // Trace logging overloads the host, and an overloaded cluster may ask the client to retry.
             let make = || async {
@@ -68,7 +73,7 @@ impl Talker {
     }
 
     /// Sends SIGTERM and waits for a clean exit.
-    async fn ends(mut self) {
+    async fn stop(mut self) {
         signal("TERM", self.process.id());
         let ended = || {
             let status = self.process.try_wait().expect("the process is a child of this one");
@@ -79,7 +84,7 @@ impl Talker {
     }
 }
 
-impl Drop for Talker {
+impl Drop for VerboseServer {
     fn drop(&mut self) {
         // The process may have exited already.
         let _ = self.process.kill();
@@ -92,44 +97,49 @@ fn full() -> Stdio {
 }
 
 #[tokio::test]
-async fn a_node_whose_log_nobody_reads_any_more_goes_on() {
-    let mut server = Talker::start(&[], Stdio::piped());
-    drop(server.errors());
-    server.serves_and_counts().await;
-    server.ends().await;
+async fn node_keeps_serving_when_log_reader_closes() {
+    let mut server = VerboseServer::start(&[], Stdio::piped());
+    drop(server.stderr());
+    server.assert_serves_and_counts_drops().await;
+    server.stop().await;
 }
 
 #[tokio::test]
-async fn a_node_whose_log_has_a_full_disk_goes_on() {
-    let server = Talker::start(&[], full());
-    server.serves_and_counts().await;
-    server.ends().await;
+async fn node_keeps_serving_when_log_disk_is_full() {
+    let server = VerboseServer::start(&[], full());
+    server.assert_serves_and_counts_drops().await;
+    server.stop().await;
 }
 
 #[tokio::test]
-async fn a_node_whose_log_reader_hangs_goes_on_and_tells_what_was_lost() {
-    let mut server = Talker::start(&[], Stdio::piped());
-    let errors = server.errors();
-    server.serves_and_counts().await;
-    let telling = std::thread::spawn(move || {
-        let mut lines = BufReader::new(errors).lines().map_while(Result::ok);
+async fn node_keeps_serving_and_reports_drops_when_log_reader_stalls() {
+    let mut server = VerboseServer::start(&[], Stdio::piped());
+    let stderr = server.stderr();
+    server.assert_serves_and_counts_drops().await;
+    let reader = std::thread::spawn(move || {
+        let mut lines = BufReader::new(stderr).lines().map_while(Result::ok);
         lines.find(|line| line.contains("log lines were dropped"))
     });
-    let told = async || telling.is_finished();
-    eventually("log line about dropped lines", told, |told| *told).await;
-    assert!(telling.join().expect("the reader thread does not panic").is_some_and(|line| line.contains("lines=")));
-    server.ends().await;
+    let is_reported = async || reader.is_finished();
+    eventually("log line about dropped lines", is_reported, |is_reported| *is_reported).await;
+    assert!(
+        reader
+            .join()
+            .expect("the reader thread does not panic")
+            .is_some_and(|line| line.contains("lines="))
+    );
+    server.stop().await;
 }
 
 #[tokio::test]
-async fn nodes_that_write_through_another_process_notice_that_nobody_reads() {
-    let mut gone = Talker::start(&["--nodes", "3"], Stdio::piped());
-    drop(gone.errors());
-    gone.serves_and_counts().await;
-    gone.ends().await;
-    let full = Talker::start(&["--nodes", "3"], full());
-    full.serves_and_counts().await;
-    full.ends().await;
+async fn dev_cluster_nodes_count_drops_when_parent_output_fails() {
+    let mut gone = VerboseServer::start(&["--nodes", "3"], Stdio::piped());
+    drop(gone.stderr());
+    gone.assert_serves_and_counts_drops().await;
+    gone.stop().await;
+    let full = VerboseServer::start(&["--nodes", "3"], full());
+    full.assert_serves_and_counts_drops().await;
+    full.stop().await;
 }
 
 /// Runs a command with the given standard output.
@@ -141,21 +151,21 @@ async fn run(args: &[&str], out: Stdio) -> Output {
 }
 
 /// Returns the write end of a pipe that has no reader.
-fn unread() -> Stdio {
+fn closed_pipe() -> Stdio {
     std::io::pipe().expect("create a pipe").1.into()
 }
 
 #[tokio::test]
-async fn a_command_whose_reader_has_seen_enough_ends_quietly() {
+async fn command_ignores_broken_pipe_but_reports_full_disk() {
     let server = Server::start().await;
-    let folder = server.folder().to_str().expect("the temporary path is valid UTF-8");
-    let status = ["cluster", "status", "--data-dir", folder];
+    let dir = server.dir().to_str().expect("the temporary path is valid UTF-8");
+    let status = ["cluster", "status", "--data-dir", dir];
     for args in [&status[..], &["--help"], &["run", "--help"], &["--version"], &["demo"]] {
-        let ended = run(args, unread()).await;
+        let ended = run(args, closed_pipe()).await;
         assert!(ended.status.success() && ended.stderr.is_empty(), "{args:?}: {ended:?}");
     }
     let ended = run(&status, full()).await;
-    let said = String::from_utf8_lossy(&ended.stderr);
-    assert_eq!(ended.status.code(), Some(1), "{said}");
-    assert!(said.contains("write to standard output: No space left on device"), "{said}");
+    let message = String::from_utf8_lossy(&ended.stderr);
+    assert_eq!(ended.status.code(), Some(1), "{message}");
+    assert!(message.contains("write to standard output: No space left on device"), "{message}");
 }

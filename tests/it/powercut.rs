@@ -15,61 +15,66 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 
-use self::load::{Load, Sizes};
+use self::load::{EntryCounts, Workload};
 use self::queued::not_queued;
 use self::teams::LongPack;
-use self::votes::Votes;
-use crate::harness::cluster::Trio;
+use self::votes::VoteTracker;
+use crate::harness::cluster::TestCluster;
 use crate::harness::guests::missing;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Server};
+use crate::harness::{Duel, Server, TestPlayer};
 
 const CYCLES: usize = 3;
 
 #[tokio::test]
-async fn what_a_lone_node_acknowledged_survives_power_cuts() {
+async fn single_node_keeps_acknowledged_data_across_power_cuts() {
     let pack = LongPack::new();
-    let mut node = [on_mortal_disk(Options::default(), &pack).start().await];
-    let outcome = keep_cutting(&mut node, |_, _| vec![0], restart_alone).await;
+    let mut node = [on_volatile_disk(Options::default(), &pack).start().await];
+    let outcome = run_power_cuts(&mut node, |_, _| vec![0], restart_alone).await;
     outcome.assert_nothing_lost();
 }
 
 #[tokio::test]
-async fn what_a_cluster_acknowledged_survives_power_cuts_of_one_two_or_all_nodes() {
+async fn cluster_keeps_acknowledged_data_across_power_cuts() {
     let pack = LongPack::new();
-    let mut trio = Trio::start_with(|_, options| on_mortal_disk(options, &pack)).await;
-    let outcome = keep_cutting(&mut trio.nodes, some_of_three, restart_three).await;
+    let mut trio = TestCluster::start_with(|_, options| on_volatile_disk(options, &pack)).await;
+    let outcome = run_power_cuts(&mut trio.nodes, pick_victims, restart_three).await;
     outcome.assert_nothing_lost();
     assert!(outcome.new_votes > 0, "no node had voted just before a cut: {outcome:?}");
 }
 
 #[tokio::test]
-async fn disks_that_only_say_that_they_sync_are_noticed() {
+async fn data_loss_is_detected_when_disks_ignore_fsync() {
     let pack = LongPack::new();
-    let lying = |_, options| on_mortal_disk(options, &pack).env("POWERCUT_LIES", "1");
-    let mut trio = Trio::start_with(lying).await;
-    let mut votes = Votes::default();
-    let load = Load::on(&trio.nodes, 0).await;
-    votes.listen(&trio.nodes);
-    load.until_all_sizes(&trio.nodes).await;
+    let lying = |_, options| on_volatile_disk(options, &pack).env("POWERCUT_LIES", "1");
+    let mut trio = TestCluster::start_with(lying).await;
+    let mut votes = VoteTracker::default();
+    let load = Workload::start(&trio.nodes, 0).await;
+    votes.start_polling(&trio.nodes);
+    load.wait_for_all_sizes(&trio.nodes).await;
     tokio::time::sleep(Duration::from_millis(300)).await;
     cut_power(&mut trio.nodes, &[0, 1, 2], async {}).await;
-    let told = load.stop(&trio.nodes).await;
-    assert!(!told.guests.is_empty() && !told.queued.is_empty());
+    let acknowledged = load.stop(&trio.nodes).await;
+    assert!(!acknowledged.guests.is_empty() && !acknowledged.queued.is_empty());
     // The nodes have lost all state and form a new cluster.
     trio.restart_dead().await;
     votes.check(&trio.nodes, &[0, 1, 2]);
-    assert_eq!(votes.wrong.len(), 3, "every node lost its vote: {:?}", votes.wrong);
-    assert_eq!(missing(&trio.nodes, &told.guests).await.len(), told.guests.len(), "all guests are lost");
-    let lost = not_queued(&trio.nodes, &told.queued).await;
-    assert_eq!(lost.len(), told.queued.len(), "all tickets are lost");
+    assert_eq!(votes.violations.len(), 3, "every node lost its vote: {:?}", votes.violations);
+    assert_eq!(
+        missing(&trio.nodes, &acknowledged.guests).await.len(),
+        acknowledged.guests.len(),
+        "all guests are lost"
+    );
+    let lost = not_queued(&trio.nodes, &acknowledged.queued).await;
+    assert_eq!(lost.len(), acknowledged.queued.len(), "all tickets are lost");
 }
 
 #[tokio::test]
-async fn a_choice_stands_after_a_power_cut_of_all_nodes() {
-    let mut trio = Trio::start_with(|_, options: Options| options.on_mortal_disk()).await;
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[1], 1).await;
+async fn choice_survives_power_cut_of_all_nodes() {
+    let mut trio =
+        TestCluster::start_with(|_, options: Options| options.on_power_loss_disk()).await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let last = duel.attack_once(-1).await;
@@ -86,39 +91,39 @@ async fn a_choice_stands_after_a_power_cut_of_all_nodes() {
 }
 
 /// Configures a disk that loses unsynced writes and can be slowed down.
-fn on_mortal_disk(options: Options, pack: &LongPack) -> Options {
-    let packs = pack.folder().to_str().expect("the temporary path is valid UTF-8");
-    let options = options.on_mortal_disk().on_faulty_disk();
+fn on_volatile_disk(options: Options, pack: &LongPack) -> Options {
+    let packs = pack.dir().to_str().expect("the temporary path is valid UTF-8");
+    let options = options.on_power_loss_disk().on_faulty_disk();
     // A long grace period keeps the tickets of a dead node's players while all guests are being checked.
     let options = options.env("DISCONNECT_GRACE_PERIOD_TTL", "600");
     options.env("PACKS_DIR", packs).env("LOG_FORMAT", "json")
 }
 
 #[derive(Debug, Default)]
-struct Outcome {
+struct PowerCutOutcome {
     /// Number of nodes that had just reported a new vote when the power was cut.
     new_votes: usize,
     guests: usize,
     queued: usize,
-    undone: usize,
+    rolled_back: usize,
     /// Number of entries written before the cuts, summed over all nodes.
-    entries: Sizes,
+    entries: EntryCounts,
     votes: usize,
     /// Number of terms that had several successive leaders.
     shared_terms: usize,
     lost: Vec<String>,
 }
 
-impl Outcome {
+impl PowerCutOutcome {
     fn assert_nothing_lost(&self) {
         assert_eq!(self.lost, Vec::<String>::new());
-        let something = [self.undone, self.guests, self.queued, self.votes];
-        assert!(!something.contains(&0), "the test must have had data to lose: {self:?}");
+        let totals = [self.rolled_back, self.guests, self.queued, self.votes];
+        assert!(!totals.contains(&0), "the test must have had data to lose: {self:?}");
     }
 }
 
 /// Picks one, three and two random nodes in successive cycles.
-fn some_of_three(cycle: usize, rng: &mut StdRng) -> Vec<usize> {
+fn pick_victims(cycle: usize, rng: &mut StdRng) -> Vec<usize> {
     let mut nodes = vec![0, 1, 2];
     nodes.shuffle(rng);
     nodes.truncate([1, 3, 2][cycle % 3]);
@@ -135,49 +140,50 @@ async fn restart_three(nodes: &mut [Server]) {
 }
 
 /// Runs cycles of applying load, cutting the power of some nodes, restarting them and checking for lost data.
-async fn keep_cutting(
+async fn run_power_cuts(
     nodes: &mut [Server],
     victims: impl Fn(usize, &mut StdRng) -> Vec<usize>,
     restart: impl AsyncFn(&mut [Server]),
-) -> Outcome {
+) -> PowerCutOutcome {
     let from_env = |name: &str| std::env::var(name).ok()?.parse::<u64>().ok();
     let seed = from_env("SEED").unwrap_or_else(|| rand::rng().random());
     let cycles = from_env("POWERCUT_CYCLES").map_or(CYCLES, |cycles| cycles as usize);
     println!("SEED={seed}");
     let mut rng = StdRng::seed_from_u64(seed);
-    let (mut outcome, mut votes, mut guests) = (Outcome::default(), Votes::default(), Vec::new());
+    let (mut outcome, mut votes, mut guests) =
+        (PowerCutOutcome::default(), VoteTracker::default(), Vec::new());
     for cycle in 0..cycles {
-        let load = Load::on(nodes, rng.random_range(0..nodes.len())).await;
-        votes.listen(nodes);
-        let written = load.until_all_sizes(nodes).await;
+        let load = Workload::start(nodes, rng.random_range(0..nodes.len())).await;
+        votes.start_polling(nodes);
+        let written = load.wait_for_all_sizes(nodes).await;
         tokio::time::sleep(Duration::from_millis(rng.random_range(20..400))).await;
         let mut victims = victims(cycle, &mut rng);
         if victims.len() == 1 || cycle.is_multiple_of(2) {
-            outcome.undone += cut_power(nodes, &victims, async {}).await;
+            outcome.rolled_back += cut_power(nodes, &victims, async {}).await;
         } else {
             // Cut the leader first, and the others just after they have voted for a new one.
             let (leader, count) = (votes.leader(), victims.len());
             victims.retain(|victim| *victim != leader);
             victims.insert(0, leader);
             victims.truncate(count);
-            let moment = Duration::from_millis(rng.random_range(0..30));
-            let elected = async { outcome.new_votes += votes.until_newer(moment).await };
-            outcome.undone += cut_power(nodes, &victims, elected).await;
+            let delay = Duration::from_millis(rng.random_range(0..30));
+            let elected = async { outcome.new_votes += votes.wait_for_newer_vote(delay).await };
+            outcome.rolled_back += cut_power(nodes, &victims, elected).await;
         }
-        let told = load.stop(nodes).await;
+        let acknowledged = load.stop(nodes).await;
         restart(nodes).await;
         votes.check(nodes, &victims);
-        outcome.lost = not_queued(nodes, &told.queued).await;
-        outcome.lost.extend(missing(nodes, &told.guests).await);
-        outcome.lost.extend(std::mem::take(&mut votes.wrong));
+        outcome.lost = not_queued(nodes, &acknowledged.queued).await;
+        outcome.lost.extend(missing(nodes, &acknowledged.guests).await);
+        outcome.lost.extend(std::mem::take(&mut votes.violations));
         outcome.entries = [0, 1, 2].map(|at| outcome.entries[at] + written[at]);
-        outcome.queued += told.queued.len();
-        guests.extend(told.guests);
+        outcome.queued += acknowledged.queued.len();
+        guests.extend(acknowledged.guests);
         if !outcome.lost.is_empty() {
             break;
         }
     }
-    (outcome.guests, outcome.votes) = (guests.len(), votes.found);
+    (outcome.guests, outcome.votes) = (guests.len(), votes.recovered);
     outcome.shared_terms = votes.shared_terms();
     outcome.lost.extend(missing(nodes, &guests).await);
     println!("{cycles} cycles: {outcome:?}");

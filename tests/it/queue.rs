@@ -4,15 +4,17 @@ use serde_json::{Value, json};
 
 use crate::harness::socket::Record;
 use crate::harness::{
-    Client, Dial, Duel, Fighter, Server, connected_guest, eventually, guest, team,
+    Client, ClientBuilder, Duel, Server, TestPlayer, connected_guest, eventually, guest, team,
 };
 
-async fn queued(client: &Client) -> u64 {
-    client.ok("getServerState", &[]).await["matchmakingQueue"].as_u64().expect("the queue length is a number")
+async fn queue_length(client: &Client) -> u64 {
+    client.ok("getServerState", &[]).await["matchmakingQueue"]
+        .as_u64()
+        .expect("the queue length is a number")
 }
 
 #[tokio::test]
-async fn the_joiner_hears_queued_before_the_match() {
+async fn queued_ack_arrives_before_match_success() {
     let server = Server::start().await;
     let duel = Duel::paired(&server).await;
     for fighter in [&duel.a, &duel.b] {
@@ -28,7 +30,7 @@ async fn the_joiner_hears_queued_before_the_match() {
 }
 
 #[tokio::test]
-async fn both_are_told_the_same_room_and_each_others_name_once() {
+async fn both_players_get_one_match_with_same_room_and_opponent_name() {
     let server = Server::start().await;
     let duel = Duel::paired(&server).await;
     assert_eq!(duel.room.len(), 21);
@@ -40,15 +42,15 @@ async fn both_are_told_the_same_room_and_each_others_name_once() {
         let name =
             crate::harness::Http::get(&server, &path).send().await.json()["data"]["playerName"]
                 .clone();
-        let wanted = json!({"status": "SUCCESS", "data": {"roomId": duel.room, "opponent": {"id": other.id, "name": name}}});
-        assert_eq!(*found[0].arg(), wanted);
+        let expected = json!({"status": "SUCCESS", "data": {"roomId": duel.room, "opponent": {"id": other.id, "name": name}}});
+        assert_eq!(*found[0].arg(), expected);
     }
     let state = duel.a.client.ok("getServerState", &[]).await;
     assert_eq!((&state["matchmakingQueue"], &state["rooms"]), (&json!(0), &json!(1)), "{state}");
 }
 
 #[tokio::test]
-async fn the_older_entry_is_player_a() {
+async fn older_ticket_becomes_player_a() {
     let server = Server::start().await;
     let duel = Duel::paired(&server).await;
     for fighter in [&duel.a, &duel.b] {
@@ -58,11 +60,11 @@ async fn the_older_entry_is_player_a() {
 }
 
 #[tokio::test]
-async fn two_sessions_of_one_player_are_never_paired_with_each_other() {
+async fn sessions_of_one_player_are_never_paired() {
     let server = Server::start().await;
     let id = guest(&server).await;
-    let one = Dial::player(&server, &id).session("one").open().await;
-    let two = Dial::player(&server, &id).session("two").open().await;
+    let one = ClientBuilder::player(&server, &id).session("one").open().await;
+    let two = ClientBuilder::player(&server, &id).session("two").open().await;
     let team = team::schema(0, &id);
     for tab in [&one, &two] {
         assert_eq!(
@@ -70,18 +72,18 @@ async fn two_sessions_of_one_player_are_never_paired_with_each_other() {
             json!({"status": "QUEUED"})
         );
     }
-    assert_eq!(queued(&one).await, 2, "both sessions are queued");
+    assert_eq!(queue_length(&one).await, 2, "both sessions are queued");
 
     // Another player is matched with the older session, and a third player with the other one.
-    let other = Fighter::new(&server, 1).await;
+    let other = TestPlayer::new(&server, 1).await;
     other.join().await;
     let room = other.matched().await;
     let found = one.event("matchSuccess").await;
     assert_eq!(found.arg()["data"]["roomId"], json!(room));
     assert_eq!(found.arg()["data"]["opponent"]["id"], json!(other.id));
-    assert_eq!(queued(&two).await, 1);
+    assert_eq!(queue_length(&two).await, 1);
     assert!(two.events("matchSuccess").is_empty());
-    let fourth = Fighter::new(&server, 2).await;
+    let fourth = TestPlayer::new(&server, 2).await;
     fourth.join().await;
     let second = fourth.matched().await;
     assert_eq!(two.event("matchSuccess").await.arg()["data"]["roomId"], json!(second));
@@ -89,17 +91,17 @@ async fn two_sessions_of_one_player_are_never_paired_with_each_other() {
 }
 
 #[tokio::test]
-async fn a_session_that_joins_again_goes_to_the_end_and_is_in_the_queue_once() {
+async fn rejoining_moves_ticket_to_end_without_duplicating_it() {
     let server = Server::start().await;
     let id = guest(&server).await;
-    let one = Dial::player(&server, &id).session("one").open().await;
-    let two = Dial::player(&server, &id).session("two").open().await;
+    let one = ClientBuilder::player(&server, &id).session("one").open().await;
+    let two = ClientBuilder::player(&server, &id).session("two").open().await;
     let team = team::schema(0, &id);
     for tab in [&one, &two, &one] {
         tab.ok("joinMatchmaking", std::slice::from_ref(&team)).await;
     }
-    assert_eq!(queued(&one).await, 2);
-    let other = Fighter::new(&server, 1).await;
+    assert_eq!(queue_length(&one).await, 2);
+    let other = TestPlayer::new(&server, 1).await;
     other.join().await;
     let room = other.matched().await;
     assert_eq!(
@@ -112,17 +114,17 @@ async fn a_session_that_joins_again_goes_to_the_end_and_is_in_the_queue_once() {
 }
 
 #[tokio::test]
-async fn cancelling_is_idempotent_and_a_cancelled_session_is_not_paired() {
+async fn cancel_is_idempotent_and_prevents_pairing() {
     let server = Server::start().await;
-    let a = Fighter::new(&server, 0).await;
+    let a = TestPlayer::new(&server, 0).await;
     let cancelled = json!({"status": "CANCELED"});
     assert_eq!(a.client.ok("cancelMatchmaking", &[]).await, cancelled, "succeeds when not queued");
     a.join().await;
-    assert_eq!(queued(&a.client).await, 1);
+    assert_eq!(queue_length(&a.client).await, 1);
     for _ in 0..2 {
         assert_eq!(a.client.ok("cancelMatchmaking", &[]).await, cancelled);
     }
-    assert_eq!(queued(&a.client).await, 0);
+    assert_eq!(queue_length(&a.client).await, 0);
 
     let duel = Duel::paired(&server).await;
     a.client.settle().await;
@@ -140,25 +142,25 @@ async fn cancelling_is_idempotent_and_a_cancelled_session_is_not_paired() {
 }
 
 #[tokio::test]
-async fn a_disconnect_leaves_the_queue() {
+async fn disconnect_removes_ticket() {
     let server = Server::start().await;
-    let gone = Fighter::new(&server, 0).await;
-    gone.join().await;
+    let leaver = TestPlayer::new(&server, 0).await;
+    leaver.join().await;
     let (_, watcher) = connected_guest(&server).await;
-    assert_eq!(queued(&watcher).await, 1);
-    gone.client.leave().await;
-    eventually("empty queue", || queued(&watcher), |count| *count == 0).await;
+    assert_eq!(queue_length(&watcher).await, 1);
+    leaver.client.leave().await;
+    eventually("empty queue", || queue_length(&watcher), |count| *count == 0).await;
     let duel = Duel::paired(&server).await;
     assert_eq!(duel.a.state().await["players"][0]["id"], json!(duel.a.id));
 }
 
 #[tokio::test]
-async fn twenty_players_who_join_at_once_make_ten_different_pairs() {
+async fn twenty_concurrent_joins_make_ten_distinct_pairs() {
     let server = Server::start().await;
     let fighters =
-        futures::future::join_all((0..20).map(|number| Fighter::new(&server, number))).await;
-    futures::future::join_all(fighters.iter().map(Fighter::join)).await;
-    let rooms = futures::future::join_all(fighters.iter().map(Fighter::matched)).await;
+        futures::future::join_all((0..20).map(|number| TestPlayer::new(&server, number))).await;
+    futures::future::join_all(fighters.iter().map(TestPlayer::join)).await;
+    let rooms = futures::future::join_all(fighters.iter().map(TestPlayer::matched)).await;
     let mut seats: std::collections::BTreeMap<&String, Vec<&String>> =
         std::collections::BTreeMap::new();
     for (room, fighter) in rooms.iter().zip(&fighters) {
@@ -169,27 +171,27 @@ async fn twenty_players_who_join_at_once_make_ten_different_pairs() {
         seats.values().all(|players| players.len() == 2 && players[0] != players[1]),
         "{seats:?}"
     );
-    assert_eq!(queued(&fighters[0].client).await, 0);
+    assert_eq!(queue_length(&fighters[0].client).await, 0);
     for fighter in &fighters {
         assert_eq!(fighter.client.events("matchSuccess").len(), 1);
     }
 }
 
 #[tokio::test]
-async fn every_team_of_the_tests_is_known_to_the_game_data() {
+async fn all_test_teams_are_valid() {
     let server = Server::start().await;
     assert!(team::count() >= 3);
     for number in 0..team::count() {
-        let fighter = Fighter::new(&server, number).await;
+        let fighter = TestPlayer::new(&server, number).await;
         fighter.join().await;
         fighter.client.ok("cancelMatchmaking", &[]).await;
     }
 }
 
 #[tokio::test]
-async fn a_later_clients_wrapped_team_is_accepted() {
+async fn wrapped_team_from_newer_client_is_accepted() {
     let server = Server::start().await;
-    let (a, b) = (Fighter::new(&server, 0).await, Fighter::new(&server, 1).await);
+    let (a, b) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
     let wrapped = json!({"playerSchema": a.team, "ruleSetId": "standard"});
     assert_eq!(a.client.ok("joinMatchmaking", &[wrapped]).await, json!({"status": "QUEUED"}));
     let wrapped = json!({"playerSchema": b.team});
@@ -198,7 +200,7 @@ async fn a_later_clients_wrapped_team_is_accepted() {
 }
 
 /// Returns variants of a valid team with one error each, and the text that the rejection's details must contain.
-fn broken(valid: &Value) -> Vec<(Value, &'static str)> {
+fn invalid_teams(valid: &Value) -> Vec<(Value, &'static str)> {
     let with = |path: &str, value: Value| {
         let mut team = valid.clone();
         *team.pointer_mut(path).unwrap_or_else(|| panic!("{path} is in the team")) = value;
@@ -214,7 +216,7 @@ fn broken(valid: &Value) -> Vec<(Value, &'static str)> {
         team
     };
     let pet = valid["team"][0].clone();
-    let no_stats = json!({"hp": 255, "atk": 255, "def": 1, "spa": 0, "spd": 0, "spe": 0});
+    let excessive_evs = json!({"hp": 255, "atk": 255, "def": 1, "spa": 0, "spd": 0, "spe": 0});
     vec![
         (without("", "name"), "Required"),
         (without("", "team"), "Required"),
@@ -234,7 +236,7 @@ fn broken(valid: &Value) -> Vec<(Value, &'static str)> {
         (with("/team/0/evs/hp", json!(256)), "Number must be less than or equal to 255"),
         (with("/team/0/evs/hp", json!(-1)), "Number must be greater than or equal to 0"),
         (with("/team/0/ivs/hp", json!(1.5)), "Expected integer, received float"),
-        (with("/team/0/evs", no_stats), "学习力总和不能超过510"),
+        (with("/team/0/evs", excessive_evs), "学习力总和不能超过510"),
         (with("/team/0/species", json!("dilan")), "Invalid"),
         (with("/id", json!("short")), "Invalid"),
         (with("/team/0/level", json!(0)), "Number must be"),
@@ -244,12 +246,12 @@ fn broken(valid: &Value) -> Vec<(Value, &'static str)> {
 }
 
 #[tokio::test]
-async fn a_broken_team_is_refused_with_the_text_of_its_fault() {
+async fn invalid_team_is_rejected_with_specific_error() {
     let server = Server::start().await;
-    let fighter = Fighter::new(&server, 0).await;
-    for (team, text) in broken(&fighter.team) {
+    let fighter = TestPlayer::new(&server, 0).await;
+    for (team, text) in invalid_teams(&fighter.team) {
         let (code, details) =
-            fighter.client.refused("joinMatchmaking", std::slice::from_ref(&team)).await;
+            fighter.client.rejected("joinMatchmaking", std::slice::from_ref(&team)).await;
         assert_eq!(code, "VALIDATION_ERROR", "{team}");
         assert!(
             details.starts_with("Invalid player data: ") && details.contains(text),
@@ -260,13 +262,13 @@ async fn a_broken_team_is_refused_with_the_text_of_its_fault() {
 }
 
 #[tokio::test]
-async fn a_team_for_another_player_or_of_unknown_things_is_refused() {
+async fn team_with_wrong_player_or_unknown_ids_is_rejected() {
     let server = Server::start().await;
-    let fighter = Fighter::new(&server, 0).await;
-    let refusal = async |team: Value| fighter.client.refused("joinMatchmaking", &[team]).await;
+    let fighter = TestPlayer::new(&server, 0).await;
+    let rejection = async |team: Value| fighter.client.rejected("joinMatchmaking", &[team]).await;
     let mut foreign = fighter.team.clone();
     foreign["id"] = json!("AAAAAAAAAAAAAAAAAAAAA");
-    assert_eq!(refusal(foreign).await, ("VALIDATION_ERROR".into(), "PLAYER_ID_MISMATCH".into()));
+    assert_eq!(rejection(foreign).await, ("VALIDATION_ERROR".into(), "PLAYER_ID_MISMATCH".into()));
     for (path, value) in [
         ("/team/0/species", json!("pet_that_nobody_has_seen")),
         ("/team/0/skills", json!(["skill_that_nobody_knows"])),
@@ -275,16 +277,17 @@ async fn a_team_for_another_player_or_of_unknown_things_is_refused() {
     ] {
         let mut team = fighter.team.clone();
         match team.pointer_mut(path) {
-            Some(place) => *place = value,
+            Some(field) => *field = value,
             None => {
-                team["team"][0][path.rsplit('/').next().expect("the path has a last segment")] = value;
+                team["team"][0][path.rsplit('/').next().expect("the path has a last segment")] =
+                    value;
             }
         }
         assert_eq!(
-            refusal(team).await,
+            rejection(team).await,
             ("VALIDATION_ERROR".into(), "Failed to validate player data".into()),
             "{path}"
         );
     }
-    assert_eq!(queued(&fighter.client).await, 0);
+    assert_eq!(queue_length(&fighter.client).await, 0);
 }

@@ -6,158 +6,162 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::harness::cluster::Trio;
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::socket::events;
-use crate::harness::{Client, Dial, Duel, Fighter, Server, eventually};
+use crate::harness::{Client, ClientBuilder, Duel, Server, TestPlayer, eventually};
 
 /// Upper bound on reconnects. It exceeds the number of messages in any battle between these teams.
-const RETURNS_MAX: usize = 2_000;
+const RECONNECTS_MAX: usize = 2_000;
 
 /// Returns the names of the events that a client received, except heartbeats, counts and the skill ends that are resent
 /// after a reconnect.
-fn names(client: &Client) -> Vec<String> {
+fn event_names(client: &Client) -> Vec<String> {
     let records = client.records();
-    let told = events(&records).filter(|event| event.name != "ping" && event.name != "updateState");
-    let told = told.skip_while(|event| event.arg()["type"] == "SKILL_USE_END");
-    told.map(|event| event.name.clone()).collect()
+    let received =
+        events(&records).filter(|event| event.name != "ping" && event.name != "updateState");
+    let received = received.skip_while(|event| event.arg()["type"] == "SKILL_USE_END");
+    received.map(|event| event.name.clone()).collect()
 }
 
 /// Returns the names of the disconnect and reconnect notifications that the opponent received.
-fn absences(opponent: &Fighter) -> Vec<String> {
-    names(&opponent.client).into_iter().filter(|name| name.starts_with("opponent")).collect()
+fn presence_events(opponent: &TestPlayer) -> Vec<String> {
+    event_names(&opponent.client).into_iter().filter(|name| name.starts_with("opponent")).collect()
 }
 
 /// Waits until the opponent has received `times` notifications that this player disconnected.
-async fn is_missed(absent: &str, opponent: &Fighter, times: usize) {
-    let told = || async { opponent.client.events("opponentDisconnected") };
-    let told = eventually("disconnect notification", told, |told| told.len() == times).await;
-    let news = told[times - 1].arg();
-    assert_eq!(*news, json!({"disconnectedPlayerId": absent, "graceTimeRemaining": 60_000}));
+async fn wait_for_disconnect_notice(absent: &str, opponent: &TestPlayer, times: usize) {
+    let received = || async { opponent.client.events("opponentDisconnected") };
+    let received =
+        eventually("disconnect notification", received, |received| received.len() == times).await;
+    let notice = received[times - 1].arg();
+    assert_eq!(*notice, json!({"disconnectedPlayerId": absent, "graceTimeRemaining": 60_000}));
 }
 
 /// Waits until the opponent has received `times` notifications that this player reconnected.
-async fn is_welcomed(returned: &str, opponent: &Fighter, times: usize) {
-    let told = || async { opponent.client.events("opponentReconnected") };
-    let told = eventually("reconnect notification", told, |told| told.len() == times).await;
-    assert_eq!(*told[times - 1].arg(), json!({"reconnectedPlayerId": returned}));
+async fn wait_for_reconnect_notice(returned: &str, opponent: &TestPlayer, times: usize) {
+    let received = || async { opponent.client.events("opponentReconnected") };
+    let received =
+        eventually("reconnect notification", received, |received| received.len() == times).await;
+    assert_eq!(*received[times - 1].arg(), json!({"reconnectedPlayerId": returned}));
 }
 
 /// Checks the first events that a reconnected client receives, and returns the full state from them.
-async fn is_told_how_things_stand(client: &Client, room: &str) -> Value {
+async fn assert_reconnect_events(client: &Client, room: &str) -> Value {
     client.event("reconnectTest").await;
     let head = ["timerSnapshot", "battleReconnect", "reconnectTest"];
-    assert_eq!(names(client)[..3], head, "in this order, before anything else");
+    assert_eq!(event_names(client)[..3], head, "in this order, before anything else");
     let clocks = client.events("timerSnapshot")[0].arg()["snapshots"].clone();
     assert_eq!(clocks.as_array().map(Vec::len), Some(2), "both players' clocks: {clocks}");
     assert!(clocks[0]["remainingTotalTime"].is_number(), "{clocks}");
-    let told = client.events("battleReconnect");
-    assert_eq!(told.len(), 1, "once");
-    let told = told[0].arg();
-    let head = (&told["roomId"], &told["shouldRedirect"], &told["battleState"]);
+    let received = client.events("battleReconnect");
+    assert_eq!(received.len(), 1, "once");
+    let received = received[0].arg();
+    let head = (&received["roomId"], &received["shouldRedirect"], &received["battleState"]);
     assert_eq!(head, (&json!(room), &json!(true), &json!("active")));
-    told["fullBattleState"].clone()
+    received["fullBattleState"].clone()
 }
 
-async fn duel_on(trio: &Trio) -> Duel {
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[1], 1).await;
+async fn duel_on(trio: &TestCluster) -> Duel {
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel
 }
 
 #[tokio::test]
-async fn both_are_told_of_a_return_through_any_node_and_the_battle_goes_on_from_the_state_in_it() {
-    let trio = Trio::start().await;
+async fn reconnect_through_any_node_notifies_both_and_resumes_battle() {
+    let trio = TestCluster::start().await;
     let mut duel = duel_on(&trio).await;
-    let mut asked = duel.attack_once(-1).await;
+    let mut prompt = duel.attack_once(-1).await;
     for (times, node) in [(1, 2), (2, 0), (3, 1)] {
-        let Duel { a: Fighter { id, session, team, client }, b, room } = duel;
-        client.cut();
-        is_missed(&id, &b, times).await;
-        let client = Dial::player(&trio.nodes[node], &id).session(&session).open().await;
-        let state = is_told_how_things_stand(&client, &room).await;
-        is_welcomed(&id, &b, times).await;
-        let a = Fighter { id, session, team, client };
+        let Duel { a: TestPlayer { id, session, team, client }, b, room } = duel;
+        client.disconnect();
+        wait_for_disconnect_notice(&id, &b, times).await;
+        let client = ClientBuilder::player(&trio.nodes[node], &id).session(&session).open().await;
+        let state = assert_reconnect_events(&client, &room).await;
+        wait_for_reconnect_notice(&id, &b, times).await;
+        let a = TestPlayer { id, session, team, client };
         assert_eq!(state, a.state().await);
-        assert_eq!(state["sequenceId"], json!(asked));
+        assert_eq!(state["sequenceId"], json!(prompt));
         duel = Duel { a, b, room };
         // The client checks that each further message follows the previous one and applies to its state.
-        asked = duel.attack_once(asked).await;
-        duel.a.assert_in_step().await;
+        prompt = duel.attack_once(prompt).await;
+        duel.a.assert_state_in_sync().await;
     }
-    assert_eq!(absences(&duel.b), ["opponentDisconnected", "opponentReconnected"].repeat(3));
-    assert!(absences(&duel.a).is_empty(), "the opponent never disconnected");
+    assert_eq!(presence_events(&duel.b), ["opponentDisconnected", "opponentReconnected"].repeat(3));
+    assert!(presence_events(&duel.a).is_empty(), "the opponent never disconnected");
 }
 
 #[tokio::test]
-async fn new_sessions_of_a_player_come_back_to_the_battle_one_after_the_other() {
-    let trio = Trio::start().await;
+async fn successive_new_sessions_resume_the_battle() {
+    let trio = TestCluster::start().await;
     let mut duel = duel_on(&trio).await;
-    let mut asked = duel.attack_once(-1).await;
+    let mut prompt = duel.attack_once(-1).await;
     for (times, node) in [(1, 1), (2, 2)] {
-        let Duel { a: Fighter { id, team, client, .. }, b, room } = duel;
-        client.cut();
-        is_missed(&id, &b, times).await;
+        let Duel { a: TestPlayer { id, team, client, .. }, b, room } = duel;
+        client.disconnect();
+        wait_for_disconnect_notice(&id, &b, times).await;
         let session = format!("life-{times}");
-        let client = Dial::player(&trio.nodes[node], &id).session(&session).open().await;
-        let state = is_told_how_things_stand(&client, &room).await;
-        assert_eq!(state["sequenceId"], json!(asked));
-        is_welcomed(&id, &b, times).await;
-        duel = Duel { a: Fighter { id, session, team, client }, b, room };
-        asked = duel.attack_once(asked).await;
-        duel.a.assert_in_step().await;
+        let client = ClientBuilder::player(&trio.nodes[node], &id).session(&session).open().await;
+        let state = assert_reconnect_events(&client, &room).await;
+        assert_eq!(state["sequenceId"], json!(prompt));
+        wait_for_reconnect_notice(&id, &b, times).await;
+        duel = Duel { a: TestPlayer { id, session, team, client }, b, room };
+        prompt = duel.attack_once(prompt).await;
+        duel.a.assert_state_in_sync().await;
     }
 }
 
 #[tokio::test]
-async fn who_returns_while_his_opponent_is_away_hears_so_behind_the_state() {
+async fn reconnect_reports_disconnected_opponent_after_state() {
     let server = Server::start().await;
     let Duel { a, b, room } = Duel::started(&server).await;
     let (id, session) = (a.id.clone(), a.session.clone());
-    b.client.cut();
-    let told = a.client.event("opponentDisconnected").await;
-    a.client.cut();
-    let a = Dial::player(&server, &id).session(&session).open().await;
-    is_told_how_things_stand(&a, &room).await;
+    b.client.disconnect();
+    let received = a.client.event("opponentDisconnected").await;
+    a.client.disconnect();
+    let a = ClientBuilder::player(&server, &id).session(&session).open().await;
+    assert_reconnect_events(&a, &room).await;
     let again = a.event("opponentDisconnected").await;
-    let remaining = |told: &Value| told["graceTimeRemaining"].as_u64().expect("milliseconds");
-    assert!(remaining(again.arg()) <= remaining(told.arg()), "the grace period keeps running");
+    let remaining =
+        |received: &Value| received["graceTimeRemaining"].as_u64().expect("milliseconds");
+    assert!(remaining(again.arg()) <= remaining(received.arg()), "the grace period keeps running");
     assert_eq!(again.arg()["disconnectedPlayerId"], json!(b.id));
-    assert_eq!(names(&a).len(), 4, "no further events: {:?}", names(&a));
+    assert_eq!(event_names(&a).len(), 4, "no further events: {:?}", event_names(&a));
 }
 
 #[tokio::test]
-async fn a_newer_socket_of_a_session_gets_the_state_and_the_opponent_notices_nothing() {
+async fn newer_socket_gets_state_without_notifying_opponent() {
     let server = Server::start().await;
     let mut duel = Duel::started(&server).await;
-    let asked = duel.attack_once(-1).await;
-    let newer = Dial::player(&server, &duel.a.id).session(&duel.a.session).open().await;
-    is_told_how_things_stand(&newer, &duel.room).await;
+    let prompt = duel.attack_once(-1).await;
+    let newer = ClientBuilder::player(&server, &duel.a.id).session(&duel.a.session).open().await;
+    assert_reconnect_events(&newer, &duel.room).await;
     std::mem::replace(&mut duel.a.client, newer).leave().await;
-    duel.attack_once(asked).await;
-    duel.a.assert_in_step().await;
-    assert!(absences(&duel.b).is_empty(), "{:?}", absences(&duel.b));
+    duel.attack_once(prompt).await;
+    duel.a.assert_state_in_sync().await;
+    assert!(presence_events(&duel.b).is_empty(), "{:?}", presence_events(&duel.b));
 }
 
 #[tokio::test]
-async fn without_grace_nobody_is_told_of_absences() {
+async fn no_presence_events_without_grace_period() {
     let server = Server::with("DISCONNECT_GRACE_PERIOD_TTL", "0").start().await;
     let Duel { a, b, .. } = Duel::started(&server).await;
-    a.client.cut();
+    a.client.disconnect();
     b.client.event("roomClosed").await;
     b.client.settle().await;
-    assert!(absences(&b).is_empty(), "{:?}", absences(&b));
+    assert!(presence_events(&b).is_empty(), "{:?}", presence_events(&b));
 }
 
 /// A player's view of the battle after each message, across all their connections.
 #[derive(Default)]
-struct Known {
+struct StateHistory {
     states: BTreeMap<i64, Arc<Value>>,
 }
 
-impl Known {
+impl StateHistory {
     /// Records a state, and asserts that it equals any state recorded for the same message on another connection.
     fn add(&mut self, sequence: i64, state: Arc<Value>) {
         let mut state = state;
@@ -171,34 +175,34 @@ impl Known {
 }
 
 /// A player who disconnects after every message.
-struct Restless {
+struct FlappingPlayer {
     id: String,
     session: String,
-    returns: usize,
-    known: Known,
+    reconnects: usize,
+    history: StateHistory,
 }
 
-impl Restless {
+impl FlappingPlayer {
     /// Plays to the end, reconnecting through each node in turn.
     async fn play(&mut self, nodes: &[Server]) {
         let mut last = -1;
-        while self.returns < RETURNS_MAX {
-            let node = &nodes[self.returns % nodes.len()];
-            self.returns += 1;
-            let client = Dial::player(node, &self.id).session(&self.session).open().await;
+        while self.reconnects < RECONNECTS_MAX {
+            let node = &nodes[self.reconnects % nodes.len()];
+            self.reconnects += 1;
+            let client = ClientBuilder::player(node, &self.id).session(&self.session).open().await;
             // This ack arrives after the reconnect events.
-            let asked = client.ask("getState", &[]).await;
-            let Some(told) = client.events("battleReconnect").first().cloned() else {
+            let state_ack = client.request("getState", &[]).await;
+            let Some(received) = client.events("battleReconnect").first().cloned() else {
                 assert!(
-                    asked["status"] == "ERROR" || asked["data"]["status"] == "Ended",
-                    "{asked}"
+                    state_ack["status"] == "ERROR" || state_ack["data"]["status"] == "Ended",
+                    "{state_ack}"
                 );
                 return;
             };
-            let base = &told.arg()["fullBattleState"];
+            let base = &received.arg()["fullBattleState"];
             let sequence = base["sequenceId"].as_i64().expect("the battle has started");
             assert!(sequence >= last, "the state after a reconnect includes all earlier messages");
-            self.known.add(sequence, Arc::new(base.clone()));
+            self.history.add(sequence, Arc::new(base.clone()));
             if base["status"] == "Ended" {
                 client.event("roomClosed").await;
                 return;
@@ -207,7 +211,7 @@ impl Restless {
             let choice = choices.as_array().and_then(|choices| choices.first());
             if let Some(choice) = choice.filter(|choice| choice["type"] != "surrender") {
                 // The choice may be too late by now.
-                client.ask("submitPlayerSelection", std::slice::from_ref(choice)).await;
+                client.request("submitPlayerSelection", std::slice::from_ref(choice)).await;
             }
             // Wait for the next new message, whether or not others follow it immediately.
             last = client
@@ -225,28 +229,28 @@ impl Restless {
                 })
                 .await;
             let state = client.state_after(last).await;
-            self.known.add(last, state);
-            client.cut();
+            self.history.add(last, state);
+            client.disconnect();
         }
-        panic!("the battle did not end after {} reconnects", self.returns);
+        panic!("the battle did not end after {} reconnects", self.reconnects);
     }
 }
 
 #[tokio::test]
-async fn a_player_who_is_cut_after_each_message_misses_nothing_and_hears_nothing_twice() {
-    let trio = Trio::start().await;
+async fn disconnect_after_each_message_loses_and_repeats_nothing() {
+    let trio = TestCluster::start().await;
     let Duel { a, b, .. } = duel_on(&trio).await;
-    let mut restless = Restless {
+    let mut flapping = FlappingPlayer {
         id: a.id.clone(),
         session: a.session.clone(),
-        returns: 0,
-        known: Known::default(),
+        reconnects: 0,
+        history: StateHistory::default(),
     };
-    a.client.cut();
-    let (end, ()) = tokio::join!(b.play(7, -1, false), restless.play(&trio.nodes));
-    assert!(restless.returns > 10, "{} reconnects", restless.returns);
+    a.client.disconnect();
+    let (end, ()) = tokio::join!(b.play(7, -1, false), flapping.play(&trio.nodes));
+    assert!(flapping.reconnects > 10, "{} reconnects", flapping.reconnects);
     // The opponent, who never disconnected, must agree on the fields that both can see.
-    let last = restless.known.states.last_key_value().expect("there was a battle");
+    let last = flapping.history.states.last_key_value().expect("there was a battle");
     let theirs = b.client.state_after(*last.0).await;
     let fields = ["status", "currentPhase", "currentTurn"];
     for field in fields {
@@ -254,34 +258,39 @@ async fn a_player_who_is_cut_after_each_message_misses_nothing_and_hears_nothing
     }
     assert!(*last.0 <= end.sequence);
     // Disconnect and reconnect notifications must alternate.
-    let told = absences(&b);
-    let pairs = told.iter().zip(told.iter().skip(1));
-    assert!(pairs.clone().all(|(one, next)| one != next), "{told:?}");
+    let received = presence_events(&b);
+    let pairs = received.iter().zip(received.iter().skip(1));
+    assert!(pairs.clone().all(|(one, next)| one != next), "{received:?}");
 }
 
 /// Request id that triggers the failpoint that kills a node.
-const DOOMED: &str = "doomed";
+const FATAL_REQUEST_ID: &str = "doomed";
 
 #[tokio::test]
-async fn a_player_whose_node_died_between_pairing_and_telling_is_told_where_he_returns() {
+async fn match_success_is_sent_on_reconnect_if_node_died_before_sending() {
     // Set the failpoint on the waiting player's node, whichever node leads. The other player's join kills it.
-    let mut trio = Trio::start_with(|at, options: Options| match at {
-        1 => options.env("FAILPOINTS", &format!("committed=return({DOOMED})")),
+    let mut trio = TestCluster::start_with(|at, options: Options| match at {
+        1 => options.env("FAILPOINTS", &format!("committed=return({FATAL_REQUEST_ID})")),
         _ => options,
     })
     .await;
-    let mut waiting = Fighter::new(&trio.nodes[1], 0).await;
+    let mut waiting = TestPlayer::new(&trio.nodes[1], 0).await;
     waiting.join().await;
-    let late = Fighter::new(&trio.nodes[0], 1).await;
-    late.client.ok("joinMatchmaking", &[late.team.clone(), json!({"requestId": DOOMED})]).await;
-    trio.nodes[1].died().await;
-    assert!(waiting.client.events("matchSuccess").is_empty(), "the node died before sending matchSuccess");
+    let late = TestPlayer::new(&trio.nodes[0], 1).await;
+    late.client
+        .ok("joinMatchmaking", &[late.team.clone(), json!({"requestId": FATAL_REQUEST_ID})])
+        .await;
+    trio.nodes[1].wait_for_exit().await;
+    assert!(
+        waiting.client.events("matchSuccess").is_empty(),
+        "the node died before sending matchSuccess"
+    );
     let room = late.matched().await;
     waiting.reconnect(&trio.nodes[2]).await;
     assert_eq!(waiting.matched().await, room);
-    assert_eq!(names(&waiting.client)[0], "matchSuccess", "matchSuccess comes first");
-    let told = waiting.client.event("battleReconnect").await;
-    assert_eq!(told.arg()["fullBattleState"]["status"], "Unstarted");
+    assert_eq!(event_names(&waiting.client)[0], "matchSuccess", "matchSuccess comes first");
+    let received = waiting.client.event("battleReconnect").await;
+    assert_eq!(received.arg()["fullBattleState"]["status"], "Unstarted");
     let duel = Duel { a: waiting, b: late, room };
     duel.ready().await;
     let (end, same) = duel.play(3, -1, false).await;

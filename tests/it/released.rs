@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::control::said;
-use crate::harness::process::{Options, run_to_end};
-use crate::harness::{Dial, Http, Server};
+use crate::control::success_output;
+use crate::harness::process::{Options, run_to_exit};
+use crate::harness::{ClientBuilder, Http, Server};
 use crate::metrics::scrape;
 use crate::tokens::verify;
 
@@ -29,13 +29,13 @@ fn stored() -> impl Iterator<Item = PathBuf> {
     entries.map(|entry| entry.expect("list the directory").path()).filter(|path| path.is_dir())
 }
 
-fn node(folder: tempfile::TempDir) -> Server {
-    node_by(Options::default(), folder)
+fn node(dir: tempfile::TempDir) -> Server {
+    node_with(Options::default(), dir)
 }
 
-fn node_by(options: Options, folder: tempfile::TempDir) -> Server {
+fn node_with(options: Options, dir: tempfile::TempDir) -> Server {
     let options = options.production();
-    SETTINGS.iter().fold(options, |options, (name, value)| options.env(name, value)).on(folder)
+    SETTINGS.iter().fold(options, |options, (name, value)| options.env(name, value)).with_dir(dir)
 }
 
 fn text(value: &Value) -> &str {
@@ -55,28 +55,28 @@ fn as_in_javascript(value: Value) -> Value {
 }
 
 /// Asserts that all stored data is present and that its battles can continue.
-async fn is_whole(server: &Server, wanted: &Value) {
-    for (path, answer) in wanted["answers"].as_object().expect("expected responses by path") {
+async fn assert_intact(server: &Server, expected: &Value) {
+    for (path, response) in expected["answers"].as_object().expect("expected responses by path") {
         let now = Http::get(server, path).send().await;
-        assert_eq!(now.status.as_u16(), answer["status"], "{path}");
+        assert_eq!(now.status.as_u16(), response["status"], "{path}");
         assert_eq!(
             as_in_javascript(now.json()),
-            as_in_javascript(answer["body"].clone()),
+            as_in_javascript(response["body"].clone()),
             "{path}"
         );
     }
-    for (who, status) in [("kept", 200), ("left", 401)] {
+    for (player, status) in [("kept", 200), ("left", 401)] {
         assert_eq!(
-            verify(text(&wanted[who]["auth"]["accessToken"]), server).await,
+            verify(text(&expected[player]["auth"]["accessToken"]), server).await,
             status,
-            "{who}"
+            "{player}"
         );
     }
     assert_eq!(scrape(server).await.sum("serverv2_cluster_queue_size", &[]) as u64, 1);
-    let scripted = wanted["scripted"].as_array().into_iter().flatten();
-    for seat in wanted["seats"].as_array().expect("two seats").iter().chain(scripted) {
+    let scripted = expected["scripted"].as_array().into_iter().flatten();
+    for seat in expected["seats"].as_array().expect("two seats").iter().chain(scripted) {
         let (id, session) = (text(&seat["id"]), text(&seat["sessionId"]));
-        let client = Dial::player(server, id).session(session).open().await;
+        let client = ClientBuilder::player(server, id).session(session).open().await;
         let state = client.resume().await;
         for (field, value) in seat["state"].as_object().expect("a state") {
             assert_eq!(state[field], *value, "{field} as {id} sees it");
@@ -87,20 +87,22 @@ async fn is_whole(server: &Server, wanted: &Value) {
 }
 
 fn unpacked(stored: &Path) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("create a directory");
+    let dir = tempfile::tempdir().expect("create a directory");
     let mut tar = Command::new("tar");
     tar.args(["--strip-components=1", "-xzf"]).arg(stored.join("data.tar.gz"));
-    assert!(tar.arg("-C").arg(folder.path()).status().expect("tar is installed").success());
-    folder
+    assert!(tar.arg("-C").arg(dir.path()).status().expect("tar is installed").success());
+    dir
 }
 
 /// The format migration runs within the first few hundred milliseconds.
 #[tokio::test]
-async fn a_power_cut_while_a_released_folder_is_opened_for_the_first_time_costs_nothing() {
-    let stored = stored().find(|path| path.ends_with("5f1cf36")).expect("the fixture with the first format exists");
-    let wanted = fs::read(stored.join("state.json")).expect("read the expected state");
-    let wanted: Value = serde_json::from_slice(&wanted).expect("valid JSON");
-    let mut server = node_by(Options::default().on_mortal_disk(), unpacked(&stored));
+async fn power_cut_during_first_open_of_a_released_dir_loses_nothing() {
+    let stored = stored()
+        .find(|path| path.ends_with("5f1cf36"))
+        .expect("the fixture with the first format exists");
+    let expected = fs::read(stored.join("state.json")).expect("read the expected state");
+    let expected: Value = serde_json::from_slice(&expected).expect("valid JSON");
+    let mut server = node_with(Options::default().on_power_loss_disk(), unpacked(&stored));
     for ms in [1, 5, 20, 40, 60, 90, 130, 180, 250, 350] {
         server.start_again();
         tokio::time::sleep(Duration::from_millis(ms)).await;
@@ -108,27 +110,27 @@ async fn a_power_cut_while_a_released_folder_is_opened_for_the_first_time_costs_
         server.roll_back_disk();
     }
     server.restart().await;
-    is_whole(&server, &wanted).await;
+    assert_intact(&server, &expected).await;
 }
 
 #[tokio::test]
-async fn data_folders_and_backups_of_released_versions_open_whole() {
+async fn data_dirs_and_backups_of_released_versions_open_intact() {
     for stored in stored() {
-        let wanted = fs::read(stored.join("state.json")).expect("read the expected state");
-        let wanted: Value = serde_json::from_slice(&wanted).expect("valid JSON");
+        let expected = fs::read(stored.join("state.json")).expect("read the expected state");
+        let expected: Value = serde_json::from_slice(&expected).expect("valid JSON");
 
         let mut server = node(unpacked(&stored));
         server.restart().await;
-        is_whole(&server, &wanted).await;
+        assert_intact(&server, &expected).await;
 
         let backup = stored.join("backup.bin");
         if backup.exists() {
-            let folder = tempfile::tempdir().expect("create a directory");
-            let [from, to] = [&*backup, folder.path()].map(|path| path.to_str().expect("plain"));
-            said(&run_to_end(&["restore", "--from", from, "--data-dir", to], &[]).await);
-            let mut server = node(folder);
+            let dir = tempfile::tempdir().expect("create a directory");
+            let [from, to] = [&*backup, dir.path()].map(|path| path.to_str().expect("plain"));
+            success_output(&run_to_exit(&["restore", "--from", from, "--data-dir", to], &[]).await);
+            let mut server = node(dir);
             server.restart().await;
-            is_whole(&server, &wanted).await;
+            assert_intact(&server, &expected).await;
         }
     }
 }

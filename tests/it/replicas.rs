@@ -4,49 +4,49 @@
 use serde_json::json;
 
 use crate::harness::battle::messages;
-use crate::harness::cluster::Trio;
-use crate::harness::knowledge::assert_same_story;
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Http, Server, eventually};
+use crate::harness::visibility::assert_same_messages;
+use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
 use crate::metrics::scrape;
 
 /// Panics in the middle of the second turn, when A has received more of it than B.
-const FAILS: &str = "told=40*off->1*panic";
+const PANIC_MID_TURN: &str = "told=40*off->1*panic";
 /// Log text that identifies a failpoint panic.
 const FAILPOINT: &str = "failpoint ";
-const FAULTS: &str = "serverv2_battle_replica_faults_total";
+const FAULTS_METRIC: &str = "serverv2_battle_replica_faults_total";
 
 async fn faults(server: &Server, fault: &str) -> f64 {
-    scrape(server).await.sum(FAULTS, &[("fault", fault)])
+    scrape(server).await.sum(FAULTS_METRIC, &[("fault", fault)])
 }
 
 /// Waits until a node has counted at least `times` faults of a kind.
-async fn counts(server: &Server, fault: &str, times: f64) {
+async fn wait_for_faults(server: &Server, fault: &str, times: f64) {
     eventually(fault, || faults(server, fault), |count| *count >= times).await;
 }
 
 /// Starts a cluster in which the node at the given index has these failpoints.
-async fn trio_with(at: usize, armed: &str) -> Trio {
-    Trio::start_with(|node, options: Options| match node {
-        _ if node == at => options.env("FAILPOINTS", armed).may_panic(&[FAILPOINT]),
+async fn trio_with(at: usize, failpoints: &str) -> TestCluster {
+    TestCluster::start_with(|node, options: Options| match node {
+        _ if node == at => options.env("FAILPOINTS", failpoints).may_panic(&[FAILPOINT]),
         _ => options,
     })
     .await
 }
 
 /// Starts a battle with A on the first node, which is the coordinator, and B on the second.
-async fn duel_on(trio: &Trio) -> Duel {
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[1], 1).await;
+async fn duel_on(trio: &TestCluster) -> Duel {
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel
 }
 
-async fn plays_to_a_regular_end(duel: &Duel) {
+async fn play_to_normal_end(duel: &Duel) {
     let (end, same) = duel.play(5, -1, false).await;
     assert_eq!(end.data, same.data);
-    assert_same_story(&messages(&duel.a.client), &messages(&duel.b.client));
+    assert_same_messages(&messages(&duel.a.client), &messages(&duel.b.client));
     for fighter in [&duel.a, &duel.b] {
         fighter.client.event("roomClosed").await;
     }
@@ -54,7 +54,7 @@ async fn plays_to_a_regular_end(duel: &Duel) {
 
 /// Asserts that both players get `roomClosed` without a winner and can queue again, and that the report shows an
 /// abandoned battle.
-async fn is_aborted(duel: &Duel, server: &Server) {
+async fn assert_aborted(duel: &Duel, server: &Server) {
     for fighter in [&duel.a, &duel.b] {
         let closed = fighter.client.event("roomClosed").await;
         assert_eq!(*closed.arg(), json!({"roomId": duel.room}));
@@ -74,18 +74,20 @@ async fn is_aborted(duel: &Duel, server: &Server) {
 }
 
 #[tokio::test]
-async fn an_engine_that_fails_once_is_started_anew_and_nobody_notices() {
-    let server =
-        Server::with("FAILPOINTS", &format!("{FAILS}->off")).may_panic(&[FAILPOINT]).start().await;
+async fn engine_that_fails_once_is_rebuilt_transparently() {
+    let server = Server::with("FAILPOINTS", &format!("{PANIC_MID_TURN}->off"))
+        .may_panic(&[FAILPOINT])
+        .start()
+        .await;
     let duel = Duel::started(&server).await;
-    plays_to_a_regular_end(&duel).await;
-    counts(&server, "rebuilt", 1.0).await;
+    play_to_normal_end(&duel).await;
+    wait_for_faults(&server, "rebuilt", 1.0).await;
     assert!(faults(&server, "given_up").await < 1.0);
 }
 
 #[tokio::test]
-async fn a_battle_whose_engine_fails_again_and_again_is_aborted_and_its_players_are_free() {
-    let server = Server::with("FAILPOINTS", &format!("{FAILS}->panic"))
+async fn battle_is_aborted_when_its_engine_keeps_failing() {
+    let server = Server::with("FAILPOINTS", &format!("{PANIC_MID_TURN}->panic"))
         .may_panic(&[FAILPOINT])
         .start()
         .await;
@@ -93,69 +95,69 @@ async fn a_battle_whose_engine_fails_again_and_again_is_aborted_and_its_players_
     duel.attack_once(-1).await;
     duel.a.attack().await;
     let last = duel.b.available().await.swap_remove(0);
-    duel.b.client.ask("submitPlayerSelection", &[last]).await;
-    is_aborted(&duel, &server).await;
-    counts(&server, "given_up", 1.0).await;
+    duel.b.client.request("submitPlayerSelection", &[last]).await;
+    assert_aborted(&duel, &server).await;
+    wait_for_faults(&server, "given_up", 1.0).await;
     assert!(server.has_panicked(), "the harness detects the logged panic");
 }
 
 #[tokio::test]
-async fn a_replica_that_differs_from_its_home_is_built_again_and_agrees() {
+async fn diverged_replica_is_rebuilt_and_converges() {
     let trio = trio_with(1, "diverge=5*off->1*return->off").await;
     let duel = duel_on(&trio).await;
-    plays_to_a_regular_end(&duel).await;
-    counts(&trio.nodes[1], "rebuilt", 1.0).await;
+    play_to_normal_end(&duel).await;
+    wait_for_faults(&trio.nodes[1], "rebuilt", 1.0).await;
     assert!(faults(&trio.nodes[1], "differed").await < 2.0, "it diverged once, and not at the end");
     assert!(faults(&trio.nodes[0], "rebuilt").await < 1.0);
 }
 
 #[tokio::test]
-async fn a_home_that_differs_from_the_others_is_told_so_built_again_and_agrees() {
+async fn diverged_coordinator_is_rebuilt_and_converges() {
     let trio = trio_with(0, "diverge=5*off->1*return->off").await;
     let duel = duel_on(&trio).await;
-    plays_to_a_regular_end(&duel).await;
-    counts(&trio.nodes[0], "rebuilt", 1.0).await;
+    play_to_normal_end(&duel).await;
+    wait_for_faults(&trio.nodes[0], "rebuilt", 1.0).await;
     assert!(faults(&trio.nodes[0], "given_up").await < 1.0);
 }
 
 #[tokio::test]
-async fn a_battle_on_which_no_two_replicas_can_agree_is_aborted() {
+async fn battle_is_aborted_when_replicas_keep_diverging() {
     let trio = trio_with(1, "diverge=return").await;
     let duel = duel_on(&trio).await;
-    let mut asked = -1;
+    let mut rounds = -1;
     while duel.a.client.events("roomClosed").is_empty() {
         // The battle may be aborted in any turn.
         for fighter in [&duel.a, &duel.b] {
-            let choices = fighter.client.ask("getAvailableSelection", &[]).await;
+            let choices = fighter.client.request("getAvailableSelection", &[]).await;
             let first = choices["data"].as_array().and_then(|choices| choices.first()).cloned();
             if let Some(choice) = first {
-                fighter.client.ask("submitPlayerSelection", &[choice]).await;
+                fighter.client.request("submitPlayerSelection", &[choice]).await;
             }
         }
-        asked += 1;
-        assert!(asked < 200, "the battle was never aborted");
+        rounds += 1;
+        assert!(rounds < 200, "the battle was never aborted");
     }
-    is_aborted(&duel, &trio.nodes[2]).await;
+    assert_aborted(&duel, &trio.nodes[2]).await;
 }
 
 #[tokio::test]
-async fn a_node_that_a_battles_players_have_left_stops_playing_it_and_starts_again_on_demand() {
-    let trio = Trio::start().await;
+async fn replica_is_dropped_when_players_leave_and_rebuilt_on_demand() {
+    let trio = TestCluster::start().await;
     let mut duel = duel_on(&trio).await;
-    let asked = duel.attack_once(-1).await;
-    let played = |at: usize| {
+    let prompt = duel.attack_once(-1).await;
+    let replica_count = |at: usize| {
         let node = &trio.nodes[at];
         move || async move { scrape(node).await.sum("serverv2_battle_replicas", &[]) }
     };
-    eventually("a replica on B's node", played(1), |count| *count > 0.5).await;
+    eventually("a replica on B's node", replica_count(1), |count| *count > 0.5).await;
     duel.b.reconnect(&trio.nodes[2]).await;
-    eventually("no replica on the node that B left", played(1), |count| *count < 0.5).await;
+    eventually("no replica on the node that B left", replica_count(1), |count| *count < 0.5).await;
     // The coordinator keeps its replica even without a socket.
     duel.a.reconnect(&trio.nodes[2]).await;
     duel.b.reconnect(&trio.nodes[1]).await;
     duel.a.client.event("reconnectTest").await;
     duel.b.client.event("reconnectTest").await;
-    duel.attack_once(asked).await;
-    duel.b.assert_in_step().await;
-    assert!(played(0)().await > 0.5, "the coordinator keeps its replica");
+    duel.attack_once(prompt).await;
+    duel.b.assert_state_in_sync().await;
+    assert!(replica_count(0)().await > 0.5, "the coordinator keeps its replica");
 }

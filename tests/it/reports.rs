@@ -1,30 +1,30 @@
 //! Battle reports (checklist row 26). Every battle has exactly one report with everything that an observer would have
 //! seen, regardless of node failures and of where reports are stored.
 
+mod crashes;
 mod database;
-mod deaths;
 mod lists;
 mod reasons;
 
 use serde_json::{Value, json};
 
+use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::harness::battle::messages;
 use crate::harness::patch;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Http, Server, eventually};
-use crate::kept::{Kept, wherever_players_are_kept};
+use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
 
-wherever_players_are_kept! {
-    a_battle_is_reported_from_its_pairing_to_its_end
-    a_battle_without_messages_is_reported_too
-    reports_can_be_switched_off
+for_each_account_storage! {
+    battle_is_reported_from_match_to_end
+    battle_without_messages_is_reported
+    reports_can_be_disabled
 }
 
 /// Returns a route's JSON response, asserting that its status is 200.
 async fn get(server: &Server, path: &str) -> Value {
-    let answer = Http::get(server, &format!("/api/v1{path}")).send().await;
-    assert_eq!(answer.status, 200, "{path}: {answer:?}");
-    answer.json()
+    let response = Http::get(server, &format!("/api/v1{path}")).send().await;
+    assert_eq!(response.status, 200, "{path}: {response:?}");
+    response.json()
 }
 
 /// Returns a player's reports, newest first.
@@ -37,15 +37,15 @@ async fn reports_of(server: &Server, player: &str) -> Vec<Value> {
 
 /// Waits for a player's only report. A database receives it shortly after the match.
 async fn only_report(server: &Server, player: &str) -> Value {
-    let look = || async { reports_of(server, player).await };
-    let mut reports = eventually("a report", look, |reports| !reports.is_empty()).await;
+    let fetch = || async { reports_of(server, player).await };
+    let mut reports = eventually("a report", fetch, |reports| !reports.is_empty()).await;
     assert_eq!(reports.len(), 1, "{reports:?}");
     reports.remove(0)
 }
 
 /// Waits until the report of a player's last battle has its messages, and returns it in full.
 async fn last_report(server: &Server, player: &str) -> Value {
-    let look = || async {
+    let fetch = || async {
         let last = reports_of(server, player).await.first()?.clone();
         let id = last["id"].as_str().expect("a report has an id").to_owned();
         Some(get(server, &format!("/battles/{id}")).await)
@@ -54,17 +54,17 @@ async fn last_report(server: &Server, player: &str) -> Value {
         let messages = report.as_ref().and_then(|report| report["battle_messages"].as_array());
         messages.is_some_and(|messages| !messages.is_empty())
     };
-    eventually("a report with messages", look, has_messages).await.expect("the report was found")
+    eventually("a report with messages", fetch, has_messages).await.expect("the report was found")
 }
 
 /// Returns a player's statistics, or null before their first battle.
 async fn stats(server: &Server, player: &str) -> Value {
-    let answer = Http::get(server, &format!("/api/v1/players/{player}/stats")).send().await;
-    if answer.status == 404 { Value::Null } else { answer.json() }
+    let response = Http::get(server, &format!("/api/v1/players/{player}/stats")).send().await;
+    if response.status == 404 { Value::Null } else { response.json() }
 }
 
 /// Ends a battle: `loser` surrenders and `winner` chooses. The end is recorded by the time this returns.
-pub(crate) async fn surrender(loser: &Fighter, winner: &Fighter) {
+pub(crate) async fn surrender(loser: &TestPlayer, winner: &TestPlayer) {
     loser.submit(&loser.surrender()).await;
     winner.attack().await;
     winner.message("BATTLE_END").await;
@@ -77,7 +77,7 @@ fn counts(stats: &Value) -> [Option<u64>; 4] {
 
 /// Asserts that a report is complete: contiguous sequence numbers, the end message, and deltas that lead to the final
 /// state.
-fn assert_whole_story(report: &Value) {
+fn assert_complete_report(report: &Value) {
     let messages = report["battle_messages"].as_array().expect("a list");
     let mut state = json!({});
     for (number, message) in messages.iter().enumerate() {
@@ -93,8 +93,8 @@ fn assert_whole_story(report: &Value) {
     assert!(!report.to_string().contains(r#""isUnknown":true"#), "nothing is hidden");
 }
 
-async fn a_battle_is_reported_from_its_pairing_to_its_end(kept: Kept) {
-    let server = kept.start().await;
+async fn battle_is_reported_from_match_to_end(store: AccountStorage) {
+    let server = store.start().await;
     let duel = Duel::paired(&server).await;
     let (a, b) = (&duel.a.id, &duel.b.id);
     let open = only_report(&server, a).await;
@@ -112,18 +112,18 @@ async fn a_battle_is_reported_from_its_pairing_to_its_end(kept: Kept) {
     duel.attack_once(-1).await;
     surrender(&duel.a, &duel.b).await;
     let report = get(&server, &format!("/battles/{id}")).await;
-    let story = messages(&duel.b.client);
-    let told: Vec<_> = report["battle_messages"].as_array().expect("a list").clone();
-    assert_eq!(told.len(), story.len(), "as many messages as the players received");
-    for (told, heard) in told.iter().zip(&story) {
-        assert_eq!((&told["type"], &told["data"]), (&json!(heard.kind), &heard.data));
+    let received = messages(&duel.b.client);
+    let reported: Vec<_> = report["battle_messages"].as_array().expect("a list").clone();
+    assert_eq!(reported.len(), received.len(), "as many messages as the players received");
+    for (reported, message) in reported.iter().zip(&received) {
+        assert_eq!((&reported["type"], &reported["data"]), (&json!(message.kind), &message.data));
     }
-    assert_whole_story(&report);
-    let right = json!({
+    assert_complete_report(&report);
+    let expected = json!({
         "id": id, "player_a_id": a, "player_b_id": b, "winner_id": b,
         "battle_result": "player_b_wins", "end_reason": "surrender",
     });
-    for (key, value) in right.as_object().expect("an object") {
+    for (key, value) in expected.as_object().expect("an object") {
         assert_eq!(&report[key], value, "{key}");
     }
     assert!(report["duration_seconds"].as_u64().is_some_and(|seconds| seconds >= 1));
@@ -149,8 +149,8 @@ async fn a_battle_is_reported_from_its_pairing_to_its_end(kept: Kept) {
     );
 }
 
-async fn a_battle_without_messages_is_reported_too(kept: Kept) {
-    let server = kept.by(Server::with("DISCONNECT_GRACE_PERIOD_TTL", "0")).start().await;
+async fn battle_without_messages_is_reported(store: AccountStorage) {
+    let server = store.configure(Server::with("DISCONNECT_GRACE_PERIOD_TTL", "0")).start().await;
     // Neither player is ready, and one disconnects.
     let duel = Duel::paired(&server).await;
     let (a, b) = (duel.a.id.clone(), duel.b.id.clone());
@@ -163,17 +163,17 @@ async fn a_battle_without_messages_is_reported_too(kept: Kept) {
     assert_eq!(counts(&one)[0], counts(&other)[0], "it counts for both players or neither");
 }
 
-async fn reports_can_be_switched_off(kept: Kept) {
+async fn reports_can_be_disabled(store: AccountStorage) {
     let options = Options::default().arg("--enable-battle-reports=false");
-    let server = kept.by(options).start().await;
+    let server = store.configure(options).start().await;
     let duel = Duel::started(&server).await;
     surrender(&duel.a, &duel.b).await;
     for path in ["/api/v1/battles", "/api/v1/statistics"] {
-        let answer = Http::get(&server, path).send().await;
-        assert_eq!(answer.status, 404);
-        assert_eq!(answer.body, format!("Cannot GET {path}"));
+        let response = Http::get(&server, path).send().await;
+        assert_eq!(response.status, 404);
+        assert_eq!(response.body, format!("Cannot GET {path}"));
     }
-    if let Kept::InPostgres(database) = &kept {
+    if let AccountStorage::Postgres(database) = &store {
         let rows = "select count(*) from battle_records";
         assert_eq!(database.sql(rows), "0");
     }

@@ -5,42 +5,42 @@
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 
+use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::harness::{Http, Server, guest};
-use crate::kept::{Kept, wherever_players_are_kept};
 
 const CREATE: &str = "/api/v1/auth/create-guest";
 const CHECK: &str = "/api/v1/auth/check-player/";
 const RENAME: &str = "/api/v1/auth/update-player-name";
-const NOBODY: &str = "AAAAAAAAAAAAAAAAAAAAA";
+const UNKNOWN_PLAYER: &str = "AAAAAAAAAAAAAAAAAAAAA";
 
 fn is_nano_id(text: &str) -> bool {
     text.len() == 21 && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '-')
 }
 
-wherever_players_are_kept! {
-    a_guest_is_made_without_asking_anything
-    a_guest_can_be_looked_up_and_nobody_else
-    a_new_name_is_stored_and_shown
-    a_bad_rename_says_which_rule_it_breaks
+for_each_account_storage! {
+    guest_is_created_without_any_input
+    guest_can_be_looked_up_and_unknown_ids_return_404
+    new_name_is_stored_and_returned
+    invalid_rename_reports_the_violated_rule
 }
 
-async fn a_guest_is_made_without_asking_anything(kept: Kept) {
-    let server = kept.start().await;
-    let answer = Http::post(&server, CREATE).send().await;
-    assert_eq!(answer.status, StatusCode::OK);
-    assert_eq!(answer.header("content-type"), "application/json; charset=utf-8");
-    let body = answer.json();
+async fn guest_is_created_without_any_input(store: AccountStorage) {
+    let server = store.start().await;
+    let response = Http::post(&server, CREATE).send().await;
+    assert_eq!(response.status, StatusCode::OK);
+    assert_eq!(response.header("content-type"), "application/json; charset=utf-8");
+    let body = response.json();
     assert_eq!(body["success"], true);
     assert_eq!(body["message"], "游客创建成功");
     let data = &body["data"];
     assert!(is_nano_id(data["playerId"].as_str().unwrap()), "{data}");
-    let moment = data["playerName"]
+    let suffix = data["playerName"]
         .as_str()
         .unwrap()
         .strip_prefix("游客-")
         .expect("a guest's name has this prefix");
     assert!(
-        !moment.is_empty() && moment.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit()),
+        !suffix.is_empty() && suffix.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit()),
         "{data}"
     );
     assert_eq!(data["isGuest"], true);
@@ -48,24 +48,24 @@ async fn a_guest_is_made_without_asking_anything(kept: Kept) {
     assert_ne!(guest(&server).await, guest(&server).await, "each guest gets a new id");
 }
 
-async fn a_guest_can_be_looked_up_and_nobody_else(kept: Kept) {
-    let server = kept.start().await;
-    let made = Http::post(&server, CREATE).send().await.json()["data"].clone();
-    let id = made["playerId"].as_str().unwrap();
-    let answer = Http::get(&server, &format!("{CHECK}{id}")).send().await;
-    assert_eq!(answer.status, StatusCode::OK);
-    let body = answer.json();
+async fn guest_can_be_looked_up_and_unknown_ids_return_404(store: AccountStorage) {
+    let server = store.start().await;
+    let created = Http::post(&server, CREATE).send().await.json()["data"].clone();
+    let id = created["playerId"].as_str().unwrap();
+    let response = Http::get(&server, &format!("{CHECK}{id}")).send().await;
+    assert_eq!(response.status, StatusCode::OK);
+    let body = response.json();
     let data = &body["data"];
     assert_eq!(
         (&body["success"], &data["playerId"], &data["playerName"]),
-        (&json!(true), &made["playerId"], &made["playerName"])
+        (&json!(true), &created["playerId"], &created["playerName"])
     );
     assert_eq!((&data["isRegistered"], &data["requiresAuth"]), (&json!(false), &json!(false)));
     assert_eq!(data.get("email"), Some(&Value::Null), "a guest's email is null, not missing");
     assert!(data["createdAt"].as_str().unwrap().contains('T'), "{data}");
 
-    let answer = Http::get(&server, &format!("{CHECK}{NOBODY}")).send().await;
-    answer.assert_error(404, "PLAYER_NOT_FOUND", Some("玩家不存在"));
+    let response = Http::get(&server, &format!("{CHECK}{UNKNOWN_PLAYER}")).send().await;
+    response.assert_error(404, "PLAYER_NOT_FOUND", Some("玩家不存在"));
     for odd in ["x", "%00", "%E6%B8%B8", "..%2F..%2Fetc", &"z".repeat(3000)] {
         Http::get(&server, &format!("{CHECK}{odd}")).send().await.assert_error(
             404,
@@ -75,29 +75,34 @@ async fn a_guest_can_be_looked_up_and_nobody_else(kept: Kept) {
     }
 }
 
-async fn a_new_name_is_stored_and_shown(kept: Kept) {
-    let server = kept.start().await;
+async fn new_name_is_stored_and_returned(store: AccountStorage) {
+    let server = store.start().await;
     let id = guest(&server).await;
     for name in ["Ann", "名", &"名".repeat(30), " spaced ", "<b>&\"'"] {
-        let answer =
+        let response =
             Http::put(&server, RENAME).json(&json!({"playerId": id, "name": name})).send().await;
-        assert_eq!(answer.status, StatusCode::OK, "{answer:?}");
-        let wanted = json!({"success": true, "message": "玩家名称更新成功", "data": {"playerId": id, "playerName": name}});
-        assert_eq!(answer.json(), wanted);
+        assert_eq!(response.status, StatusCode::OK, "{response:?}");
+        let expected = json!({"success": true, "message": "玩家名称更新成功", "data": {"playerId": id, "playerName": name}});
+        assert_eq!(response.json(), expected);
         let shown = Http::get(&server, &format!("{CHECK}{id}")).send().await.json();
         assert_eq!(shown["data"]["playerName"], name);
     }
 }
 
-async fn a_bad_rename_says_which_rule_it_breaks(kept: Kept) {
-    let server = kept.start().await;
+async fn invalid_rename_reports_the_violated_rule(store: AccountStorage) {
+    let server = store.start().await;
     let id = guest(&server).await;
     let long = "x".repeat(31);
     let rows = [
         (json!({}), 400, "PLAYER_ID_MISSING", Some("缺少玩家ID")),
         (json!({"name": "Ann"}), 400, "PLAYER_ID_MISSING", Some("缺少玩家ID")),
         (json!({"playerId": "", "name": "Ann"}), 400, "PLAYER_ID_MISSING", Some("缺少玩家ID")),
-        (json!({"playerId": NOBODY, "name": "Ann"}), 404, "PLAYER_NOT_FOUND", Some("玩家不存在")),
+        (
+            json!({"playerId": UNKNOWN_PLAYER, "name": "Ann"}),
+            404,
+            "PLAYER_NOT_FOUND",
+            Some("玩家不存在"),
+        ),
         (json!({"playerId": id, "name": ""}), 400, "VALIDATION_ERROR", Some("玩家名称不能为空")),
         (
             json!({"playerId": id, "name": long}),
@@ -123,28 +128,32 @@ async fn a_bad_rename_says_which_rule_it_breaks(kept: Kept) {
 }
 
 #[tokio::test]
-async fn a_preflight_is_answered_for_an_allowed_origin() {
+async fn preflight_succeeds_for_an_allowed_origin() {
     let server =
         Server::with("CORS_ORIGIN", "https://game.example,https://other.example").start().await;
-    let answer = Http::new(&server, Method::OPTIONS, RENAME)
+    let response = Http::new(&server, Method::OPTIONS, RENAME)
         .header("origin", "https://other.example")
         .header("access-control-request-method", "PUT")
         .header("access-control-request-headers", "content-type,x-thing")
         .send()
         .await;
-    assert_eq!(answer.status, StatusCode::NO_CONTENT);
-    assert!(answer.body.is_empty());
-    assert_eq!(answer.header("access-control-allow-origin"), "https://other.example");
-    assert_eq!(answer.header("access-control-allow-credentials"), "true");
-    assert_eq!(answer.header("access-control-allow-methods"), "GET,HEAD,PUT,PATCH,POST,DELETE");
-    assert_eq!(answer.header("access-control-allow-headers"), "content-type,x-thing");
-    let vary: Vec<String> =
-        answer.headers.get_all("vary").iter().map(|v| v.to_str().unwrap().to_lowercase()).collect();
+    assert_eq!(response.status, StatusCode::NO_CONTENT);
+    assert!(response.body.is_empty());
+    assert_eq!(response.header("access-control-allow-origin"), "https://other.example");
+    assert_eq!(response.header("access-control-allow-credentials"), "true");
+    assert_eq!(response.header("access-control-allow-methods"), "GET,HEAD,PUT,PATCH,POST,DELETE");
+    assert_eq!(response.header("access-control-allow-headers"), "content-type,x-thing");
+    let vary: Vec<String> = response
+        .headers
+        .get_all("vary")
+        .iter()
+        .map(|v| v.to_str().unwrap().to_lowercase())
+        .collect();
     assert!(vary.join(",").contains("origin"), "{vary:?}");
 }
 
 #[tokio::test]
-async fn a_foreign_origin_is_served_without_being_allowed() {
+async fn disallowed_origin_is_served_without_cors_headers() {
     let server = Server::start().await;
     for path in [CREATE, "/socket.io/?EIO=4&transport=polling"] {
         let method = if path == CREATE { Method::POST } else { Method::GET };
@@ -162,44 +171,44 @@ async fn a_foreign_origin_is_served_without_being_allowed() {
 }
 
 #[tokio::test]
-async fn nonsense_gets_a_status_that_says_so() {
+async fn invalid_requests_get_an_error_status() {
     let server = Server::start().await;
     for (method, path) in
         [(Method::GET, "/nothing"), (Method::GET, "/api/v1/auth/nothing"), (Method::DELETE, CREATE)]
     {
-        let answer = Http::new(&server, method, path).send().await;
-        assert_eq!(answer.status, StatusCode::NOT_FOUND, "{path}");
+        let response = Http::new(&server, method, path).send().await;
+        assert_eq!(response.status, StatusCode::NOT_FOUND, "{path}");
     }
     for body in ["{", "nonsense", "{\"playerId\":}", "\u{0}", "[1,2"] {
-        let answer = Http::put(&server, RENAME).text(body.to_owned()).send().await;
-        assert_eq!(answer.status, StatusCode::BAD_REQUEST, "{body:?}");
+        let response = Http::put(&server, RENAME).text(body.to_owned()).send().await;
+        assert_eq!(response.status, StatusCode::BAD_REQUEST, "{body:?}");
     }
     // Valid JSON that is not an object is treated like an empty object.
     for body in ["5", "null", "[]", "\"x\""] {
-        let answer = Http::put(&server, RENAME).text(body.to_owned()).send().await;
-        assert_eq!(answer.status, StatusCode::BAD_REQUEST, "{body:?}");
+        let response = Http::put(&server, RENAME).text(body.to_owned()).send().await;
+        assert_eq!(response.status, StatusCode::BAD_REQUEST, "{body:?}");
     }
     guest(&server).await;
 }
 
 #[tokio::test]
-async fn a_body_beyond_the_limit_is_refused_and_one_below_it_is_read() {
+async fn body_size_limit_is_enforced() {
     let server = Server::start().await;
     let id = guest(&server).await;
     let body =
         |padding: usize| json!({"playerId": id, "name": "Ann", "padding": "x".repeat(padding)});
-    let answer = Http::put(&server, RENAME).json(&body(900_000)).send().await;
-    assert_eq!(answer.status, StatusCode::OK);
+    let response = Http::put(&server, RENAME).json(&body(900_000)).send().await;
+    assert_eq!(response.status, StatusCode::OK);
     // The server need not read the whole body. It may respond with an error or close the connection, but must not
     // succeed.
-    if let Ok(answer) = Http::put(&server, RENAME).json(&body(11_000_000)).exchange().await {
-        assert_eq!(answer.status, StatusCode::PAYLOAD_TOO_LARGE);
+    if let Ok(response) = Http::put(&server, RENAME).json(&body(11_000_000)).exchange().await {
+        assert_eq!(response.status, StatusCode::PAYLOAD_TOO_LARGE);
     }
     guest(&server).await;
 }
 
 #[tokio::test]
-async fn operational_routes_tell_that_the_node_serves() {
+async fn operational_routes_report_a_healthy_node() {
     let server = Server::with("CLUSTER_ENABLED", "true").start().await;
     let health = Http::get(&server, "/health").send().await;
     assert_eq!(health.status, StatusCode::OK);
@@ -230,7 +239,7 @@ async fn operational_routes_tell_that_the_node_serves() {
 }
 
 #[tokio::test]
-async fn a_node_that_stands_alone_says_so() {
+async fn standalone_node_reports_cluster_mode_disabled() {
     let server = Server::with("CLUSTER_ENABLED", "false").start().await;
     let status = Http::get(&server, "/cluster/status").send().await;
     assert_eq!(status.status, StatusCode::OK);

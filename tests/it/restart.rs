@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::harness::battle::{Message, messages};
-use crate::harness::knowledge::{assert_nothing_hidden_was_seen, assert_same_story};
-use crate::harness::{Dial, Duel, Fighter, Http, Server, connected_guest, eventually};
+use crate::harness::visibility::{assert_no_hidden_data_leaked, assert_same_messages};
+use crate::harness::{ClientBuilder, Duel, Http, Server, TestPlayer, connected_guest, eventually};
 
 #[tokio::test]
 async fn players_and_their_names_survive_kill_9() {
@@ -28,14 +28,14 @@ async fn players_and_their_names_survive_kill_9() {
 }
 
 #[tokio::test]
-async fn a_place_in_the_queue_survives_kill_9_and_waits_for_its_session() {
+async fn ticket_survives_kill_9_and_waits_for_its_session() {
     let mut server = Server::start().await;
-    let mut first = Fighter::new(&server, 0).await;
+    let mut first = TestPlayer::new(&server, 0).await;
     first.join().await;
     server.kill9();
     server.restart().await;
 
-    let second = Fighter::new(&server, 1).await;
+    let second = TestPlayer::new(&server, 1).await;
     second.join().await;
     assert_eq!(
         second.client.ok("getServerState", &[]).await["matchmakingQueue"],
@@ -58,7 +58,7 @@ async fn a_place_in_the_queue_survives_kill_9_and_waits_for_its_session() {
 }
 
 #[tokio::test]
-async fn a_room_that_waits_for_ready_survives_kill_9() {
+async fn room_waiting_for_ready_survives_kill_9() {
     let mut server = Server::start().await;
     let mut duel = Duel::paired(&server).await;
     duel.a.client.ok("ready", &[]).await;
@@ -75,11 +75,11 @@ async fn a_room_that_waits_for_ready_survives_kill_9() {
 }
 
 #[tokio::test]
-async fn a_running_battle_survives_kill_9_again_and_again_and_is_played_to_its_end() {
+async fn running_battle_survives_repeated_kill_9_and_finishes() {
     let mut server = Server::start().await;
     let mut duel = Duel::started(&server).await;
     let mut last = duel.attack_once(-1).await;
-    let mut told: [Vec<Message>; 2] = [messages(&duel.a.client), messages(&duel.b.client)];
+    let mut received: [Vec<Message>; 2] = [messages(&duel.a.client), messages(&duel.b.client)];
     for round in 0..3 {
         // An acknowledged choice is committed, so it need not be repeated after the crash.
         duel.a.attack().await;
@@ -95,30 +95,30 @@ async fn a_running_battle_survives_kill_9_again_and_again_and_is_played_to_its_e
         let turn_end = duel.a.message_after(last, "TURN_END").await;
         let first = messages(&duel.a.client)[0].sequence;
         assert_eq!(first, last + 1, "sequence numbers continue where they stopped");
-        last = duel.a.wait_until_asked(turn_end.sequence).await;
-        duel.b.wait_until_asked(turn_end.sequence).await;
-        duel.a.assert_in_step().await;
-        duel.b.assert_in_step().await;
+        last = duel.a.wait_for_prompt(turn_end.sequence).await;
+        duel.b.wait_for_prompt(turn_end.sequence).await;
+        duel.a.assert_state_in_sync().await;
+        duel.b.assert_state_in_sync().await;
         if round < 2 {
-            told[0].extend(messages(&duel.a.client));
-            told[1].extend(messages(&duel.b.client));
+            received[0].extend(messages(&duel.a.client));
+            received[1].extend(messages(&duel.b.client));
         }
     }
     let (end, _) = duel.play(9, last, true).await;
     assert_eq!(end.data["reason"], "all_pet_fainted");
-    told[0].extend(messages(&duel.a.client));
-    told[1].extend(messages(&duel.b.client));
-    assert_same_story(&told[0], &told[1]);
-    assert_nothing_hidden_was_seen(&duel.a.id, &duel.b.id, &told[0]);
-    assert_nothing_hidden_was_seen(&duel.b.id, &duel.a.id, &told[1]);
+    received[0].extend(messages(&duel.a.client));
+    received[1].extend(messages(&duel.b.client));
+    assert_same_messages(&received[0], &received[1]);
+    assert_no_hidden_data_leaked(&duel.a.id, &duel.b.id, &received[0]);
+    assert_no_hidden_data_leaked(&duel.b.id, &duel.a.id, &received[1]);
     duel.a.client.event("roomClosed").await;
 }
 
 #[tokio::test]
-async fn the_clock_takes_nothing_for_the_time_the_node_was_down() {
+async fn downtime_does_not_count_against_the_clock() {
     let mut server = Server::with("TURN_TIME_LIMIT", "10").start().await;
     let mut duel = Duel::started(&server).await;
-    let left = async |fighter: &Fighter| {
+    let left = async |fighter: &TestPlayer| {
         let timer =
             fighter.client.ok("getPlayerTimerState", &[json!({"playerId": fighter.id})]).await;
         (
@@ -134,13 +134,16 @@ async fn the_clock_takes_nothing_for_the_time_the_node_was_down() {
     duel.a.reconnect(&server).await;
     let after = left(&duel.a).await;
     // The Raft log only has the time of its last entry, so the time between that and the crash is refunded.
-    assert!(after.0 <= 10.0 && after.1 <= 1500.0, "no clock exceeds its limit: {before:?} {after:?}");
+    assert!(
+        after.0 <= 10.0 && after.1 <= 1500.0,
+        "no clock exceeds its limit: {before:?} {after:?}"
+    );
     assert!(before.1 - after.1 < 3.0, "an outage costs no player time: {before:?} {after:?}");
     duel.b.reconnect(&server).await;
 }
 
 #[tokio::test]
-async fn an_ended_battle_stays_ended_after_kill_9() {
+async fn ended_battle_stays_ended_after_kill_9() {
     let mut server = Server::start().await;
     let duel = Duel::started(&server).await;
     duel.a.submit(&duel.a.surrender()).await;
@@ -150,18 +153,21 @@ async fn an_ended_battle_stays_ended_after_kill_9() {
     server.kill9();
     server.restart().await;
     let (a, b) = (duel.a, duel.b);
-    let client = Dial::player(&server, &a.id).session(&a.session).open().await;
+    let client = ClientBuilder::player(&server, &a.id).session(&a.session).open().await;
     let rooms = || async { client.ok("getServerState", &[]).await["rooms"].as_u64() };
     eventually("removal of the ended room", rooms, |rooms| *rooms == Some(0)).await;
-    assert_eq!(client.refused("getState", &[]).await.1, "BATTLE_NOT_FOUND");
-    let b = Fighter { client: Dial::player(&server, &b.id).session(&b.session).open().await, ..b };
-    let a = Fighter { client, ..a };
+    assert_eq!(client.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
+    let b = TestPlayer {
+        client: ClientBuilder::player(&server, &b.id).session(&b.session).open().await,
+        ..b
+    };
+    let a = TestPlayer { client, ..a };
     let next = Duel::pair(a, b).await;
     assert_ne!(next.room, duel.room, "a room id is never reused");
 }
 
 #[tokio::test]
-async fn told_to_stop_it_cuts_its_clients_ends_with_0_and_goes_on_at_the_next_start() {
+async fn sigterm_disconnects_clients_exits_0_and_restart_resumes() {
     let mut server = Server::start().await;
     let mut duel = Duel::started(&server).await;
     duel.a.attack().await;
@@ -178,7 +184,7 @@ async fn told_to_stop_it_cuts_its_clients_ends_with_0_and_goes_on_at_the_next_st
 }
 
 #[tokio::test]
-async fn neither_a_stop_nor_a_crash_costs_a_player_the_battle_even_where_no_grace_is_given() {
+async fn battle_survives_stop_and_crash_even_without_a_grace_period() {
     let mut server = Server::with("DISCONNECT_GRACE_PERIOD_TTL", "0").start().await;
     let mut duel = Duel::started(&server).await;
     for crash in [false, true] {

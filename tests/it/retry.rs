@@ -4,12 +4,12 @@
 use serde_json::json;
 
 use crate::harness::battle::messages;
-use crate::harness::{Duel, Fighter, Http, Server, connected_guest};
+use crate::harness::{Duel, Http, Server, TestPlayer, connected_guest};
 
 #[tokio::test]
-async fn a_retried_join_is_applied_once() {
+async fn retried_join_is_applied_once() {
     let server = Server::start().await;
-    let fighter = Fighter::new(&server, 0).await;
+    let fighter = TestPlayer::new(&server, 0).await;
     let join = [fighter.team.clone(), json!({"requestId": "join-1"})];
     assert_eq!(fighter.client.ok("joinMatchmaking", &join).await, json!({"status": "QUEUED"}));
     fighter.client.ok("cancelMatchmaking", &[]).await;
@@ -29,9 +29,9 @@ async fn a_retried_join_is_applied_once() {
 }
 
 #[tokio::test]
-async fn request_ids_of_different_players_do_not_meet() {
+async fn request_ids_are_scoped_per_player() {
     let server = Server::start().await;
-    let (a, b) = (Fighter::new(&server, 0).await, Fighter::new(&server, 1).await);
+    let (a, b) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
     for fighter in [&a, &b] {
         fighter
             .client
@@ -42,7 +42,7 @@ async fn request_ids_of_different_players_do_not_meet() {
 }
 
 #[tokio::test]
-async fn a_retried_choice_is_answered_as_before_and_is_no_choice_of_the_next_turn() {
+async fn retried_choice_gets_original_reply_and_skips_the_next_turn() {
     let server = Server::start().await;
     let duel = Duel::started(&server).await;
     let choice = duel.a.available_of("use-skill").await;
@@ -52,7 +52,7 @@ async fn a_retried_choice_is_answered_as_before_and_is_no_choice_of_the_next_tur
     assert_eq!(duel.a.client.ok("submitPlayerSelection", &submit).await, accepted);
     duel.b.attack().await;
     let turn_end = duel.a.message("TURN_END").await;
-    duel.a.wait_until_asked(turn_end.sequence).await;
+    duel.a.wait_for_prompt(turn_end.sequence).await;
     assert_eq!(
         duel.a.client.ok("submitPlayerSelection", &submit).await,
         accepted,
@@ -64,7 +64,7 @@ async fn a_retried_choice_is_answered_as_before_and_is_no_choice_of_the_next_tur
 }
 
 #[tokio::test]
-async fn a_retried_request_is_answered_the_same_after_a_crash() {
+async fn retried_request_gets_the_original_reply_after_a_crash() {
     let mut server = Server::start().await;
     let mut duel = Duel::started(&server).await;
     let submit = [duel.a.available_of("use-skill").await, json!({"requestId": "before-the-crash"})];
@@ -80,19 +80,19 @@ async fn a_retried_request_is_answered_the_same_after_a_crash() {
 }
 
 #[tokio::test]
-async fn a_request_id_that_is_none_is_refused_and_nothing_happens() {
+async fn invalid_request_id_is_rejected_without_effect() {
     let server = Server::start().await;
-    let fighter = Fighter::new(&server, 0).await;
+    let fighter = TestPlayer::new(&server, 0).await;
     for bad in [json!(""), json!("a b"), json!("x".repeat(65)), json!(5), json!(null), json!("é")]
     {
         let join = [fighter.team.clone(), json!({"requestId": bad})];
-        fighter.client.refused("joinMatchmaking", &join).await;
+        fighter.client.rejected("joinMatchmaking", &join).await;
     }
     assert_eq!(fighter.client.ok("getServerState", &[]).await["matchmakingQueue"], 0);
 }
 
 #[tokio::test]
-async fn an_idempotency_key_makes_one_guest_of_two_requests() {
+async fn idempotency_key_creates_one_guest_for_two_requests() {
     let server = Server::start().await;
     let create = |key: &'static str| {
         Http::post(&server, "/api/v1/auth/create-guest").header("idempotency-key", key).send()
@@ -105,7 +105,7 @@ async fn an_idempotency_key_makes_one_guest_of_two_requests() {
 }
 
 #[tokio::test]
-async fn a_retried_rename_does_not_undo_a_later_one() {
+async fn retried_rename_does_not_undo_a_later_one() {
     let server = Server::start().await;
     let (id, _client) = connected_guest(&server).await;
     let rename = |name: &'static str, key: &'static str| {

@@ -2,13 +2,13 @@
 
 use serde_json::json;
 
-use crate::harness::{Dial, Duel, Fighter, Server, guest, team};
+use crate::harness::{ClientBuilder, Duel, Server, TestPlayer, guest, team};
 
 #[tokio::test]
-async fn a_second_login_does_not_disturb_the_first() {
+async fn second_login_does_not_disturb_the_first() {
     let server = Server::start().await;
     let duel = Duel::started(&server).await;
-    let second = Dial::player(&server, &duel.a.id).open().await;
+    let second = ClientBuilder::player(&server, &duel.a.id).open().await;
     second.settle().await;
     let next = duel.attack_once(-1).await;
     second.leave().await;
@@ -18,17 +18,17 @@ async fn a_second_login_does_not_disturb_the_first() {
 }
 
 #[tokio::test]
-async fn one_player_can_fight_two_battles_in_two_sessions() {
+async fn one_player_can_play_two_battles_in_two_sessions() {
     let server = Server::start().await;
     let id = guest(&server).await;
-    let tab = async |session: &str, number: usize| Fighter {
+    let tab = async |session: &str, number: usize| TestPlayer {
         team: team::schema(number, &id),
-        client: Dial::player(&server, &id).session(session).open().await,
+        client: ClientBuilder::player(&server, &id).session(session).open().await,
         id: id.clone(),
         session: session.to_owned(),
     };
-    let first = Duel::pair(tab("one", 0).await, Fighter::new(&server, 1).await).await;
-    let second = Duel::pair(tab("two", 2).await, Fighter::new(&server, 1).await).await;
+    let first = Duel::pair(tab("one", 0).await, TestPlayer::new(&server, 1).await).await;
+    let second = Duel::pair(tab("two", 2).await, TestPlayer::new(&server, 1).await).await;
     first.ready().await;
     second.ready().await;
     first.attack_once(-1).await;
@@ -44,48 +44,48 @@ async fn one_player_can_fight_two_battles_in_two_sessions() {
 }
 
 #[tokio::test]
-async fn a_newer_socket_of_a_session_takes_over_and_the_older_ones_close_harms_nothing() {
+async fn newer_socket_takes_over_and_closing_the_older_is_harmless() {
     let server = Server::start().await;
     let mut duel = Duel::started(&server).await;
-    let newer = Dial::player(&server, &duel.a.id).session(&duel.a.session).open().await;
+    let newer = ClientBuilder::player(&server, &duel.a.id).session(&duel.a.session).open().await;
     let state = newer.resume().await;
     assert_eq!(state["status"], "On", "the newer socket is in the battle");
     let older = std::mem::replace(&mut duel.a.client, newer);
     assert!(!older.is_closed(), "the older socket stays open");
     older.settle().await;
-    let told = older.events("battleEvent").len();
+    let received = older.events("battleEvent").len();
 
     let next = duel.attack_once(-1).await;
     older.settle().await;
-    assert_eq!(older.events("battleEvent").len(), told, "messages go to the newer socket");
+    assert_eq!(older.events("battleEvent").len(), received, "messages go to the newer socket");
     older.leave().await;
     let after = duel.attack_once(next).await;
-    duel.a.assert_in_step().await;
-    duel.b.assert_in_step().await;
+    duel.a.assert_state_in_sync().await;
+    duel.b.assert_state_in_sync().await;
     assert!(after > next && duel.b.client.events("roomClosed").is_empty());
 }
 
 #[tokio::test]
-async fn an_older_sockets_close_does_not_take_the_session_out_of_the_queue() {
+async fn closing_an_older_socket_keeps_the_session_queued() {
     let server = Server::start().await;
-    let mut fighter = Fighter::new(&server, 0).await;
+    let mut fighter = TestPlayer::new(&server, 0).await;
     fighter.join().await;
-    let newer = Dial::player(&server, &fighter.id).session(&fighter.session).open().await;
+    let newer = ClientBuilder::player(&server, &fighter.id).session(&fighter.session).open().await;
     std::mem::replace(&mut fighter.client, newer).leave().await;
-    let other = Fighter::new(&server, 1).await;
+    let other = TestPlayer::new(&server, 1).await;
     other.join().await;
     let room = other.matched().await;
     assert_eq!(fighter.matched().await, room);
 }
 
 #[tokio::test]
-async fn an_older_socket_may_still_queue_for_its_session_and_the_newer_one_hears_of_the_match() {
+async fn older_socket_can_queue_and_the_newer_receives_the_match() {
     let server = Server::start().await;
-    let mut fighter = Fighter::new(&server, 0).await;
-    let newer = Dial::player(&server, &fighter.id).session(&fighter.session).open().await;
+    let mut fighter = TestPlayer::new(&server, 0).await;
+    let newer = ClientBuilder::player(&server, &fighter.id).session(&fighter.session).open().await;
     newer.settle().await;
     fighter.join().await;
-    let other = Fighter::new(&server, 1).await;
+    let other = TestPlayer::new(&server, 1).await;
     other.join().await;
     let older = std::mem::replace(&mut fighter.client, newer);
     assert_eq!(fighter.matched().await, other.matched().await);

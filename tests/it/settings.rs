@@ -1,6 +1,6 @@
 //! The command line and settings, from an operator's point of view.
 
-use crate::harness::process::{Options, run_to_end};
+use crate::harness::process::{Options, run_to_exit};
 use crate::harness::{DEADLINE, Http, Server, guest};
 
 /// Settings that `--help` must list, by environment variable name.
@@ -46,7 +46,7 @@ const SETTINGS: &[&str] = &[
 #[tokio::test]
 async fn help_explains_each_setting_with_its_flag() {
     for command in ["dev", "run"] {
-        let output = run_to_end(&[command, "--help"], &[]).await;
+        let output = run_to_exit(&[command, "--help"], &[]).await;
         assert!(output.status.success());
         let help = String::from_utf8_lossy(&output.stdout).into_owned();
         for name in SETTINGS {
@@ -58,7 +58,7 @@ async fn help_explains_each_setting_with_its_flag() {
         }
         assert!(help.contains("--config"));
     }
-    let output = run_to_end(&["--help"], &[]).await;
+    let output = run_to_exit(&["--help"], &[]).await;
     let help = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success());
     for command in ["dev", "run", "demo"] {
@@ -67,7 +67,7 @@ async fn help_explains_each_setting_with_its_flag() {
 }
 
 #[tokio::test]
-async fn a_bad_setting_is_refused_with_its_name_its_value_and_what_is_allowed() {
+async fn invalid_setting_error_has_its_name_value_and_allowed_values() {
     let rows = [
         ("PORT", "abc"),
         ("PORT", "65536"),
@@ -85,8 +85,8 @@ async fn a_bad_setting_is_refused_with_its_name_its_value_and_what_is_allowed() 
     ];
     for (name, value) in rows {
         let flag = format!("--{}={value}", name.to_lowercase().replace('_', "-"));
-        let as_env = run_to_end(&["dev"], &[(name, value)]).await;
-        let as_flag = run_to_end(&["dev", &flag], &[]).await;
+        let as_env = run_to_exit(&["dev"], &[(name, value)]).await;
+        let as_flag = run_to_exit(&["dev", &flag], &[]).await;
         for output in [as_env, as_flag] {
             let text = String::from_utf8_lossy(&output.stderr).into_owned();
             assert!(!output.status.success(), "{name}={value} was accepted");
@@ -99,36 +99,39 @@ async fn a_bad_setting_is_refused_with_its_name_its_value_and_what_is_allowed() 
 }
 
 #[tokio::test]
-async fn all_bad_settings_are_told_at_once() {
-    let output = run_to_end(&["dev"], &[("PORT", "x"), ("NODE_ID", "y")]).await;
+async fn all_invalid_settings_are_reported_together() {
+    let output = run_to_exit(&["dev"], &[("PORT", "x"), ("NODE_ID", "y")]).await;
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(text.contains("PORT") && text.contains("NODE_ID"), "{text}");
 }
 
 #[tokio::test]
-async fn unknown_flags_and_commands_are_refused() {
+async fn unknown_flags_and_commands_are_rejected() {
     for args in [&["dev", "--no-such-flag"][..], &["fly"], &[]] {
-        assert!(!run_to_end(args, &[]).await.status.success(), "{args:?} was accepted");
+        assert!(!run_to_exit(args, &[]).await.status.success(), "{args:?} was accepted");
     }
 }
 
 #[tokio::test]
-async fn in_cluster_mode_it_does_not_start_without_its_secrets() {
+async fn cluster_mode_requires_its_secrets() {
     let loopback = ("BIND_HOST", "127.0.0.1");
-    let output = run_to_end(&["run", "--port", "0"], &[loopback]).await;
+    let output = run_to_exit(&["run", "--port", "0"], &[loopback]).await;
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(!output.status.success() && text.contains("JWT_SECRET"), "{text}");
 
     let output =
-        run_to_end(&["run", "--port", "0"], &[("JWT_SECRET", "s3cret-s3cret-s3cret")]).await;
+        run_to_exit(&["run", "--port", "0"], &[("JWT_SECRET", "s3cret-s3cret-s3cret")]).await;
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(!output.status.success() && text.contains("CLUSTER_SECRET"), "non-loopback address: {text}");
+    assert!(
+        !output.status.success() && text.contains("CLUSTER_SECRET"),
+        "non-loopback address: {text}"
+    );
 }
 
 #[tokio::test]
-async fn a_secret_is_never_shown() {
+async fn secrets_are_never_printed() {
     let secret = "too-short-but-secret";
-    let output = run_to_end(
+    let output = run_to_exit(
         &["run"],
         &[("CLUSTER_SECRET", &secret[..9]), ("JWT_SECRET", secret), ("PORT", "x")],
     )
@@ -140,9 +143,9 @@ async fn a_secret_is_never_shown() {
 }
 
 #[tokio::test]
-async fn a_flag_wins_over_the_environment_and_that_over_the_file() {
-    let folder = tempfile::tempdir().expect("create a temporary directory");
-    let file = folder.path().join("serverv2.toml");
+async fn flag_overrides_environment_which_overrides_file() {
+    let dir = tempfile::tempdir().expect("create a temporary directory");
+    let file = dir.path().join("serverv2.toml");
     std::fs::write(
         &file,
         "turn_time_limit = 7\ntotal_time_limit = 700\ncors_origin = \"https://file.example\"\n",
@@ -164,39 +167,38 @@ async fn a_flag_wins_over_the_environment_and_that_over_the_file() {
 }
 
 #[tokio::test]
-async fn a_mistake_in_the_file_is_refused() {
-    let folder = tempfile::tempdir().expect("create a temporary directory");
-    let file = folder.path().join("serverv2.toml");
+async fn invalid_config_file_is_rejected() {
+    let dir = tempfile::tempdir().expect("create a temporary directory");
+    let file = dir.path().join("serverv2.toml");
     for text in ["turn_time_limt = 7", "port = \"x\"", "port = ["] {
         std::fs::write(&file, text).unwrap();
-        let output = run_to_end(&["dev", "--config", file.to_str().unwrap()], &[]).await;
+        let output = run_to_exit(&["dev", "--config", file.to_str().unwrap()], &[]).await;
         assert!(!output.status.success(), "{text} was accepted");
     }
-    assert!(!run_to_end(&["dev", "--config", "/nowhere.toml"], &[]).await.status.success());
+    assert!(!run_to_exit(&["dev", "--config", "/nowhere.toml"], &[]).await.status.success());
 }
 
 #[tokio::test]
-async fn two_servers_do_not_share_a_folder() {
+async fn two_servers_cannot_share_a_data_dir() {
     let server = Server::start().await;
-    let folder = server.folder().to_str().expect("the path is valid UTF-8").to_owned();
-    let second = run_to_end(&["dev", "--port", "0", "--data-dir", &folder], &[]).await;
+    let dir = server.dir().to_str().expect("the path is valid UTF-8").to_owned();
+    let second = run_to_exit(&["dev", "--port", "0", "--data-dir", &dir], &[]).await;
     assert!(!second.status.success(), "the second server must not start");
     guest(&server).await;
 }
 
 #[tokio::test]
-async fn a_port_that_is_taken_is_said() {
+async fn port_in_use_is_reported() {
     let server = Server::start().await;
     let port = server.address().port().to_string();
-    let output = run_to_end(&["dev", "--port", &port], &[]).await;
+    let output = run_to_exit(&["dev", "--port", &port], &[]).await;
     let text = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&text).into_owned();
     assert!(!output.status.success() && text.contains(&port), "{text}");
 }
 
 #[tokio::test]
-async fn an_environment_as_platforms_and_env_files_make_it_starts_a_server_that_tells_what_it_left_out()
- {
+async fn platform_style_environment_starts_and_logs_ignored_values() {
     let options = [
         ("REDIS_PORT", "tcp://10.0.0.1:6379"),
         ("SMTP_PORT", "tcp://10.0.0.2:25"),
@@ -210,45 +212,47 @@ async fn an_environment_as_platforms_and_env_files_make_it_starts_a_server_that_
     .iter()
     .fold(Options::default(), |options, (name, value)| options.env(name, value));
     let server = options.start().await;
-    for said in [
+    for expected in [
         "REDIS_PORT is ignored",
         "SMTP_PORT is ignored",
         "JWT_SECRET has a trailing carriage return",
         "GRPC_BIND_ADDRESS (Node server): ignored",
     ] {
-        assert!(server.says(said), "{said}: {}", server.log().tail());
+        assert!(server.has_logged(expected), "{expected}: {}", server.log().tail());
     }
-    assert!(!server.says("tell nobody"), "a secret is never logged");
+    assert!(!server.has_logged("tell nobody"), "a secret is never logged");
     let duel = crate::harness::Duel::paired(&server).await;
     assert_eq!(duel.a.client.ok("getTimerConfig", &[]).await["turnTimeLimit"], 45);
 }
 
 #[tokio::test]
-async fn a_service_manager_is_told_when_the_server_listens_serves_and_stops() {
-    let folder = tempfile::tempdir().expect("create a directory");
-    let path = folder.path().join("notify");
+async fn service_manager_is_notified_of_ready_watchdog_and_stop() {
+    let dir = tempfile::tempdir().expect("create a directory");
+    let path = dir.path().join("notify");
     let socket = tokio::net::UnixDatagram::bind(&path).expect("listen");
     let options = Server::with("NOTIFY_SOCKET", path.to_str().expect("the path is valid UTF-8"));
     let mut server = options.env("WATCHDOG_USEC", "600000").start().await;
-    let mut told = String::new();
-    let mut hear = async |wanted: &str| {
-        while !told.contains(wanted) {
+    let mut notifications = String::new();
+    let mut wait_for = async |expected: &str| {
+        while !notifications.contains(expected) {
             let mut message = [0; 1_024];
-            let heard = tokio::time::timeout(DEADLINE, socket.recv(&mut message)).await;
-            let length = heard.expect("a notification arrives in time").expect("receive the notification");
-            told += &String::from_utf8_lossy(&message[..length]);
+            let received = tokio::time::timeout(DEADLINE, socket.recv(&mut message)).await;
+            let length = received
+                .expect("a notification arrives in time")
+                .expect("receive the notification");
+            notifications += &String::from_utf8_lossy(&message[..length]);
         }
     };
-    hear("READY=1").await;
-    hear("STATUS=node 1 is accepting players").await;
-    hear("WATCHDOG=1").await;
+    wait_for("READY=1").await;
+    wait_for("STATUS=node 1 is accepting players").await;
+    wait_for("WATCHDOG=1").await;
     server.terminate().await;
-    hear("STOPPING=1").await;
+    wait_for("STOPPING=1").await;
 }
 
 #[tokio::test]
-async fn settings_are_checked_and_printed_without_starting_anything() {
-    let check = |args: &'static [&'static str]| run_to_end(args, &[("JWT_SECRET", "tell nobody")]);
+async fn config_check_and_print_work_without_starting() {
+    let check = |args: &'static [&'static str]| run_to_exit(args, &[("JWT_SECRET", "tell nobody")]);
     let fine = check(&["config", "check", "--bind-host", "127.0.0.1"]).await;
     assert_eq!((fine.status.code(), &*fine.stdout), (Some(0), &b"the settings are valid\n"[..]));
     let bad = check(&["config", "check", "--port", "x"]).await;
@@ -261,15 +265,17 @@ async fn settings_are_checked_and_printed_without_starting_anything() {
 }
 
 #[tokio::test]
-async fn shells_and_man_are_told_of_every_command() {
-    let folder = tempfile::tempdir().expect("create a directory");
-    let to = folder.path().join("man");
-    let man = run_to_end(&["man", "--to", to.to_str().expect("the path is valid UTF-8")], &[]).await;
+async fn completions_and_man_pages_cover_subcommands() {
+    let dir = tempfile::tempdir().expect("create a directory");
+    let to = dir.path().join("man");
+    let man =
+        run_to_exit(&["man", "--to", to.to_str().expect("the path is valid UTF-8")], &[]).await;
     assert!(man.status.success());
-    let page = std::fs::read_to_string(to.join("serverv2-room-close.1")).expect("the man page exists");
+    let page =
+        std::fs::read_to_string(to.join("serverv2-room-close.1")).expect("the man page exists");
     assert!(page.contains("without a winner"), "{page}");
     for shell in ["bash", "zsh", "fish"] {
-        let script = run_to_end(&["completions", shell], &[]).await;
+        let script = run_to_exit(&["completions", shell], &[]).await;
         assert!(String::from_utf8_lossy(&script.stdout).contains("transfer-leader"), "{shell}");
     }
 }

@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use serverv2_battle::clocks::{ANIMATIONS_MAX, ANIMATIONS_PER_TURN_MAX, PAUSE_PER_TURN_MAX_MS};
 use serverv2_battle::replica::SEAT_OPTIONAL_INPUTS_MAX;
-use serverv2_gateway::socketio::galleries::{GALLERIES_MAX, SPECTATORS_MAX};
+use serverv2_gateway::socketio::spectator_replicas::{SPECTATOR_REPLICAS_MAX, SPECTATORS_MAX};
 use serverv2_machine::limits::{
     BANS_MAX, BLOCKS_MAX, CLIENT_KEYS_PER_SCOPE_MAX, CODE_RESEND_MS, CODE_TRIES_MAX,
-    CODE_WINDOWS_MAX, CODES_MAX, INPUTS_MAX, OLDER_SOCKETS_MAX, PARTIES_MAX,
-    PARTIES_PER_PLAYER_MAX, PARTY_SPECTATORS_MAX, PLAYERS_MAX, REVOCATIONS_MAX, ROOMS_MAX,
-    SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
+    CODE_WINDOWS_MAX, CODES_MAX, INPUTS_MAX, OLDER_SOCKETS_MAX, PLAYERS_MAX,
+    PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOMS_MAX, PRIVATE_ROOMS_PER_PLAYER_MAX, REVOCATIONS_MAX,
+    ROOMS_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX, TOKEN_FAMILIES_MAX,
 };
 
-use super::{Limit, count, preset, time};
+use super::{LimitRow, count, setting_default, time};
 
 #[rustfmt::skip]
-pub(super) fn rows() -> Vec<Limit> {
+pub(super) fn rows() -> Vec<LimitRow> {
     vec![
         ("Concurrent animations", count(ANIMATIONS_MAX), "one or two", "`disabled`"),
         ("Animations of one player in a turn", count(ANIMATIONS_PER_TURN_MAX), "ten", "`disabled`"),
@@ -34,20 +34,20 @@ pub(super) fn rows() -> Vec<Limit> {
         ("Time until another code is sent to an email address", time(Duration::from_millis(CODE_RESEND_MS)),
             "clients offer it after 60 s",
             "429 with `rateLimitSeconds`"),
-        ("Codes for an email address in an hour", count(preset("EMAIL_CODES_PER_ADDRESS")).by("EMAIL_CODES_PER_ADDRESS"),
+        ("Codes for an email address in an hour", count(setting_default("EMAIL_CODES_PER_ADDRESS")).set_by("EMAIL_CODES_PER_ADDRESS"),
             "one",
             "429 with `rateLimitSeconds`"),
-        ("Codes for an IP address in an hour", count(preset("EMAIL_CODES_PER_IP")).by("EMAIL_CODES_PER_IP"),
+        ("Codes for an IP address in an hour", count(setting_default("EMAIL_CODES_PER_IP")).set_by("EMAIL_CODES_PER_IP"),
             "one per player at that address",
             "429 with `rateLimitSeconds`"),
-        ("Spectators in a private room", count(PARTY_SPECTATORS_MAX), "a handful of friends", "`ROOM_FULL`"),
+        ("Spectators in a private room", count(PRIVATE_ROOM_SPECTATORS_MAX), "a handful of friends", "`ROOM_FULL`"),
         ("Spectators of one battle on one node", count(SPECTATORS_MAX), "a few friends, or an audience spread over all nodes", "`JOIN_FAILED`"),
-        ("Battles with spectators on one node", count(GALLERIES_MAX), "most battles have no spectators", "`JOIN_FAILED`"),
+        ("Battles with spectators on one node", count(SPECTATOR_REPLICAS_MAX), "most battles have no spectators", "`JOIN_FAILED`"),
     ]
 }
 
 #[rustfmt::skip]
-pub(super) fn cluster() -> Vec<Limit> {
+pub(super) fn cluster() -> Vec<LimitRow> {
     vec![
         ("Accounts", count(PLAYERS_MAX), "one per browser that has ever connected", "507 `PLAYERS_FULL`"),
         ("Connected sessions", count(SESSIONS_MAX), "one per online player", "the client is disconnected"),
@@ -55,8 +55,8 @@ pub(super) fn cluster() -> Vec<Limit> {
             "the oldest is forgotten until it becomes the newest"),
         ("Players in the matchmaking queue", count(TICKETS_MAX), "each waits a few seconds", "`Failed to add to matchmaking queue`"),
         ("Battles", count(ROOMS_MAX), "one per two players", "players wait until a battle ends"),
-        ("Private rooms", count(PARTIES_MAX), "one per two players", "`INTERNAL_ERROR` `创建房间失败`"),
-        ("Private rooms in which a player has sessions", count(PARTIES_PER_PLAYER_MAX), "one", "`INTERNAL_ERROR` `创建房间失败`"),
+        ("Private rooms", count(PRIVATE_ROOMS_MAX), "one per two players", "`INTERNAL_ERROR` `创建房间失败`"),
+        ("Private rooms in which a player has sessions", count(PRIVATE_ROOMS_PER_PLAYER_MAX), "one", "`INTERNAL_ERROR` `创建房间失败`"),
         ("Verification codes sent in the last 10 min", count(CODES_MAX), "one per registering player", "429 with `rateLimitSeconds`"),
         ("Email and IP addresses tracked for code limits", count(CODE_WINDOWS_MAX), "two per registering player", "429 with `rateLimitSeconds`"),
         ("Bans", count(BANS_MAX), "one per banned player", "409 `BANS_FULL`"),

@@ -2,7 +2,7 @@
 
 use serverv2_base::certificates;
 use serverv2_battle::pack;
-use serverv2_battle::rulesets::folder;
+use serverv2_battle::rulesets::dir;
 use serverv2_config::addresses::postgres::passfile;
 use serverv2_config::{file, secret_files};
 use serverv2_machine::limits::{
@@ -10,25 +10,25 @@ use serverv2_machine::limits::{
 };
 use serverv2_rules::BUNDLE_BYTES_MAX;
 
-use super::{Limit, bytes, characters, count};
+use super::{LimitRow, bytes, characters, count};
 
 #[rustfmt::skip]
-pub(super) fn rows() -> Vec<Limit> {
+pub(super) fn rows() -> Vec<LimitRow> {
     const NO_START: &str = "the server refuses to start and names the file";
-    const REFUSED: &str = "the pack is rejected, with the file and the reason";
+    const REJECTED: &str = "the pack is rejected, with the file and the reason";
     vec![
         ("Settings file", bytes(file::FILE_BYTES_MAX), "the packaged one is 3 KB", NO_START),
         ("Secret file", bytes(secret_files::SECRET_BYTES_MAX), "less than 100 bytes", NO_START),
         ("Certificate, key or CA file", bytes(certificates::FILE_BYTES_MAX), "a chain is 4 KB, a system's CA bundle 200 KB", NO_START),
         ("PostgreSQL password file", bytes(passfile::BYTES_MAX), "one line per database", "it is ignored with a warning"),
-        ("Data file of a pack", bytes(pack::FILE_BYTES_MAX), "700 bytes per species", REFUSED),
-        ("Data files of a pack", count(pack::FILES_MAX), "3 to 10, one list per kind", REFUSED),
-        ("Species of a pack", count(pack::SPECIES_MAX), "a few hundred", REFUSED),
-        ("Skills of a pack", count(pack::PACK_SKILLS_MAX), "a few thousand", REFUSED),
-        ("ID in a pack", characters(pack::ID_CHARS_MAX), "10 to 30", REFUSED),
-        ("Rule sets of a pack", count(folder::RULE_SETS_MAX), "2 to 5", REFUSED),
-        ("Rule set file", bytes(folder::FILE_BYTES_MAX), "1 KB", REFUSED),
-        ("Scripted rules, uncompressed", bytes(BUNDLE_BYTES_MAX), "Pokémon Showdown is 8 MB", REFUSED),
+        ("Data file of a pack", bytes(pack::FILE_BYTES_MAX), "700 bytes per species", REJECTED),
+        ("Data files of a pack", count(pack::FILES_MAX), "3 to 10, one list per kind", REJECTED),
+        ("Species of a pack", count(pack::SPECIES_MAX), "a few hundred", REJECTED),
+        ("Skills of a pack", count(pack::PACK_SKILLS_MAX), "a few thousand", REJECTED),
+        ("ID in a pack", characters(pack::ID_CHARS_MAX), "10 to 30", REJECTED),
+        ("Rule sets of a pack", count(dir::RULE_SETS_MAX), "2 to 5", REJECTED),
+        ("Rule set file", bytes(dir::FILE_BYTES_MAX), "1 KB", REJECTED),
+        ("Scripted rules, uncompressed", bytes(BUNDLE_BYTES_MAX), "Pokémon Showdown is 8 MB", REJECTED),
         ("Scripted rules, compressed", bytes(PACK_BYTES_MAX), "a third of the uncompressed size", "no battle can use them, and the reason is logged"),
         ("One part of scripted rules in the Raft log", bytes(PACK_PART_BYTES_MAX), "all parts but the last are full", "no node creates a larger one"),
         ("Packs stored by a cluster", count(PACKS_STORED_MAX), "the current one and the previous one",

@@ -1,24 +1,24 @@
 //! Limits on connections and HTTP requests.
 
-use serverv2_base::system::open_files::CONNECTIONS_USUAL;
-use serverv2_gateway::net::{self, entrance, silence};
-use serverv2_node::rest::body::arrival;
+use serverv2_base::system::open_files::CONNECTIONS_DEFAULT;
+use serverv2_gateway::net::{self, accept, idle};
+use serverv2_node::rest::body::receive;
 use serverv2_node::rest::{rate, ratings, reports};
 use serverv2_node::server::run::HEADER_BYTES_MAX;
 
-use super::{Limit, bytes, count, preset, time};
+use super::{LimitRow, bytes, count, setting_default, time};
 
 /// hyper's default. A higher limit would cost an allocation per request.
 const HEADERS_MAX: usize = 100;
 
 #[rustfmt::skip]
-pub(super) fn rows() -> Vec<Limit> {
-    let per_minute = |setting| count(preset(setting)).by(setting);
+pub(super) fn rows() -> Vec<LimitRow> {
+    let per_minute = |setting| count(setting_default(setting)).set_by(setting);
     vec![
-        ("Connections of one node", count(CONNECTIONS_USUAL).by("CONNECTIONS_MAX"),
+        ("Connections of one node", count(CONNECTIONS_DEFAULT).set_by("CONNECTIONS_MAX"),
             "one per player for the game, plus one or two that their browser keeps for a minute",
             "closed as soon as it is accepted"),
-        ("PROXY protocol header", bytes(entrance::HEADER_BYTES_MAX),
+        ("PROXY protocol header", bytes(accept::HEADER_BYTES_MAX),
             "28 to 500 bytes",
             "the connection is closed"),
         ("Request line and headers", bytes(HEADER_BYTES_MAX),
@@ -27,22 +27,22 @@ pub(super) fn rows() -> Vec<Limit> {
         ("Headers of a request", count(HEADERS_MAX),
             "a browser sends about 15, and proxies add up to ten",
             "431"),
-        ("Time for the head of a request", time(silence::HEAD_PATIENCE),
+        ("Time for the head of a request", time(idle::HEADERS_TIMEOUT),
             "it arrives in one packet",
             "the connection is closed"),
-        ("Time between two requests", time(silence::IDLE).by("HTTP_IDLE_TIMEOUT"),
+        ("Time between two requests", time(idle::IDLE_TIMEOUT).set_by("HTTP_IDLE_TIMEOUT"),
             "browsers open a new connection when needed",
             "the connection is closed; a proxy's after 920 s"),
-        ("Body of a request, compressed and decompressed", bytes(preset("BODY_BYTES_MAX")).by("BODY_BYTES_MAX"),
+        ("Body of a request, compressed and decompressed", bytes(setting_default("BODY_BYTES_MAX")).set_by("BODY_BYTES_MAX"),
             "under 1 KB for every client",
             "413 `PAYLOAD_TOO_LARGE`"),
-        ("Total size of the bodies being read", bytes(arrival::BODIES_KIB_MAX * 1024),
+        ("Total size of the bodies being read", bytes(receive::BODIES_KIB_MAX * 1024),
             "the first 4 KiB of each are exempt, so players are not affected",
             "503 `CLUSTER_UNAVAILABLE`, `Retry-After: 1`"),
-        ("Time for a body", time(arrival::BODY_PATIENCE),
+        ("Time for a body", time(receive::BODY_TIMEOUT),
             "it arrives with the head",
             "408 `BODY_TIMEOUT`"),
-        ("Time for which a client reads none of a response", time(net::WRITE_PATIENCE),
+        ("Time for which a client reads none of a response", time(net::WRITE_TIMEOUT),
             "a phone that changes networks recovers sooner, or reconnects",
             "the connection is closed"),
         ("Requests to `/auth` in 60 s", per_minute("RATE_LIMIT_AUTH"),
@@ -61,10 +61,10 @@ pub(super) fn rows() -> Vec<Limit> {
 }
 
 #[rustfmt::skip]
-pub(super) fn lists() -> Vec<Limit> {
+pub(super) fn lists() -> Vec<LimitRow> {
     vec![
         ("`limit` of battle reports", count(reports::query::PAGE_MAX), "pages show 20", "400 `Invalid limit`"),
-        ("`limit` of a player search", count(reports::query::FOUND_MAX), "pages show 20", "400 `Invalid limit`"),
+        ("`limit` of a player search", count(reports::query::SEARCH_RESULTS_MAX), "pages show 20", "400 `Invalid limit`"),
         ("`search`", bytes(reports::query::TERM_BYTES_MAX), "part of a name", "the rest is ignored"),
         ("`limit` of leaderboards and rated battles", count(ratings::LIMIT_MAX), "pages show 50",
             "400 `Limit cannot exceed 100`"),

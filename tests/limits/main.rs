@@ -19,59 +19,63 @@ mod sockets;
 mod texts;
 
 /// One row: what is limited, the maximum, typical usage, and what happens above the maximum.
-type Limit = (&'static str, Most, &'static str, &'static str);
+type LimitRow = (&'static str, Maximum, &'static str, &'static str);
 
 /// The maximum in a row.
-struct Most {
+struct Maximum {
     text: String,
     setting: Option<&'static str>,
 }
 
-impl Most {
-    fn of(text: String) -> Self {
+impl Maximum {
+    fn new(text: String) -> Self {
         Self { text, setting: None }
     }
 
     /// Names the setting with which operators can change the limit. The value shown is its default.
-    fn by(self, setting: &'static str) -> Self {
+    fn set_by(self, setting: &'static str) -> Self {
         Self { setting: Some(setting), ..self }
     }
 
-    fn shown(&self) -> String {
+    fn to_markdown(&self) -> String {
         let Some(name) = self.setting else { return self.text.clone() };
         format!("{} ([`{name}`](../settings.md#{}))", self.text, name.to_ascii_lowercase())
     }
 }
 
-fn bytes(bytes: impl TryInto<u64>) -> Most {
+fn bytes(bytes: impl TryInto<u64>) -> Maximum {
     let bytes = number(bytes);
-    Most::of(match bytes {
+    Maximum::new(match bytes {
         _ if bytes >= 1 << 20 && bytes.is_multiple_of(1 << 20) => format!("{} MiB", bytes >> 20),
         _ if bytes >= 1 << 10 && bytes.is_multiple_of(1 << 10) => format!("{} KiB", bytes >> 10),
         _ => format!("{} bytes", grouped(bytes)),
     })
 }
 
-fn characters(count: impl TryInto<u64>) -> Most {
-    Most::of(format!("{} characters", grouped(number(count))))
+fn characters(count: impl TryInto<u64>) -> Maximum {
+    Maximum::new(format!("{} characters", grouped(number(count))))
 }
 
-fn count(count: impl TryInto<u64>) -> Most {
-    Most::of(grouped(number(count)))
+fn count(count: impl TryInto<u64>) -> Maximum {
+    Maximum::new(grouped(number(count)))
 }
 
-fn time(time: Duration) -> Most {
+fn time(time: Duration) -> Maximum {
     let ms = number(time.as_millis());
-    Most::of(match ms {
+    Maximum::new(match ms {
         _ if ms > 60_000 && ms.is_multiple_of(60_000) => format!("{} min", ms / 60_000),
         _ => format!("{} s", ms as f64 / 1_000.0),
     })
 }
 
 /// Returns a setting's default for `serverv2 run`.
-fn preset(setting: &'static str) -> u64 {
+fn setting_default(setting: &'static str) -> u64 {
     let found = SETTINGS.iter().find(|it| it.name == setting).expect("the setting exists");
-    found.default.of(Mode::Run).and_then(|text| text.parse().ok()).expect("the default is a number")
+    found
+        .default
+        .for_mode(Mode::Run)
+        .and_then(|text| text.parse().ok())
+        .expect("the default is a number")
 }
 
 fn number(number: impl TryInto<u64>) -> u64 {
@@ -85,16 +89,22 @@ fn grouped(number: u64) -> String {
     grouped.flat_map(|(at, digit)| comma(at).then_some(',').into_iter().chain([digit])).collect()
 }
 
-fn table(rows: &[Limit]) -> String {
-    let row = |(what, most, users, past): &Limit| {
-        format!("| {} | {} | {} | {} |\n", cell(what), most.shown(), cell(users), cell(past))
+fn table(rows: &[LimitRow]) -> String {
+    let row = |(what, maximum, typical, exceeded): &LimitRow| {
+        format!(
+            "| {} | {} | {} | {} |\n",
+            cell(what),
+            maximum.to_markdown(),
+            cell(typical),
+            cell(exceeded)
+        )
     };
     let head = "| What | At most | Typical usage | When exceeded |\n|---|---|---|---|\n";
     format!("{head}{}", rows.iter().map(row).collect::<String>())
 }
 
 #[test]
-fn each_limit_is_on_its_page() {
+fn limits_page_is_up_to_date() {
     let parts = [
         ("http", table(&http::rows())),
         ("lists", table(&http::lists())),
@@ -111,7 +121,7 @@ fn each_limit_is_on_its_page() {
 
 /// Every bound of the state machine either has a row or is listed as unreachable by input.
 #[test]
-fn no_bound_of_the_cluster_is_left_out() {
+fn every_state_machine_bound_is_documented() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: &Path| fs::read_to_string(path).expect("the source file exists");
     let bounds = read(&root.join("raft/machine/src/limits.rs"));

@@ -2,42 +2,42 @@
 
 use std::time::Duration;
 
-use serverv2_base::system::open_files::CONNECTIONS_USUAL;
-use serverv2_gateway::socketio::admission::KNOCKS_MAX;
+use serverv2_base::system::open_files::CONNECTIONS_DEFAULT;
+use serverv2_gateway::socketio::admission::CONNECT_ATTEMPTS_MAX;
 use serverv2_gateway::socketio::arguments::EVENT_BYTES_MAX;
-use serverv2_gateway::socketio::front::UPGRADE_PATIENCE;
 use serverv2_gateway::socketio::guesses::GUESSES_MAX;
-use serverv2_gateway::socketio::heartbeat::SILENT_MS_MAX;
-use serverv2_gateway::socketio::inbox::{BYTES_PER_TOKEN, INBOX_MAX, UNSERVED_PER_TOKEN};
+use serverv2_gateway::socketio::heartbeat::PONG_TIMEOUT_MS;
+use serverv2_gateway::socketio::inbox::{BYTES_PER_TOKEN, INBOX_MAX, UNHANDLED_PER_TOKEN};
+use serverv2_gateway::socketio::interceptor::UPGRADE_TIMEOUT;
 use serverv2_gateway::socketio::{CONNECT_TIMEOUT, UNSENT_PACKETS_MAX};
-use serverv2_gateway::sockets::gates::OVERRUN_EVENTS_MAX;
+use serverv2_gateway::sockets::rate_limiter::OVERRUN_EVENTS_MAX;
 
-use super::{Limit, bytes, count, preset, time};
+use super::{LimitRow, bytes, count, setting_default, time};
 
 /// The nesting limit of `serde_json`. The array of the event's arguments counts as one level.
 const NESTED_MAX: usize = 127;
 
 #[rustfmt::skip]
-pub(super) fn rows() -> Vec<Limit> {
-    let set = |setting| count(preset(setting)).by(setting);
+pub(super) fn rows() -> Vec<LimitRow> {
+    let set = |setting| count(setting_default(setting)).set_by(setting);
     vec![
-        ("Sockets of one node, until their close is in the Raft log", count(2 * CONNECTIONS_USUAL),
+        ("Sockets of one node, until their close is in the Raft log", count(2 * CONNECTIONS_DEFAULT),
             "one per player",
             "`AUTHENTICATION_ERROR`"),
-        ("Sessions of one node that started with polling", count(2 * CONNECTIONS_USUAL),
+        ("Sessions of one node that started with polling", count(2 * CONNECTIONS_DEFAULT),
             "one per player, for less than a second where WebSockets work",
             "503, `Retry-After: 1`"),
         ("Time from the open packet to `40`", time(CONNECT_TIMEOUT),
             "`40` follows immediately",
             "the session is closed"),
-        ("Time for the upgrade to a WebSocket", time(UPGRADE_PATIENCE),
+        ("Time for the upgrade to a WebSocket", time(UPGRADE_TIMEOUT),
             "two packets",
             "the session continues with polling"),
-        ("`40` in one session", count(KNOCKS_MAX),
+        ("`40` in one session", count(CONNECT_ATTEMPTS_MAX),
             "one; client libraries start a new session each time",
             "the client is disconnected"),
         ("One message or polling body",
-            bytes(preset("SOCKET_PAYLOAD_BYTES_MAX")).by("SOCKET_PAYLOAD_BYTES_MAX"),
+            bytes(setting_default("SOCKET_PAYLOAD_BYTES_MAX")).set_by("SOCKET_PAYLOAD_BYTES_MAX"),
             "a team of six is 2.5 KB; newer clients also send the player's whole profile",
             "the session is closed"),
         ("One event with its arguments", bytes(EVENT_BYTES_MAX),
@@ -59,12 +59,12 @@ pub(super) fn rows() -> Vec<Limit> {
         ("Seconds with too many events", set("SOCKET_OVERRUNS_MAX"), "none", "the client is disconnected"),
         ("Rejected events of one socket that count as one such second", count(OVERRUN_EVENTS_MAX), "none", "they count as another second"),
         ("Bytes of an event that count as one event", bytes(BYTES_PER_TOKEN), "2.5 KB", "it counts as another event"),
-        ("Unknown events and `pong`s that count as one event", count(UNSERVED_PER_TOKEN),
+        ("Unknown events and `pong`s that count as one event", count(UNHANDLED_PER_TOKEN),
             "a `pong` each 5 s",
             "the client is disconnected if it sends too many for too long"),
         ("Events queued behind an earlier one", count(INBOX_MAX), "six", "the client is disconnected"),
         ("Packets queued for one client", count(UNSENT_PACKETS_MAX), "about ten per turn", "the client is disconnected"),
-        ("Time without a response to `ping`", time(Duration::from_millis(SILENT_MS_MAX)),
+        ("Time without a response to `ping`", time(Duration::from_millis(PONG_TIMEOUT_MS)),
             "each `ping` is answered immediately",
             "the client is disconnected"),
         ("Distinct unknown room codes from one IP address in 10 min", count(GUESSES_MAX),

@@ -1,21 +1,22 @@
 //! Limits on strings and IDs.
 
-use serverv2_base::events::FREE_NAME_BYTES_MAX;
+use serverv2_base::events::CUSTOM_NAME_BYTES_MAX;
 use serverv2_battle::team;
 use serverv2_gateway::announce::DATA_BYTES_MAX;
-use serverv2_gateway::socketio::parties::SIGNAL_BYTES_MAX;
+use serverv2_gateway::socketio::private_rooms::SIGNAL_BYTES_MAX;
 use serverv2_machine::limits::{
-    ANIMATION_TEXT_MAX, BAN_TEXT_BYTES_MAX, EMAIL_LEN_MAX, KEY_LEN_MAX, PARTY_LOCK_BYTES_MAX,
-    RULE_SET_ID_LEN_MAX, SELECTION_BYTES_MAX, SESSION_ID_LEN_MAX, TEAM_BYTES_MAX,
+    ANIMATION_TEXT_MAX, BAN_TEXT_BYTES_MAX, EMAIL_LEN_MAX, KEY_LEN_MAX,
+    PRIVATE_ROOM_LOCK_BYTES_MAX, RULE_SET_ID_LEN_MAX, SELECTION_BYTES_MAX, SESSION_ID_LEN_MAX,
+    TEAM_BYTES_MAX,
 };
 use serverv2_node::rest::auth::CHOSEN_NAME_UNITS_MAX;
 use serverv2_node::rest::idempotency::QUOTED_LEN_MAX;
 use serverv2_stores::credentials::tokens::TOKEN_LEN_MAX;
 
-use super::{Limit, bytes, characters, count};
+use super::{LimitRow, bytes, characters, count};
 
 #[rustfmt::skip]
-pub(super) fn rows() -> Vec<Limit> {
+pub(super) fn rows() -> Vec<LimitRow> {
     vec![
         ("Name that a player chooses, in UTF-16 code units", characters(CHOSEN_NAME_UNITS_MAX),
             "clients enforce the same limit",
@@ -35,13 +36,13 @@ pub(super) fn rows() -> Vec<Limit> {
         ("Choice", bytes(SELECTION_BYTES_MAX), "105", "`INVALID_SELECTION_DATA`"),
         ("`source` of an animation", bytes(ANIMATION_TEXT_MAX), "21", "no clock is paused for it (`disabled`)"),
         ("`ruleSetId`", characters(RULE_SET_ID_LEN_MAX), "26", "treated as absent, so the default rule set is used"),
-        ("`requiredPackLock`, `requiredAssetLock`", bytes(PARTY_LOCK_BYTES_MAX),
+        ("`requiredPackLock`, `requiredAssetLock`", bytes(PRIVATE_ROOM_LOCK_BYTES_MAX),
             "150 per pack",
             "`INTERNAL_ERROR` `INPUT_INVALID`"),
         ("Peer-to-peer signal", bytes(SIGNAL_BYTES_MAX),
             "a connection description is 2 to 5 KB",
             "`INTERNAL_ERROR` `PAYLOAD_TOO_LARGE`"),
         ("Body of an admin's announcement", bytes(DATA_BYTES_MAX), "a sentence or two", "413 `PAYLOAD_TOO_LARGE`"),
-        ("Name of an event that admins may announce", bytes(FREE_NAME_BYTES_MAX), "12", "the server refuses to start"),
+        ("Name of an event that admins may announce", bytes(CUSTOM_NAME_BYTES_MAX), "12", "the server refuses to start"),
     ]
 }

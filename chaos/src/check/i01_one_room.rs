@@ -2,33 +2,34 @@
 
 use std::collections::BTreeMap;
 
-use super::Examined;
+use super::Findings;
 use crate::evidence::Evidence;
-use crate::evidence::model::Rule;
-use crate::record::Heard;
+use crate::evidence::model::ModelRule;
+use crate::record::ServerEvent;
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
-    let mut examined = Examined { items: evidence.replay.rooms.len(), ..Examined::default() };
-    examined.breaches(evidence, &[Rule::OneRoom]);
-    told(evidence, &mut examined);
-    examined
+pub(super) fn examine(evidence: &Evidence) -> Findings {
+    let mut findings = Findings { items: evidence.replay.rooms.len(), ..Findings::default() };
+    findings.add_replay_violations(evidence, &[ModelRule::OneRoom]);
+    check_client_events(evidence, &mut findings);
+    findings
 }
 
 /// On one connection, a room must be closed before the client is matched into another.
-fn told(evidence: &Evidence, examined: &mut Examined) {
-    let mut sits: BTreeMap<&str, &str> = BTreeMap::new();
-    for hearing in &evidence.heard {
-        match &hearing.heard {
-            Heard::Matched { room, .. } => {
-                let before = sits.insert(&hearing.socket, room);
+fn check_client_events(evidence: &Evidence, findings: &mut Findings) {
+    let mut current_room: BTreeMap<&str, &str> = BTreeMap::new();
+    for event in &evidence.events {
+        match &event.event {
+            ServerEvent::Matched { room, .. } => {
+                let before = current_room.insert(&event.socket, room);
                 if let Some(before) = before.filter(|before| before != room) {
-                    let who = hearing.key();
+                    let who = event.key();
                     let what = format!("{who} was matched into {room} while still in {before}");
-                    examined.violation(hearing.at, what);
+                    findings.add_violation(event.at, what);
                 }
             }
-            Heard::RoomClosed { room } => {
-                sits.retain(|socket, sits| *socket != hearing.socket || sits != room);
+            ServerEvent::RoomClosed { room } => {
+                current_room
+                    .retain(|socket, current_room| *socket != event.socket || current_room != room);
             }
             _ => {}
         }
@@ -39,19 +40,19 @@ fn told(evidence: &Evidence, examined: &mut Examined) {
 mod tests {
     use serde_json::json;
 
-    use super::super::tests::examined;
+    use super::super::tests::violations_of;
     use super::*;
 
     #[test]
-    fn a_second_room_without_the_first_ones_end_is_noticed() {
-        let heard = |t: u64, what: &str, room: &str| {
+    fn detects_a_second_room_before_the_first_is_closed() {
+        let event = |t: u64, what: &str, room: &str| {
             json!({"ev": "heard", "t": t, "actor": 1, "node": 0, "player": "p", "session": "s",
                    "socket": "x", "what": what, "room": room, "opponent": "q"})
         };
         let good =
-            [heard(1, "matched", "r"), heard(2, "room-closed", "r"), heard(3, "matched", "s")];
-        assert_eq!(examined(examine, &good), [""; 0]);
+            [event(1, "matched", "r"), event(2, "room-closed", "r"), event(3, "matched", "s")];
+        assert_eq!(violations_of(examine, &good), [""; 0]);
         let bad = [good[0].clone(), good[2].clone()];
-        assert_eq!(examined(examine, &bad).len(), 1);
+        assert_eq!(violations_of(examine, &bad).len(), 1);
     }
 }

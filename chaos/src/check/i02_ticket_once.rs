@@ -5,79 +5,91 @@
 
 use porcupine_rs::{Model, Operation};
 
-use super::Examined;
+use super::Findings;
 use super::linear::{between, check, operation};
-use super::sessions::{Session, sessions};
-use crate::evidence::model::Rule;
+use super::sessions::{SessionHistory, sessions};
+use crate::evidence::model::ModelRule;
 use crate::evidence::{Evidence, Op};
-use crate::record::{Call, Class, Heard};
+use crate::record::{Call, OutcomeClass, ServerEvent};
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
-    let mut examined = Examined::default();
-    examined.breaches(evidence, &[Rule::TicketOnce]);
-    let meets_in_private = |op: &&Op| matches!(op.call, Call::Party { .. });
+pub(super) fn examine(evidence: &Evidence) -> Findings {
+    let mut findings = Findings::default();
+    findings.add_replay_violations(evidence, &[ModelRule::TicketOnce]);
+    let is_private_room_op = |op: &&Op| matches!(op.call, Call::Party { .. });
     for (key, session) in sessions(evidence) {
         // Players in private rooms are matched without queueing.
-        if session.ops.iter().any(meets_in_private) {
+        if session.ops.iter().any(is_private_room_op) {
             continue;
         }
-        check(&format!("session {key}"), &history(&session), &mut examined);
+        check(&format!("session {key}"), &history(&session), &mut findings);
     }
-    examined
+    findings
 }
 
 /// State of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Place {
+enum SessionState {
     Idle,
     Queued,
-    In(usize),
+    InRoom(usize),
     /// In a room, and queued for the next match.
-    InAndQueued(usize),
+    InRoomAndQueued(usize),
 }
 
 /// An operation on a session.
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum SessionOp {
     Join,
     /// A join with an unknown outcome.
     MaybeJoin,
     Cancel,
     MaybeCancel,
     /// The connection was lost, so the ticket may be removed at any later time.
-    Lost,
+    Disconnected,
     Matched(usize),
     Closed(usize),
 }
 
 #[derive(Clone, Debug)]
-struct Queue;
+struct QueueModel;
 
-impl Model for Queue {
-    type State = (Place, Rooms);
-    type Op = Step;
+impl Model for QueueModel {
+    type State = (SessionState, RoomSet);
+    type Op = SessionOp;
     type Metadata = ();
 
     fn init() -> Self::State {
-        (Place::Idle, Rooms::default())
+        (SessionState::Idle, RoomSet::default())
     }
 
-    fn step((place, rooms): &Self::State, step: &Step) -> (bool, Self::State) {
-        let moved = |place| (true, (place, *rooms));
-        let stays = (true, (*place, *rooms));
-        match (step, place) {
-            (Step::Join | Step::MaybeJoin, Place::Idle) => moved(Place::Queued),
-            (Step::Join | Step::MaybeJoin, Place::In(room)) => moved(Place::InAndQueued(*room)),
-            (Step::Cancel | Step::MaybeCancel | Step::Lost, Place::Queued) => moved(Place::Idle),
-            (Step::Cancel | Step::MaybeCancel | Step::Lost, Place::InAndQueued(room)) => {
-                moved(Place::In(*room))
+    fn step((state, rooms): &Self::State, step: &SessionOp) -> (bool, Self::State) {
+        let moved = |state| (true, (state, *rooms));
+        let stays = (true, (*state, *rooms));
+        match (step, state) {
+            (SessionOp::Join | SessionOp::MaybeJoin, SessionState::Idle) => {
+                moved(SessionState::Queued)
             }
-            (Step::Matched(room), Place::Queued) if !rooms.has(*room) => {
-                (true, (Place::In(*room), rooms.with(*room)))
+            (SessionOp::Join | SessionOp::MaybeJoin, SessionState::InRoom(room)) => {
+                moved(SessionState::InRoomAndQueued(*room))
             }
-            (Step::Matched(_), _) => (false, (*place, *rooms)),
-            (Step::Closed(room), Place::In(now)) if room == now => moved(Place::Idle),
-            (Step::Closed(room), Place::InAndQueued(now)) if room == now => moved(Place::Queued),
+            (
+                SessionOp::Cancel | SessionOp::MaybeCancel | SessionOp::Disconnected,
+                SessionState::Queued,
+            ) => moved(SessionState::Idle),
+            (
+                SessionOp::Cancel | SessionOp::MaybeCancel | SessionOp::Disconnected,
+                SessionState::InRoomAndQueued(room),
+            ) => moved(SessionState::InRoom(*room)),
+            (SessionOp::Matched(room), SessionState::Queued) if !rooms.has(*room) => {
+                (true, (SessionState::InRoom(*room), rooms.with(*room)))
+            }
+            (SessionOp::Matched(_), _) => (false, (*state, *rooms)),
+            (SessionOp::Closed(room), SessionState::InRoom(now)) if room == now => {
+                moved(SessionState::Idle)
+            }
+            (SessionOp::Closed(room), SessionState::InRoomAndQueued(now)) if room == now => {
+                moved(SessionState::Queued)
+            }
             _ => stays,
         }
     }
@@ -85,9 +97,9 @@ impl Model for Queue {
 
 /// Bit set of the rooms that a session has been in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-struct Rooms(u64);
+struct RoomSet(u64);
 
-impl Rooms {
+impl RoomSet {
     fn has(self, room: usize) -> bool {
         self.0 >> room & 1 == 1
     }
@@ -98,10 +110,10 @@ impl Rooms {
 }
 
 /// Returns the variant of the operation that has an unknown outcome.
-fn maybe(step: Step) -> Step {
+fn with_unknown_outcome(step: SessionOp) -> SessionOp {
     match step {
-        Step::Join => Step::MaybeJoin,
-        Step::Cancel => Step::MaybeCancel,
+        SessionOp::Join => SessionOp::MaybeJoin,
+        SessionOp::Cancel => SessionOp::MaybeCancel,
         other => other,
     }
 }
@@ -109,49 +121,51 @@ fn maybe(step: Step) -> Step {
 /// Maximum number of rooms tracked per session. No session reaches it.
 const ROOMS_MAX: usize = 63;
 
-fn history(session: &Session<'_>) -> Vec<Operation<Queue>> {
-    let mut history: Vec<Operation<Queue>> = Vec::new();
+fn history(session: &SessionHistory<'_>) -> Vec<Operation<QueueModel>> {
+    let mut history: Vec<Operation<QueueModel>> = Vec::new();
     let mut rooms: Vec<&str> = Vec::new();
     // Retries of a request are identified by its request id.
     let mut seen = std::collections::BTreeMap::new();
     for op in &session.ops {
         let step = match (&op.call, op.class) {
-            (Call::Join { .. }, Class::Ok) => Step::Join,
-            (Call::Join { .. }, Class::Info) => Step::MaybeJoin,
-            (Call::Cancel { .. }, Class::Ok) => Step::Cancel,
-            (Call::Cancel { .. }, Class::Info) => Step::MaybeCancel,
+            (Call::Join { .. }, OutcomeClass::Ok) => SessionOp::Join,
+            (Call::Join { .. }, OutcomeClass::Info) => SessionOp::MaybeJoin,
+            (Call::Cancel { .. }, OutcomeClass::Ok) => SessionOp::Cancel,
+            (Call::Cancel { .. }, OutcomeClass::Info) => SessionOp::MaybeCancel,
             _ => continue,
         };
         let request = op.call.request().unwrap_or_default();
         match seen.get(request) {
             // The first attempt spans from its invocation to its confirmation. If that takes long, a lost connection
             // may have undone it and the retry may have applied it again, so both may have taken effect.
-            Some(()) => history.push(operation(op, maybe(step), false)),
+            Some(()) => history.push(operation(op, with_unknown_outcome(step), false)),
             None => {
                 seen.insert(request, ());
                 history.push(operation(op, step, op.is_ok()));
             }
         }
     }
-    for hearing in &session.heard {
-        let at = i64::try_from(hearing.at).unwrap_or(i64::MAX);
-        match &hearing.heard {
-            Heard::Matched { room, .. } | Heard::Resumed { room } => {
+    for event in &session.events {
+        let at = i64::try_from(event.at).unwrap_or(i64::MAX);
+        match &event.event {
+            ServerEvent::Matched { room, .. } | ServerEvent::Resumed { room } => {
                 if rooms.contains(&room.as_str()) || rooms.len() >= ROOMS_MAX {
                     continue;
                 }
                 // The match happened at some time since the session's first operation.
                 let from = session.ops.first().map_or(0, |op| op.invoked);
-                history.push(between(0, from, at, Step::Matched(rooms.len())));
+                history.push(between(0, from, at, SessionOp::Matched(rooms.len())));
                 rooms.push(room);
             }
-            Heard::RoomClosed { room } => {
+            ServerEvent::RoomClosed { room } => {
                 if let Some(room) = rooms.iter().position(|known| known == room) {
                     let from = session.ops.first().map_or(0, |op| op.invoked);
-                    history.push(between(0, from, at, Step::Closed(room)));
+                    history.push(between(0, from, at, SessionOp::Closed(room)));
                 }
             }
-            Heard::Gone { .. } => history.push(between(0, hearing.at, i64::MAX, Step::Lost)),
+            ServerEvent::Gone { .. } => {
+                history.push(between(0, event.at, i64::MAX, SessionOp::Disconnected))
+            }
             _ => {}
         }
     }
@@ -162,7 +176,7 @@ fn history(session: &Session<'_>) -> Vec<Operation<Queue>> {
 mod tests {
     use serde_json::{Value, json};
 
-    use super::super::tests::examined;
+    use super::super::tests::violations_of;
     use super::*;
 
     fn op(id: u64, f: &str, from: u64, to: u64) -> [Value; 2] {
@@ -179,25 +193,29 @@ mod tests {
                "socket": "x", "what": "matched", "room": room, "opponent": "q"})
     }
 
-    fn says(parts: &[&[Value]]) -> usize {
-        examined(examine, &parts.concat()).len()
+    fn count_violations(parts: &[&[Value]]) -> usize {
+        violations_of(examine, &parts.concat()).len()
     }
 
     #[test]
-    fn one_join_leads_to_one_match_and_two_are_one_too_many() {
+    fn one_join_allows_only_one_match() {
         let join = op(1, "join", 10, 20);
-        assert_eq!(says(&[&join, &[matched(30, "r")]]), 0);
-        assert_eq!(says(&[&join, &[matched(30, "r"), matched(40, "s")]]), 1);
-        assert_eq!(says(&[&[matched(30, "r")]]), 1, "the session never joined the queue");
+        assert_eq!(count_violations(&[&join, &[matched(30, "r")]]), 0);
+        assert_eq!(count_violations(&[&join, &[matched(30, "r"), matched(40, "s")]]), 1);
+        assert_eq!(
+            count_violations(&[&[matched(30, "r")]]),
+            1,
+            "the session never joined the queue"
+        );
     }
 
     #[test]
-    fn who_cancelled_before_he_was_matched_is_not_matched() {
+    fn cancelled_ticket_allows_no_further_match() {
         let (join, cancel, again) =
             (op(1, "join", 10, 20), op(2, "cancel", 30, 40), op(3, "join", 50, 60));
         // The match may have happened before the cancellation and been delivered later.
-        assert_eq!(says(&[&join, &cancel, &[matched(70, "r")]]), 0);
-        assert_eq!(says(&[&join, &cancel, &again, &[matched(70, "r")]]), 0);
-        assert_eq!(says(&[&join, &cancel, &[matched(70, "r"), matched(80, "s")]]), 1);
+        assert_eq!(count_violations(&[&join, &cancel, &[matched(70, "r")]]), 0);
+        assert_eq!(count_violations(&[&join, &cancel, &again, &[matched(70, "r")]]), 0);
+        assert_eq!(count_violations(&[&join, &cancel, &[matched(70, "r"), matched(80, "s")]]), 1);
     }
 }

@@ -2,42 +2,45 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Examined;
+use super::Findings;
 use crate::evidence::Evidence;
-use crate::evidence::model::Rule;
-use crate::record::Heard;
+use crate::evidence::model::ModelRule;
+use crate::record::ServerEvent;
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
-    let mut examined = Examined { items: evidence.replay.rooms.len(), ..Examined::default() };
-    examined.breaches(evidence, &[Rule::RoomIdOnce]);
+pub(super) fn examine(evidence: &Evidence) -> Findings {
+    let mut findings = Findings { items: evidence.replay.rooms.len(), ..Findings::default() };
+    findings.add_replay_violations(evidence, &[ModelRule::RoomIdOnce]);
     let mut pairs: BTreeMap<&str, BTreeSet<[&str; 2]>> = BTreeMap::new();
-    for hearing in &evidence.heard {
-        if let Heard::Matched { room, opponent } = &hearing.heard {
-            let mut pair = [hearing.player.as_str(), opponent.as_str()];
+    for event in &evidence.events {
+        if let ServerEvent::Matched { room, opponent } = &event.event {
+            let mut pair = [event.player.as_str(), opponent.as_str()];
             pair.sort_unstable();
             let known = pairs.entry(room).or_default();
             if known.insert(pair) && known.len() > 1 {
-                examined.violation(hearing.at, format!("{room} was assigned to several pairs: {known:?}"));
+                findings.add_violation(
+                    event.at,
+                    format!("{room} was assigned to several pairs: {known:?}"),
+                );
             }
         }
     }
-    examined
+    findings
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
-    use super::super::tests::examined;
+    use super::super::tests::violations_of;
     use super::*;
 
     #[test]
-    fn an_id_with_two_pairs_is_noticed() {
-        let heard = |player: &str, opponent: &str| {
+    fn detects_a_room_id_with_two_pairs() {
+        let matched = |player: &str, opponent: &str| {
             json!({"ev": "heard", "t": 1, "actor": 1, "node": 0, "player": player, "session": "s",
                    "socket": "x", "what": "matched", "room": "r", "opponent": opponent})
         };
-        assert_eq!(examined(examine, &[heard("a", "b"), heard("b", "a")]), [""; 0]);
-        assert_eq!(examined(examine, &[heard("a", "b"), heard("a", "c")]).len(), 1);
+        assert_eq!(violations_of(examine, &[matched("a", "b"), matched("b", "a")]), [""; 0]);
+        assert_eq!(violations_of(examine, &[matched("a", "b"), matched("a", "c")]).len(), 1);
     }
 }

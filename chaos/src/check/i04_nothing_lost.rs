@@ -3,37 +3,39 @@
 
 use std::collections::BTreeSet;
 
-use super::Examined;
+use super::Findings;
 use crate::evidence::Evidence;
-use crate::record::{Call, Class};
+use crate::record::{Call, OutcomeClass};
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
-    let mut examined = Examined::default();
-    guests(evidence, &mut examined);
-    examined
+pub(super) fn examine(evidence: &Evidence) -> Findings {
+    let mut findings = Findings::default();
+    check_guests(evidence, &mut findings);
+    findings
 }
 
-pub(super) fn guests(evidence: &Evidence, examined: &mut Examined) {
-    let made = evidence.ops.iter().filter_map(|op| match op.call {
-        Call::Guest { .. } if op.class == Class::Ok => op.out["player"].as_str(),
+pub(super) fn check_guests(evidence: &Evidence, findings: &mut Findings) {
+    let created = evidence.ops.iter().filter_map(|op| match op.call {
+        Call::Guest { .. } if op.class == OutcomeClass::Ok => op.out["player"].as_str(),
         _ => None,
     });
-    let made: BTreeSet<&str> = made.collect();
-    let mut asked = BTreeSet::new();
-    for found in evidence.found.iter().filter(|found| found.about.starts_with("guest ")) {
-        examined.item();
-        asked.insert(found.item.as_str());
-        match found.answer.as_str() {
+    let created: BTreeSet<&str> = created.collect();
+    let mut queried = BTreeSet::new();
+    for found in evidence.observations.iter().filter(|found| found.kind.starts_with("guest ")) {
+        findings.count_item();
+        queried.insert(found.item.as_str());
+        match found.result.as_str() {
             "404" => {
                 let (item, node) = (&found.item, found.node + 1);
-                let what =
-                    format!("guest {item} was acknowledged but is missing on node {node}");
-                examined.violation(found.at, what);
+                let what = format!("guest {item} was acknowledged but is missing on node {node}");
+                findings.add_violation(found.at, what);
             }
             "no answer" => {
-                let why =
-                    format!("node {} did not respond to the query for {}", found.node + 1, found.item);
-                examined.undecided.push(why);
+                let why = format!(
+                    "node {} did not respond to the query for {}",
+                    found.node + 1,
+                    found.item
+                );
+                findings.undecided.push(why);
             }
             _ => {}
         }
@@ -42,30 +44,31 @@ pub(super) fn guests(evidence: &Evidence, examined: &mut Examined) {
     let since = evidence.phase("final-reads").unwrap_or_default();
     let early = evidence.ops.iter().filter(|op| op.is_ok() && op.returned < since);
     for op in early.filter(|op| matches!(op.call, Call::Guest { .. })) {
-        if let Some(player) = op.out["player"].as_str().filter(|player| !asked.contains(player)) {
-            examined.undecided.push(format!("no node was queried for guest {player}"));
+        if let Some(player) = op.out["player"].as_str().filter(|player| !queried.contains(player)) {
+            findings.undecided.push(format!("no node was queried for guest {player}"));
         }
     }
-    debug_assert!(made.len() >= asked.len(), "only created guests are queried");
+    debug_assert!(created.len() >= queried.len(), "only created guests are queried");
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
-    use super::super::tests::examined;
+    use super::super::tests::violations_of;
     use super::*;
 
     #[test]
-    fn a_guest_whom_one_node_does_not_know_is_lost() {
+    fn guest_missing_on_one_node_is_lost() {
         let found = |node: usize, answer: &str| json!({"ev": "found", "t": 9, "about": "guest last-reads", "node": node, "item": "p", "answer": answer});
-        let made = [
+        let created = [
             json!({"ev": "invoke", "t": 1, "op": 1, "actor": 1, "node": 0, "f": "guest", "request": null}),
             json!({"ev": "return", "t": 2, "op": 1, "class": "ok", "out": {"player": "p"}}),
         ];
-        let says =
-            |founds: [serde_json::Value; 2]| examined(examine, &[&made[..], &founds].concat());
-        assert_eq!(says([found(0, "200"), found(1, "200")]), [""; 0]);
-        assert_eq!(says([found(0, "200"), found(1, "404")]).len(), 1);
+        let violations = |reads: [serde_json::Value; 2]| {
+            violations_of(examine, &[&created[..], &reads].concat())
+        };
+        assert_eq!(violations([found(0, "200"), found(1, "200")]), [""; 0]);
+        assert_eq!(violations([found(0, "200"), found(1, "404")]).len(), 1);
     }
 }

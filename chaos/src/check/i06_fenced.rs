@@ -1,13 +1,16 @@
 //! I6: no input follows the end of a battle, and no input number is assigned twice. A leader or coordinator that was
 //! paused, partitioned or deposed cannot add to a battle that has continued without it.
 
-use super::Examined;
+use super::Findings;
 use crate::evidence::Evidence;
-use crate::evidence::model::Rule;
+use crate::evidence::model::ModelRule;
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
+pub(super) fn examine(evidence: &Evidence) -> Findings {
     let inputs = evidence.replay.rooms.values().map(|room| room.inputs.len()).sum();
-    let mut examined = Examined { items: inputs, ..Examined::default() };
-    examined.breaches(evidence, &[Rule::InputsDense, Rule::EndsOnce, Rule::Understood]);
-    examined
+    let mut findings = Findings { items: inputs, ..Findings::default() };
+    findings.add_replay_violations(
+        evidence,
+        &[ModelRule::InputsContiguous, ModelRule::EndsOnce, ModelRule::KnownEffect],
+    );
+    findings
 }

@@ -1,66 +1,80 @@
 //! I9: the Redis mirror never regresses unless Redis is emptied. At the end of the run it has caught up with the Raft
 //! log and shows the same queue.
 
-use super::Examined;
+use super::Findings;
 use crate::evidence::Evidence;
-use crate::faults::Effect;
+use crate::faults::FaultEffect;
 use crate::record::Nanos;
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
-    let mut examined = Examined::default();
+pub(super) fn examine(evidence: &Evidence) -> Findings {
+    let mut findings = Findings::default();
     let mut highest: Option<(&str, u64, Nanos)> = None;
-    for seen in evidence.mirror.iter().filter(|seen| seen.up && !seen.cluster.is_empty()) {
-        examined.item();
+    for sample in evidence.mirror.iter().filter(|sample| sample.up && !sample.cluster.is_empty()) {
+        findings.count_item();
         if let Some((cluster, applied, since)) = highest {
             let emptied = evidence.faults.iter().any(|fault| {
-                fault.has(Effect::Empties) && fault.begins <= seen.at && fault.ends >= since
+                fault.has_effect(FaultEffect::RedisDataLoss)
+                    && fault.begins <= sample.at
+                    && fault.ends >= since
             });
-            if cluster != seen.cluster {
-                let what = format!("the mirror changed from cluster {cluster} to {}", seen.cluster);
-                examined.violation(seen.at, what);
-            } else if seen.applied < applied && !emptied {
-                examined
-                    .violation(seen.at, format!("the mirror regressed from {applied} to {}", seen.applied));
+            if cluster != sample.cluster {
+                let what =
+                    format!("the mirror changed from cluster {cluster} to {}", sample.cluster);
+                findings.add_violation(sample.at, what);
+            } else if sample.applied < applied && !emptied {
+                findings.add_violation(
+                    sample.at,
+                    format!("the mirror regressed from {applied} to {}", sample.applied),
+                );
             }
         }
-        highest = Some((&seen.cluster, seen.applied, seen.asked));
+        highest = Some((&sample.cluster, sample.applied, sample.requested_at));
     }
-    for found in &evidence.found {
-        match found.about.as_str() {
-            "mirror-alike" => examined.item(),
+    for found in &evidence.observations {
+        match found.kind.as_str() {
+            "mirror-alike" => findings.count_item(),
             "mirror-differs" => {
-                examined.violation(found.at, format!("the mirror did not catch up in time: {}", found.answer));
+                findings.add_violation(
+                    found.at,
+                    format!("the mirror did not catch up in time: {}", found.result),
+                );
             }
             _ => {}
         }
     }
-    examined
+    findings
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
 
-    use super::super::tests::examined;
+    use super::super::tests::violations_of;
     use super::*;
 
-    fn seen(t: u64, applied: u64) -> Value {
+    fn sample(t: u64, applied: u64) -> Value {
         json!({"ev": "mirror", "t": t, "up": true, "cluster": "c", "applied": applied})
     }
 
     #[test]
-    fn it_may_go_back_when_it_was_emptied_and_at_no_other_time() {
-        assert_eq!(examined(examine, &[seen(1, 5), seen(9, 6)]), [""; 0]);
-        assert_eq!(examined(examine, &[seen(1, 5), seen(9, 4)]).len(), 1);
+    fn mirror_may_regress_only_after_redis_is_emptied() {
+        assert_eq!(violations_of(examine, &[sample(1, 5), sample(9, 6)]), [""; 0]);
+        assert_eq!(violations_of(examine, &[sample(1, 5), sample(9, 4)]).len(), 1);
         let flush = [
             json!({"ev": "fault-begins", "t": 3, "fault": 1, "kind": "redis-flush", "lane": "redis", "nodes": []}),
             json!({"ev": "fault-ends", "t": 4, "fault": 1, "outcome": "installed"}),
         ];
-        assert_eq!(examined(examine, &[&flush[..], &[seen(1, 5), seen(9, 4)]].concat()), [""; 0]);
+        assert_eq!(
+            violations_of(examine, &[&flush[..], &[sample(1, 5), sample(9, 4)]].concat()),
+            [""; 0]
+        );
         // A response can arrive after Redis was emptied and still show the earlier state.
-        let mut late = seen(5, 5);
-        assert_eq!(examined(examine, &[&flush[..], &[late.clone(), seen(9, 4)]].concat()).len(), 1);
+        let mut late = sample(5, 5);
+        assert_eq!(
+            violations_of(examine, &[&flush[..], &[late.clone(), sample(9, 4)]].concat()).len(),
+            1
+        );
         late["asked"] = 2.into();
-        assert_eq!(examined(examine, &[&flush[..], &[late, seen(9, 4)]].concat()), [""; 0]);
+        assert_eq!(violations_of(examine, &[&flush[..], &[late, sample(9, 4)]].concat()), [""; 0]);
     }
 }

@@ -4,26 +4,26 @@
 
 use std::collections::BTreeMap;
 
-use super::{Examined, clocks, votes};
+use super::{Findings, clocks, votes};
 use crate::evidence::Evidence;
-use crate::record::{Life, Nanos};
-use crate::record::{Status, Vote};
+use crate::record::{LifecycleEvent, Nanos};
+use crate::record::{RaftStatus, Vote};
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
-    let mut examined = Examined { items: evidence.samples.len(), ..Examined::default() };
-    leaders(evidence, &mut examined);
-    for node in 0..evidence.head.nodes {
-        monotone(evidence, node, &mut examined);
+pub(super) fn examine(evidence: &Evidence) -> Findings {
+    let mut findings = Findings { items: evidence.samples.len(), ..Findings::default() };
+    check_leaders(evidence, &mut findings);
+    for node in 0..evidence.header.nodes {
+        check_monotonic(evidence, node, &mut findings);
     }
-    terms_of_entries(evidence, &mut examined);
-    votes::found_again(evidence, &mut examined);
-    clocks::elect_nobody(evidence, &mut examined);
-    examined
+    check_entry_terms(evidence, &mut findings);
+    votes::check_votes_persisted(evidence, &mut findings);
+    clocks::check_no_elections(evidence, &mut findings);
+    findings
 }
 
 /// Leaders are identified by term and node id. Within a term, a node with a higher id may take over, and no node
 /// returns to the earlier leader. Nodes may learn of the change at different times.
-fn leaders(evidence: &Evidence, examined: &mut Examined) {
+fn check_leaders(evidence: &Evidence, findings: &mut Findings) {
     let mut followed: BTreeMap<(usize, u64), u64> = BTreeMap::new();
     for (at, node, status) in &evidence.samples {
         let Some(leader) = status.leader else { continue };
@@ -31,27 +31,30 @@ fn leaders(evidence: &Evidence, examined: &mut Examined) {
         if leader < *former {
             let (node, term) = (node + 1, status.term);
             let what = format!("in term {term} node {node} followed {former}, and then {leader}");
-            examined.violation(*at, what);
+            findings.add_violation(*at, what);
         }
         *former = leader;
     }
 }
 
-fn monotone(evidence: &Evidence, node: usize, examined: &mut Examined) {
+fn check_monotonic(evidence: &Evidence, node: usize, findings: &mut Findings) {
     let starts: Vec<Nanos> = evidence
-        .lives
+        .lifecycle_events
         .iter()
-        .filter(|(_, of, life)| *of == node && matches!(life, Life::Started { .. }))
+        .filter(|(_, sampled_node, life)| {
+            *sampled_node == node && matches!(life, LifecycleEvent::Started { .. })
+        })
         .map(|(at, ..)| *at)
         .collect();
     let life_at = |at: Nanos| starts.iter().take_while(|start| **start <= at).count();
     let mut votes: BTreeMap<u64, Vote> = BTreeMap::new();
-    let mut before: Option<(Nanos, &Status)> = None;
-    let of_node = evidence.samples.iter().filter(|(_, of, _)| *of == node);
+    let mut before: Option<(Nanos, &RaftStatus)> = None;
+    let of_node = evidence.samples.iter().filter(|(_, sampled_node, _)| *sampled_node == node);
     for (at, _, status) in of_node {
         // A wiped directory belongs to a new node, which has no earlier votes.
-        let is_new = before
-            .is_some_and(|(since, _)| evidence.wiped(node, *at) != evidence.wiped(node, since));
+        let is_new = before.is_some_and(|(since, _)| {
+            evidence.last_wipe(node, *at) != evidence.last_wipe(node, since)
+        });
         if is_new {
             votes.clear();
             before = None;
@@ -62,23 +65,23 @@ fn monotone(evidence: &Evidence, node: usize, examined: &mut Examined) {
         let former = std::mem::replace(vote, status.vote);
         if !is_taken_over {
             let what = format!("node {} voted {former:?} and then {:?}", node + 1, status.vote);
-            examined.violation(*at, what);
+            findings.add_violation(*at, what);
         }
         let applied_too_far = status.applied_index > status.committed_index;
         if applied_too_far || status.snapshot_index > status.applied_index {
-            examined.violation(*at, format!("node {}: {status:?}", node + 1));
+            findings.add_violation(*at, format!("node {}: {status:?}", node + 1));
         }
         if let Some((since, former)) = before {
             let same_life = life_at(since) == life_at(*at);
-            let (was, is) = (numbers(former), numbers(status));
-            let falls = was.vote > is.vote
+            let (was, is) = (raft_progress(former), raft_progress(status));
+            let regressed = was.vote > is.vote
                 || (same_life
                     && (was.term > is.term
                         || was.committed > is.committed
                         || was.applied > is.applied));
-            if falls {
+            if regressed {
                 let what = format!("node {} regressed from {was:?} to {is:?}", node + 1);
-                examined.violation(*at, what);
+                findings.add_violation(*at, what);
             }
         }
         before = Some((*at, status));
@@ -86,15 +89,15 @@ fn monotone(evidence: &Evidence, node: usize, examined: &mut Examined) {
 }
 
 #[derive(Debug)]
-struct Numbers {
+struct RaftProgress {
     vote: u64,
     term: u64,
     committed: u64,
     applied: u64,
 }
 
-fn numbers(status: &Status) -> Numbers {
-    Numbers {
+fn raft_progress(status: &RaftStatus) -> RaftProgress {
+    RaftProgress {
         vote: status.vote.term,
         term: status.term,
         committed: status.committed_index,
@@ -103,14 +106,17 @@ fn numbers(status: &Status) -> Numbers {
 }
 
 /// Checks that each index has one term, and that terms do not decrease with the index.
-fn terms_of_entries(evidence: &Evidence, examined: &mut Examined) {
+fn check_entry_terms(evidence: &Evidence, findings: &mut Findings) {
     let mut last = 0;
-    for (index, told) in &evidence.ledger.agreed {
-        let at = evidence.ledger.first_told.get(index).copied();
-        let terms = told.iter().map(|said| said.term);
+    for (index, reports) in &evidence.ledger.merged {
+        let at = evidence.ledger.first_logged_at.get(index).copied();
+        let terms = reports.iter().map(|report| report.term);
         let (Some(low), Some(high)) = (terms.clone().min(), terms.max()) else { continue };
         if low != high || low < last {
-            examined.violation(at, format!("index {index} has terms {low} to {high}, after term {last}"));
+            findings.add_violation(
+                at,
+                format!("index {index} has terms {low} to {high}, after term {last}"),
+            );
         }
         last = last.max(high);
     }
@@ -120,7 +126,7 @@ fn terms_of_entries(evidence: &Evidence, examined: &mut Examined) {
 mod tests {
     use serde_json::{Value, json};
 
-    use super::super::tests::examined;
+    use super::super::tests::violations_of;
     use super::*;
 
     fn sample(t: u64, node: usize, leader: u64, term: u64, vote: u64, index: u64) -> Value {
@@ -130,37 +136,55 @@ mod tests {
     }
 
     #[test]
-    fn a_lead_a_vote_and_a_term_that_go_back_are_noticed() {
+    fn detects_regressing_leaders_votes_and_terms() {
         let run = json!({"ev": "run", "seed": 1, "nodes": 3, "seconds": 1.0, "version": "", "plan": [], "redis": false});
-        let says = |samples: &[Value]| {
-            examined(examine, &[std::slice::from_ref(&run), samples].concat()).len()
+        let count_violations = |samples: &[Value]| {
+            violations_of(examine, &[std::slice::from_ref(&run), samples].concat()).len()
         };
         assert_eq!(
-            says(&[sample(1, 0, 1, 1, 1, 5), sample(2, 1, 1, 1, 1, 5), sample(3, 0, 2, 2, 2, 6)]),
+            count_violations(&[
+                sample(1, 0, 1, 1, 1, 5),
+                sample(2, 1, 1, 1, 1, 5),
+                sample(3, 0, 2, 2, 2, 6)
+            ]),
             0
         );
         assert_eq!(
-            says(&[sample(1, 0, 1, 1, 1, 5), sample(2, 0, 2, 1, 2, 5)]),
+            count_violations(&[sample(1, 0, 1, 1, 1, 5), sample(2, 0, 2, 1, 2, 5)]),
             0,
             "a higher id takes over"
         );
         let stale = [sample(1, 0, 2, 1, 2, 5), sample(2, 1, 1, 1, 1, 5), sample(3, 1, 2, 1, 2, 5)];
-        assert_eq!(says(&stale), 0, "another node learns of it later");
-        assert_eq!(says(&[sample(1, 0, 2, 1, 2, 5), sample(2, 0, 1, 1, 2, 5)]), 1, "return to the earlier leader");
+        assert_eq!(count_violations(&stale), 0, "another node learns of it later");
         assert_eq!(
-            says(&[sample(1, 0, 2, 1, 2, 5), sample(2, 0, 2, 1, 1, 5)]),
+            count_violations(&[sample(1, 0, 2, 1, 2, 5), sample(2, 0, 1, 1, 2, 5)]),
+            1,
+            "return to the earlier leader"
+        );
+        assert_eq!(
+            count_violations(&[sample(1, 0, 2, 1, 2, 5), sample(2, 0, 2, 1, 1, 5)]),
             1,
             "a vote regresses"
         );
-        assert_eq!(says(&[sample(1, 0, 2, 1, 1, 5), sample(2, 0, 2, 1, 2, 5)]), 0, "a higher id");
-        assert_eq!(says(&[sample(1, 0, 1, 1, 1, 5), sample(2, 0, 1, 1, 1, 4)]), 1, "an index regresses");
+        assert_eq!(
+            count_violations(&[sample(1, 0, 2, 1, 1, 5), sample(2, 0, 2, 1, 2, 5)]),
+            0,
+            "a higher id"
+        );
+        assert_eq!(
+            count_violations(&[sample(1, 0, 1, 1, 1, 5), sample(2, 0, 1, 1, 1, 4)]),
+            1,
+            "an index regresses"
+        );
         let restart =
             json!({"ev": "node", "t": 2, "node": 0, "life": "started", "number": 2, "pid": 1});
         let late = [sample(1, 0, 1, 1, 1, 5), restart, sample(3, 0, 1, 1, 1, 4)];
-        assert_eq!(says(&late), 0, "a new process starts at its snapshot");
+        assert_eq!(count_violations(&late), 0, "a new process starts at its snapshot");
         let wiped = json!({"ev": "node", "t": 2, "node": 0, "life": "replaced", "id": 4});
         let forgets = |life: &[Value]| {
-            says(&[&[sample(1, 0, 1, 5, 1, 5)], life, &[sample(3, 0, 1, 4, 1, 4)]].concat())
+            count_violations(
+                &[&[sample(1, 0, 1, 5, 1, 5)], life, &[sample(3, 0, 1, 4, 1, 4)]].concat(),
+            )
         };
         assert_eq!(forgets(&[]), 1, "the node forgets a vote");
         assert_eq!(forgets(&[wiped]), 0, "it is a different node");

@@ -9,21 +9,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
-use super::Examined;
+use super::Findings;
 use super::sessions::rule_sets;
-use crate::evidence::model::{Outcome, Room};
-use crate::evidence::{Evidence, Found};
-use crate::record::{Heard, Nanos};
+use crate::evidence::model::{BattleResult, RoomHistory};
+use crate::evidence::{Evidence, Observation};
+use crate::record::{Nanos, ServerEvent};
 
-const START: u32 = 1_200;
-const RANGE: (f64, f64) = (100.0, 3_000.0);
+const INITIAL_RATING: u32 = 1_200;
+const RATING_RANGE: (f64, f64) = (100.0, 3_000.0);
 /// Tolerance around the time at which a battle's end was first logged. A node may lag behind, or may have applied it
 /// before that log line was read.
 const LAG: Nanos = 2_000_000_000;
 
 /// A player's statistics for one rule set, as reported by a node.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-struct Rating {
+struct ReportedStats {
     rule_set_id: String,
     elo_rating: u32,
     games_played: u32,
@@ -34,83 +34,83 @@ struct Rating {
 
 /// A player's statistics for one rule set, as computed from the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Reckoned {
+struct ExpectedStats {
     /// `None` if the player had an opponent whose rating is unknown.
     rating: Option<u32>,
     /// Battles won, lost and drawn.
     games: [u32; 3],
 }
 
-/// Elo score of a win, a loss and a draw, indexed like [`Reckoned::games`].
+/// Elo score of a win, a loss and a draw, indexed like [`ExpectedStats::games`].
 const SCORES: [f64; 3] = [1.0, 0.0, 0.5];
 
 /// Expected statistics by player and rule set, each with the time from which it applies.
-type Book<'a> = BTreeMap<(&'a str, &'a str), Vec<(Nanos, Reckoned)>>;
+type StatsHistory<'a> = BTreeMap<(&'a str, &'a str), Vec<(Nanos, ExpectedStats)>>;
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
-    let mut examined = Examined::default();
+pub(super) fn examine(evidence: &Evidence) -> Findings {
+    let mut findings = Findings::default();
     let rule_sets = rule_sets(evidence);
-    let unknown = unknown(evidence);
-    let book = book(evidence, &rule_sets, &unknown, &mut examined);
-    for found in evidence.found.iter().filter(|found| found.about.starts_with("ratings ")) {
-        let Ok(told) = serde_json::from_str::<Vec<Rating>>(&found.answer) else {
-            let (node, item, answer) = (found.node + 1, &found.item, &found.answer);
+    let unknown_players = unknown_players(evidence);
+    let stats_history = stats_history(evidence, &rule_sets, &unknown_players, &mut findings);
+    for found in evidence.observations.iter().filter(|found| found.kind.starts_with("ratings ")) {
+        let Ok(reported) = serde_json::from_str::<Vec<ReportedStats>>(&found.result) else {
+            let (node, item, answer) = (found.node + 1, &found.item, &found.result);
             let why = format!("node {node} did not return the ratings of {item}: {answer}");
-            examined.undecided.push(why);
+            findings.undecided.push(why);
             continue;
         };
-        if !unknown.contains(found.item.as_str()) {
-            examined.item();
-            compare(&book, found, &told, &mut examined);
+        if !unknown_players.contains(found.item.as_str()) {
+            findings.count_item();
+            compare(&stats_history, found, &reported, &mut findings);
         }
     }
-    examined
+    findings
 }
 
 /// Returns the players of battles that were not fully logged, or that may have started at an older feature level
 /// without ratings.
-fn unknown(evidence: &Evidence) -> BTreeSet<&str> {
+fn unknown_players(evidence: &Evidence) -> BTreeSet<&str> {
     let (ledger, rooms) = (&evidence.ledger, &evidence.replay.rooms);
-    let is_rated = |room: &Room| {
-        let opened = ledger.first_told.get(&room.opened);
-        evidence.head.nodes == 1
-            || opened.is_some_and(|at| ledger.raised.is_some_and(|raised| raised < *at))
+    let is_rated = |room: &RoomHistory| {
+        let opened = ledger.first_logged_at.get(&room.opened);
+        evidence.header.nodes == 1
+            || opened.is_some_and(|at| ledger.level_raised_at.is_some_and(|raised| raised < *at))
     };
-    let is_known = |room: &Room| {
+    let is_known = |room: &RoomHistory| {
         let is_whole = room.players.len() == 2 && room.ended.is_some();
-        room.party.is_some() || (is_whole && room.seats.len() == 2 && is_rated(room))
+        room.private_room.is_some() || (is_whole && room.seats.len() == 2 && is_rated(room))
     };
     let of_log = rooms.values().filter(|room| !is_known(room));
-    let mut unknown: BTreeSet<&str> =
+    let mut unknown_players: BTreeSet<&str> =
         of_log.flat_map(|room| &room.players).map(String::as_str).collect();
-    for hearing in &evidence.heard {
-        let (room, opponent) = match &hearing.heard {
-            Heard::Matched { room, opponent } => (room, Some(opponent)),
-            Heard::Resumed { room } => (room, None),
+    for event in &evidence.events {
+        let (room, opponent) = match &event.event {
+            ServerEvent::Matched { room, opponent } => (room, Some(opponent)),
+            ServerEvent::Resumed { room } => (room, None),
             _ => continue,
         };
         if !rooms.get(room).is_some_and(is_known) {
-            unknown.insert(&hearing.player);
-            unknown.extend(opponent.map(String::as_str));
+            unknown_players.insert(&event.player);
+            unknown_players.extend(opponent.map(String::as_str));
         }
     }
-    unknown
+    unknown_players
 }
 
 /// Computes the expected statistics by replaying all battle results in log order.
-fn book<'a>(
+fn stats_history<'a>(
     evidence: &'a Evidence,
     rule_sets: &BTreeMap<String, &'a str>,
-    unknown: &BTreeSet<&str>,
-    examined: &mut Examined,
-) -> Book<'a> {
-    let matched = evidence.replay.rooms.iter().filter(|(_, room)| room.party.is_none());
-    let mut ends: Vec<(u64, &String, &Room)> =
+    unknown_players: &BTreeSet<&str>,
+    findings: &mut Findings,
+) -> StatsHistory<'a> {
+    let matched = evidence.replay.rooms.iter().filter(|(_, room)| room.private_room.is_none());
+    let mut ends: Vec<(u64, &String, &RoomHistory)> =
         matched.filter_map(|(id, room)| Some((room.ended?, id, room))).collect();
     ends.sort_by_key(|(ended, ..)| *ended);
-    let mut book = Book::new();
+    let mut stats_history = StatsHistory::new();
     for (ended, id, room) in ends {
-        let at = evidence.ledger.first_told.get(&ended).copied().unwrap_or_default();
+        let at = evidence.ledger.first_logged_at.get(&ended).copied().unwrap_or_default();
         let ([a, b], [first, second]) = (room.players.as_slice(), room.seats.as_slice()) else {
             continue;
         };
@@ -119,30 +119,31 @@ fn book<'a>(
         };
         if rule_set != other {
             let what = format!("{id}: {first} uses rule set {rule_set} but {second} uses {other}");
-            examined.violation(at, what);
+            findings.add_violation(at, what);
         }
         let scores = match room.result {
-            Some(Outcome::Won(0)) => [0, 1],
-            Some(Outcome::Won(_)) => [1, 0],
-            Some(Outcome::Drawn) => [2, 2],
+            Some(BattleResult::Won(0)) => [0, 1],
+            Some(BattleResult::Won(_)) => [1, 0],
+            Some(BattleResult::Drawn) => [2, 2],
             None => continue,
         };
         let before = [a, b].map(|player| {
-            let known = book.get(&(player.as_str(), *rule_set)).and_then(|rows| rows.last());
-            let new = Reckoned { rating: Some(START), games: [0; 3] };
+            let known =
+                stats_history.get(&(player.as_str(), *rule_set)).and_then(|rows| rows.last());
+            let new = ExpectedStats { rating: Some(INITIAL_RATING), games: [0; 3] };
             let row = known.map_or(new, |(_, row)| *row);
-            let rating = row.rating.filter(|_| !unknown.contains(player.as_str()));
-            Reckoned { rating, ..row }
+            let rating = row.rating.filter(|_| !unknown_players.contains(player.as_str()));
+            ExpectedStats { rating, ..row }
         });
         for (seat, player) in [a, b].into_iter().enumerate() {
             let row = before[seat].after(before[1 - seat].rating, scores[seat]);
-            book.entry((player, rule_set)).or_default().push((at, row));
+            stats_history.entry((player, rule_set)).or_default().push((at, row));
         }
     }
-    book
+    stats_history
 }
 
-impl Reckoned {
+impl ExpectedStats {
     fn after(mut self, opponent: Option<u32>, score: usize) -> Self {
         let played: u32 = self.games.iter().sum();
         let both = self.rating.zip(opponent);
@@ -163,42 +164,51 @@ fn elo(own: u32, other: u32, played: u32, score: f64) -> u32 {
     };
     let after = (f64::from(own) + weight * (score - expected)).round();
     // The cast is exact: the value is a whole number within the range.
-    after.clamp(RANGE.0, RANGE.1) as u32
+    after.clamp(RATING_RANGE.0, RATING_RANGE.1) as u32
 }
 
-fn compare(book: &Book<'_>, found: &Found, told: &[Rating], examined: &mut Examined) {
+fn compare(
+    stats_history: &StatsHistory<'_>,
+    found: &Observation,
+    reported: &[ReportedStats],
+    findings: &mut Findings,
+) {
     let player = found.item.as_str();
-    let of_log = book.keys().filter(|(of, _)| *of == player).map(|(_, rule_set)| *rule_set);
+    let of_log = stats_history
+        .keys()
+        .filter(|(row_player, _)| *row_player == player)
+        .map(|(_, rule_set)| *rule_set);
     let rule_sets: BTreeSet<&str> =
-        of_log.chain(told.iter().map(|it| it.rule_set_id.as_str())).collect();
+        of_log.chain(reported.iter().map(|it| it.rule_set_id.as_str())).collect();
     for rule_set in rule_sets {
-        let rows = book.get(&(player, rule_set)).map(Vec::as_slice).unwrap_or_default();
-        let told = told.iter().find(|rating| rating.rule_set_id == rule_set);
+        let rows = stats_history.get(&(player, rule_set)).map(Vec::as_slice).unwrap_or_default();
+        let reported = reported.iter().find(|rating| rating.rule_set_id == rule_set);
         // Accept the last row that must have been applied, and any rows from around the time of the read.
-        let sure = rows.partition_point(|(at, _)| at.saturating_add(LAG) < found.at);
-        let may_be = rows[sure..].iter().take_while(|(at, _)| *at <= found.at.saturating_add(LAG));
-        let none = Reckoned { rating: Some(START), games: [0; 3] };
-        let last = sure.checked_sub(1).map_or(none, |last| rows[last].1);
-        let possible: Vec<Reckoned> =
-            std::iter::once(last).chain(may_be.map(|(_, row)| *row)).collect();
-        if !possible.iter().any(|row| row.is(told)) {
+        let applied_rows = rows.partition_point(|(at, _)| at.saturating_add(LAG) < found.at);
+        let possible_rows =
+            rows[applied_rows..].iter().take_while(|(at, _)| *at <= found.at.saturating_add(LAG));
+        let none = ExpectedStats { rating: Some(INITIAL_RATING), games: [0; 3] };
+        let last = applied_rows.checked_sub(1).map_or(none, |last| rows[last].1);
+        let possible: Vec<ExpectedStats> =
+            std::iter::once(last).chain(possible_rows.map(|(_, row)| *row)).collect();
+        if !possible.iter().any(|row| row.matches(reported)) {
             let node = found.node + 1;
             let what = format!(
-                "node {node} reports {told:?} for {player} in {rule_set}, but the Raft log gives {possible:?}"
+                "node {node} reports {reported:?} for {player} in {rule_set}, but the Raft log gives {possible:?}"
             );
-            examined.violation(found.at, what);
+            findings.add_violation(found.at, what);
         }
     }
 }
 
-impl Reckoned {
+impl ExpectedStats {
     /// Whether the reported statistics match. A missing report matches a player with no battles.
-    fn is(&self, told: Option<&Rating>) -> bool {
-        let Some(told) = told else { return self.games == [0; 3] };
-        let games = [told.wins, told.losses, told.draws];
+    fn matches(&self, reported: Option<&ReportedStats>) -> bool {
+        let Some(reported) = reported else { return self.games == [0; 3] };
+        let games = [reported.wins, reported.losses, reported.draws];
         games == self.games
-            && told.games_played == games.iter().sum::<u32>()
-            && self.rating.is_none_or(|rating| rating == told.elo_rating)
+            && reported.games_played == games.iter().sum::<u32>()
+            && self.rating.is_none_or(|rating| rating == reported.elo_rating)
     }
 }
 
@@ -227,18 +237,21 @@ mod tests {
     }
 
     /// Counts the violations if a node reports the given statistics for Ann after these entries.
-    fn says(ann: &[Value], entries: &[&[&str]], rule_sets: [Option<&str>; 2]) -> usize {
+    fn count_violations(ann: &[Value], entries: &[&[&str]], rule_sets: [Option<&str>; 2]) -> usize {
         let joins = [join(1, "ann", rule_sets[0]), join(2, "bob", rule_sets[1])].concat();
         let found = json!({"ev": "found", "t": 900 * SECOND, "about": "ratings final-reads", "node": 0, "item": "ann",
                            "answer": json!(ann).to_string()});
         let head = json!({"ev": "run", "seed": 1, "nodes": 1, "seconds": 1.0, "version": "", "plan": [], "redis": false});
         let lines = [&[head][..], &joins, &[found]].concat();
-        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
-        let mut evidence = Evidence::of_lines(lines.collect());
-        let told = (1..).zip(entries);
-        let log = told.flat_map(|(index, texts)| texts.iter().map(move |it| line(1, index, it)));
+        let lines = lines
+            .into_iter()
+            .map(|line| serde_json::from_value(line).expect("a valid history line"));
+        let mut evidence = Evidence::from_lines(lines.collect());
+        let numbered = (1..).zip(entries);
+        let log =
+            numbered.flat_map(|(index, texts)| texts.iter().map(move |it| line(1, index, it)));
         evidence.logs = vec![log.collect()];
-        evidence.understand();
+        evidence.analyse_logs();
         examine(&evidence).violations.len()
     }
 
@@ -253,43 +266,65 @@ mod tests {
     const LATER: &[&str] = &["room-removed r"];
 
     #[test]
-    fn a_battle_counts_once_and_for_its_own_rule_set() {
+    fn battle_counts_once_in_its_own_rule_set() {
         let ranked = [Some(COMPETITIVE); 2];
         let all = [MATCH, WON, LATER];
-        assert_eq!(says(&[row(COMPETITIVE, 1216, [1, 0, 0])], &all, ranked), 0);
-        assert_eq!(says(&[], &all, ranked), 1, "the result is lost");
-        assert_eq!(says(&[row(COMPETITIVE, 1231, [2, 0, 0])], &all, ranked), 1, "twice");
-        assert_eq!(says(&[row(COMPETITIVE, 1200, [1, 0, 0])], &all, ranked), 1, "the rating did not change");
+        assert_eq!(count_violations(&[row(COMPETITIVE, 1216, [1, 0, 0])], &all, ranked), 0);
+        assert_eq!(count_violations(&[], &all, ranked), 1, "the result is lost");
+        assert_eq!(
+            count_violations(&[row(COMPETITIVE, 1231, [2, 0, 0])], &all, ranked),
+            1,
+            "twice"
+        );
+        assert_eq!(
+            count_violations(&[row(COMPETITIVE, 1200, [1, 0, 0])], &all, ranked),
+            1,
+            "the rating did not change"
+        );
         let casual = [row("casual_standard_ruleset", 1216, [1, 0, 0])];
-        assert_eq!(says(&casual, &all, [None, None]), 0, "legacy clients send no rule set");
-        assert_eq!(says(&casual, &all, ranked), 2, "counted in the wrong rule set and missing in the right one");
+        assert_eq!(
+            count_violations(&casual, &all, [None, None]),
+            0,
+            "legacy clients send no rule set"
+        );
+        assert_eq!(
+            count_violations(&casual, &all, ranked),
+            2,
+            "counted in the wrong rule set and missing in the right one"
+        );
     }
 
     #[test]
-    fn nothing_counts_that_was_given_up_or_fought_among_friends() {
+    fn aborted_and_private_room_battles_do_not_count() {
         let ranked = [Some(COMPETITIVE); 2];
-        assert_eq!(says(&[], &[MATCH, &["battle-aborted r"], LATER], ranked), 0);
+        assert_eq!(count_violations(&[], &[MATCH, &["battle-aborted r"], LATER], ranked), 0);
         let friends: &[&str] = &["room-opened r A=ann B=bob home=n1", "party-changed p"];
         let fought: &[&str] = &["battle-ended r A wins: Surrender, party-changed p fought in r"];
-        assert_eq!(says(&[], &[friends, fought, LATER], ranked), 0);
+        assert_eq!(count_violations(&[], &[friends, fought, LATER], ranked), 0);
         let counted = [row(COMPETITIVE, 1216, [1, 0, 0])];
-        assert_eq!(says(&counted, &[friends, fought, LATER], ranked), 1);
+        assert_eq!(count_violations(&counted, &[friends, fought, LATER], ranked), 1);
     }
 
     #[test]
-    fn who_fights_in_a_battle_that_has_no_end_may_have_any_rating() {
+    fn player_in_an_unfinished_battle_may_have_any_rating() {
         let ranked = [Some(COMPETITIVE); 2];
-        assert_eq!(says(&[row(COMPETITIVE, 1216, [1, 0, 0])], &[MATCH, LATER], ranked), 0);
+        assert_eq!(
+            count_violations(&[row(COMPETITIVE, 1216, [1, 0, 0])], &[MATCH, LATER], ranked),
+            0
+        );
     }
 
     #[test]
-    fn players_of_two_rule_sets_are_no_pair() {
+    fn detects_a_match_across_rule_sets() {
         let both = [Some(COMPETITIVE), None];
-        assert_eq!(says(&[row(COMPETITIVE, 1216, [1, 0, 0])], &[MATCH, WON, LATER], both), 1);
+        assert_eq!(
+            count_violations(&[row(COMPETITIVE, 1216, [1, 0, 0])], &[MATCH, WON, LATER], both),
+            1
+        );
     }
 
     #[test]
-    fn ratings_move_as_clients_know_it() {
+    fn elo_matches_the_values_that_clients_expect() {
         let cases = [((1200, 1200, 0, 1.0), 1216), ((1200, 1200, 30, 0.0), 1188)];
         let more = [((1200, 1400, 100, 1.0), 1212), ((100, 100, 0, 0.0), 100)];
         for ((own, other, played, score), after) in cases.into_iter().chain(more) {

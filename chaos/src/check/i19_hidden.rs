@@ -4,58 +4,59 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Examined;
+use super::Findings;
 use crate::evidence::Evidence;
-use crate::record::Heard;
+use crate::record::ServerEvent;
 
 /// Kinds of item that are revealed to all viewers at some point. Everything else stays private to its owner.
-const OPENED_LATER: [&str; 2] = ["pet ", "skill "];
+const REVEALABLE_KINDS: [&str; 2] = ["pet ", "skill "];
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
-    let mut examined = Examined::default();
+pub(super) fn examine(evidence: &Evidence) -> Findings {
+    let mut findings = Findings::default();
     // The sequence number at which each item was revealed, and the messages that any client received.
-    let mut open: BTreeMap<(&str, &str), i64> = BTreeMap::new();
-    let mut heard: BTreeMap<&str, BTreeSet<i64>> = BTreeMap::new();
-    for hearing in &evidence.heard {
-        match &hearing.heard {
-            Heard::Battle { room, sequence, .. } => {
-                heard.entry(room).or_default().insert(*sequence);
+    let mut revealed_at: BTreeMap<(&str, &str), i64> = BTreeMap::new();
+    let mut received: BTreeMap<&str, BTreeSet<i64>> = BTreeMap::new();
+    for event in &evidence.events {
+        match &event.event {
+            ServerEvent::Battle { room, sequence, .. } => {
+                received.entry(room).or_default().insert(*sequence);
             }
-            Heard::Seen { room, sequence, open: items, .. } => {
+            ServerEvent::Seen { room, sequence, open: items, .. } => {
                 for item in items {
-                    let since = open.entry((room, item)).or_insert(*sequence);
+                    let since = revealed_at.entry((room, item)).or_insert(*sequence);
                     *since = (*since).min(*sequence);
                 }
             }
             _ => {}
         }
     }
-    for hearing in &evidence.heard {
-        let Heard::Seen { room, sequence, plays, seen, .. } = &hearing.heard else { continue };
+    for event in &evidence.events {
+        let ServerEvent::Seen { room, sequence, plays, seen, .. } = &event.event else { continue };
         if !plays && !is_public(evidence, room) {
             continue;
         }
         // If no client received some earlier message, it is unknown whether that message revealed the item.
-        let told = heard.get(room.as_str());
-        let is_whole = || (1..=*sequence).all(|number| told.is_some_and(|it| it.contains(&number)));
+        let room_messages = received.get(room.as_str());
+        let is_complete =
+            || (1..=*sequence).all(|number| room_messages.is_some_and(|it| it.contains(&number)));
         for item in seen {
-            examined.item();
-            let is_open = open.get(&(room, item)).is_some_and(|since| since <= sequence);
-            let is_secret = !OPENED_LATER.iter().any(|kind| item.starts_with(kind));
-            if is_secret || (!is_open && is_whole()) {
-                let who = hearing.key();
+            findings.count_item();
+            let is_revealed = revealed_at.get(&(room, item)).is_some_and(|since| since <= sequence);
+            let is_secret = !REVEALABLE_KINDS.iter().any(|kind| item.starts_with(kind));
+            if is_secret || (!is_revealed && is_complete()) {
+                let who = event.key();
                 let what = format!("{who} was shown {item} in {room} at message {sequence}");
-                examined.violation(hearing.at, what);
+                findings.add_violation(event.at, what);
             }
         }
     }
-    examined
+    findings
 }
 
 /// Whether a battle is known not to belong to a private room.
 fn is_public(evidence: &Evidence, room: &str) -> bool {
     let known = evidence.replay.rooms.get(room);
-    known.is_some_and(|room| room.party.is_none() && room.seats.len() == 2)
+    known.is_some_and(|room| room.private_room.is_none() && room.seats.len() == 2)
 }
 
 #[cfg(test)]
@@ -86,37 +87,51 @@ mod tests {
         line_of(player, &what)
     }
 
-    fn says(log: &[&str], lines: &[Value]) -> usize {
+    fn count_violations(log: &[&str], lines: &[Value]) -> usize {
         let message = |sequence: i64| {
             let what = json!({"what": "battle", "sequence": sequence, "kind": "INFO", "story": "", "winner": null});
             line_of("ann", &what)
         };
         let lines = [&[message(1), message(2), message(3)], lines].concat();
-        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
-        let mut evidence = Evidence::of_lines(lines.collect());
+        let lines = lines
+            .into_iter()
+            .map(|line| serde_json::from_value(line).expect("a valid history line"));
+        let mut evidence = Evidence::from_lines(lines.collect());
         evidence.logs = vec![log.iter().map(|text| line(1, 1, text)).collect()];
-        evidence.understand();
+        evidence.analyse_logs();
         examine(&evidence).violations.len()
     }
 
     #[test]
-    fn a_pet_that_has_not_appeared_is_no_players_to_see() {
+    fn pet_is_hidden_from_players_until_it_appears() {
         let appears = sees("ann", true, 3, &["pet b2"], &["pet b2"]);
-        assert_eq!(says(&PUBLIC, std::slice::from_ref(&appears)), 0);
-        assert_eq!(says(&PUBLIC, &[appears.clone(), sees("cid", false, 3, &["pet b2"], &[])]), 0);
-        assert_eq!(says(&PUBLIC, &[appears.clone(), sees("cid", false, 2, &["pet b2"], &[])]), 1);
-        assert_eq!(says(&PRIVATE, &[appears.clone(), sees("cid", false, 2, &["pet b2"], &[])]), 0);
-        assert_eq!(says(&PRIVATE, &[appears, sees("ann", true, 2, &["pet b2"], &[])]), 1);
+        assert_eq!(count_violations(&PUBLIC, std::slice::from_ref(&appears)), 0);
+        assert_eq!(
+            count_violations(&PUBLIC, &[appears.clone(), sees("cid", false, 3, &["pet b2"], &[])]),
+            0
+        );
+        assert_eq!(
+            count_violations(&PUBLIC, &[appears.clone(), sees("cid", false, 2, &["pet b2"], &[])]),
+            1
+        );
+        assert_eq!(
+            count_violations(&PRIVATE, &[appears.clone(), sees("cid", false, 2, &["pet b2"], &[])]),
+            0
+        );
+        assert_eq!(
+            count_violations(&PRIVATE, &[appears, sees("ann", true, 2, &["pet b2"], &[])]),
+            1
+        );
         let late = sees("ann", true, 9, &["skill s"], &[]);
-        assert_eq!(says(&PUBLIC, &[late]), 0, "earlier messages are missing");
+        assert_eq!(count_violations(&PUBLIC, &[late]), 0, "earlier messages are missing");
     }
 
     #[test]
-    fn nobody_is_ever_shown_what_only_an_owner_knows() {
+    fn owner_only_details_are_shown_only_to_private_room_spectators() {
         let stats = ["stats b1"];
-        assert_eq!(says(&PUBLIC, &[sees("ann", true, 9, &stats, &[])]), 1);
-        assert_eq!(says(&PUBLIC, &[sees("cid", false, 9, &stats, &[])]), 1);
-        assert_eq!(says(&PRIVATE, &[sees("cid", false, 9, &stats, &[])]), 0);
-        assert_eq!(says(&PRIVATE, &[sees("ann", true, 9, &stats, &[])]), 1);
+        assert_eq!(count_violations(&PUBLIC, &[sees("ann", true, 9, &stats, &[])]), 1);
+        assert_eq!(count_violations(&PUBLIC, &[sees("cid", false, 9, &stats, &[])]), 1);
+        assert_eq!(count_violations(&PRIVATE, &[sees("cid", false, 9, &stats, &[])]), 0);
+        assert_eq!(count_violations(&PRIVATE, &[sees("ann", true, 9, &stats, &[])]), 1);
     }
 }

@@ -5,53 +5,58 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Examined;
-use super::games::has_other_team;
+use super::Findings;
+use super::games::has_team_from_previous_game;
 use crate::evidence::Evidence;
-use crate::record::{Heard, Nanos};
+use crate::record::{Nanos, ServerEvent};
 
 /// Message types that the example games may send to only one player. All others go to both.
-const FOR_ONE: [&str; 3] = ["sighted", "exact", "lines"];
+const PRIVATE_MESSAGE_TYPES: [&str; 3] = ["sighted", "exact", "lines"];
 
 /// The messages that a player received in a battle, by that player's sequence number: the time and the message's
 /// digest.
-type Told<'a> = BTreeMap<i64, (Nanos, &'a str)>;
+type ReceivedMessages<'a> = BTreeMap<i64, (Nanos, &'a str)>;
 
-pub(super) fn as_reported(evidence: &Evidence, examined: &mut Examined) {
-    given_up(evidence, examined);
+pub(super) fn check_against_reports(evidence: &Evidence, findings: &mut Findings) {
+    check_not_aborted(evidence, findings);
     let Some(read) = evidence.phase("reports") else { return };
-    let mut players: BTreeMap<(&str, &str), Told<'_>> = BTreeMap::new();
+    let mut players: BTreeMap<(&str, &str), ReceivedMessages<'_>> = BTreeMap::new();
     let mut ended = BTreeSet::new();
-    for hearing in &evidence.heard {
-        let Heard::Battle { room, sequence, kind, story, .. } = &hearing.heard else { continue };
-        let told = players.entry((room, &hearing.player)).or_default();
-        told.entry(*sequence).or_insert((hearing.at, story));
+    for event in &evidence.events {
+        let ServerEvent::Battle { room, sequence, kind, story: digest, .. } = &event.event else {
+            continue;
+        };
+        let received = players.entry((room, &event.player)).or_default();
+        received.entry(*sequence).or_insert((event.at, digest));
         // A reconnected player may receive battle messages before learning the room id.
-        if kind == "BATTLE_END" && hearing.at < read && !room.is_empty() {
+        if kind == "BATTLE_END" && event.at < read && !room.is_empty() {
             ended.insert(room.as_str());
         }
     }
     players.retain(|(room, _), _| ended.contains(room));
-    for ((room, player), told) in &players {
+    for ((room, player), received) in &players {
         let Some(report) = evidence.reports.get(*room).filter(|report| !report.is_empty()) else {
-            examined.undecided.push(format!("no report to compare with the messages of {player} in {room}"));
+            findings
+                .undecided
+                .push(format!("no report to compare with the messages of {player} in {room}"));
             continue;
         };
-        examined.item();
-        if let Some((at, what)) = difference(report, told) {
-            examined.violation(at, format!("{player} in {room}: {what}"));
+        findings.count_item();
+        if let Some((at, what)) = difference(report, received) {
+            findings.add_violation(at, format!("{player} in {room}: {what}"));
         }
     }
 }
 
 /// Reports battles that were aborted instead of ending in a win or a draw.
-fn given_up(evidence: &Evidence, examined: &mut Examined) {
-    for (index, told) in &evidence.ledger.agreed {
-        for room in told.iter().filter_map(|said| said.text.strip_prefix("battle-aborted ")) {
+fn check_not_aborted(evidence: &Evidence, findings: &mut Findings) {
+    for (index, effects) in &evidence.ledger.merged {
+        for room in effects.iter().filter_map(|effect| effect.text.strip_prefix("battle-aborted "))
+        {
             let known = evidence.replay.rooms.get(room);
-            if known.is_some_and(|known| !has_other_team(evidence, known)) {
-                let at = evidence.ledger.first_told.get(index).copied();
-                examined.violation(at, format!("the battle in {room} was aborted"));
+            if known.is_some_and(|known| !has_team_from_previous_game(evidence, known)) {
+                let at = evidence.ledger.first_logged_at.get(index).copied();
+                findings.add_violation(at, format!("the battle in {room} was aborted"));
             }
         }
     }
@@ -59,18 +64,24 @@ fn given_up(evidence: &Evidence, examined: &mut Examined) {
 
 /// Returns the first mismatch between a player's messages and the report. Messages missed while disconnected are
 /// unknown, so this tracks every possible count of messages sent to the player so far.
-fn difference(report: &[(String, String)], told: &Told<'_>) -> Option<(Nanos, String)> {
-    let (last, (at, _)) = told.last_key_value()?;
+fn difference(
+    report: &[(String, String)],
+    received: &ReceivedMessages<'_>,
+) -> Option<(Nanos, String)> {
+    let (last, (at, _)) = received.last_key_value()?;
     let mut counts = BTreeSet::from([0]);
-    for (number, (kind, story)) in report.iter().enumerate() {
-        let is_it = |count: &&i64| told.get(count).is_none_or(|(_, heard)| heard == story);
-        let mut next: BTreeSet<i64> = counts.iter().filter(is_it).map(|count| count + 1).collect();
-        if FOR_ONE.contains(&kind.as_str()) {
+    for (number, (kind, digest)) in report.iter().enumerate() {
+        let matches_message =
+            |count: &&i64| received.get(count).is_none_or(|(_, heard)| heard == digest);
+        let mut next: BTreeSet<i64> =
+            counts.iter().filter(matches_message).map(|count| count + 1).collect();
+        if PRIVATE_MESSAGE_TYPES.contains(&kind.as_str()) {
             next.extend(&counts);
         }
         if next.is_empty() {
-            let at = counts.iter().filter_map(|count| told.get(count)).map(|(at, _)| *at).min();
-            let what = format!("received a message that differs from #{number} ({kind}) in the report");
+            let at = counts.iter().filter_map(|count| received.get(count)).map(|(at, _)| *at).min();
+            let what =
+                format!("received a message that differs from #{number} ({kind}) in the report");
             return Some((at.unwrap_or_default(), what));
         }
         counts = next;
@@ -83,8 +94,8 @@ fn difference(report: &[(String, String)], told: &Told<'_>) -> Option<(Nanos, St
 mod tests {
     use serde_json::{Value, json};
 
-    use super::super::i11_one_story::examine;
-    use super::super::tests::examined;
+    use super::super::i11_same_messages::examine;
+    use super::super::tests::violations_of;
     use super::*;
     use crate::evidence::ledger::tests::line;
 
@@ -97,69 +108,79 @@ mod tests {
     ];
 
     /// Returns the violations if these players received these messages, each with their own sequence numbers.
-    fn says(told: &[(&str, &[(i64, &str)])]) -> Vec<String> {
+    fn violations(received: &[(&str, &[(i64, &str)])]) -> Vec<String> {
         let mut lines = vec![
             json!({"ev": "run", "seed": 1, "nodes": 3, "seconds": 1.0, "version": "", "plan": [], "redis": false,
                    "games": ["harbour"]}),
         ];
-        for (player, heard) in told {
-            lines.extend((0..).zip(*heard).map(|(place, (sequence, story))| {
-                let kind = REPORT.iter().find(|(_, known)| known == story).map_or("taken", |it| it.0);
+        for (player, heard) in received {
+            lines.extend((0..).zip(*heard).map(|(place, (sequence, digest))| {
+                let kind = REPORT.iter().find(|(_, known)| known == digest).map_or("taken", |it| it.0);
                 // A gap in the numbers means that the player reconnected on a new socket.
                 let socket = format!("{player} {}", sequence - place);
                 json!({"ev": "heard", "t": 1, "actor": 1, "node": 0, "player": player, "session": "s",
                        "socket": socket, "what": "battle", "room": "r", "sequence": sequence, "kind": kind,
-                       "story": story, "winner": null})
+                       "story": digest, "winner": null})
             }));
         }
-        let report: Value = REPORT.iter().map(|(kind, story)| json!([kind, story])).collect();
+        let report: Value = REPORT.iter().map(|(kind, digest)| json!([kind, digest])).collect();
         lines.push(json!({"ev": "phase", "t": 2, "phase": "reports"}));
         lines.push(json!({"ev": "report", "t": 3, "room": "r", "messages": report}));
-        examined(examine, &lines)
+        violations_of(examine, &lines)
     }
 
     #[test]
-    fn whoever_hears_another_battle_than_its_report_tells_is_noticed() {
+    fn detects_messages_that_differ_from_the_report() {
         let ann = [(0, "start"), (1, "for ann"), (2, "one"), (3, "two"), (4, "end")];
         let bob = [(0, "start"), (1, "one"), (2, "two"), (3, "end")];
-        assert_eq!(says(&[("ann", &ann), ("bob", &bob)]), [""; 0], "each player has their own numbers");
         assert_eq!(
-            says(&[("ann", &[ann[0], ann[4]]), ("bob", &bob[2..])]),
+            violations(&[("ann", &ann), ("bob", &bob)]),
+            [""; 0],
+            "each player has their own numbers"
+        );
+        assert_eq!(
+            violations(&[("ann", &[ann[0], ann[4]]), ("bob", &bob[2..])]),
             [""; 0],
             "both missed messages while disconnected"
         );
         assert_eq!(
-            says(&[("ann", &[(0, "start"), (5, "end")])]).len(),
+            violations(&[("ann", &[(0, "start"), (5, "end")])]).len(),
             1,
             "the report has fewer messages"
         );
         let other = [(0, "start"), (1, "one"), (2, "three"), (3, "end")];
-        assert_eq!(says(&[("ann", &ann), ("bob", &other)]).len(), 1);
+        assert_eq!(violations(&[("ann", &ann), ("bob", &other)]).len(), 1);
         let less = [(0, "start"), (1, "one"), (2, "end")];
-        assert_eq!(says(&[("bob", &less)]).len(), 1, "Bob never received a message meant for both");
+        assert_eq!(
+            violations(&[("bob", &less)]).len(),
+            1,
+            "Bob never received a message meant for both"
+        );
         let more = [(0, "start"), (1, "one"), (2, "two"), (3, "end"), (4, "end")];
-        assert_eq!(says(&[("bob", &more)]).len(), 1);
+        assert_eq!(violations(&[("bob", &more)]).len(), 1);
     }
 
     #[test]
-    fn a_battle_that_is_given_up_is_noticed_unless_a_team_was_for_another_game() {
-        let says = |activated: u64| {
+    fn detects_an_aborted_battle_unless_a_team_was_for_another_game() {
+        let violations = |activated: u64| {
             let op = |id: u64, f: &str, at: u64| {
                 let invoke = json!({"ev": "invoke", "t": at, "op": id, "actor": id, "node": 0, "f": f, "player": "ann",
                                     "session": "1", "request": "r", "pack": "showdown"});
                 [invoke, json!({"ev": "return", "t": at + 1, "op": id, "class": "ok"})]
             };
             let lines = [op(1, "activate", activated), op(2, "join", 20)].concat();
-            let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
-            let mut evidence = Evidence::of_lines(lines.collect());
-            let told = ["room-opened r A=ann B=bob home=n1", "battle-aborted r"];
-            evidence.logs = vec![(30..).zip(told).map(|(at, text)| line(1, at, text)).collect()];
-            evidence.understand();
-            let mut examined = Examined::default();
-            as_reported(&evidence, &mut examined);
-            examined.violations.len()
+            let lines = lines
+                .into_iter()
+                .map(|line| serde_json::from_value(line).expect("a valid history line"));
+            let mut evidence = Evidence::from_lines(lines.collect());
+            let effects = ["room-opened r A=ann B=bob home=n1", "battle-aborted r"];
+            evidence.logs = vec![(30..).zip(effects).map(|(at, text)| line(1, at, text)).collect()];
+            evidence.analyse_logs();
+            let mut findings = Findings::default();
+            check_against_reports(&evidence, &mut findings);
+            findings.violations.len()
         };
-        assert_eq!(says(10), 1);
-        assert_eq!(says(25), 0);
+        assert_eq!(violations(10), 1);
+        assert_eq!(violations(25), 0);
     }
 }

@@ -2,26 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use crate::evidence::{Evidence, Hearing, Op};
+use crate::evidence::{Evidence, Op, ReceivedEvent};
 use crate::record::{CASUAL, Call};
 
 /// The history of one session.
 #[derive(Default)]
-pub(super) struct Session<'a> {
+pub(super) struct SessionHistory<'a> {
     pub(super) ops: Vec<&'a Op>,
-    pub(super) heard: Vec<&'a Hearing>,
+    pub(super) events: Vec<&'a ReceivedEvent>,
 }
 
 /// Returns all sessions, keyed by `player:session`.
-pub(super) fn sessions(evidence: &Evidence) -> BTreeMap<String, Session<'_>> {
-    let mut sessions: BTreeMap<String, Session<'_>> = BTreeMap::new();
+pub(super) fn sessions(evidence: &Evidence) -> BTreeMap<String, SessionHistory<'_>> {
+    let mut sessions: BTreeMap<String, SessionHistory<'_>> = BTreeMap::new();
     for op in &evidence.ops {
         if let Some(key) = key(&op.call) {
             sessions.entry(key).or_default().ops.push(op);
         }
     }
-    for hearing in &evidence.heard {
-        sessions.entry(hearing.key()).or_default().heard.push(hearing);
+    for event in &evidence.events {
+        sessions.entry(event.key()).or_default().events.push(event);
     }
     sessions
 }

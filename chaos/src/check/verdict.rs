@@ -5,9 +5,9 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::{Said, games};
+use super::{CheckResult, games};
 use crate::evidence::Evidence;
-use crate::record::Outcome;
+use crate::record::FaultOutcome;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -40,44 +40,50 @@ const REASONS_MAX: usize = 20;
 /// Maximum number of undecided cases listed per invariant.
 const UNDECIDED_MAX: usize = 3;
 
-pub(crate) fn judge(evidence: &Evidence, said: &[Said]) -> Judgement {
-    let broken = said.iter().flat_map(|said| {
-        said.violations.iter().map(move |violation| format!("{} violated: {violation}", said.id))
+pub(crate) fn judge(evidence: &Evidence, result: &[CheckResult]) -> Judgement {
+    let violations = result.iter().flat_map(|result| {
+        result
+            .violations
+            .iter()
+            .map(move |violation| format!("{} violated: {violation}", result.id))
     });
-    let broken: Vec<String> = broken.collect();
+    let violations: Vec<String> = violations.collect();
     let mut unknown = Vec::new();
     if evidence.phase("end").is_none() {
         unknown.push("the run did not finish".to_owned());
     }
-    for (number, kind) in (1..).zip(&evidence.head.plan) {
+    for (number, kind) in (1..).zip(&evidence.header.plan) {
         let outcome = evidence.faults.iter().find(|fault| fault.number == number);
         match outcome.map(|fault| &fault.outcome) {
-            Some(Outcome::Installed) => {}
-            Some(Outcome::Skipped { reason }) => {
+            Some(FaultOutcome::Installed) => {}
+            Some(FaultOutcome::Skipped { reason }) => {
                 unknown.push(format!("fault {number} ({kind}) was skipped: {reason}"));
             }
-            Some(Outcome::Indeterminate { reason }) => {
-                unknown.push(format!("fault {number} ({kind}) may not have been injected: {reason}"));
+            Some(FaultOutcome::Indeterminate { reason }) => {
+                unknown
+                    .push(format!("fault {number} ({kind}) may not have been injected: {reason}"));
             }
             None => unknown.push(format!("fault {number} ({kind}) was never attempted")),
         }
     }
-    let spared = games::spared(evidence).into_iter();
-    unknown.extend(spared.map(|game| format!("no node fault was injected during a battle of {game}")));
-    for said in said.iter().filter(|said| said.wanted) {
-        if said.items == 0 {
-            unknown.push(format!("{} was not exercised", said.id));
+    let untested = games::untested_games(evidence).into_iter();
+    unknown.extend(
+        untested.map(|game| format!("no node fault was injected during a battle of {game}")),
+    );
+    for result in result.iter().filter(|result| result.wanted) {
+        if result.items == 0 {
+            unknown.push(format!("{} was not exercised", result.id));
         }
-        let undecided = said.undecided.iter().take(UNDECIDED_MAX);
-        unknown.extend(undecided.map(|why| format!("{} undecided: {why}", said.id)));
+        let undecided = result.undecided.iter().take(UNDECIDED_MAX);
+        unknown.extend(undecided.map(|why| format!("{} undecided: {why}", result.id)));
     }
-    let verdict = match (broken.is_empty(), unknown.is_empty()) {
+    let verdict = match (violations.is_empty(), unknown.is_empty()) {
         (false, _) => Verdict::Invalid,
         (true, false) => Verdict::Unknown,
         (true, true) => Verdict::Valid,
     };
-    let more = broken.len().saturating_sub(REASONS_MAX);
-    let mut reasons: Vec<String> = broken.into_iter().take(REASONS_MAX).collect();
+    let more = violations.len().saturating_sub(REASONS_MAX);
+    let mut reasons: Vec<String> = violations.into_iter().take(REASONS_MAX).collect();
     if more > 0 {
         reasons.push(format!("and {more} more"));
     }
@@ -92,10 +98,10 @@ mod tests {
     use super::*;
     use crate::check::Violation;
 
-    fn said(items: usize, violations: usize) -> Said {
+    fn result(items: usize, violations: usize) -> CheckResult {
         let violation = Violation { at: None, what: "x".to_owned() };
         let violations = vec![violation; violations];
-        Said {
+        CheckResult {
             id: "I0",
             promise: "",
             file: "",
@@ -114,27 +120,31 @@ mod tests {
             outcome.clone(),
             json!({"ev": "phase", "t": 9, "phase": "end"}),
         ];
-        Evidence::of_lines(
-            lines.into_iter().map(|it| serde_json::from_value(it).expect("a valid history line")).collect(),
+        Evidence::from_lines(
+            lines
+                .into_iter()
+                .map(|it| serde_json::from_value(it).expect("a valid history line"))
+                .collect(),
         )
     }
 
     #[test]
-    fn only_a_run_that_was_broken_as_planned_and_looked_at_everything_is_valid() {
+    fn run_is_valid_only_if_all_faults_and_invariants_were_exercised() {
         let installed = json!({"ev": "fault-ends", "t": 2, "fault": 1, "outcome": "installed"});
         let skipped =
             json!({"ev": "fault-ends", "t": 2, "fault": 1, "outcome": "skipped", "reason": "r"});
-        let verdict = |outcome: &Value, said: Said| judge(&evidence(outcome), &[said]).verdict;
-        assert_eq!(verdict(&installed, said(1, 0)), Verdict::Valid);
-        assert_eq!(verdict(&installed, said(0, 0)), Verdict::Unknown, "nothing was examined");
-        assert_eq!(verdict(&skipped, said(1, 0)), Verdict::Unknown, "no fault was injected");
+        let verdict =
+            |outcome: &Value, said: CheckResult| judge(&evidence(outcome), &[said]).verdict;
+        assert_eq!(verdict(&installed, result(1, 0)), Verdict::Valid);
+        assert_eq!(verdict(&installed, result(0, 0)), Verdict::Unknown, "nothing was examined");
+        assert_eq!(verdict(&skipped, result(1, 0)), Verdict::Unknown, "no fault was injected");
         assert_eq!(
-            verdict(&skipped, said(1, 1)),
+            verdict(&skipped, result(1, 1)),
             Verdict::Invalid,
             "a violation always makes a run invalid"
         );
         assert_eq!(
-            judge(&Evidence::default(), &[said(1, 0)]).verdict,
+            judge(&Evidence::default(), &[result(1, 0)]).verdict,
             Verdict::Unknown,
             "the run did not finish"
         );

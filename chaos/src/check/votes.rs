@@ -1,32 +1,33 @@
 //! Part of I12: the vote that a node reads from disk at startup is not older than any vote that it previously reported
 //! as persisted.
 
-use super::Examined;
+use super::Findings;
 use crate::evidence::Evidence;
 
 /// Message of the log line in which a node reports its persisted state at startup. The second is the older wording.
 const OPENED: [&str; 2] = ["opened the data directory", "the data folder is open"];
 
-pub(super) fn found_again(evidence: &Evidence, examined: &mut Examined) {
+pub(super) fn check_votes_persisted(evidence: &Evidence, findings: &mut Findings) {
     for (node, log) in evidence.logs.iter().enumerate() {
         for line in log.iter().filter(|line| OPENED.iter().any(|it| line.text.contains(it))) {
-            let Ok(said) = serde_json::from_str::<serde_json::Value>(&line.text) else { continue };
-            let found = said["raft.vote_term"].as_u64().unwrap_or_default();
+            let Ok(fields) = serde_json::from_str::<serde_json::Value>(&line.text) else {
+                continue;
+            };
+            let found = fields["raft.vote_term"].as_u64().unwrap_or_default();
             // Votes from before the directory was wiped do not count.
-            let since = evidence.wiped(node, line.at).map_or(0, |(at, _)| at);
-            let before = evidence
-                .samples
-                .iter()
-                .filter(|(at, of, _)| *of == node && (since..line.at).contains(at));
+            let since = evidence.last_wipe(node, line.at).map_or(0, |(at, _)| at);
+            let before = evidence.samples.iter().filter(|(at, sampled_node, _)| {
+                *sampled_node == node && (since..line.at).contains(at)
+            });
             let Some(term) = before.map(|(.., status)| status.vote.term).max() else { continue };
-            examined.item();
+            findings.count_item();
             if found < term {
                 let what = format!(
                     "node {} had voted in term {term}, but on start {} it read a vote for term {found}",
                     node + 1,
-                    line.life
+                    line.start_number
                 );
-                examined.violation(line.at, what);
+                findings.add_violation(line.at, what);
             }
         }
     }
@@ -37,8 +38,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::record::Line;
-    use crate::record::log::Written;
+    use crate::record::HistoryLine;
+    use crate::record::log::LogLine;
 
     fn violations(found: &serde_json::Value) -> usize {
         let lines = [
@@ -47,17 +48,19 @@ mod tests {
                 "vote": {"term": 3, "node": 1}, "committedIndex": 5, "appliedIndex": 5,
                 "snapshotIndex": 0, "members": [1]}),
         ];
-        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
-        let mut evidence = Evidence::of_lines(lines.collect::<Vec<Line>>());
+        let lines = lines
+            .into_iter()
+            .map(|line| serde_json::from_value(line).expect("a valid history line"));
+        let mut evidence = Evidence::from_lines(lines.collect::<Vec<HistoryLine>>());
         let text = json!({"message": OPENED[0], "raft.vote_term": found}).to_string();
-        evidence.logs = vec![vec![Written { at: 9, life: 2, text }]];
-        let mut examined = Examined::default();
-        found_again(&evidence, &mut examined);
-        examined.violations.len()
+        evidence.logs = vec![vec![LogLine { at: 9, start_number: 2, text }]];
+        let mut findings = Findings::default();
+        check_votes_persisted(&evidence, &mut findings);
+        findings.violations.len()
     }
 
     #[test]
-    fn a_vote_that_a_restart_has_forgotten_is_noticed() {
+    fn detects_a_vote_lost_in_a_restart() {
         assert_eq!(violations(&json!(3)), 0);
         assert_eq!(violations(&json!(4)), 0, "the node may have voted since");
         assert_eq!(violations(&json!(2)), 1);

@@ -6,17 +6,17 @@
 
 use std::collections::BTreeMap;
 
-use super::Examined;
+use super::Findings;
 use crate::evidence::{Evidence, Op};
 use crate::record::{Call, OpId};
 
 /// Maps operations to their proposals and log indexes.
-pub(super) struct Places<'a> {
+pub(super) struct LogPositions<'a> {
     requests: BTreeMap<OpId, &'a str>,
 }
 
-impl<'a> Places<'a> {
-    pub(super) fn of(evidence: &'a Evidence) -> Self {
+impl<'a> LogPositions<'a> {
+    pub(super) fn from_evidence(evidence: &'a Evidence) -> Self {
         let mut requests = BTreeMap::new();
         // Per socket and event, the number of proposals already matched. Each belongs to one operation, oldest first.
         let mut taken: BTreeMap<(&str, &str), usize> = BTreeMap::new();
@@ -49,9 +49,9 @@ impl<'a> Places<'a> {
 
     /// Whether the operation could be in the Raft log without appearing in the node logs. A node may have died before
     /// logging it, and if all nodes died at once, none has logged it.
-    pub(super) fn may_be_missing(&self, evidence: &Evidence, tries: &[&Op]) -> bool {
-        let untold = tries.iter().any(|op| self.request(op).is_none());
-        untold || !evidence.ledger.holes.is_empty()
+    pub(super) fn may_be_missing(&self, evidence: &Evidence, attempts: &[&Op]) -> bool {
+        let has_unlogged_attempt = attempts.iter().any(|op| self.request(op).is_none());
+        has_unlogged_attempt || !evidence.ledger.gaps.is_empty()
     }
 }
 
@@ -66,69 +66,72 @@ fn event(call: &Call) -> Option<&'static str> {
     }
 }
 
-pub(super) fn examine(evidence: &Evidence) -> Examined {
-    let mut examined = Examined::default();
-    let places = Places::of(evidence);
-    let placed: Vec<(&Op, u64)> = evidence
+pub(super) fn examine(evidence: &Evidence) -> Findings {
+    let mut findings = Findings::default();
+    let positions = LogPositions::from_evidence(evidence);
+    let indexed_ops: Vec<(&Op, u64)> = evidence
         .ops
         .iter()
         .filter(|op| op.is_ok())
-        .filter_map(|op| Some((op, places.index(evidence, op)?)))
+        .filter_map(|op| Some((op, positions.index(evidence, op)?)))
         .collect();
-    examined.items = placed.len();
-    in_order(&placed, &mut examined);
-    joins(evidence, &places, &mut examined);
-    examined
+    findings.items = indexed_ops.len();
+    check_real_time_order(&indexed_ops, &mut findings);
+    joins(evidence, &positions, &mut findings);
+    findings
 }
 
 /// Sweeps through time once. Each operation's index must be above the highest index of the operations that returned
 /// before it was sent.
-fn in_order(placed: &[(&Op, u64)], examined: &mut Examined) {
-    let mut by_return: Vec<_> = placed.iter().collect();
+fn check_real_time_order(indexed_ops: &[(&Op, u64)], findings: &mut Findings) {
+    let mut by_return: Vec<_> = indexed_ops.iter().collect();
     by_return.sort_by_key(|(op, _)| op.returned);
     let mut returned = by_return.into_iter().peekable();
     let mut highest: Option<(&Op, u64)> = None;
     // Operations are sorted by invocation time.
-    for (op, index) in placed {
-        while let Some((before, place)) =
+    for (op, index) in indexed_ops {
+        while let Some((before, position)) =
             returned.next_if(|(before, _)| before.returned < op.invoked)
         {
-            if highest.is_none_or(|(_, known)| known < *place) {
-                highest = Some((before, *place));
+            if highest.is_none_or(|(_, known)| known < *position) {
+                highest = Some((before, *position));
             }
         }
-        if let Some((before, place)) = highest.filter(|(_, place)| place >= index) {
+        if let Some((before, position)) = highest.filter(|(_, position)| position >= index) {
             let what = format!(
-                "{} is at index {place}, but {}, sent after it returned, is at index {index}",
-                before.told(),
-                op.told()
+                "{} is at index {position}, but {}, sent after it returned, is at index {index}",
+                before.describe(),
+                op.describe()
             );
-            examined.violation(op.invoked, what);
+            findings.add_violation(op.invoked, what);
         }
     }
 }
 
 /// Checks that one of the attempts of each acknowledged join added a ticket to the queue.
-fn joins(evidence: &Evidence, places: &Places<'_>, examined: &mut Examined) {
+fn joins(evidence: &Evidence, positions: &LogPositions<'_>, findings: &mut Findings) {
     let mut joins: BTreeMap<(&str, &str), Vec<&Op>> = BTreeMap::new();
     for op in &evidence.ops {
         if let Call::Join { player, request, .. } = &op.call {
             joins.entry((player, request)).or_default().push(op);
         }
     }
-    for tries in joins.values() {
-        let Some(ok) = tries.iter().find(|op| op.is_ok()) else { continue };
+    for attempts in joins.values() {
+        let Some(ok) = attempts.iter().find(|op| op.is_ok()) else { continue };
         let Call::Join { player, session, .. } = &ok.call else { continue };
         let wanted = format!("ticket-added {player}:{session}");
-        let has = tries.iter().filter_map(|op| places.index(evidence, op)).any(|index| {
+        let has = attempts.iter().filter_map(|op| positions.index(evidence, op)).any(|index| {
             evidence
                 .ledger
-                .agreed
+                .merged
                 .get(&index)
-                .is_some_and(|told| told.iter().any(|it| it.text == wanted))
+                .is_some_and(|effects| effects.iter().any(|it| it.text == wanted))
         });
-        if !has && !places.may_be_missing(evidence, tries) {
-            examined.violation(ok.returned, format!("{} added no ticket to the queue", ok.told()));
+        if !has && !positions.may_be_missing(evidence, attempts) {
+            findings.add_violation(
+                ok.returned,
+                format!("{} added no ticket to the queue", ok.describe()),
+            );
         }
     }
 }
@@ -139,44 +142,46 @@ mod tests {
 
     use super::*;
     use crate::evidence::ledger::tests::line;
-    use crate::record::Line;
-    use crate::record::log::Written;
+    use crate::record::HistoryLine;
+    use crate::record::log::LogLine;
 
     /// Counts the violations for two sequential joins at the given log indexes.
-    fn says(first: u64, second: u64) -> usize {
+    fn count_violations(first: u64, second: u64) -> usize {
         let mut lines = Vec::new();
         let mut log = Vec::new();
-        for (number, place) in [(1, first), (2, second)] {
+        for (number, position) in [(1, first), (2, second)] {
             let at = number * 100;
             let socket = format!("x{number}");
-            let who = json!({"player": "p", "session": format!("s{number}")});
+            let fields = json!({"player": "p", "session": format!("s{number}")});
             let op = |id: u64, f: &str, from: u64, to: u64, out: serde_json::Value| {
                 let mut invoke = json!({"ev": "invoke", "t": from, "op": id, "actor": number, "node": 0,
                                         "f": f, "request": format!("c{id}")});
                 for key in ["player", "session"] {
-                    invoke[key] = who[key].clone();
+                    invoke[key] = fields[key].clone();
                 }
                 [invoke, json!({"ev": "return", "t": to, "op": id, "class": "ok", "out": out})]
             };
             lines.extend(op(number * 2, "connect", at, at + 1, json!({"socket": socket})));
             lines.extend(op(number * 2 + 1, "join", at + 10, at + 20, json!(null)));
-            let became = json!({"message": "proposing a command for an event", "request.id": format!("r{place}"),
+            let became = json!({"message": "proposing a command for an event", "request.id": format!("r{position}"),
                                 "socket.id": socket, "event": "joinMatchmaking", "target": "serverv2::gateway"});
-            log.push(Written { at: at + 15, life: 1, text: became.to_string() });
-            log.push(line(1, place, &format!("ticket-added p:s{number}")));
+            log.push(LogLine { at: at + 15, start_number: 1, text: became.to_string() });
+            log.push(line(1, position, &format!("ticket-added p:s{number}")));
         }
-        let lines = lines.into_iter().map(|it| serde_json::from_value::<Line>(it).expect("a valid history line"));
-        let mut evidence = Evidence::of_lines(lines.collect());
+        let lines = lines
+            .into_iter()
+            .map(|it| serde_json::from_value::<HistoryLine>(it).expect("a valid history line"));
+        let mut evidence = Evidence::from_lines(lines.collect());
         evidence.logs = vec![log];
-        evidence.understand();
-        let examined = examine(&evidence);
-        assert_eq!(examined.items, 2);
-        examined.violations.len()
+        evidence.analyse_logs();
+        let findings = examine(&evidence);
+        assert_eq!(findings.items, 2);
+        findings.violations.len()
     }
 
     #[test]
-    fn places_in_the_log_follow_real_time() {
-        assert_eq!(says(5, 6), 0);
-        assert_eq!(says(6, 5), 1);
+    fn log_indexes_follow_real_time() {
+        assert_eq!(count_violations(5, 6), 0);
+        assert_eq!(count_violations(6, 5), 1);
     }
 }

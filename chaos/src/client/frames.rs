@@ -17,9 +17,9 @@ pub(crate) enum Frame {
     /// Connected to the namespace, with the socket id.
     Connected(String),
     /// The namespace connection was rejected, with the error message.
-    Refused(String),
+    ConnectError(String),
     /// The server disconnected the socket. Clients do not reconnect automatically after this.
-    Dismissed,
+    Disconnected,
     /// An event and its first argument.
     Event(String, Value),
     /// Ack of the event with this id.
@@ -51,10 +51,10 @@ fn packet(text: &str) -> Option<Frame> {
     let text = |key: &str| body[key].as_str().map(str::to_owned);
     match kind {
         "0" => Some(Frame::Connected(text("sid")?)),
-        "1" => Some(Frame::Dismissed),
+        "1" => Some(Frame::Disconnected),
         "2" => Some(Frame::Event(body[0].as_str()?.to_owned(), body[1].clone())),
         "3" => Some(Frame::Ack(id.parse().ok()?, body.as_array()?.first()?.clone())),
-        "4" => Some(Frame::Refused(text("message")?)),
+        "4" => Some(Frame::ConnectError(text("message")?)),
         _ => None,
     }
 }
@@ -77,13 +77,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_are_read_as_the_protocol_says() {
+    fn decodes_frames_according_to_the_protocol() {
         let cases = [
             (r#"0{"sid":"x"}"#, Frame::Open),
             ("2", Frame::Ping),
             (r#"40{"sid":"s"}"#, Frame::Connected("s".into())),
-            (r#"44{"message":"PLAYER_NOT_FOUND"}"#, Frame::Refused("PLAYER_NOT_FOUND".into())),
-            ("41", Frame::Dismissed),
+            (r#"44{"message":"PLAYER_NOT_FOUND"}"#, Frame::ConnectError("PLAYER_NOT_FOUND".into())),
+            ("41", Frame::Disconnected),
             (
                 r#"42["roomClosed",{"roomId":"r"}]"#,
                 Frame::Event("roomClosed".into(), json!({"roomId": "r"})),
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_carries_its_arguments_and_its_number() {
+    fn event_encodes_its_arguments_and_ack_id() {
         assert_eq!(event("ready", &[], None), r#"42["ready"]"#);
         let options = json!({"requestId": "r"});
         assert_eq!(event("ready", &[&options], Some(7)), r#"427["ready",{"requestId":"r"}]"#);

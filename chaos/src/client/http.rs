@@ -16,26 +16,26 @@ use super::address::client_address;
 
 /// Maximum size of a response body.
 const BODY_BYTES_MAX: usize = 4 * 1024 * 1024;
-const KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// Error of a request that got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum NoAnswer {
+pub(crate) enum RequestError {
     /// The request was not sent, so it had no effect.
-    Unsent(String),
+    NotSent(String),
     /// The request was or may have been sent.
-    Lost(String),
+    NoResponse(String),
 }
 
 /// An HTTP response.
 #[derive(Clone, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) body: Value,
 }
 
 /// HTTP request builder.
-pub(crate) struct Http {
+pub(crate) struct HttpRequest {
     address: SocketAddr,
     from: Ipv4Addr,
     method: Method,
@@ -44,7 +44,7 @@ pub(crate) struct Http {
     body: Bytes,
 }
 
-impl Http {
+impl HttpRequest {
     pub(crate) fn get(address: SocketAddr, path: impl Into<String>) -> Self {
         Self::new(address, Method::GET, path)
     }
@@ -70,7 +70,7 @@ impl Http {
 
     /// Sets the idempotency key.
     pub(crate) fn request(mut self, id: Option<&str>) -> Self {
-        self.headers.extend(id.map(|id| (KEY, id.to_owned())));
+        self.headers.extend(id.map(|id| (IDEMPOTENCY_KEY, id.to_owned())));
         self
     }
 
@@ -86,25 +86,25 @@ impl Http {
     }
 
     /// Sends the request and reads the whole response.
-    pub(crate) async fn send(self, patience: Duration) -> Result<Answer, NoAnswer> {
-        let deadline = tokio::time::Instant::now() + patience;
+    pub(crate) async fn send(self, timeout: Duration) -> Result<HttpResponse, RequestError> {
+        let deadline = tokio::time::Instant::now() + timeout;
         let opening = tokio::time::timeout_at(deadline, connect(self.address, self.from));
         let stream = match opening.await {
             Ok(Ok(stream)) => stream,
-            Ok(Err(error)) => return Err(NoAnswer::Unsent(error.to_string())),
-            Err(_) => return Err(NoAnswer::Unsent("connection timed out".to_owned())),
+            Ok(Err(error)) => return Err(RequestError::NotSent(error.to_string())),
+            Err(_) => return Err(RequestError::NotSent("connection timed out".to_owned())),
         };
         match tokio::time::timeout_at(deadline, self.exchange(stream)).await {
-            Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(error)) => Err(NoAnswer::Lost(error.to_string())),
-            Err(_) => Err(NoAnswer::Lost("no answer in time".to_owned())),
+            Ok(Ok(response)) => Ok(response),
+            Ok(Err(error)) => Err(RequestError::NoResponse(error.to_string())),
+            Err(_) => Err(RequestError::NoResponse("no answer in time".to_owned())),
         }
     }
 
     async fn exchange(
         self,
         stream: TcpStream,
-    ) -> Result<Answer, Box<dyn std::error::Error + Send + Sync>> {
+    ) -> Result<HttpResponse, Box<dyn std::error::Error + Send + Sync>> {
         let (mut sender, connection) =
             hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         // The task ends when the sender is dropped or the server closes the connection.
@@ -119,7 +119,7 @@ impl Http {
         let body = Limited::new(response.into_body(), BODY_BYTES_MAX).collect().await?.to_bytes();
         let text = String::from_utf8_lossy(&body);
         let body = serde_json::from_str(&text).unwrap_or_else(|_| Value::from(text.as_ref()));
-        Ok(Answer { status, body })
+        Ok(HttpResponse { status, body })
     }
 }
 

@@ -16,61 +16,64 @@ use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
 
 use super::address::client_address;
-use super::socket::Dial;
-use crate::broken::{Broken, Doing as _};
+use super::socket::ConnectOptions;
+use crate::broken::{ErrorContext as _, HarnessError};
 
 /// The script that Node.js runs.
 const SCRIPT: &str = include_str!("npm.js");
 /// Directory of the npm packages, shared with the tests in `tests/js`.
-pub(crate) const PACKAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/js");
+pub(crate) const PACKAGES_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/js");
 /// Capacity of the line queues to Node.js and to each socket. Larger than a whole battle.
-const UNREAD_MAX: usize = 8_192;
+const QUEUE_CAPACITY: usize = 8_192;
 
 /// Channel to each socket's reader, by socket number. `None` once Node.js has exited.
-type Readers = Arc<Mutex<Option<BTreeMap<u64, mpsc::Sender<String>>>>>;
+type SocketReaders = Arc<Mutex<Option<BTreeMap<u64, mpsc::Sender<String>>>>>;
 
 /// Handle to the Node.js process, which is killed when the last clone is dropped.
 #[derive(Clone, Debug)]
-pub(crate) struct Npm(Arc<Inner>);
+pub(crate) struct NpmClient(Arc<NpmClientInner>);
 
 #[derive(Debug)]
-struct Inner {
+struct NpmClientInner {
     next: AtomicU64,
     /// Whether any socket has connected successfully.
     connected: AtomicBool,
     lines: mpsc::Sender<String>,
-    readers: Readers,
+    readers: SocketReaders,
     _node: Child,
 }
 
 /// Whether Node.js and the given packages are installed.
 pub(crate) fn are_installed(packages: &[&str]) -> bool {
     let node = std::process::Command::new("node").arg("--version").output();
-    let all = Path::new(PACKAGES).join("node_modules");
-    node.is_ok_and(|said| said.status.success())
+    let all = Path::new(PACKAGES_DIR).join("node_modules");
+    node.is_ok_and(|output| output.status.success())
         && packages.iter().all(|package| all.join(package).is_dir())
 }
 
-impl Npm {
+impl NpmClient {
     /// Whether Node.js and `socket.io-client` are installed.
     pub(crate) fn is_installed() -> bool {
         are_installed(&["socket.io-client"])
     }
 
     /// Starts the Node.js process.
-    pub(crate) fn start() -> Result<Self, Broken> {
+    pub(crate) fn start() -> Result<Self, HarnessError> {
         let mut node = Command::new("node")
             .args(["-e", SCRIPT])
-            .current_dir(PACKAGES)
+            .current_dir(PACKAGES_DIR)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true)
             .spawn()
-            .doing("start Node.js for the official client")?;
+            .context("start Node.js for the official client")?;
         let (Some(mut stdin), Some(stdout)) = (node.stdin.take(), node.stdout.take()) else {
-            return Err(Broken::new("start Node.js for the official client", "its stdin or stdout is not piped"));
+            return Err(HarnessError::new(
+                "start Node.js for the official client",
+                "its stdin or stdout is not piped",
+            ));
         };
-        let (lines, mut unsent) = mpsc::channel::<String>(UNREAD_MAX);
+        let (lines, mut unsent) = mpsc::channel::<String>(QUEUE_CAPACITY);
         tokio::spawn(async move {
             while let Some(line) = unsent.recv().await {
                 if stdin.write_all(line.as_bytes()).await.is_err() {
@@ -78,21 +81,21 @@ impl Npm {
                 }
             }
         });
-        let readers: Readers = Arc::new(Mutex::new(Some(BTreeMap::new())));
+        let readers: SocketReaders = Arc::new(Mutex::new(Some(BTreeMap::new())));
         let all = Arc::clone(&readers);
         tokio::spawn(async move {
-            let mut heard = BufReader::new(stdout).lines();
-            while let Ok(Some(line)) = heard.next_line().await {
+            let mut received = BufReader::new(stdout).lines();
+            while let Ok(Some(line)) = received.next_line().await {
                 deliver(&all, &line);
             }
             drop(all.lock().take());
         });
         let (next, connected) = (AtomicU64::new(0), AtomicBool::new(false));
-        Ok(Self(Arc::new(Inner { next, connected, lines, readers, _node: node })))
+        Ok(Self(Arc::new(NpmClientInner { next, connected, lines, readers, _node: node })))
     }
 
     /// Records that a socket has connected through this client.
-    pub(super) fn connected(&self) {
+    pub(super) fn mark_connected(&self) {
         self.0.connected.store(true, Ordering::Relaxed);
     }
 
@@ -102,33 +105,36 @@ impl Npm {
     }
 
     /// Starts connecting a socket. Returns its sender and its stream of received frames.
-    pub(crate) fn open(&self, dial: &Dial) -> (Line, BoxStream<'static, Result<String, String>>) {
+    pub(crate) fn open(
+        &self,
+        dial: &ConnectOptions,
+    ) -> (NpmSender, BoxStream<'static, Result<String, String>>) {
         let number = self.0.next.fetch_add(1, Ordering::Relaxed);
-        let (reader, heard) = mpsc::channel(UNREAD_MAX);
+        let (reader, received) = mpsc::channel(QUEUE_CAPACITY);
         if let Some(readers) = self.0.readers.lock().as_mut() {
             readers.insert(number, reader);
         }
-        let line = Line { number, npm: self.clone() };
+        let line = NpmSender { number, npm: self.clone() };
         let opening = json!({
             "url": format!("http://{}", dial.address),
             "query": { "playerId": dial.player, "sessionId": dial.session },
             "auth": dial.token.as_ref().map(|token| json!({ "token": token })),
             "localAddress": client_address(dial.from, dial.address),
         });
-        line.say(&format!("open {opening}"));
-        let heard = stream::unfold(heard, |mut heard| async move {
-            let frame: String = heard.recv().await?;
+        line.send(&format!("open {opening}"));
+        let received = stream::unfold(received, |mut received| async move {
+            let frame: String = received.recv().await?;
             let frame = match frame.strip_prefix("gone ") {
-                Some(why) => Err(why.to_owned()),
+                Some(reason) => Err(reason.to_owned()),
                 None => Ok(frame),
             };
-            Some((frame, heard))
+            Some((frame, received))
         });
-        (line, heard.boxed())
+        (line, received.boxed())
     }
 }
 
-fn deliver(readers: &Readers, line: &str) {
+fn deliver(readers: &SocketReaders, line: &str) {
     let Some((number, frame)) = line.split_once(' ') else { return };
     let Ok(number) = number.parse::<u64>() else { return };
     let mut readers = readers.lock();
@@ -140,21 +146,21 @@ fn deliver(readers: &Readers, line: &str) {
 }
 
 /// Sending half of a socket. Dropping it closes the connection without a disconnect packet.
-pub(crate) struct Line {
+pub(crate) struct NpmSender {
     number: u64,
-    npm: Npm,
+    npm: NpmClient,
 }
 
-impl Line {
+impl NpmSender {
     /// Sends a frame. Returns false if Node.js has exited or is not reading.
-    pub(crate) fn say(&self, frame: &str) -> bool {
+    pub(crate) fn send(&self, frame: &str) -> bool {
         self.npm.0.lines.try_send(format!("{} {frame}\n", self.number)).is_ok()
     }
 }
 
-impl Drop for Line {
+impl Drop for NpmSender {
     fn drop(&mut self) {
-        self.say("cut");
+        self.send("cut");
         if let Some(readers) = self.npm.0.readers.lock().as_mut() {
             readers.remove(&self.number);
         }

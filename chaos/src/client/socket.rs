@@ -19,117 +19,120 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::frames::{self, Frame};
 use super::http;
-use super::npm::{Line, Npm};
+use super::npm::{NpmClient, NpmSender};
 
 /// Stream of received frames. An error ends the stream and gives the reason.
-type Heard = BoxStream<'static, Result<String, String>>;
+type FrameStream = BoxStream<'static, Result<String, String>>;
 
 /// Capacity of the send queue.
-const UNSENT_MAX: usize = 64;
+const SEND_QUEUE_CAPACITY: usize = 64;
 /// Capacity of the event queue. Larger than a whole battle.
-const UNHEARD_MAX: usize = 8_192;
+const EVENT_QUEUE_CAPACITY: usize = 8_192;
 
 /// Connection parameters: the server address, the source address and the credentials.
 #[derive(Clone, Debug)]
-pub(crate) struct Dial {
+pub(crate) struct ConnectOptions {
     pub(crate) address: SocketAddr,
     pub(crate) from: Ipv4Addr,
     pub(crate) player: String,
     pub(crate) session: String,
     pub(crate) token: Option<String>,
     /// The official client, if it is to be used instead of the built-in one.
-    pub(crate) npm: Option<Npm>,
+    pub(crate) npm: Option<NpmClient>,
 }
 
 /// Error of a connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum NotIn {
+pub(crate) enum ConnectError {
     /// The server rejected the connection with this message.
-    Refused(String),
+    Rejected(String),
     /// The connection failed or timed out.
     Lost(String),
 }
 
 /// An event received on a socket.
 #[derive(Clone, Debug)]
-pub(crate) enum Event {
+pub(crate) enum SocketEvent {
     /// A server event and its argument.
     Push(String, Value),
     /// The connection ended. Always the last event.
-    Gone { dismissed: bool, why: String },
+    Disconnected { by_server: bool, reason: String },
 }
 
 /// Result of emitting an event with an ack.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Said {
+pub(crate) enum AckResult {
     Success(Value),
     Error {
         code: String,
         details: String,
     },
     /// No ack: the connection ended first, or the request timed out.
-    Nothing(String),
+    NoAck(String),
 }
 
 /// Pending acks by id. `None` once the connection has ended.
-type Waiting = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Value>>>>>;
+type PendingAcks = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Value>>>>>;
 
 /// A connected client. Dropping it closes the connection without a disconnect packet.
-pub(crate) struct Socket {
+pub(crate) struct SocketClient {
     id: String,
     out: mpsc::Sender<String>,
-    events: mpsc::Receiver<Event>,
-    waiting: Waiting,
+    events: mpsc::Receiver<SocketEvent>,
+    pending_acks: PendingAcks,
     next_ack: AtomicU64,
     tasks: [JoinHandle<()>; 2],
 }
 
-impl Socket {
+impl SocketClient {
     /// Connects and joins the default namespace.
-    pub(crate) async fn connect(dial: &Dial, patience: Duration) -> Result<Self, NotIn> {
-        let connecting = tokio::time::timeout(patience, Self::open(dial));
-        connecting.await.unwrap_or_else(|_| Err(NotIn::Lost("no answer in time".to_owned())))
+    pub(crate) async fn connect(
+        options: &ConnectOptions,
+        timeout: Duration,
+    ) -> Result<Self, ConnectError> {
+        let connecting = tokio::time::timeout(timeout, Self::open(options));
+        connecting.await.unwrap_or_else(|_| Err(ConnectError::Lost("no answer in time".to_owned())))
     }
 
-    async fn open(dial: &Dial) -> Result<Self, NotIn> {
-        let (mut mouth, mut heard) = match &dial.npm {
+    async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
+        let (mut sink, mut incoming) = match &options.npm {
             Some(npm) => {
-                let (line, heard) = npm.open(dial);
-                (Mouth::Npm(line), heard)
+                let (line, incoming) = npm.open(options);
+                (FrameSink::Npm(line), incoming)
             }
-            None => open_own(dial).await.map_err(NotIn::Lost)?,
+            None => open_built_in(options).await.map_err(ConnectError::Lost)?,
         };
         loop {
-            let Some(frame) = heard.next().await else {
-                return Err(NotIn::Lost("closed during the handshake".to_owned()));
+            let Some(frame) = incoming.next().await else {
+                return Err(ConnectError::Lost("closed during the handshake".to_owned()));
             };
-            match frames::decode(&frame.map_err(NotIn::Lost)?) {
+            match frames::decode(&frame.map_err(ConnectError::Lost)?) {
                 Some(Frame::Connected(id)) => {
-                    dial.npm.iter().for_each(Npm::connected);
-                    return Ok(Self::run(id, mouth, heard));
+                    options.npm.iter().for_each(NpmClient::mark_connected);
+                    return Ok(Self::run(id, sink, incoming));
                 }
-                Some(Frame::Refused(text)) => return Err(NotIn::Refused(text)),
-                Some(Frame::Ping) if mouth.say(frames::PONG.to_owned()).await => {}
+                Some(Frame::ConnectError(text)) => return Err(ConnectError::Rejected(text)),
+                Some(Frame::Ping) if sink.send(frames::PONG.to_owned()).await => {}
                 Some(Frame::Open | Frame::Noop) => {}
-                other => return Err(NotIn::Lost(format!("unexpected frame: {other:?}"))),
+                other => return Err(ConnectError::Lost(format!("unexpected frame: {other:?}"))),
             }
         }
     }
 
-    fn run(id: String, mut mouth: Mouth, source: Heard) -> Self {
-        let (out, mut outgoing) = mpsc::channel::<String>(UNSENT_MAX);
-        let (heard, events) = mpsc::channel(UNHEARD_MAX);
-        let waiting: Waiting = Arc::new(Mutex::new(Some(BTreeMap::new())));
+    fn run(id: String, mut sink: FrameSink, source: FrameStream) -> Self {
+        let (out, mut outgoing) = mpsc::channel::<String>(SEND_QUEUE_CAPACITY);
+        let (event_tx, events) = mpsc::channel(EVENT_QUEUE_CAPACITY);
+        let pending_acks: PendingAcks = Arc::new(Mutex::new(Some(BTreeMap::new())));
         let writer = tokio::spawn(async move {
             while let Some(text) = outgoing.recv().await {
-                if !mouth.say(text).await {
+                if !sink.send(text).await {
                     break;
                 }
             }
         });
-        let reader = tokio::spawn(read(source, out.clone(), heard, waiting.clone()));
+        let reader = tokio::spawn(read(source, out.clone(), event_tx, pending_acks.clone()));
         let next_ack = AtomicU64::new(0);
-        Self { id, out, events, waiting, next_ack, tasks: [writer, reader] }
+        Self { id, out, events, pending_acks, next_ack, tasks: [writer, reader] }
     }
 
     /// Returns the socket id assigned by the server.
@@ -138,40 +141,48 @@ impl Socket {
     }
 
     /// Emits an event and waits for its ack.
-    pub(crate) async fn ask(&self, name: &str, args: &[&Value], patience: Duration) -> Said {
+    pub(crate) async fn emit_with_ack(
+        &self,
+        name: &str,
+        args: &[&Value],
+        timeout: Duration,
+    ) -> AckResult {
         let id = self.next_ack.fetch_add(1, Ordering::Relaxed);
-        let (answer, answered) = oneshot::channel();
-        match self.waiting.lock().as_mut() {
-            Some(waiting) => drop(waiting.insert(id, answer)),
-            None => return Said::Nothing("the connection is gone".to_owned()),
+        let (ack_tx, ack_rx) = oneshot::channel();
+        match self.pending_acks.lock().as_mut() {
+            Some(pending_acks) => drop(pending_acks.insert(id, ack_tx)),
+            None => return AckResult::NoAck("the connection is gone".to_owned()),
         }
-        let asking = async {
+        let request = async {
             let sent = self.out.send(frames::event(name, args, Some(id))).await;
             sent.map_err(|_| "the connection is gone")?;
-            answered.await.map_err(|_| "the connection ended first")
+            ack_rx.await.map_err(|_| "the connection ended first")
         };
-        let said = tokio::time::timeout(patience, asking).await;
-        if let Some(waiting) = self.waiting.lock().as_mut() {
-            waiting.remove(&id);
+        let result = tokio::time::timeout(timeout, request).await;
+        if let Some(pending_acks) = self.pending_acks.lock().as_mut() {
+            pending_acks.remove(&id);
         }
-        match said {
+        match result {
             Ok(Ok(envelope)) => read_envelope(&envelope),
-            Ok(Err(why)) => Said::Nothing(why.to_owned()),
-            Err(_) => Said::Nothing("no answer in time".to_owned()),
+            Ok(Err(reason)) => AckResult::NoAck(reason.to_owned()),
+            Err(_) => AckResult::NoAck("no answer in time".to_owned()),
         }
     }
 
     /// Receives the next event, or returns `None` on timeout.
-    pub(crate) async fn next(&mut self, within: Duration) -> Option<Event> {
+    pub(crate) async fn next(&mut self, within: Duration) -> Option<SocketEvent> {
         match tokio::time::timeout(within, self.events.recv()).await {
             Ok(Some(event)) => Some(event),
-            Ok(None) => Some(Event::Gone { dismissed: false, why: "already disconnected".to_owned() }),
+            Ok(None) => Some(SocketEvent::Disconnected {
+                by_server: false,
+                reason: "already disconnected".to_owned(),
+            }),
             Err(_) => None,
         }
     }
 
     /// Returns the next queued event without waiting.
-    pub(crate) fn heard(&mut self) -> Option<Event> {
+    pub(crate) fn try_next(&mut self) -> Option<SocketEvent> {
         self.events.try_recv().ok()
     }
 
@@ -183,42 +194,43 @@ impl Socket {
     }
 }
 
-fn read_envelope(envelope: &Value) -> Said {
+fn read_envelope(envelope: &Value) -> AckResult {
     let text = |key: &str| envelope[key].as_str().unwrap_or_default().to_owned();
     match envelope["status"].as_str() {
-        Some("SUCCESS") => Said::Success(envelope["data"].clone()),
-        Some("ERROR") => Said::Error { code: text("code"), details: text("details") },
-        _ => Said::Error { code: "NOT_AN_ENVELOPE".to_owned(), details: envelope.to_string() },
+        Some("SUCCESS") => AckResult::Success(envelope["data"].clone()),
+        Some("ERROR") => AckResult::Error { code: text("code"), details: text("details") },
+        _ => AckResult::Error { code: "NOT_AN_ENVELOPE".to_owned(), details: envelope.to_string() },
     }
 }
 
 /// Sending half of a connection.
-enum Mouth {
-    Own(SplitSink<WebSocketStream<TcpStream>, Message>),
-    Npm(Line),
+enum FrameSink {
+    BuiltIn(SplitSink<WebSocketStream<TcpStream>, Message>),
+    Npm(NpmSender),
 }
 
-impl Mouth {
+impl FrameSink {
     /// Sends a frame. Returns false if the connection has ended.
-    async fn say(&mut self, frame: String) -> bool {
+    async fn send(&mut self, frame: String) -> bool {
         match self {
-            Self::Own(sink) => sink.send(Message::text(frame)).await.is_ok(),
-            Self::Npm(line) => line.say(&frame),
+            Self::BuiltIn(sink) => sink.send(Message::text(frame)).await.is_ok(),
+            Self::Npm(line) => line.send(&frame),
         }
     }
 }
 
 /// Opens a WebSocket with the built-in client and sends the connect packet.
-async fn open_own(dial: &Dial) -> Result<(Mouth, Heard), String> {
-    let stream = http::connect(dial.address, dial.from).await.map_err(|error| error.to_string())?;
+async fn open_built_in(options: &ConnectOptions) -> Result<(FrameSink, FrameStream), String> {
+    let stream =
+        http::connect(options.address, options.from).await.map_err(|error| error.to_string())?;
     let url = format!(
         "ws://{}/socket.io/?playerId={}&sessionId={}&EIO=4&transport=websocket",
-        dial.address, dial.player, dial.session
+        options.address, options.player, options.session
     );
     let opened = tokio_tungstenite::client_async(url, stream).await;
     let (stream, _) = opened.map_err(|error| error.to_string())?;
     let (sink, source) = stream.split();
-    let heard = source.filter_map(|message| {
+    let incoming = source.filter_map(|message| {
         std::future::ready(match message {
             Ok(Message::Text(text)) => Some(Ok(text.to_string())),
             Ok(Message::Close(_)) => Some(Err("closed by the server".to_owned())),
@@ -226,26 +238,26 @@ async fn open_own(dial: &Dial) -> Result<(Mouth, Heard), String> {
             Err(error) => Some(Err(error.to_string())),
         })
     });
-    let mut mouth = Mouth::Own(sink);
-    if mouth.say(frames::connect(dial.token.as_deref())).await {
-        Ok((mouth, heard.boxed()))
+    let mut frame_sink = FrameSink::BuiltIn(sink);
+    if frame_sink.send(frames::connect(options.token.as_deref())).await {
+        Ok((frame_sink, incoming.boxed()))
     } else {
         Err("the connection ended first".to_owned())
     }
 }
 
 async fn read(
-    mut source: Heard,
+    mut source: FrameStream,
     out: mpsc::Sender<String>,
-    heard: mpsc::Sender<Event>,
-    waiting: Waiting,
+    event_tx: mpsc::Sender<SocketEvent>,
+    pending_acks: PendingAcks,
 ) {
-    let (mut dismissed, mut why) = (false, "the stream ended".to_owned());
+    let (mut by_server, mut reason) = (false, "the stream ended".to_owned());
     while let Some(frame) = source.next().await {
         let text = match frame {
             Ok(text) => text,
             Err(end) => {
-                why = end;
+                reason = end;
                 break;
             }
         };
@@ -255,32 +267,33 @@ async fn read(
                 drop(out.try_send(frames::event("pong", &[], None)));
             }
             Some(Frame::Event(name, argument)) => {
-                if heard.try_send(Event::Push(name, argument)).is_err() {
-                    "the event queue is full".clone_into(&mut why);
+                if event_tx.try_send(SocketEvent::Push(name, argument)).is_err() {
+                    "the event queue is full".clone_into(&mut reason);
                     break;
                 }
             }
             Some(Frame::Ack(id, answer)) => {
-                let asker = waiting.lock().as_mut().and_then(|waiting| waiting.remove(&id));
-                if let Some(asker) = asker {
-                    let _ = asker.send(answer);
+                let waiter =
+                    pending_acks.lock().as_mut().and_then(|pending_acks| pending_acks.remove(&id));
+                if let Some(waiter) = waiter {
+                    let _ = waiter.send(answer);
                 }
             }
-            Some(Frame::Dismissed) => dismissed = true,
-            Some(Frame::Close) => "the transport was closed".clone_into(&mut why),
+            Some(Frame::Disconnected) => by_server = true,
+            Some(Frame::Close) => "the transport was closed".clone_into(&mut reason),
             Some(_) => {}
             None => {
-                why = format!("invalid frame: {}", text.chars().take(200).collect::<String>());
+                reason = format!("invalid frame: {}", text.chars().take(200).collect::<String>());
                 break;
             }
         }
     }
     // Dropping the senders fails all pending acks.
-    drop(waiting.lock().take());
-    let _ = heard.send(Event::Gone { dismissed, why }).await;
+    drop(pending_acks.lock().take());
+    let _ = event_tx.send(SocketEvent::Disconnected { by_server, reason }).await;
 }
 
-impl Drop for Socket {
+impl Drop for SocketClient {
     fn drop(&mut self) {
         // The tasks own both halves of the stream, so aborting them closes the connection.
         self.tasks.iter().for_each(JoinHandle::abort);

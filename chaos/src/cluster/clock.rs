@@ -10,29 +10,29 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tempfile::TempDir;
 
 use super::disk::library;
-use crate::broken::{Broken, Doing as _};
+use crate::broken::{ErrorContext as _, HarnessError};
 
 const SOURCE: &str = include_str!("../../../tests/faults/clock.c");
 const SECOND: i64 = 1_000_000_000;
 /// Size of one value in the control file.
-const NUMBER: u64 = 8;
+const VALUE_BYTES: u64 = 8;
 /// Maximum number of fast periods that the library supports.
 const PERIODS_MAX: u64 = 31;
 
 /// The clocks of one node.
-pub(crate) struct Clock {
-    folder: TempDir,
+pub(crate) struct NodeClock {
+    dir: TempDir,
     /// Number of fast periods so far.
     periods: AtomicU64,
 }
 
-impl Clock {
+impl NodeClock {
     /// Creates a clock that shows the correct time.
-    pub(crate) fn new() -> Result<Self, Broken> {
-        let folder = tempfile::tempdir().doing("create a directory for a clock")?;
-        let clock = Self { folder, periods: AtomicU64::new(0) };
-        let numbers = usize::try_from(NUMBER * (1 + 2 * PERIODS_MAX)).unwrap_or_default();
-        fs::write(clock.file(), vec![0; numbers]).doing("create a clock")?;
+    pub(crate) fn new() -> Result<Self, HarnessError> {
+        let dir = tempfile::tempdir().context("create a directory for a clock")?;
+        let clock = Self { dir, periods: AtomicU64::new(0) };
+        let numbers = usize::try_from(VALUE_BYTES * (1 + 2 * PERIODS_MAX)).unwrap_or_default();
+        fs::write(clock.file(), vec![0; numbers]).context("create a clock")?;
         Ok(clock)
     }
 
@@ -44,13 +44,13 @@ impl Clock {
     }
 
     /// Sets the wall clock's offset from the correct time.
-    pub(crate) fn is_off_by(&self, seconds: i64) -> Result<(), Broken> {
+    pub(crate) fn set_offset(&self, seconds: i64) -> Result<(), HarnessError> {
         self.write(0, seconds * SECOND)
     }
 
-    /// Makes all the node's clocks run at 1.5 times normal speed until [`Self::are_right`]. Returns false if the limit
+    /// Makes all the node's clocks run at 1.5 times normal speed until [`Self::restore_speed`]. Returns false if the limit
     /// on fast periods is reached.
-    pub(crate) fn are_fast(&self) -> Result<bool, Broken> {
+    pub(crate) fn speed_up(&self) -> Result<bool, HarnessError> {
         let period = self.periods.load(Ordering::Relaxed);
         if period >= PERIODS_MAX {
             return Ok(false);
@@ -63,18 +63,18 @@ impl Clock {
     }
 
     /// Restores normal speed. The clocks keep the time that they have gained.
-    pub(crate) fn are_right(&self) -> Result<(), Broken> {
+    pub(crate) fn restore_speed(&self) -> Result<(), HarnessError> {
         self.write(2 * self.periods.load(Ordering::Relaxed), monotonic())
     }
 
-    fn write(&self, number: u64, value: i64) -> Result<(), Broken> {
+    fn write(&self, number: u64, value: i64) -> Result<(), HarnessError> {
         // Write in place, because the node has memory-mapped this file.
-        let file = File::options().write(true).open(self.file()).doing("set a clock")?;
-        file.write_all_at(&value.to_ne_bytes(), number * NUMBER).doing("set a clock")
+        let file = File::options().write(true).open(self.file()).context("set a clock")?;
+        file.write_all_at(&value.to_ne_bytes(), number * VALUE_BYTES).context("set a clock")
     }
 
     fn file(&self) -> PathBuf {
-        self.folder.path().join("offset")
+        self.dir.path().join("offset")
     }
 }
 

@@ -14,26 +14,27 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::host::{Host, run, tool};
-use super::links::{Condition, End, Fabric, Way};
+use super::links::{Endpoint, Link, LinkCondition, NetworkBackend};
 use super::process::Process;
 use super::redis::PASSWORD;
-use super::{Make, SECRET};
-use crate::broken::{Broken, Doing as _};
-use crate::client::CLIENTS;
+use super::{ClusterSpec, SECRET};
+use crate::broken::{ErrorContext as _, HarnessError};
+use crate::client::CLIENT_SUBNET;
 
 const COMPOSE: &str = "docker-compose.yml";
 const SCRIPT: &str = "tests/compose/engine.sh";
 const NETWORK: &str = "chaos_cluster";
 const PROJECT: &str = "chaos";
 /// The first three octets of all container addresses.
-const ADDRESSES: &str = "10.79.0";
+const SUBNET_PREFIX: &str = "10.79.0";
 /// Timeout for the engine to start.
-const ENGINE_PATIENCE: Duration = Duration::from_secs(60);
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Timeout for the containers' cgroups to become empty.
-const GROUPS_PATIENCE: Duration = Duration::from_secs(5);
+const CGROUP_REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Settings that the Compose file defines and that must not be overridden.
-const OF_THE_FILE: [&str; 5] = ["NODE_ID", "PEERS", "JWT_SECRET", "CLUSTER_SECRET", "REDIS_URL"];
+const COMPOSE_FILE_SETTINGS: [&str; 5] =
+    ["NODE_ID", "PEERS", "JWT_SECRET", "CLUSTER_SECRET", "REDIS_URL"];
 
 /// Handle to one container.
 #[derive(Clone, Debug)]
@@ -56,28 +57,28 @@ impl Container {
     }
 
     /// Sends a signal to the container's init process.
-    pub(super) fn signal(&self, name: &str) -> Result<(), Broken> {
+    pub(super) fn signal(&self, name: &str) -> Result<(), HarnessError> {
         run(self.docker().args(["kill", "--signal", name, &self.name]), "").map(drop)
     }
 
-    pub(super) fn pause(&self, is_to_stop: bool) -> Result<(), Broken> {
-        let order = if is_to_stop { "pause" } else { "unpause" };
-        run(self.docker().args([order, &self.name]), "").map(drop)
+    pub(super) fn pause(&self, paused: bool) -> Result<(), HarnessError> {
+        let subcommand = if paused { "pause" } else { "unpause" };
+        run(self.docker().args([subcommand, &self.name]), "").map(drop)
     }
 
     pub(super) fn is_paused(&self) -> bool {
         let format = "{{.State.Paused}}";
-        let said = run(self.docker().args(["inspect", "--format", format, &self.name]), "");
-        said.is_ok_and(|said| said.trim() == "true")
+        let output = run(self.docker().args(["inspect", "--format", format, &self.name]), "");
+        output.is_ok_and(|output| output.trim() == "true")
     }
 
     /// Disconnects the container from its network.
-    pub(crate) fn disconnect(&self) -> Result<(), Broken> {
+    pub(crate) fn disconnect(&self) -> Result<(), HarnessError> {
         run(self.docker().args(["network", "disconnect", NETWORK, &self.name]), "").map(drop)
     }
 
     /// Reconnects the container with its original address.
-    pub(crate) fn connect(&self) -> Result<(), Broken> {
+    pub(crate) fn connect(&self) -> Result<(), HarnessError> {
         let address = self.address.to_string();
         let mut docker = self.docker();
         docker.args(["network", "connect", "--ip", &address, "--alias", &self.name]);
@@ -93,64 +94,71 @@ fn docker(socket: &Path) -> Command {
 
 /// All containers of a cluster, and their engine. Dropping this removes them.
 pub(crate) struct Containers {
-    containers: BTreeMap<End, Container>,
+    containers: BTreeMap<Endpoint, Container>,
     /// The first requested link change, which this mode does not support.
-    refused: Mutex<Option<Broken>>,
+    unsupported_change: Mutex<Option<HarnessError>>,
     // Drop order matters: cgroups can only be removed once they are empty.
     _engine: Process,
-    _groups: Groups,
+    _cgroups: CgroupCleanup,
 }
 
 impl Containers {
     /// Starts an engine with its files under the given directory, and creates the containers. `settings` holds each
     /// node's settings.
-    pub(super) fn make(
-        make: &Make,
-        folder: &Path,
+    pub(super) fn spec(
+        spec: &ClusterSpec,
+        dir: &Path,
         settings: &[Vec<(String, String)>],
-    ) -> Result<Self, Broken> {
-        run(tool("ip").args(["route", "replace", "local", CLIENTS, "dev", "lo"]), "")?;
-        let folder = folder.join("engine");
-        std::fs::create_dir(&folder).doing("create the engine's directory")?;
-        let socket = folder.join("docker.sock");
-        let engine = engine(&folder, &socket)?;
+    ) -> Result<Self, HarnessError> {
+        run(tool("ip").args(["route", "replace", "local", CLIENT_SUBNET, "dev", "lo"]), "")?;
+        let dir = dir.join("engine");
+        std::fs::create_dir(&dir).context("create the engine's directory")?;
+        let socket = dir.join("docker.sock");
+        let engine = engine(&dir, &socket)?;
         let mut images = tool("bash");
-        images.args([SCRIPT, "images"]).arg(&folder).env("SERVERV2_BIN", &make.binary);
+        images.args([SCRIPT, "images"]).arg(&dir).env("SERVERV2_BIN", &spec.binary);
         run(&mut images, "")?;
         let (mut containers, mut services) = (BTreeMap::new(), serde_json::Map::new());
         for (at, settings) in settings.iter().enumerate() {
             let (name, address) = (format!("game{}", at + 1), address(at));
             services.insert(name.clone(), service(&name, address, settings));
             let container = Container { name, socket: socket.clone(), address };
-            containers.insert(End::Node(at), container);
+            containers.insert(Endpoint::Node(at), container);
         }
-        if make.redis {
+        if spec.redis {
             let (name, address) = ("redis".to_owned(), address(settings.len()));
             services.insert(name.clone(), redis(&name, address));
-            containers.insert(End::Redis, Container { name, socket: socket.clone(), address });
+            containers.insert(Endpoint::Redis, Container { name, socket: socket.clone(), address });
         }
         let names: Vec<String> = services.keys().cloned().collect();
-        let more = json!({ "services": services });
-        let more_at = folder.join("more.yml");
-        std::fs::write(&more_at, more.to_string()).doing("write the Compose override file")?;
+        let overrides = json!({ "services": services });
+        let overrides_path = dir.join("more.yml");
+        std::fs::write(&overrides_path, overrides.to_string())
+            .context("write the Compose override file")?;
         let mut compose = tool("docker-compose");
         compose
             .args(["--project-name", PROJECT, "--file", COMPOSE, "--file"])
-            .arg(&more_at)
+            .arg(&overrides_path)
             .args(["up", "--no-start", "--no-build"])
             .args(names)
             .env("DOCKER_HOST", format!("unix://{}", socket.display()))
             .envs([("JWT_SECRET", SECRET), ("CLUSTER_SECRET", SECRET)])
             .envs([("REDIS_PASSWORD", PASSWORD), ("NODE_CPUS", "1"), ("NODE_FILES", "4096")])
             .envs([("SERVERV2_IMAGE", "serverv2:test"), ("REDIS_IMAGE", "redis:test")])
-            .env("CLUSTER_NETWORK", ADDRESSES);
+            .env("CLUSTER_NETWORK", SUBNET_PREFIX);
         run(&mut compose, "")?;
-        Ok(Self { containers, refused: Mutex::default(), _engine: engine, _groups: Groups })
+        Ok(Self {
+            containers,
+            unsupported_change: Mutex::default(),
+            _engine: engine,
+            _cgroups: CgroupCleanup,
+        })
     }
 
-    fn refuse(&self, way: &[Way]) {
-        let why = Broken::new(format!("change {way:?}"), "containers do not support link faults");
-        self.refused.lock().get_or_insert(why);
+    fn reject_change(&self, links: &[Link]) {
+        let error =
+            HarnessError::new(format!("change {links:?}"), "containers do not support link faults");
+        self.unsupported_change.lock().get_or_insert(error);
     }
 }
 
@@ -158,33 +166,33 @@ fn address(number: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 79, 0, 11_u8.saturating_add(u8::try_from(number).unwrap_or(u8::MAX)))
 }
 
-fn engine(folder: &Path, socket: &Path) -> Result<Process, Broken> {
-    let doing = "start a container engine";
-    let log = std::fs::File::create(folder.join("engine.log")).doing(doing)?;
+fn engine(dir: &Path, socket: &Path) -> Result<Process, HarnessError> {
+    let operation = "start a container engine";
+    let log = std::fs::File::create(dir.join("engine.log")).context(operation)?;
     let mut command = tool("unshare");
     command
         .args(["--mount", "--propagation", "private", "--pid", "--fork", "--kill-child=KILL"])
         .args(["--mount-proc", "dockerd", "--data-root"])
-        .arg(folder.join("data"))
+        .arg(dir.join("data"))
         .arg("--exec-root")
-        .arg(folder.join("exec"))
+        .arg(dir.join("exec"))
         .arg("--pidfile")
-        .arg(folder.join("docker.pid"))
+        .arg(dir.join("docker.pid"))
         .arg("--host")
         .arg(format!("unix://{}", socket.display()))
         .arg("--cgroup-parent")
         .arg(cgroup())
         .stdout(Stdio::null())
         .stderr(log);
-    let (mut engine, _) = Process::start(command).doing(doing)?;
-    let began = Instant::now();
+    let (mut engine, _) = Process::start(command).context(operation)?;
+    let started_at = Instant::now();
     while run(docker(socket).args(["info", "--format", "{{.ID}}"]), "").is_err() {
-        if engine.has_ended().is_some() || began.elapsed() > ENGINE_PATIENCE {
-            let log = std::fs::read_to_string(folder.join("engine.log")).unwrap_or_default();
+        if engine.try_wait().is_some() || started_at.elapsed() > ENGINE_TIMEOUT {
+            let log = std::fs::read_to_string(dir.join("engine.log")).unwrap_or_default();
             let last: Vec<&str> = log.lines().rev().take(3).collect();
-            return Err(Broken::new(doing, last.join("; ")));
+            return Err(HarnessError::new(operation, last.join("; ")));
         }
-        std::thread::sleep(LOOK_AGAIN);
+        std::thread::sleep(POLL_INTERVAL);
     }
     Ok(engine)
 }
@@ -195,26 +203,26 @@ pub(crate) fn cgroup() -> String {
 }
 
 /// Guard that removes the containers' cgroups on drop, once they are empty.
-struct Groups;
+struct CgroupCleanup;
 
-impl Drop for Groups {
+impl Drop for CgroupCleanup {
     fn drop(&mut self) {
-        let began = Instant::now();
+        let started_at = Instant::now();
         let pattern = format!("*/{}*", cgroup());
         let is_left = || {
             let found = ["/sys/fs/cgroup", "-depth", "-type", "d", "-path", &pattern, "-print"];
             let mut find = tool("find");
             find.args(found).args(["-exec", "rmdir", "{}", ";"]);
-            run(&mut find, "").is_ok_and(|said| !said.is_empty())
+            run(&mut find, "").is_ok_and(|output| !output.is_empty())
         };
-        while is_left() && began.elapsed() < GROUPS_PATIENCE {
-            std::thread::sleep(LOOK_AGAIN);
+        while is_left() && started_at.elapsed() < CGROUP_REMOVAL_TIMEOUT {
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }
 
 fn service(name: &str, address: Ipv4Addr, settings: &[(String, String)]) -> Value {
-    let own = settings.iter().filter(|(name, _)| !OF_THE_FILE.contains(&name.as_str()));
+    let own = settings.iter().filter(|(name, _)| !COMPOSE_FILE_SETTINGS.contains(&name.as_str()));
     let environment: BTreeMap<&String, &String> = own.map(|(name, value)| (name, value)).collect();
     json!({
         "container_name": name,
@@ -235,30 +243,30 @@ fn redis(name: &str, address: Ipv4Addr) -> Value {
     })
 }
 
-impl Fabric for Containers {
-    fn host(&self, end: End) -> Host {
-        self.containers.get(&end).map_or_else(Host::this_machine, Host::container)
+impl NetworkBackend for Containers {
+    fn host(&self, end: Endpoint) -> Host {
+        self.containers.get(&end).map_or_else(Host::local, Host::container)
     }
 
-    fn address(&self, _: End, to: End) -> Result<String, Broken> {
-        Err(Broken::new(format!("find the address of {to}"), "the Compose file defines it"))
+    fn address(&self, _: Endpoint, to: Endpoint) -> Result<String, HarnessError> {
+        Err(HarnessError::new(format!("find the address of {to}"), "the Compose file defines it"))
     }
 
-    fn set(&self, ways: &[Way], _: Condition) {
-        self.refuse(ways);
+    fn set(&self, links: &[Link], _: LinkCondition) {
+        self.reject_change(links);
     }
 
-    fn heal(&self, ways: &[Way]) {
-        self.refuse(ways);
+    fn heal(&self, links: &[Link]) {
+        self.reject_change(links);
     }
 
-    fn heal_all(&self) -> Result<(), Broken> {
-        self.refused.lock().take().map_or(Ok(()), Err)
+    fn heal_all(&self) -> Result<(), HarnessError> {
+        self.unsupported_change.lock().take().map_or(Ok(()), Err)
     }
 
-    fn shut(&self, _: End, _: bool) {}
+    fn set_refusing(&self, _: Endpoint, _: bool) {}
 
-    fn hindered(&self, _: &[Way]) -> u64 {
+    fn affected_traffic(&self, _: &[Link]) -> u64 {
         0
     }
 }

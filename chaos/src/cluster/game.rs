@@ -7,8 +7,8 @@ use std::process::Command;
 use clap::ValueEnum;
 
 use super::host::run;
-use crate::broken::{Broken, Doing as _};
-use crate::client::{PACKAGES, are_installed};
+use crate::broken::{ErrorContext as _, HarnessError};
+use crate::client::{PACKAGES_DIR, are_installed};
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
 /// Script that bundles an example whose rules depend on npm packages.
@@ -42,27 +42,27 @@ impl Game {
     }
 
     /// Builds the game's pack in a new directory.
-    fn pack(self, folder: &Path) -> Result<(), Broken> {
+    fn pack(self, dir: &Path) -> Result<(), HarnessError> {
         if self == Self::Showdown {
             let mut node = Command::new("node");
-            node.args(["--input-type=module", "--eval", BUNDLE, self.name()]).arg(folder);
-            return run(node.current_dir(PACKAGES), "").map(drop);
+            node.args(["--input-type=module", "--eval", BUNDLE, self.name()]).arg(dir);
+            return run(node.current_dir(PACKAGES_DIR), "").map(drop);
         }
-        let doing = format!("build the {} pack", self.name());
-        fs::create_dir_all(folder).doing(&doing)?;
+        let operation = format!("build the {} pack", self.name());
+        fs::create_dir_all(dir).context(&operation)?;
         for file in ["pack.json", "rules.js", "rules.js.map"] {
             let from = Path::new(EXAMPLES).join(self.name()).join(file);
-            fs::copy(from, folder.join(file)).doing(&doing)?;
+            fs::copy(from, dir.join(file)).context(&operation)?;
         }
         Ok(())
     }
 }
 
 /// Builds the games' packs in the given directory. A new cluster activates the first one.
-pub(super) fn pack(games: &[Game], folder: &Path) -> Result<(), Broken> {
+pub(super) fn pack(games: &[Game], dir: &Path) -> Result<(), HarnessError> {
     // Nodes load packs in the order of their directory names.
     let named = (1..).zip(games).map(|(number, game)| (format!("{number}-{}", game.name()), game));
-    named.into_iter().try_for_each(|(name, game)| game.pack(&folder.join(name)))
+    named.into_iter().try_for_each(|(name, game)| game.pack(&dir.join(name)))
 }
 
 #[cfg(test)]
@@ -70,16 +70,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn packs_stand_in_the_order_of_the_games() {
-        let folder = tempfile::tempdir().expect("create a directory");
-        pack(&[Game::Harbour, Game::Harbour], folder.path()).expect("the example's rules exist");
+    fn pack_dirs_follow_the_order_of_the_games() {
+        let dir = tempfile::tempdir().expect("create a directory");
+        pack(&[Game::Harbour, Game::Harbour], dir.path()).expect("the example's rules exist");
         for name in ["1-harbour", "2-harbour"] {
-            let manifest = fs::read_to_string(folder.path().join(name).join("pack.json"));
+            let manifest = fs::read_to_string(dir.path().join(name).join("pack.json"));
             let manifest: serde_json::Value =
                 serde_json::from_str(&manifest.expect("the manifest exists")).expect("JSON");
             assert_eq!(manifest["id"], "harbour", "operators refer to the pack by this id");
             let rules = manifest["rules"].as_str().expect("the manifest names its rules");
-            assert!(folder.path().join(name).join(rules).is_file());
+            assert!(dir.path().join(name).join(rules).is_file());
         }
     }
 }

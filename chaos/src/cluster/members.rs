@@ -5,19 +5,20 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use super::Cluster;
-use super::links::End;
-use crate::broken::{Broken, Doing as _};
-use crate::record::Life;
+use super::links::Endpoint;
+use crate::broken::{ErrorContext as _, HarnessError};
+use crate::record::LifecycleEvent;
 
 /// Value of the commands' `--timeout` flag.
 const COMMAND_SECONDS: &str = "20";
 /// Timeout for the command's process to exit.
-const COMMAND_PATIENCE: Duration = Duration::from_secs(30);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a command is retried. A new node has to start listening first, and a link may be blocked.
-const INSISTENCE: Duration = Duration::from_secs(60);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Error codes that are retryable. A change that was already made counts as a success.
-const FOR_NOW: [&str; 4] = ["(QUORUM_LOST)", "(NODE_UNREACHABLE)", "(NODE_BEHIND)", "(UNKNOWN)"];
-const AGAIN: Duration = Duration::from_millis(100);
+const RETRYABLE_CODES: [&str; 4] =
+    ["(QUORUM_LOST)", "(NODE_UNREACHABLE)", "(NODE_BEHIND)", "(UNKNOWN)"];
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Cluster {
     /// Returns the id of the node at an index.
@@ -26,62 +27,66 @@ impl Cluster {
     }
 
     /// Returns the index of the node with this id.
-    pub(crate) fn place_of(&self, id: u64) -> Option<usize> {
+    pub(crate) fn index_of(&self, id: u64) -> Option<usize> {
         self.ids.lock().iter().position(|known| *known == id)
     }
 
     /// Runs a CLI command such as `cluster remove 2` against the node at an index.
-    pub(crate) async fn command(&self, at: usize, words: &[&str]) -> Result<(), Broken> {
-        let folder = self.node(at).await.folder().to_owned();
-        let mut command = tokio::process::Command::new(&self.make.binary);
-        command.args(words).args(["--timeout", COMMAND_SECONDS, "--data-dir"]).arg(folder);
+    pub(crate) async fn command(&self, at: usize, args: &[&str]) -> Result<(), HarnessError> {
+        let dir = self.node(at).await.dir().to_owned();
+        let mut command = tokio::process::Command::new(&self.spec.binary);
+        command.args(args).args(["--timeout", COMMAND_SECONDS, "--data-dir"]).arg(dir);
         command.env_clear().stdin(Stdio::null()).kill_on_drop(true);
-        let doing = format!("serverv2 {}, on node {}", words.join(" "), self.id(at));
-        let output = tokio::time::timeout(COMMAND_PATIENCE, command.output()).await;
-        let output = output.doing(&doing)?.doing(&doing)?;
+        let operation = format!("serverv2 {}, on node {}", args.join(" "), self.id(at));
+        let output = tokio::time::timeout(COMMAND_TIMEOUT, command.output()).await;
+        let output = output.context(&operation)?.context(&operation)?;
         if output.status.success() {
             return Ok(());
         }
-        let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-        Err(Broken::new(doing, why))
+        let message = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+        Err(HarnessError::new(operation, message))
     }
 
     /// Runs a CLI command, retrying while it fails with a retryable error.
-    pub(crate) async fn insist(&self, at: usize, words: &[&str]) -> Result<(), Broken> {
-        let began = Instant::now();
+    pub(crate) async fn command_with_retry(
+        &self,
+        at: usize,
+        args: &[&str],
+    ) -> Result<(), HarnessError> {
+        let started_at = Instant::now();
         loop {
-            let Err(error) = self.command(at, words).await else { return Ok(()) };
-            let why = error.to_string();
-            let may_succeed = FOR_NOW.iter().any(|code| why.contains(code));
-            if !may_succeed || began.elapsed() > INSISTENCE {
+            let Err(error) = self.command(at, args).await else { return Ok(()) };
+            let message = error.to_string();
+            let is_retryable = RETRYABLE_CODES.iter().any(|code| message.contains(code));
+            if !is_retryable || started_at.elapsed() > RETRY_TIMEOUT {
                 return Err(error);
             }
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
 
     /// Replaces the stopped node at index `at`: wipes its directory and starts a new node under an unused id. The new
     /// node is added as a learner and then promoted, through the node at index `by`. Returns the new id.
-    pub(crate) async fn replace(&self, at: usize, by: usize) -> Result<u64, Broken> {
+    pub(crate) async fn replace(&self, at: usize, by: usize) -> Result<u64, HarnessError> {
         let id = {
             let mut ids = self.ids.lock();
             let id = ids.iter().max().map_or(1, |highest| highest + 1);
             ids[at] = id;
             id
         };
-        let place = format!("{id}={}", self.links.shared_address(End::Node(at))?);
-        let mut peers = vec![place.clone()];
+        let peer_spec = format!("{id}={}", self.links.shared_address(Endpoint::Node(at))?);
+        let mut peers = vec![peer_spec.clone()];
         for other in self.all().into_iter().filter(|other| *other != at) {
-            let address = self.links.address(End::Node(at), End::Node(other))?;
+            let address = self.links.address(Endpoint::Node(at), Endpoint::Node(other))?;
             peers.push(format!("{}={address}", self.id(other)));
         }
         let settings = [("NODE_ID", id.to_string()), ("PEERS", peers.join(","))];
-        self.node(at).await.is_wiped(&settings)?;
-        self.tell(at, Life::Replaced { id });
+        self.node(at).await.wipe(&settings)?;
+        self.record_lifecycle(at, LifecycleEvent::Replaced { id });
         self.launch(at).await?;
-        self.insist(by, &["cluster", "add", &place]).await?;
+        self.command_with_retry(by, &["cluster", "add", &peer_spec]).await?;
         self.start_nodes(&[at]).await?;
-        self.insist(by, &["cluster", "promote", &id.to_string()]).await?;
+        self.command_with_retry(by, &["cluster", "promote", &id.to_string()]).await?;
         Ok(id)
     }
 }

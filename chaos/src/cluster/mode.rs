@@ -8,13 +8,13 @@ use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
 use super::host::{path, tool};
-use super::links::wires;
-use crate::broken::Broken;
+use super::links::veth;
+use crate::broken::HarnessError;
 
 /// Network mode of the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Mode {
+pub(crate) enum NetworkMode {
     /// Processes on loopback with a TCP proxy per pair; needs no privileges.
     #[default]
     Proxy,
@@ -24,7 +24,7 @@ pub(crate) enum Mode {
     Compose,
 }
 
-impl fmt::Display for Mode {
+impl fmt::Display for NetworkMode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Proxy => "proxy",
@@ -36,11 +36,11 @@ impl fmt::Display for Mode {
 
 /// Environment variable with the pid of the process that has already entered its own network namespace. The pid
 /// survives `exec`.
-const ENTERED: &str = "SERVERV2_CHAOS_ENTERED";
+const ENTERED_VAR: &str = "SERVERV2_CHAOS_ENTERED";
 /// Script that brings up the loopback interface and then execs the program.
-const ENTER: &str = "ip link set lo up && exec \"$0\" \"$@\"";
+const ENTER_SCRIPT: &str = "ip link set lo up && exec \"$0\" \"$@\"";
 /// Required programs, each with its Debian package.
-const WIRES: &[(&str, &str)] = &[
+const NETNS_PROGRAMS: &[(&str, &str)] = &[
     ("unshare", "util-linux"),
     ("nsenter", "util-linux"),
     ("ip", "iproute2"),
@@ -49,7 +49,7 @@ const WIRES: &[(&str, &str)] = &[
     ("iptables", "iptables"),
 ];
 
-const CONTAINERS: &[(&str, &str)] = &[
+const COMPOSE_PROGRAMS: &[(&str, &str)] = &[
     ("unshare", "util-linux"),
     ("ip", "iproute2"),
     ("docker", "docker.io"),
@@ -57,34 +57,35 @@ const CONTAINERS: &[(&str, &str)] = &[
     ("docker-compose", "docker-compose"),
 ];
 
-impl Mode {
+impl NetworkMode {
     /// Re-executes this program in a new network namespace, if the mode needs one. Everything created there is then
     /// removed when the program exits, and its clients can reach the nodes.
-    pub(crate) fn enter(self) -> Result<(), Broken> {
+    pub(crate) fn enter(self) -> Result<(), HarnessError> {
         let own = std::process::id().to_string();
-        if self == Self::Proxy || std::env::var(ENTERED).is_ok_and(|entered| entered == own) {
+        if self == Self::Proxy || std::env::var(ENTERED_VAR).is_ok_and(|entered| entered == own) {
             return Ok(());
         }
-        let doing = format!("run in mode {self}");
-        let missing = missing(if self == Self::Netns { WIRES } else { CONTAINERS });
+        let operation = format!("run in mode {self}");
+        let missing = missing(if self == Self::Netns { NETNS_PROGRAMS } else { COMPOSE_PROGRAMS });
         if !missing.is_empty() {
-            return Err(Broken::new(doing, missing.join("; ")));
+            return Err(HarnessError::new(operation, missing.join("; ")));
         }
-        let program = std::env::current_exe().map_err(|error| Broken::new(&doing, error))?;
+        let program =
+            std::env::current_exe().map_err(|error| HarnessError::new(&operation, error))?;
         let failed = tool("unshare")
-            .args(["--net", "--", "sh", "-c", ENTER])
+            .args(["--net", "--", "sh", "-c", ENTER_SCRIPT])
             .arg(program)
             .args(std::env::args_os().skip(1))
-            .env(ENTERED, own)
+            .env(ENTERED_VAR, own)
             .exec();
-        Err(Broken::new(doing, failed))
+        Err(HarnessError::new(operation, failed))
     }
 
     /// Whether links can be delayed in this mode. With network namespaces this depends on the kernel.
     pub(crate) fn can_delay(self) -> bool {
         match self {
             Self::Proxy => true,
-            Self::Netns => wires::can_delay(),
+            Self::Netns => veth::can_delay(),
             Self::Compose => false,
         }
     }
@@ -97,13 +98,13 @@ fn missing(programs: &[(&str, &str)]) -> Vec<String> {
         missing.push("creating network namespaces requires root".to_owned());
     }
     for (program, package) in programs {
-        let is_there = Command::new("sh")
+        let is_installed = Command::new("sh")
             .args(["-c", "command -v \"$0\"", program])
             .env("PATH", path())
             .stdout(Stdio::null())
             .status()
             .is_ok_and(|status| status.success());
-        if !is_there {
+        if !is_installed {
             missing.push(format!("{program} is not installed (Debian package {package})"));
         }
     }

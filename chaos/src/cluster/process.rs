@@ -13,13 +13,13 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::containers::Container;
-use crate::broken::Broken;
+use crate::broken::HarnessError;
 
 /// Interval for polling whether a process has exited.
-const LOOK_AGAIN: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Timeout for the attached `docker` process to exit after its container is killed.
-const COMPANION_PATIENCE: Duration = Duration::from_secs(10);
-const GUARD: &str = "read -r _; kill -s KILL -- \"-$0\"";
+const ATTACHED_EXIT_TIMEOUT: Duration = Duration::from_secs(10);
+const GUARD_SCRIPT: &str = "read -r _; kill -s KILL -- \"-$0\"";
 
 /// A running child process. Dropping it kills and reaps the process.
 pub(crate) struct Process {
@@ -27,7 +27,7 @@ pub(crate) struct Process {
     /// The container that runs the real process. The child is then only the attached `docker` client.
     container: Option<Container>,
     guard: Child,
-    ended: Option<ExitStatus>,
+    exit_status: Option<ExitStatus>,
 }
 
 /// A child's piped output streams.
@@ -42,7 +42,7 @@ impl Process {
         command.stdin(Stdio::null()).process_group(0);
         let mut child = command.spawn()?;
         let guard = Command::new("/bin/sh")
-            .args(["-c", GUARD, &child.id().to_string()])
+            .args(["-c", GUARD_SCRIPT, &child.id().to_string()])
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
@@ -57,11 +57,11 @@ impl Process {
             }
         };
         let streams = Streams { out: child.stdout.take(), err: child.stderr.take() };
-        Ok((Self { child, container: None, guard, ended: None }, streams))
+        Ok((Self { child, container: None, guard, exit_status: None }, streams))
     }
 
     /// Associates the process with a container, to which signals are then sent.
-    pub(crate) fn within(mut self, container: Option<&Container>) -> Self {
+    pub(crate) fn in_container(mut self, container: Option<&Container>) -> Self {
         self.container = container.cloned();
         self
     }
@@ -72,11 +72,11 @@ impl Process {
 
     /// Sends a signal, unless the process has been reaped and its pid may have been reused.
     pub(crate) fn signal(&mut self, signal: Signal) -> io::Result<()> {
-        if self.has_ended().is_some() {
+        if self.try_wait().is_some() {
             return Err(io::ErrorKind::NotFound.into());
         }
         if let Some(container) = &self.container {
-            return tokio::task::block_in_place(|| told(container, signal))
+            return tokio::task::block_in_place(|| signal_container(container, signal))
                 .map_err(io::Error::other);
         }
         let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
@@ -85,56 +85,56 @@ impl Process {
     }
 
     /// Returns the exit status if the process has exited.
-    pub(crate) fn has_ended(&mut self) -> Option<ExitStatus> {
-        if self.ended.is_none()
+    pub(crate) fn try_wait(&mut self) -> Option<ExitStatus> {
+        if self.exit_status.is_none()
             && let Ok(Some(status)) = self.child.try_wait()
         {
-            self.stand_down();
-            self.ended = Some(status);
+            self.stop_guard();
+            self.exit_status = Some(status);
         }
-        self.ended
+        self.exit_status
     }
 
     /// Kills and reaps the process.
     pub(crate) fn kill(&mut self) -> io::Result<ExitStatus> {
-        if let Some(status) = self.has_ended() {
+        if let Some(status) = self.try_wait() {
             return Ok(status);
         }
         let Some(container) = &self.container else {
-            return self.end();
+            return self.kill_child();
         };
         // SIGKILL stops the container shortly, whatever state it is in.
-        let ends = container.signal("KILL").is_ok();
-        let began = Instant::now();
-        while ends && began.elapsed() < COMPANION_PATIENCE {
-            if let Some(status) = self.has_ended() {
+        let signalled = container.signal("KILL").is_ok();
+        let started_at = Instant::now();
+        while signalled && started_at.elapsed() < ATTACHED_EXIT_TIMEOUT {
+            if let Some(status) = self.try_wait() {
                 return Ok(status);
             }
-            std::thread::sleep(LOOK_AGAIN);
+            std::thread::sleep(POLL_INTERVAL);
         }
-        self.end()
+        self.kill_child()
     }
 
-    fn end(&mut self) -> io::Result<ExitStatus> {
+    fn kill_child(&mut self) -> io::Result<ExitStatus> {
         self.child.kill()?;
         // Stop the guard before the pid that it would kill can be reused.
-        self.stand_down();
+        self.stop_guard();
         let status = self.child.wait()?;
-        self.ended = Some(status);
+        self.exit_status = Some(status);
         Ok(status)
     }
 
     /// Waits for the process to exit. Returns `None` on timeout.
-    pub(crate) async fn end_within(&mut self, patience: Duration) -> Option<ExitStatus> {
+    pub(crate) async fn wait_timeout(&mut self, timeout: Duration) -> Option<ExitStatus> {
         let ended = async {
             loop {
-                if let Some(status) = self.has_ended() {
+                if let Some(status) = self.try_wait() {
                     return status;
                 }
-                tokio::time::sleep(LOOK_AGAIN).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(patience, ended).await.ok()
+        tokio::time::timeout(timeout, ended).await.ok()
     }
 
     /// Whether the kernel reports the process as stopped. SIGSTOP takes effect asynchronously.
@@ -145,7 +145,7 @@ impl Process {
         }
     }
 
-    fn stand_down(&mut self) {
+    fn stop_guard(&mut self) {
         let _ = self.guard.kill();
         let _ = self.guard.wait();
     }
@@ -154,11 +154,11 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         let _ = self.kill();
-        self.stand_down();
+        self.stop_guard();
     }
 }
 
-fn told(container: &Container, signal: Signal) -> Result<(), Broken> {
+fn signal_container(container: &Container, signal: Signal) -> Result<(), HarnessError> {
     match signal {
         Signal::STOP => container.pause(true),
         Signal::CONT => container.pause(false),
@@ -175,7 +175,7 @@ fn state(pid: u32) -> Option<char> {
 }
 
 /// Returns the resident memory in KiB and the number of open files, or `None` if the process does not exist.
-pub(crate) fn footprint(pid: u32) -> Option<(u64, u64)> {
+pub(crate) fn resource_usage(pid: u32) -> Option<(u64, u64)> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let line = status.lines().find(|line| line.starts_with("VmRSS:"))?;
     let resident = line.split_whitespace().nth(1)?.parse().ok()?;
@@ -194,21 +194,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stopped_process_is_seen_to_be_stopped_and_goes_on() {
+    async fn process_can_be_stopped_and_resumed() {
         let mut process = sleeper();
         process.signal(Signal::STOP).expect("the process is running");
         let stopped = async {
             while !process.is_stopped() {
-                tokio::time::sleep(LOOK_AGAIN).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
         tokio::time::timeout(Duration::from_secs(5), stopped).await.expect("the process stops");
         process.signal(Signal::CONT).expect("the process exists");
-        assert!(process.has_ended().is_none());
+        assert!(process.try_wait().is_none());
     }
 
     #[test]
-    fn who_was_reaped_is_never_signalled() {
+    fn reaped_process_is_never_signalled() {
         let mut process = sleeper();
         process.kill().expect("the process is running");
         let error = process.signal(Signal::TERM).expect_err("the process was reaped");
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_dropped_is_gone_with_its_guard() {
+    fn drop_kills_the_process_and_its_guard() {
         let process = sleeper();
         let (child, guard) = (process.id(), process.guard.id());
         drop(process);

@@ -11,66 +11,70 @@ use redis::{Client, Cmd, FromRedisValue};
 use rustix::process::Signal;
 
 use super::host::Host;
-use super::ports::Port;
+use super::ports::ReservedPort;
 use super::process::Process;
-use crate::broken::{Broken, Doing as _};
+use crate::broken::{ErrorContext as _, HarnessError};
 
 /// Timeout for a Redis command.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for Redis to start.
-const START_PATIENCE: Duration = Duration::from_secs(10);
-const LOOK_AGAIN: Duration = Duration::from_millis(10);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const PROGRAM: &str = "redis-server";
 /// Without a password, Redis would reject non-local clients.
 pub(crate) const PASSWORD: &str = "letters4AND5digits";
 /// Port of Redis inside a container.
-const INSIDE_PORT: u16 = 6379;
+const CONTAINER_PORT: u16 = 6379;
 
 /// Whether `redis-server` is installed.
 pub(crate) fn is_installed() -> bool {
-    let asked = Command::new(PROGRAM).arg("--version").stdout(Stdio::null()).status();
-    asked.is_ok_and(|status| status.success())
+    let status = Command::new(PROGRAM).arg("--version").stdout(Stdio::null()).status();
+    status.is_ok_and(|status| status.success())
 }
 
 pub(crate) struct Redis {
     host: Host,
-    port: Port,
+    port: ReservedPort,
     log: std::path::PathBuf,
     process: Option<Process>,
 }
 
 impl Redis {
     /// Starts Redis with its log file in the given directory.
-    pub(crate) async fn start(folder: &Path, port: Port, host: Host) -> Result<Self, Broken> {
-        let log = folder.join("redis.log");
+    pub(crate) async fn start(
+        dir: &Path,
+        port: ReservedPort,
+        host: Host,
+    ) -> Result<Self, HarnessError> {
+        let log = dir.join("redis.log");
         let mut redis = Self { host, port, log, process: None };
-        redis.start_again().await?;
+        redis.launch().await?;
         Ok(redis)
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
-        let port = self.host.as_container().map_or(self.port.number, |_| INSIDE_PORT);
+        let port = self.host.as_container().map_or(self.port.number, |_| CONTAINER_PORT);
         SocketAddr::from((self.host.address, port))
     }
 
     /// Starts an empty Redis and waits until it responds.
-    pub(crate) async fn start_again(&mut self) -> Result<(), Broken> {
+    pub(crate) async fn launch(&mut self) -> Result<(), HarnessError> {
         let log = File::options().create(true).append(true).open(&self.log);
         let mut command = Command::new(PROGRAM);
         command
             .args(["--port", &self.port.number.to_string(), "--bind"])
             .args([&self.host.address.to_string(), "--requirepass", PASSWORD, "--save", ""])
             .args(["--appendonly", "no", "--maxmemory-policy", "noeviction"]);
-        let mut command = self.host.inside(command);
-        command.stdout(log.doing("create the Redis log file")?).stderr(Stdio::null());
-        let process = Process::start(command).doing("start redis-server")?.0;
-        self.process = Some(process.within(self.host.as_container()));
-        let answers = async {
-            while self.ask::<String>(&redis::cmd("PING")).await.is_err() {
-                tokio::time::sleep(LOOK_AGAIN).await;
+        let mut command = self.host.wrap_command(command);
+        command.stdout(log.context("create the Redis log file")?).stderr(Stdio::null());
+        let process = Process::start(command).context("start redis-server")?.0;
+        self.process = Some(process.in_container(self.host.as_container()));
+        let responds = async {
+            while self.query::<String>(&redis::cmd("PING")).await.is_err() {
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(START_PATIENCE, answers).await.doing("wait for Redis")
+        tokio::time::timeout(START_TIMEOUT, responds).await.context("wait for Redis")
     }
 
     /// Kills Redis. Returns false if it was not running.
@@ -88,23 +92,23 @@ impl Redis {
     }
 
     /// Runs a command directly, bypassing the cluster's links.
-    pub(crate) async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Broken> {
-        ask(self.address(), command).await
+    pub(crate) async fn query<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, HarnessError> {
+        query(self.address(), command).await
     }
 }
 
 /// Runs a command on the Redis at this address.
-pub(crate) async fn ask<T: FromRedisValue>(
+pub(crate) async fn query<T: FromRedisValue>(
     address: SocketAddr,
     command: &Cmd,
-) -> Result<T, Broken> {
-    let asking = async {
+) -> Result<T, HarnessError> {
+    let request = async {
         let client = Client::open(format!("redis://:{PASSWORD}@{address}"))?;
         let mut connection: MultiplexedConnection =
             client.get_multiplexed_async_connection().await?;
         command.query_async(&mut connection).await
     };
-    let answer: redis::RedisResult<T> =
-        tokio::time::timeout(PATIENCE, asking).await.doing("query Redis")?;
-    answer.doing("query Redis")
+    let reply: redis::RedisResult<T> =
+        tokio::time::timeout(TIMEOUT, request).await.context("query Redis")?;
+    reply.context("query Redis")
 }

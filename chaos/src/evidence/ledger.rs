@@ -10,15 +10,16 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::record::Nanos;
-use crate::record::log::Written;
+use crate::record::log::LogLine;
 use crate::record::times;
 
 /// Message of the log line in which a node reports that the feature level was raised. The second is the older wording.
-const RAISED: [&str; 2] = ["raised the feature level", "the behaviour level is raised"];
+const LEVEL_RAISED_MESSAGE: [&str; 2] =
+    ["raised the feature level", "the behaviour level is raised"];
 
 /// One effect of an entry, as logged by a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Said {
+pub(crate) struct LoggedEffect {
     pub(crate) term: u64,
     pub(crate) request: String,
     pub(crate) text: String,
@@ -26,10 +27,10 @@ pub(crate) struct Said {
 
 /// A contiguous range of entries logged by one node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Account {
+pub(crate) struct LogSegment {
     pub(crate) node: usize,
     pub(crate) life: u32,
-    pub(crate) entries: BTreeMap<u64, Vec<Said>>,
+    pub(crate) entries: BTreeMap<u64, Vec<LoggedEffect>>,
 }
 
 /// A socket event that became a proposal.
@@ -43,126 +44,135 @@ pub(crate) struct Proposal {
 /// The segments of all nodes, and the log merged from them.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    pub(crate) accounts: Vec<Account>,
+    pub(crate) segments: Vec<LogSegment>,
     /// The longest logged version of each entry.
-    pub(crate) agreed: BTreeMap<u64, Vec<Said>>,
+    pub(crate) merged: BTreeMap<u64, Vec<LoggedEffect>>,
     /// Indexes of the entries that follow a gap.
-    pub(crate) holes: Vec<u64>,
+    pub(crate) gaps: Vec<u64>,
     /// Proposals by socket id.
     pub(crate) proposals: BTreeMap<String, Vec<Proposal>>,
     /// Log index of each request that had effects.
     pub(crate) index_of: BTreeMap<String, u64>,
     /// The earliest time at which any node logged each entry.
-    pub(crate) first_told: BTreeMap<u64, Nanos>,
+    pub(crate) first_logged_at: BTreeMap<u64, Nanos>,
     /// When a node first logged that the feature level was raised. In a new multi-node cluster this is not immediate.
-    pub(crate) raised: Option<Nanos>,
+    pub(crate) level_raised_at: Option<Nanos>,
 }
 
 impl Ledger {
-    /// Parses the logs of all nodes. Their timestamps are used only if `clocks_are_right`.
-    pub(crate) fn read(logs: &[Vec<Written>], clocks_are_right: bool) -> Self {
+    /// Parses the logs of all nodes. Their timestamps are used only if `trust_timestamps`.
+    pub(crate) fn read(logs: &[Vec<LogLine>], trust_timestamps: bool) -> Self {
         let mut ledger = Self::default();
         for (node, log) in logs.iter().enumerate() {
-            ledger.read_node(node, log, clocks_are_right);
+            ledger.read_node(node, log, trust_timestamps);
         }
-        ledger.agree();
+        ledger.merge();
         ledger
     }
 
-    fn read_node(&mut self, node: usize, log: &[Written], clocks_are_right: bool) {
-        let mut account = Account { node, ..Account::default() };
-        let said: Vec<(&Written, Value)> = log
+    fn read_node(&mut self, node: usize, log: &[LogLine], trust_timestamps: bool) {
+        let mut segment = LogSegment { node, ..LogSegment::default() };
+        let json: Vec<(&LogLine, Value)> = log
             .iter()
             .filter_map(|line| Some((line, serde_json::from_str(&line.text).ok()?)))
             .collect();
-        let read = || said.iter().map(|(line, _)| line.at).collect();
-        let times = if clocks_are_right { written(&said) } else { read() };
-        for ((line, said), at) in said.iter().zip(times) {
-            let message = said["message"].as_str().unwrap_or_default();
-            let is_seam = line.life != account.life || message.starts_with("effects were skipped");
-            if is_seam {
-                let next = Account { node, life: line.life, ..Account::default() };
-                self.close(std::mem::replace(&mut account, next));
+        let read = || json.iter().map(|(line, _)| line.at).collect();
+        let times = if trust_timestamps { write_times(&json) } else { read() };
+        for ((line, json), at) in json.iter().zip(times) {
+            let message = json["message"].as_str().unwrap_or_default();
+            let starts_new_segment =
+                line.start_number != segment.life || message.starts_with("effects were skipped");
+            if starts_new_segment {
+                let next = LogSegment { node, life: line.start_number, ..LogSegment::default() };
+                self.close(std::mem::replace(&mut segment, next));
             }
-            match said["target"].as_str() {
+            match json["target"].as_str() {
                 Some("transcript") => {
-                    let Some(index) = said["raft.index"].as_u64() else { continue };
-                    let first = self.first_told.entry(index).or_insert(at);
+                    let Some(index) = json["raft.index"].as_u64() else { continue };
+                    let first = self.first_logged_at.entry(index).or_insert(at);
                     *first = at.min(*first);
-                    let term = said["span"]["raft.term"].as_u64().unwrap_or_default();
-                    let request = said["span"]["request.id"].as_str().unwrap_or_default();
-                    account.entries.entry(index).or_default().extend(parts(message).map(|text| {
-                        Said { term, request: request.to_owned(), text: text.to_owned() }
-                    }));
+                    let term = json["span"]["raft.term"].as_u64().unwrap_or_default();
+                    let request = json["span"]["request.id"].as_str().unwrap_or_default();
+                    segment.entries.entry(index).or_default().extend(split_effects(message).map(
+                        |text| LoggedEffect {
+                            term,
+                            request: request.to_owned(),
+                            text: text.to_owned(),
+                        },
+                    ));
                 }
                 Some("serverv2::gateway" | "serverv2_gateway::socketio")
-                    if matches!(message, "proposing a command for an event" | "an event becomes a proposal") =>
+                    if matches!(
+                        message,
+                        "proposing a command for an event" | "an event becomes a proposal"
+                    ) =>
                 {
-                    let text = |key: &str| said[key].as_str().unwrap_or_default().to_owned();
+                    let text = |key: &str| json[key].as_str().unwrap_or_default().to_owned();
                     let proposal =
                         Proposal { at, request: text("request.id"), event: text("event") };
                     self.proposals.entry(text("socket.id")).or_default().push(proposal);
                 }
-                _ if RAISED.contains(&message) => {
-                    self.raised = Some(self.raised.map_or(at, |known| known.min(at)));
+                _ if LEVEL_RAISED_MESSAGE.contains(&message) => {
+                    self.level_raised_at =
+                        Some(self.level_raised_at.map_or(at, |known| known.min(at)));
                 }
                 _ => {}
             }
         }
-        self.close(account);
+        self.close(segment);
     }
 
     /// Whether a gap may hide entries that were applied in this interval.
-    pub(crate) fn is_dark(&self, from: Nanos, to: Nanos) -> bool {
-        self.holes.iter().any(|hole| {
-            let before = self.agreed.range(..hole).next_back().map(|(index, _)| index);
-            let before = before.and_then(|index| self.first_told.get(index));
-            let after = self.first_told.get(hole).copied().unwrap_or(Nanos::MAX);
+    pub(crate) fn overlaps_gap(&self, from: Nanos, to: Nanos) -> bool {
+        self.gaps.iter().any(|gap| {
+            let before = self.merged.range(..gap).next_back().map(|(index, _)| index);
+            let before = before.and_then(|index| self.first_logged_at.get(index));
+            let after = self.first_logged_at.get(gap).copied().unwrap_or(Nanos::MAX);
             from <= after && before.is_none_or(|before| *before <= to)
         })
     }
 
-    fn close(&mut self, account: Account) {
-        if !account.entries.is_empty() {
-            self.accounts.push(account);
+    fn close(&mut self, segment: LogSegment) {
+        if !segment.entries.is_empty() {
+            self.segments.push(segment);
         }
     }
 
-    fn agree(&mut self) {
-        for account in &self.accounts {
-            for (index, told) in &account.entries {
-                let agreed = self.agreed.entry(*index).or_default();
-                if told.len() > agreed.len() {
-                    agreed.clone_from(told);
+    fn merge(&mut self) {
+        for segment in &self.segments {
+            for (index, logged) in &segment.entries {
+                let merged = self.merged.entry(*index).or_default();
+                if logged.len() > merged.len() {
+                    merged.clone_from(logged);
                 }
             }
         }
         // A node that dies while logging an entry leaves it truncated. Keep an entry only if some node also logged a
         // later one.
-        let is_whole = |index: &u64| {
-            self.accounts.iter().any(|account| {
-                let last = account.entries.last_key_value().map(|(last, _)| last);
-                account.entries.contains_key(index) && last != Some(index)
+        let is_complete = |index: &u64| {
+            self.segments.iter().any(|segment| {
+                let last = segment.entries.last_key_value().map(|(last, _)| last);
+                segment.entries.contains_key(index) && last != Some(index)
             })
         };
-        let newest = self.agreed.last_key_value().map(|(last, _)| *last);
-        self.agreed.retain(|index, _| Some(*index) == newest || is_whole(index));
-        for (index, told) in &self.agreed {
-            for said in told {
-                self.index_of.entry(said.request.clone()).or_insert(*index);
+        let newest = self.merged.last_key_value().map(|(last, _)| *last);
+        self.merged.retain(|index, _| Some(*index) == newest || is_complete(index));
+        for (index, logged) in &self.merged {
+            for effect in logged {
+                self.index_of.entry(effect.request.clone()).or_insert(*index);
             }
         }
-        let is_told = |index: &u64| self.agreed.contains_key(index);
-        let told =
-            |(first, last): (u64, u64)| (first, if is_told(&last) { last } else { last - 1 });
-        let spans = self.accounts.iter().filter_map(Account::span);
-        let mut spans: Vec<(u64, u64)> = spans.map(told).collect();
+        let is_merged = |index: &u64| self.merged.contains_key(index);
+        let logged =
+            |(first, last): (u64, u64)| (first, if is_merged(&last) { last } else { last - 1 });
+        let spans = self.segments.iter().filter_map(LogSegment::span);
+        let mut spans: Vec<(u64, u64)> = spans.map(logged).collect();
         spans.sort_unstable();
         let mut covered = None;
         for (first, last) in spans {
             // A segment ends where its node died, so entries directly after it may be missing.
             if covered.is_some_and(|covered| first > covered) {
-                self.holes.push(first);
+                self.gaps.push(first);
             }
             covered = covered.max(Some(last));
         }
@@ -170,7 +180,7 @@ impl Ledger {
 }
 
 /// Splits a log message into effects. A battle's end can also contain a change to its private room.
-fn parts(message: &str) -> impl Iterator<Item = &str> {
+fn split_effects(message: &str) -> impl Iterator<Item = &str> {
     let both = message.split_once(", party-changed ").filter(|_| message.starts_with("battle-"));
     let end = both.map_or(message, |(end, _)| end);
     // Skip only the separator, so that the second effect keeps its first word.
@@ -178,17 +188,17 @@ fn parts(message: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Estimates when each line was written. With containers, the engine delays lines on their way to the reader.
-fn written(lines: &[(&Written, Value)]) -> Vec<Nanos> {
-    let lives = lines.chunk_by(|(before, _), (after, _)| before.life == after.life);
-    let of_life = |life: &[(&Written, Value)]| {
-        let own = |said: &Value| times::since_epoch(said["timestamp"].as_str()?);
-        let told: Vec<_> = life.iter().map(|(line, said)| (line.at, own(said))).collect();
-        times::written(&told)
+fn write_times(lines: &[(&LogLine, Value)]) -> Vec<Nanos> {
+    let lives = lines.chunk_by(|(before, _), (after, _)| before.start_number == after.start_number);
+    let of_life = |life: &[(&LogLine, Value)]| {
+        let own = |json: &Value| times::since_epoch(json["timestamp"].as_str()?);
+        let logged: Vec<_> = life.iter().map(|(line, json)| (line.at, own(json))).collect();
+        times::times(&logged)
     };
     lives.flat_map(of_life).collect()
 }
 
-impl Account {
+impl LogSegment {
     /// Returns the indexes of the segment's first and last entries.
     pub(crate) fn span(&self) -> Option<(u64, u64)> {
         Some((*self.entries.first_key_value()?.0, *self.entries.last_key_value()?.0))
@@ -200,57 +210,61 @@ pub(crate) mod tests {
     use super::*;
 
     /// Builds a log line in the format that a node writes.
-    pub(crate) fn line(life: u32, index: u64, text: &str) -> Written {
+    pub(crate) fn line(start_number: u32, index: u64, text: &str) -> LogLine {
         let span = format!(r#"{{"raft.term":1,"request.id":"r{index}"}}"#);
         let text = format!(
             r#"{{"message":{},"raft.index":{index},"target":"transcript","span":{span}}}"#,
             Value::from(text)
         );
-        Written { at: index, life, text }
+        LogLine { at: index, start_number, text }
     }
 
     #[test]
-    fn an_account_ends_where_its_node_died_or_skipped() {
-        let skipped =
-            Written { at: 5, life: 1, text: r#"{"message":"effects were skipped: x"}"#.into() };
+    fn segment_ends_where_its_node_died_or_skipped() {
+        let skipped = LogLine {
+            at: 5,
+            start_number: 1,
+            text: r#"{"message":"effects were skipped: x"}"#.into(),
+        };
         let log = vec![line(1, 1, "a"), line(1, 2, "b"), skipped, line(1, 9, "c"), line(2, 9, "c")];
         let ledger = Ledger::read(&[log], true);
-        let spans: Vec<_> = ledger.accounts.iter().filter_map(Account::span).collect();
+        let spans: Vec<_> = ledger.segments.iter().filter_map(LogSegment::span).collect();
         assert_eq!(spans, [(1, 2), (9, 9), (9, 9)]);
-        assert_eq!(ledger.holes, [9]);
+        assert_eq!(ledger.gaps, [9]);
     }
 
     #[test]
-    fn an_entry_that_nobody_lived_to_tell_of_wholly_is_none() {
-        let cut =
+    fn possibly_truncated_entry_is_dropped() {
+        let truncated_log =
             |node: &str| vec![line(1, 1, "a"), line(1, 2, node), line(2, 5, "c"), line(2, 6, "d")];
-        let ledger = Ledger::read(&[cut("b"), cut("b")], true);
-        assert_eq!(ledger.agreed.keys().copied().collect::<Vec<_>>(), [1, 5, 6]);
-        assert_eq!(ledger.holes, [5]);
+        let ledger = Ledger::read(&[truncated_log("b"), truncated_log("b")], true);
+        assert_eq!(ledger.merged.keys().copied().collect::<Vec<_>>(), [1, 5, 6]);
+        assert_eq!(ledger.gaps, [5]);
         let whole = vec![line(1, 1, "a"), line(1, 2, "b"), line(1, 3, "x"), line(1, 5, "c")];
-        let ledger = Ledger::read(&[cut("b"), whole], true);
-        assert_eq!(ledger.agreed.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 5, 6]);
+        let ledger = Ledger::read(&[truncated_log("b"), whole], true);
+        assert_eq!(ledger.merged.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 5, 6]);
     }
 
     #[test]
-    fn an_end_tells_of_the_private_room_too() {
+    fn battle_end_is_split_from_its_private_room_change() {
         let log = vec![line(1, 1, "battle-ended r A wins: Surrender, party-changed p fought in r")];
-        let told: Vec<_> =
-            Ledger::read(&[log], true).agreed[&1].iter().map(|it| it.text.clone()).collect();
-        assert_eq!(told, ["battle-ended r A wins: Surrender", "party-changed p fought in r"]);
+        let logged: Vec<_> =
+            Ledger::read(&[log], true).merged[&1].iter().map(|it| it.text.clone()).collect();
+        assert_eq!(logged, ["battle-ended r A wins: Surrender", "party-changed p fought in r"]);
     }
 
     #[test]
-    fn it_is_dark_where_nobody_lived_to_tell() {
+    fn intervals_that_overlap_a_gap_are_detected() {
         let log = vec![line(1, 10, "a"), line(1, 20, "b"), line(2, 50, "c"), line(2, 60, "d")];
         let ledger = Ledger::read(&[log], true);
-        assert_eq!(ledger.holes, [50]);
-        let dark = [(1, 5), (5, 15), (30, 40), (55, 70)].map(|(from, to)| ledger.is_dark(from, to));
-        assert_eq!(dark, [false, true, true, false]);
+        assert_eq!(ledger.gaps, [50]);
+        let overlaps =
+            [(1, 5), (5, 15), (30, 40), (55, 70)].map(|(from, to)| ledger.overlaps_gap(from, to));
+        assert_eq!(overlaps, [false, true, true, false]);
     }
 
     #[test]
-    fn what_one_node_missed_another_one_tells() {
+    fn other_nodes_fill_in_what_one_node_missed() {
         let ledger = Ledger::read(
             &[
                 vec![line(1, 1, "a"), line(2, 9, "d")],
@@ -258,8 +272,8 @@ pub(crate) mod tests {
             ],
             true,
         );
-        assert_eq!(ledger.holes, [0_u64; 0]);
-        assert_eq!(ledger.agreed[&4].len(), 2);
+        assert_eq!(ledger.gaps, [0_u64; 0]);
+        assert_eq!(ledger.merged[&4].len(), 2);
         assert_eq!(ledger.index_of["r4"], 4);
     }
 }

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ledger::Ledger;
-use super::parties::Parties;
+use super::private_rooms::PrivateRooms;
 
 /// A rule of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Rule {
+pub(crate) enum ModelRule {
     /// A session has at most one live room.
     OneRoom,
     /// Only a session with a ticket is matched, and each ticket only once.
@@ -16,28 +16,28 @@ pub(crate) enum Rule {
     /// A room id is never reused.
     RoomIdOnce,
     /// A room is opened and both of its players are matched in one entry, and they are different players.
-    MatchWhole,
+    MatchAtomic,
     /// A battle's inputs are numbered without gaps or duplicates.
-    InputsDense,
+    InputsContiguous,
     /// A battle ends once, and has no inputs after its end.
     EndsOnce,
     /// A private room has one host, who is a member, and no session is in two private rooms.
     OneHost,
     /// Every logged effect is known to the model.
-    Understood,
+    KnownEffect,
 }
 
 /// A violation of a rule at a log index.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Breach {
-    pub(crate) rule: Rule,
+pub(crate) struct RuleViolation {
+    pub(crate) rule: ModelRule,
     pub(crate) index: u64,
     pub(crate) what: String,
 }
 
 /// The history of a room.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Room {
+pub(crate) struct RoomHistory {
     pub(crate) opened: u64,
     /// The sessions in seats A and B, in the order in which they were matched.
     pub(crate) seats: Vec<String>,
@@ -46,16 +46,16 @@ pub(crate) struct Room {
     pub(crate) inputs: BTreeMap<u64, (u64, String, String)>,
     pub(crate) ended: Option<u64>,
     /// The result, unless the battle was aborted.
-    pub(crate) result: Option<Outcome>,
+    pub(crate) result: Option<BattleResult>,
     /// Code of the private room that the battle belongs to, if any.
-    pub(crate) party: Option<String>,
+    pub(crate) private_room: Option<String>,
     /// Whether the room's history is complete, with no gap since it was opened.
-    known: bool,
+    is_complete: bool,
 }
 
 /// Result of a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum BattleResult {
     /// The winner's seat: 0 is A.
     Won(usize),
     Drawn,
@@ -72,50 +72,50 @@ pub(crate) struct Choice<'a> {
 /// State and violations from replaying the log.
 #[derive(Debug, Default)]
 pub(crate) struct Replay {
-    pub(crate) breaches: Vec<Breach>,
-    pub(crate) rooms: BTreeMap<String, Room>,
+    pub(crate) violations: Vec<RuleViolation>,
+    pub(crate) rooms: BTreeMap<String, RoomHistory>,
     /// The rooms of each session, in order.
     pub(crate) matched: BTreeMap<String, Vec<String>>,
     pub(crate) revoked: BTreeSet<String>,
-    pub(crate) parties: Parties,
+    pub(crate) private_rooms: PrivateRooms,
     tickets: BTreeSet<String>,
     /// The live room of each session.
-    sitting: BTreeMap<String, String>,
+    live_room: BTreeMap<String, String>,
     /// Index of the latest gap. After it, any session that has not been seen since may have a ticket.
-    unsure_since: Option<u64>,
+    last_gap: Option<u64>,
     seen_since: BTreeSet<String>,
     /// Rooms opened by the current entry.
-    fresh: Vec<String>,
+    opened_in_entry: Vec<String>,
     /// The room opened by the immediately preceding effect.
     just_opened: Option<String>,
 }
 
 impl Replay {
-    pub(crate) fn of(ledger: &Ledger) -> Self {
+    pub(crate) fn from_ledger(ledger: &Ledger) -> Self {
         let mut replay = Self::default();
-        for (index, told) in &ledger.agreed {
-            if ledger.holes.contains(index) {
-                replay.forget(*index);
+        for (index, effects) in &ledger.merged {
+            if ledger.gaps.contains(index) {
+                replay.reset_after_gap(*index);
             }
-            for said in told {
-                replay.apply(*index, &said.request, &said.text);
+            for effect in effects {
+                replay.apply(*index, &effect.request, &effect.text);
             }
-            replay.whole(*index);
+            replay.finish_entry(*index);
         }
         replay
     }
 
     /// Returns the violations of one rule.
-    pub(crate) fn of_rule(&self, rule: Rule) -> impl Iterator<Item = &Breach> {
-        self.breaches.iter().filter(move |breach| breach.rule == rule)
+    pub(crate) fn of_rule(&self, rule: ModelRule) -> impl Iterator<Item = &RuleViolation> {
+        self.violations.iter().filter(move |violation| violation.rule == rule)
     }
 
     /// Returns the players' choices by request id. Excludes expired deadlines, which are logged under the request of
     /// whichever entry comes next.
     pub(crate) fn choices(&self) -> BTreeMap<&str, Vec<Choice<'_>>> {
         let mut choices: BTreeMap<&str, Vec<Choice<'_>>> = BTreeMap::new();
-        for (room, story) in &self.rooms {
-            for (number, (index, request, text)) in &story.inputs {
+        for (room, history) in &self.rooms {
+            for (number, (index, request, text)) in &history.inputs {
                 if text.starts_with("select ") {
                     let choice = Choice { room, number: *number, index: *index };
                     choices.entry(request).or_default().push(choice);
@@ -125,18 +125,18 @@ impl Replay {
         choices
     }
 
-    fn breach(&mut self, rule: Rule, index: u64, what: impl Into<String>) {
-        self.breaches.push(Breach { rule, index, what: what.into() });
+    fn add_violation(&mut self, rule: ModelRule, index: u64, what: impl Into<String>) {
+        self.violations.push(RuleViolation { rule, index, what: what.into() });
     }
 
     /// Handles a gap before this entry, after which tickets and live rooms are unknown.
-    fn forget(&mut self, index: u64) {
-        self.unsure_since = Some(index);
+    fn reset_after_gap(&mut self, index: u64) {
+        self.last_gap = Some(index);
         self.tickets.clear();
-        self.sitting.clear();
+        self.live_room.clear();
         self.seen_since.clear();
-        self.parties.forget();
-        self.rooms.values_mut().for_each(|room| room.known = false);
+        self.private_rooms.reset_after_gap();
+        self.rooms.values_mut().for_each(|room| room.is_complete = false);
     }
 
     fn apply(&mut self, index: u64, request: &str, text: &str) {
@@ -153,19 +153,19 @@ impl Replay {
             }
             ["room-opened", room, a, b, ..] => self.open(index, room, [a, b]),
             ["match-found", session, room, seat, _] => self.matched(index, session, room, seat),
-            ["seat-bound", room, seat, "to", session] => self.bound(room, seat, session),
+            ["seat-bound", room, seat, "to", session] => self.rebind_seat(room, seat, session),
             ["input", room, number, rest @ ..] => {
                 let number = number.trim_start_matches('#').parse().unwrap_or_default();
                 self.input(index, room, number, (request, &rest.join(" ")));
             }
             ["battle-ended" | "battle-aborted", room, how @ ..] => self.end(index, room, how),
-            ["party-changed", code, news @ ..] => {
+            ["party-changed", code, changes @ ..] => {
                 // A private room's battle is opened directly before a change to that room is logged.
                 if let Some(room) = just_opened.and_then(|room| self.rooms.get_mut(&room)) {
-                    room.party = Some((*code).to_owned());
+                    room.private_room = Some((*code).to_owned());
                 }
-                let broken = self.parties.apply(code, news);
-                broken.into_iter().for_each(|(rule, what)| self.breach(rule, index, what));
+                let violated = self.private_rooms.apply(code, changes);
+                violated.into_iter().for_each(|(rule, what)| self.add_violation(rule, index, what));
             }
             ["tokens-revoked", token] => drop(self.revoked.insert((*token).to_owned())),
             [
@@ -174,7 +174,7 @@ impl Replay {
                 | "node-counted-out" | "player-proved" | "player-erased" | "ticket-rechecked",
                 ..,
             ] => {}
-            _ => self.breach(Rule::Understood, index, text),
+            _ => self.add_violation(ModelRule::KnownEffect, index, text),
         }
     }
 
@@ -182,26 +182,39 @@ impl Replay {
         let players: Vec<String> =
             players.iter().filter_map(|it| Some(it.split_once('=')?.1.to_owned())).collect();
         if players.first() == players.last() {
-            self.breach(Rule::MatchWhole, index, format!("{room}: a player is matched against themselves"));
+            self.add_violation(
+                ModelRule::MatchAtomic,
+                index,
+                format!("{room}: a player is matched against themselves"),
+            );
         }
-        self.fresh.push(room.to_owned());
+        self.opened_in_entry.push(room.to_owned());
         self.just_opened = Some(room.to_owned());
-        let new = Room { opened: index, players, known: true, ..Room::default() };
+        let new =
+            RoomHistory { opened: index, players, is_complete: true, ..RoomHistory::default() };
         if let Some(former) = self.rooms.insert(room.to_owned(), new) {
             let what = format!("{room} was already opened at {}", former.opened);
-            self.breach(Rule::RoomIdOnce, index, what);
+            self.add_violation(ModelRule::RoomIdOnce, index, what);
         }
     }
 
     fn matched(&mut self, index: u64, session: &str, room: &str, seat: &str) {
         let had_ticket = self.tickets.remove(session);
-        let may_have_had = self.unsure_since.is_some() && !self.seen_since.contains(session);
+        let may_have_had = self.last_gap.is_some() && !self.seen_since.contains(session);
         if !had_ticket && !may_have_had {
-            self.breach(Rule::TicketOnce, index, format!("{session} had no ticket for {room}"));
+            self.add_violation(
+                ModelRule::TicketOnce,
+                index,
+                format!("{session} had no ticket for {room}"),
+            );
         }
         self.seen_since.insert(session.to_owned());
-        if let Some(other) = self.sitting.insert(session.to_owned(), room.to_owned()) {
-            self.breach(Rule::OneRoom, index, format!("{session} is in both {other} and {room}"));
+        if let Some(other) = self.live_room.insert(session.to_owned(), room.to_owned()) {
+            self.add_violation(
+                ModelRule::OneRoom,
+                index,
+                format!("{session} is in both {other} and {room}"),
+            );
         }
         self.matched.entry(session.to_owned()).or_default().push(room.to_owned());
         let opened = self.rooms.entry(room.to_owned()).or_default();
@@ -213,27 +226,31 @@ impl Replay {
         opened.seats.push(session.to_owned());
         if !is_next || !is_of_player {
             let what = format!("{session} was matched into {room} in the wrong entry or seat");
-            self.breach(Rule::MatchWhole, index, what);
+            self.add_violation(ModelRule::MatchAtomic, index, what);
         }
     }
 
     /// Checks that each room opened by this entry has both its matches. A private room's battle must have none.
-    fn whole(&mut self, index: u64) {
+    fn finish_entry(&mut self, index: u64) {
         self.just_opened = None;
-        for room in std::mem::take(&mut self.fresh) {
-            let seats = |opened: &Room| if opened.party.is_some() { 0 } else { 2 };
+        for room in std::mem::take(&mut self.opened_in_entry) {
+            let seats = |opened: &RoomHistory| if opened.private_room.is_some() { 0 } else { 2 };
             if self.rooms.get(&room).is_none_or(|opened| opened.seats.len() != seats(opened)) {
-                self.breach(Rule::MatchWhole, index, format!("{room} does not have two players"));
+                self.add_violation(
+                    ModelRule::MatchAtomic,
+                    index,
+                    format!("{room} does not have two players"),
+                );
             }
         }
     }
 
-    fn bound(&mut self, room: &str, seat: &str, session: &str) {
+    fn rebind_seat(&mut self, room: &str, seat: &str, session: &str) {
         let Some(known) = self.rooms.get_mut(room) else { return };
         if let Some(former) = known.seats.get_mut(usize::from(seat == "B")) {
-            self.sitting.remove(former.as_str());
+            self.live_room.remove(former.as_str());
             session.clone_into(former);
-            self.sitting.insert(session.to_owned(), room.to_owned());
+            self.live_room.insert(session.to_owned(), room.to_owned());
         }
     }
 
@@ -242,36 +259,40 @@ impl Replay {
         let last = known.inputs.last_key_value().map(|(number, _)| *number);
         let is_next = number == last.map_or(1, |last| last + 1);
         let is_repeat = known.inputs.contains_key(&number);
-        let (is_known, ended) = (known.known, known.ended);
+        let (is_known, ended) = (known.is_complete, known.ended);
         let first = known.inputs.entry(number);
         first.or_insert_with(|| (index, request.to_owned(), text.to_owned()));
         if is_repeat || (is_known && !is_next) {
             let what = format!("{room} got #{number} after {last:?}");
-            self.breach(Rule::InputsDense, index, what);
+            self.add_violation(ModelRule::InputsContiguous, index, what);
         }
         if let Some(ended) = ended {
             let what = format!("{room} got #{number} after it ended at {ended}");
-            self.breach(Rule::EndsOnce, index, what);
+            self.add_violation(ModelRule::EndsOnce, index, what);
         }
     }
 
     fn end(&mut self, index: u64, room: &str, how: &[&str]) {
         let known = self.rooms.entry(room.to_owned()).or_default();
         known.result = match how {
-            ["A", "wins:", ..] => Some(Outcome::Won(0)),
-            ["B", "wins:", ..] => Some(Outcome::Won(1)),
-            ["draw:", ..] => Some(Outcome::Drawn),
+            ["A", "wins:", ..] => Some(BattleResult::Won(0)),
+            ["B", "wins:", ..] => Some(BattleResult::Won(1)),
+            ["draw:", ..] => Some(BattleResult::Drawn),
             _ => None,
         };
         let before = known.ended.replace(index);
         let seats = known.seats.clone();
         for session in seats {
-            if self.sitting.get(&session).is_some_and(|sits| sits == room) {
-                self.sitting.remove(&session);
+            if self.live_room.get(&session).is_some_and(|live| live == room) {
+                self.live_room.remove(&session);
             }
         }
         if let Some(before) = before {
-            self.breach(Rule::EndsOnce, index, format!("{room} already ended at {before}"));
+            self.add_violation(
+                ModelRule::EndsOnce,
+                index,
+                format!("{room} already ended at {before}"),
+            );
         }
     }
 }
@@ -290,46 +311,50 @@ mod tests {
     ];
 
     /// Replays one node's log, given as one slice of effects per entry.
-    fn replay(entries: &[&[&str]]) -> Vec<Rule> {
+    fn replay(entries: &[&[&str]]) -> Vec<ModelRule> {
         let numbered = (1..).zip(entries);
         let log =
             numbered.flat_map(|(index, texts)| texts.iter().map(move |it| line(1, index, it)));
         let ledger = Ledger::read(&[log.collect()], true);
-        Replay::of(&ledger).breaches.into_iter().map(|breach| breach.rule).collect()
+        Replay::from_ledger(&ledger)
+            .violations
+            .into_iter()
+            .map(|violation| violation.rule)
+            .collect()
     }
 
     #[test]
-    fn a_match_and_its_battle_break_no_rule() {
+    fn valid_match_and_battle_violate_no_rule() {
         let battle = ["input r #1 ready A", "input r #2 ready B", "battle-ended r A wins"];
         assert_eq!(replay(&[&MATCH, &battle, &["room-removed r"]]), []);
     }
 
     #[test]
-    fn a_private_rooms_battle_is_one_without_a_match() {
+    fn private_room_battle_needs_no_match() {
         let battle = "room-opened r A=ann B=bob home=n1";
         let end =
             "battle-ended r B wins: Surrender, party-changed p fought in r: B wins: Surrender";
         let joined = "party-changed p joined=bob:1";
         assert_eq!(replay(&[&[joined], &[battle, "party-changed p"], &[end]]), []);
-        assert_eq!(replay(&[&[joined], &[battle]]), [Rule::MatchWhole]);
+        assert_eq!(replay(&[&[joined], &[battle]]), [ModelRule::MatchAtomic]);
         assert_eq!(
             replay(&[&["party-changed p", battle]]),
-            [Rule::MatchWhole],
+            [ModelRule::MatchAtomic],
             "the change must follow the opening"
         );
     }
 
     #[test]
-    fn each_broken_rule_is_noticed() {
-        let cases: [(&[&str], Rule); 8] = [
-            (&["match-found ann:1 r seat=A opponent=bob"], Rule::TicketOnce),
-            (&["room-opened r A=cid B=dan home=n1"], Rule::RoomIdOnce),
-            (&["room-opened s A=cid B=dan home=n1"], Rule::MatchWhole),
-            (&["input r #2 ready A"], Rule::InputsDense),
-            (&["input r #1 ready A", "input r #1 ready A"], Rule::InputsDense),
-            (&["battle-ended r A wins", "input r #1 tick"], Rule::EndsOnce),
-            (&["battle-ended r A wins", "battle-aborted r"], Rule::EndsOnce),
-            (&["something-new r"], Rule::Understood),
+    fn detects_a_violation_of_each_rule() {
+        let cases: [(&[&str], ModelRule); 8] = [
+            (&["match-found ann:1 r seat=A opponent=bob"], ModelRule::TicketOnce),
+            (&["room-opened r A=cid B=dan home=n1"], ModelRule::RoomIdOnce),
+            (&["room-opened s A=cid B=dan home=n1"], ModelRule::MatchAtomic),
+            (&["input r #2 ready A"], ModelRule::InputsContiguous),
+            (&["input r #1 ready A", "input r #1 ready A"], ModelRule::InputsContiguous),
+            (&["battle-ended r A wins", "input r #1 tick"], ModelRule::EndsOnce),
+            (&["battle-ended r A wins", "battle-aborted r"], ModelRule::EndsOnce),
+            (&["something-new r"], ModelRule::KnownEffect),
         ];
         for (then, rule) in cases {
             assert!(replay(&[&MATCH, then]).contains(&rule), "{then:?}");
@@ -339,17 +364,22 @@ mod tests {
         let both =
             ["match-found ann:1 s seat=A opponent=cid", "match-found cid:1 s seat=B opponent=ann"];
         let second: Vec<&str> = again.into_iter().chain(both).collect();
-        assert_eq!(replay(&[&MATCH, &second]), [Rule::OneRoom]);
+        assert_eq!(replay(&[&MATCH, &second]), [ModelRule::OneRoom]);
         assert_eq!(replay(&[&MATCH, &["battle-aborted r"], &second]), []);
     }
 
     #[test]
-    fn what_may_have_happened_in_a_hole_is_no_breach() {
+    fn events_lost_in_a_gap_are_not_violations() {
         let log = vec![line(1, 1, "ticket-added ann:1"), line(2, 9, "input r #7 tick")];
         let more = vec![line(2, 10, "input r #8 tick"), line(2, 11, "input r #8 tick")];
         let ledger = Ledger::read(&[log.into_iter().chain(more).collect()], true);
-        let breaches = Replay::of(&ledger).breaches;
-        let rules: Vec<_> = breaches.iter().map(|breach| (breach.rule, breach.index)).collect();
-        assert_eq!(rules, [(Rule::InputsDense, 11)], "effects after the gap are checked again");
+        let violations = Replay::from_ledger(&ledger).violations;
+        let rules: Vec<_> =
+            violations.iter().map(|violation| (violation.rule, violation.index)).collect();
+        assert_eq!(
+            rules,
+            [(ModelRule::InputsContiguous, 11)],
+            "effects after the gap are checked again"
+        );
     }
 }

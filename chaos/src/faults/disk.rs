@@ -2,69 +2,77 @@
 
 use std::time::Duration;
 
-use super::{Outcome, Strike, Whom};
-use crate::broken::{Broken, Doing as _};
-use crate::client::Http;
-use crate::cluster::disk::Condition;
+use super::{FaultOutcome, FaultTarget, Injection};
+use crate::broken::{ErrorContext as _, HarnessError};
+use crate::client::HttpRequest;
+use crate::cluster::disk::DiskCondition;
 
 pub(super) const SLOW_MS: u32 = 200;
 /// Minimum mean sync time in seconds that confirms the slow disk.
-const SLOW_SEEN: f64 = 0.1;
+const SLOW_THRESHOLD_SECONDS: f64 = 0.1;
 /// Timeout for a node with a failing disk to exit.
-const DEATH_PATIENCE: Duration = Duration::from_secs(15);
-pub(super) const NONE: &str = "the nodes have no simulated disks";
+const EXIT_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const NO_DISKS: &str = "the nodes have no simulated disks";
 /// Timeout for fetching a node's metrics while its disk is slow.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) async fn slow(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
-    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("there is no leader")) };
-    if !becomes(strike, leader, Condition::Healthy).await {
-        return Ok(Outcome::skipped(NONE));
-    }
-    strike.begins(&[leader]);
-    let before = syncs(strike, leader).await;
-    becomes(strike, leader, Condition::Slow(SLOW_MS)).await;
-    strike.hold().await;
-    let after = syncs(strike, leader).await;
-    becomes(strike, leader, Condition::Healthy).await;
-    let (Some((count, time)), Some((more, longer))) = (before, after) else {
-        return Ok(Outcome::indeterminate("the node did not report its sync times"));
+pub(super) async fn slow(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
+    let Some(leader) = injection.leader().await else {
+        return Ok(FaultOutcome::skipped("there is no leader"));
     };
-    let mean = (longer - time) / (more - count).max(1.0);
-    Ok(Outcome::unless(mean >= SLOW_SEEN, &format!("the mean sync time was only {mean:.3} s")))
+    if !set_disk_condition(injection, leader, DiskCondition::Healthy).await {
+        return Ok(FaultOutcome::skipped(NO_DISKS));
+    }
+    injection.record_start(&[leader]);
+    let before = sync_metrics(injection, leader).await;
+    set_disk_condition(injection, leader, DiskCondition::Slow(SLOW_MS)).await;
+    injection.hold().await;
+    let after = sync_metrics(injection, leader).await;
+    set_disk_condition(injection, leader, DiskCondition::Healthy).await;
+    let (Some((count, time)), Some((count_after, time_after))) = (before, after) else {
+        return Ok(FaultOutcome::indeterminate("the node did not report its sync times"));
+    };
+    let mean = (time_after - time) / (count_after - count).max(1.0);
+    Ok(FaultOutcome::installed_if(
+        mean >= SLOW_THRESHOLD_SECONDS,
+        &format!("the mean sync time was only {mean:.3} s"),
+    ))
 }
 
 /// Makes a node's disk fail, waits for the node to exit, and discards its unsynced writes.
-pub(super) async fn fails(
-    strike: &mut Strike<'_>,
-    whom: Whom,
-    condition: Condition,
-) -> Result<Outcome, Broken> {
-    let Some(victim) = strike.victim(whom).await else {
-        return Ok(Outcome::skipped("there is no leader"));
+pub(super) async fn fail(
+    injection: &mut Injection<'_>,
+    target: FaultTarget,
+    condition: DiskCondition,
+) -> Result<FaultOutcome, HarnessError> {
+    let Some(victim) = injection.victim(target).await else {
+        return Ok(FaultOutcome::skipped("there is no leader"));
     };
-    if !becomes(strike, victim, Condition::Healthy).await {
-        return Ok(Outcome::skipped(NONE));
+    if !set_disk_condition(injection, victim, DiskCondition::Healthy).await {
+        return Ok(FaultOutcome::skipped(NO_DISKS));
     }
-    strike.begins(&[victim]);
-    becomes(strike, victim, condition).await;
-    let died = strike.cluster.node(victim).await.dies_within(DEATH_PATIENCE).await;
+    injection.record_start(&[victim]);
+    set_disk_condition(injection, victim, condition).await;
+    let died = injection.cluster.node(victim).await.wait_for_exit(EXIT_TIMEOUT).await;
     match died {
-        Some(status) => strike.cluster.died(victim, status),
+        Some(status) => injection.cluster.record_exit(victim, status),
         None => {
-            strike.found("goes-on-without-a-disk", &format!("node {}", victim + 1));
-            strike.cluster.kill(victim).await;
+            injection.record_observation("goes-on-without-a-disk", &format!("node {}", victim + 1));
+            injection.cluster.kill(victim).await;
         }
     }
-    roll_back(strike, victim).await?;
-    becomes(strike, victim, Condition::Healthy).await;
-    let back = strike.restart(&[victim]).await;
-    Ok(Outcome::unless(died.is_some() && back, "the node did not exit, or did not restart"))
+    roll_back(injection, victim).await?;
+    set_disk_condition(injection, victim, DiskCondition::Healthy).await;
+    let restarted = injection.restart(&[victim]).await;
+    Ok(FaultOutcome::installed_if(
+        died.is_some() && restarted,
+        "the node did not exit, or did not restart",
+    ))
 }
 
 /// The nodes that lose power.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Victims {
+pub(super) enum PowerCutScope {
     One,
     /// The leader and a follower.
     Two,
@@ -73,71 +81,86 @@ pub(super) enum Victims {
     AllWhileSlow,
 }
 
-pub(super) async fn power_cut(strike: &mut Strike<'_>, whose: Victims) -> Result<Outcome, Broken> {
-    let victims = match whose {
-        Victims::One => vec![strike.any()],
-        Victims::All | Victims::AllWhileSlow => strike.cluster.all(),
-        Victims::Two => {
-            let Some(leader) = strike.leader().await else {
-                return Ok(Outcome::skipped("there is no leader"));
+pub(super) async fn power_cut(
+    injection: &mut Injection<'_>,
+    scope: PowerCutScope,
+) -> Result<FaultOutcome, HarnessError> {
+    let victims = match scope {
+        PowerCutScope::One => vec![injection.random_node()],
+        PowerCutScope::All | PowerCutScope::AllWhileSlow => injection.cluster.all(),
+        PowerCutScope::Two => {
+            let Some(leader) = injection.leader().await else {
+                return Ok(FaultOutcome::skipped("there is no leader"));
             };
-            vec![leader, strike.any_but(leader)]
+            vec![leader, injection.random_node_except(leader)]
         }
     };
-    if strike.cluster.node(victims[0]).await.disk().is_none() {
-        return Ok(Outcome::skipped(NONE));
+    if injection.cluster.node(victims[0]).await.disk().is_none() {
+        return Ok(FaultOutcome::skipped(NO_DISKS));
     }
-    strike.begins(&victims);
-    if whose == Victims::AllWhileSlow {
+    injection.record_start(&victims);
+    if scope == PowerCutScope::AllWhileSlow {
         // Slow disks leave more unsynced data, none of which may have been acknowledged.
-        all_become(strike, &victims, Condition::Slow(SLOW_MS)).await;
-        strike.hold().await;
+        set_disk_conditions(injection, &victims, DiskCondition::Slow(SLOW_MS)).await;
+        injection.hold().await;
     }
-    let killed = cut(strike, &victims).await?;
-    all_become(strike, &victims, Condition::Healthy).await;
-    tokio::time::sleep(strike.holds / 4).await;
-    let back = strike.restart(&victims).await;
-    Ok(Outcome::unless(killed && back, "some nodes were not running, or did not restart"))
+    let killed = cut_power(injection, &victims).await?;
+    set_disk_conditions(injection, &victims, DiskCondition::Healthy).await;
+    tokio::time::sleep(injection.duration / 4).await;
+    let restarted = injection.restart(&victims).await;
+    Ok(FaultOutcome::installed_if(
+        killed && restarted,
+        "some nodes were not running, or did not restart",
+    ))
 }
 
 /// Cuts the power of the given nodes simultaneously.
-async fn cut(strike: &Strike<'_>, victims: &[usize]) -> Result<bool, Broken> {
-    let killing = victims.iter().map(|at| strike.cluster.kill(*at));
+async fn cut_power(injection: &Injection<'_>, victims: &[usize]) -> Result<bool, HarnessError> {
+    let killing = victims.iter().map(|at| injection.cluster.kill(*at));
     let killed = futures::future::join_all(killing).await;
     for at in victims {
-        roll_back(strike, *at).await?;
+        roll_back(injection, *at).await?;
     }
     Ok(killed.into_iter().all(|killed| killed))
 }
 
-async fn roll_back(strike: &Strike<'_>, at: usize) -> Result<usize, Broken> {
-    let node = strike.cluster.node(at).await;
-    let (disk, folder) = (node.disk(), node.folder());
-    let disk = disk.ok_or_else(|| Broken::new("cut the power", NONE))?;
+async fn roll_back(injection: &Injection<'_>, at: usize) -> Result<usize, HarnessError> {
+    let node = injection.cluster.node(at).await;
+    let (disk, dir) = (node.disk(), node.dir());
+    let disk = disk.ok_or_else(|| HarnessError::new("cut the power", NO_DISKS))?;
     let undone = tokio::task::block_in_place(|| {
         // A failed rollback is an error of the chaos tool, not of the server.
-        std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| disk.roll_back(folder)))
+        std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| disk.roll_back(dir)))
     });
     let undone = undone.map_err(|_| "the disk image is inconsistent");
-    undone.doing("discard the unsynced writes")
+    undone.context("discard the unsynced writes")
 }
 
-pub(super) async fn becomes(strike: &Strike<'_>, at: usize, condition: Condition) -> bool {
-    let node = strike.cluster.node(at).await;
-    node.disk().map(|disk| disk.becomes(condition)).is_some()
+pub(super) async fn set_disk_condition(
+    injection: &Injection<'_>,
+    at: usize,
+    condition: DiskCondition,
+) -> bool {
+    let node = injection.cluster.node(at).await;
+    node.disk().map(|disk| disk.set_condition(condition)).is_some()
 }
 
-async fn all_become(strike: &Strike<'_>, victims: &[usize], condition: Condition) {
+async fn set_disk_conditions(
+    injection: &Injection<'_>,
+    victims: &[usize],
+    condition: DiskCondition,
+) {
     for at in victims {
-        becomes(strike, *at, condition).await;
+        set_disk_condition(injection, *at, condition).await;
     }
 }
 
 /// Returns the number of Raft log syncs and their total duration in seconds.
-async fn syncs(strike: &Strike<'_>, at: usize) -> Option<(f64, f64)> {
-    let page = Http::get(strike.cluster.address(at), "/metrics").send(PATIENCE).await.ok()?;
+async fn sync_metrics(injection: &Injection<'_>, at: usize) -> Option<(f64, f64)> {
+    let response =
+        HttpRequest::get(injection.cluster.address(at), "/metrics").send(TIMEOUT).await.ok()?;
     let value = |name: &str| -> Option<f64> {
-        let line = page.body.as_str()?.lines().find(|line| line.starts_with(name))?;
+        let line = response.body.as_str()?.lines().find(|line| line.starts_with(name))?;
         line.rsplit_once(' ')?.1.parse().ok()
     };
     let name = "serverv2_log_sync_duration_seconds";

@@ -2,28 +2,32 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Outcome, Strike};
-use crate::broken::Broken;
-use crate::cluster::links::{Condition, End, Way, both};
+use super::{FaultOutcome, Injection};
+use crate::broken::HarnessError;
+use crate::cluster::links::{Endpoint, Link, LinkCondition, both_directions};
 
-const FREE: Condition = Condition {
-    cut: false,
+const HEALTHY: LinkCondition = LinkCondition {
+    blocked: false,
     delay: Duration::ZERO,
     jitter: Duration::ZERO,
     bytes_per_second: None,
     loss_percent: 0,
 };
-pub(super) const CUT: Condition = Condition { cut: true, ..FREE };
-pub(super) const LATE: Condition =
-    Condition { delay: Duration::from_millis(50), jitter: Duration::from_millis(50), ..FREE };
+pub(super) const BLOCKED: LinkCondition = LinkCondition { blocked: true, ..HEALTHY };
+pub(super) const DELAYED: LinkCondition = LinkCondition {
+    delay: Duration::from_millis(50),
+    jitter: Duration::from_millis(50),
+    ..HEALTHY
+};
 /// 64 kbit/s.
-pub(super) const NARROW: Condition = Condition { bytes_per_second: Some(8_000), ..FREE };
-pub(super) const LOSSY: Condition = Condition { loss_percent: 20, ..FREE };
-const FLAP: Duration = Duration::from_millis(200);
+pub(super) const THROTTLED: LinkCondition =
+    LinkCondition { bytes_per_second: Some(8_000), ..HEALTHY };
+pub(super) const LOSSY: LinkCondition = LinkCondition { loss_percent: 20, ..HEALTHY };
+const FLAP_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Selects the links that a fault affects.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Ways {
+pub(super) enum LinkSelector {
     /// Links between the leader and its peers.
     OfLeader,
     ToLeader,
@@ -37,77 +41,87 @@ pub(super) enum Ways {
 }
 
 /// Applies a condition to the selected links for the duration of the fault.
-pub(super) async fn hinder(
-    strike: &mut Strike<'_>,
-    ways: Ways,
-    condition: Condition,
-) -> Result<Outcome, Broken> {
-    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("there is no leader")) };
-    let follower = strike.any_but(leader);
-    let (whom, ways) = match ways {
-        Ways::OfLeader => (vec![leader], around(strike, leader)),
-        Ways::ToLeader => (vec![leader], into(strike, leader)),
-        Ways::FromLeader => (vec![leader], out_of(strike, leader)),
-        Ways::OfFollower => (vec![follower], around(strike, follower)),
-        Ways::OfAnyAndRedis => {
-            let victim = strike.any();
-            let redis = strike.cluster.redis.as_ref().map(|_| both(End::Node(victim), End::Redis));
-            let ways = around(strike, victim);
-            (vec![victim], ways.into_iter().chain(redis.into_iter().flatten()).collect())
+pub(super) async fn degrade(
+    injection: &mut Injection<'_>,
+    links: LinkSelector,
+    condition: LinkCondition,
+) -> Result<FaultOutcome, HarnessError> {
+    let Some(leader) = injection.leader().await else {
+        return Ok(FaultOutcome::skipped("there is no leader"));
+    };
+    let follower = injection.random_node_except(leader);
+    let (targets, links) = match links {
+        LinkSelector::OfLeader => (vec![leader], peer_links(injection, leader)),
+        LinkSelector::ToLeader => (vec![leader], inbound_links(injection, leader)),
+        LinkSelector::FromLeader => (vec![leader], outbound_links(injection, leader)),
+        LinkSelector::OfFollower => (vec![follower], peer_links(injection, follower)),
+        LinkSelector::OfAnyAndRedis => {
+            let victim = injection.random_node();
+            let redis = injection
+                .cluster
+                .redis
+                .as_ref()
+                .map(|_| both_directions(Endpoint::Node(victim), Endpoint::Redis));
+            let links = peer_links(injection, victim);
+            (vec![victim], links.into_iter().chain(redis.into_iter().flatten()).collect())
         }
-        Ways::BetweenTwo => {
-            let ways = both(End::Node(leader), End::Node(follower));
-            (vec![leader, follower], ways.to_vec())
+        LinkSelector::BetweenTwo => {
+            let links = both_directions(Endpoint::Node(leader), Endpoint::Node(follower));
+            (vec![leader, follower], links.to_vec())
         }
     };
-    strike.begins(&whom);
-    let before = strike.cluster.links.hindered(&ways);
-    strike.cluster.links.set(ways.iter().copied(), condition);
-    strike.hold().await;
-    strike.cluster.links.heal(ways.iter().copied());
-    let hindered = strike.cluster.links.hindered(&ways) > before;
-    Ok(Outcome::unless(hindered, "there was no traffic on these links"))
+    injection.record_start(&targets);
+    let before = injection.cluster.links.affected_traffic(&links);
+    injection.cluster.links.set(links.iter().copied(), condition);
+    injection.hold().await;
+    injection.cluster.links.heal(links.iter().copied());
+    let was_affected = injection.cluster.links.affected_traffic(&links) > before;
+    Ok(FaultOutcome::installed_if(was_affected, "there was no traffic on these links"))
 }
 
 /// Disconnects a container from its network, then reconnects it.
-pub(super) async fn disconnect(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
-    let victim = strike.any();
-    let Some(container) = strike.cluster.node(victim).await.container() else {
-        return Ok(Outcome::skipped("the node is not in a container"));
+pub(super) async fn disconnect(
+    injection: &mut Injection<'_>,
+) -> Result<FaultOutcome, HarnessError> {
+    let victim = injection.random_node();
+    let Some(container) = injection.cluster.node(victim).await.container() else {
+        return Ok(FaultOutcome::skipped("the node is not in a container"));
     };
-    strike.begins(&[victim]);
+    injection.record_start(&[victim]);
     tokio::task::block_in_place(|| container.disconnect())?;
-    let is_away = strike.cluster.status(victim).await.is_none();
-    strike.hold().await;
+    let is_unreachable = injection.cluster.status(victim).await.is_none();
+    injection.hold().await;
     tokio::task::block_in_place(|| container.connect())?;
-    Ok(Outcome::unless(is_away, "the node was still reachable"))
+    Ok(FaultOutcome::installed_if(is_unreachable, "the node was still reachable"))
 }
 
 /// Repeatedly blocks and heals the leader's links.
-pub(super) async fn flapping(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
-    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("there is no leader")) };
-    let ways = around(strike, leader);
-    strike.begins(&[leader]);
-    let before = strike.cluster.links.hindered(&ways);
-    let end = Instant::now() + strike.holds;
+pub(super) async fn flapping(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
+    let Some(leader) = injection.leader().await else {
+        return Ok(FaultOutcome::skipped("there is no leader"));
+    };
+    let links = peer_links(injection, leader);
+    injection.record_start(&[leader]);
+    let before = injection.cluster.links.affected_traffic(&links);
+    let end = Instant::now() + injection.duration;
     while Instant::now() < end {
-        strike.cluster.links.set(ways.iter().copied(), CUT);
-        tokio::time::sleep(FLAP).await;
-        strike.cluster.links.heal(ways.iter().copied());
-        tokio::time::sleep(FLAP).await;
+        injection.cluster.links.set(links.iter().copied(), BLOCKED);
+        tokio::time::sleep(FLAP_INTERVAL).await;
+        injection.cluster.links.heal(links.iter().copied());
+        tokio::time::sleep(FLAP_INTERVAL).await;
     }
-    let hindered = strike.cluster.links.hindered(&ways) > before;
-    Ok(Outcome::unless(hindered, "there was no traffic on these links"))
+    let was_affected = injection.cluster.links.affected_traffic(&links) > before;
+    Ok(FaultOutcome::installed_if(was_affected, "there was no traffic on these links"))
 }
 
-fn around(strike: &Strike<'_>, node: usize) -> Vec<Way> {
-    strike.others(node).flat_map(|other| both(End::Node(node), other)).collect()
+fn peer_links(injection: &Injection<'_>, node: usize) -> Vec<Link> {
+    injection.others(node).flat_map(|other| both_directions(Endpoint::Node(node), other)).collect()
 }
 
-fn into(strike: &Strike<'_>, node: usize) -> Vec<Way> {
-    strike.others(node).map(|from| Way { from, to: End::Node(node) }).collect()
+fn inbound_links(injection: &Injection<'_>, node: usize) -> Vec<Link> {
+    injection.others(node).map(|from| Link { from, to: Endpoint::Node(node) }).collect()
 }
 
-fn out_of(strike: &Strike<'_>, node: usize) -> Vec<Way> {
-    strike.others(node).map(|to| Way { from: End::Node(node), to }).collect()
+fn outbound_links(injection: &Injection<'_>, node: usize) -> Vec<Link> {
+    injection.others(node).map(|to| Link { from: Endpoint::Node(node), to }).collect()
 }

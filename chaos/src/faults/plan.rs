@@ -14,101 +14,111 @@ use rand_chacha::ChaCha8Rng;
 use super::{Kind, Lane};
 
 /// Fault-free period at the start of a run.
-pub(crate) const HEALTHY: Duration = Duration::from_secs(5);
+pub(crate) const WARM_UP: Duration = Duration::from_secs(5);
 /// Range of a fault's duration, unless its kind has a fixed one.
-const HOLDS_MS: Range<u64> = 1_500..4_000;
+const DURATION_MS: Range<u64> = 1_500..4_000;
 /// Range of the pause between two faults in one lane.
-const RESTS_MS: Range<u64> = 2_000..4_000;
+const PAUSE_MS: Range<u64> = 2_000..4_000;
 /// Range of the pause between Redis faults, which overlap with the others.
-const REDIS_RESTS_MS: Range<u64> = 6_000..12_000;
+const REDIS_PAUSE_MS: Range<u64> = 6_000..12_000;
 /// Extra time allowed for each fault, for example for a restart.
 const ALLOWANCE: Duration = Duration::from_secs(2);
 
 /// Determines which lanes form a group. At most one fault per group is active at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Turns {
+pub(crate) enum FaultOverlap {
     /// One node or network fault at a time, with Redis faults in parallel.
-    One,
+    Sequential,
     /// Each lane runs independently, so all three can have a fault at once.
-    All,
+    Concurrent,
 }
 
-impl Turns {
+impl FaultOverlap {
     /// Returns the groups, each with its own RNG stream so that they do not affect each other's plans.
     fn groups(self) -> &'static [(u64, &'static [Lane])] {
         match self {
-            Self::One => &[(0, &[Lane::Nodes, Lane::Network]), (1, &[Lane::Redis])],
-            Self::All => &[(0, &[Lane::Nodes]), (1, &[Lane::Redis]), (2, &[Lane::Network])],
+            Self::Sequential => &[(0, &[Lane::Nodes, Lane::Network]), (1, &[Lane::Redis])],
+            Self::Concurrent => &[(0, &[Lane::Nodes]), (1, &[Lane::Redis]), (2, &[Lane::Network])],
         }
     }
 }
 
 /// A scheduled fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Step {
+pub(crate) struct PlannedFault {
     /// Earliest start time. The fault starts later if the previous one in its group overruns.
     pub(crate) at: Duration,
     pub(crate) kind: Kind,
-    pub(crate) holds: Duration,
+    pub(crate) duration: Duration,
     /// Seed for choosing the fault's targets.
     pub(crate) salt: u64,
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for PlannedFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (at, holds) = (self.at.as_secs_f64(), self.holds.as_secs_f64());
-        write!(f, "{at:6.1} s  {:<20} for {holds:.1} s: {}", self.kind.name(), self.kind.does())
+        let (at, duration) = (self.at.as_secs_f64(), self.duration.as_secs_f64());
+        write!(f, "{at:6.1} s  {:<20} for {duration:.1} s: {}", self.kind.name(), self.kind.does())
     }
 }
 
 /// All scheduled faults, in time order.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Plan {
+pub(crate) struct FaultPlan {
     pub(crate) seed: u64,
-    pub(crate) steps: Vec<Step>,
-    turns: Turns,
+    pub(crate) steps: Vec<PlannedFault>,
+    overlap: FaultOverlap,
 }
 
-impl Plan {
+impl FaultPlan {
     /// Plans faults of the given kinds for a run of the given length. Every kind occurs once before any is repeated.
-    pub(crate) fn of(seed: u64, length: Duration, kinds: &[Kind], turns: Turns) -> Self {
+    pub(crate) fn generate(
+        seed: u64,
+        length: Duration,
+        kinds: &[Kind],
+        overlap: FaultOverlap,
+    ) -> Self {
         let mut steps = Vec::new();
-        for (stream, lanes) in turns.groups() {
+        for (stream, lanes) in overlap.groups() {
             let of_group: Vec<Kind> =
                 kinds.iter().copied().filter(|kind| lanes.contains(&kind.lane())).collect();
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             rng.set_stream(*stream);
-            let rests = if lanes.contains(&Lane::Redis) { REDIS_RESTS_MS } else { RESTS_MS };
-            steps.extend(fill(&of_group, rests, length, &mut rng));
+            let pauses = if lanes.contains(&Lane::Redis) { REDIS_PAUSE_MS } else { PAUSE_MS };
+            steps.extend(plan_group(&of_group, pauses, length, &mut rng));
         }
         steps.sort_by_key(|step| step.at);
-        Self { seed, steps, turns }
+        Self { seed, steps, overlap }
     }
 
     /// Returns each group's sequence of steps, with their numbers in the plan.
-    pub(crate) fn rows(&self) -> impl Iterator<Item = Vec<(u32, Step)>> {
-        self.turns.groups().iter().map(|(_, lanes)| {
+    pub(crate) fn sequences(&self) -> impl Iterator<Item = Vec<(u32, PlannedFault)>> {
+        self.overlap.groups().iter().map(|(_, lanes)| {
             let numbered = (1..).zip(self.steps.iter().cloned());
             numbered.filter(|(_, step)| lanes.contains(&step.kind.lane())).collect()
         })
     }
 }
 
-fn fill(kinds: &[Kind], rests: Range<u64>, length: Duration, rng: &mut ChaCha8Rng) -> Vec<Step> {
-    let (mut steps, mut deck, mut at) = (Vec::new(), Vec::new(), HEALTHY);
+fn plan_group(
+    kinds: &[Kind],
+    pauses: Range<u64>,
+    length: Duration,
+    rng: &mut ChaCha8Rng,
+) -> Vec<PlannedFault> {
+    let (mut steps, mut deck, mut at) = (Vec::new(), Vec::new(), WARM_UP);
     while !kinds.is_empty() {
         if deck.is_empty() {
             deck = kinds.to_vec();
             deck.shuffle(rng);
         }
         let Some(kind) = deck.pop() else { break };
-        let holds = Duration::from_millis(rng.random_range(HOLDS_MS));
-        let rest = Duration::from_millis(rng.random_range(rests.clone()));
-        if at + holds + ALLOWANCE > length {
+        let duration = Duration::from_millis(rng.random_range(DURATION_MS));
+        let pause = Duration::from_millis(rng.random_range(pauses.clone()));
+        if at + duration + ALLOWANCE > length {
             break;
         }
-        steps.push(Step { at, kind, holds, salt: rng.random() });
-        at += holds + rest + ALLOWANCE;
+        steps.push(PlannedFault { at, kind, duration, salt: rng.random() });
+        at += duration + pause + ALLOWANCE;
     }
     steps
 }
@@ -122,22 +132,22 @@ mod tests {
     const LONG: Duration = Duration::from_secs(600);
 
     #[test]
-    fn equal_seeds_give_equal_plans_and_others_give_others() {
-        for turns in [Turns::One, Turns::All] {
-            let plan = |seed| Plan::of(seed, LONG, Kind::ALL, turns);
+    fn plan_is_determined_by_the_seed() {
+        for overlap in [FaultOverlap::Sequential, FaultOverlap::Concurrent] {
+            let plan = |seed| FaultPlan::generate(seed, LONG, Kind::ALL, overlap);
             assert_eq!(plan(7), plan(7));
             assert_ne!(plan(7).steps, plan(8).steps);
         }
     }
 
     #[test]
-    fn a_seed_that_was_written_down_still_gives_its_plan() {
+    fn plan_for_a_known_seed_is_stable() {
         let kinds = [Kind::KillAny, Kind::Bridge, Kind::RedisFlush];
-        let plan = Plan::of(7, Duration::from_secs(25), &kinds, Turns::One);
-        let steps = plan
-            .steps
-            .iter()
-            .map(|step| (step.at.as_millis(), step.kind.name(), step.holds.as_millis(), step.salt));
+        let plan =
+            FaultPlan::generate(7, Duration::from_secs(25), &kinds, FaultOverlap::Sequential);
+        let steps = plan.steps.iter().map(|step| {
+            (step.at.as_millis(), step.kind.name(), step.duration.as_millis(), step.salt)
+        });
         let known = [
             (5_000, "bridge", 1_955, 666_034_544_554_242_233),
             (5_000, "redis-flush", 3_980, 13_311_386_896_195_443_538),
@@ -149,36 +159,39 @@ mod tests {
     }
 
     #[test]
-    fn what_redis_suffers_changes_nothing_of_what_nodes_suffer() {
+    fn redis_faults_do_not_affect_the_node_fault_plan() {
         let without: Vec<Kind> =
             Kind::ALL.iter().copied().filter(|kind| kind.lane() != Lane::Redis).collect();
-        let nodes = |kinds: &[Kind]| -> Vec<Step> {
-            let plan = Plan::of(7, LONG, kinds, Turns::One);
+        let nodes = |kinds: &[Kind]| -> Vec<PlannedFault> {
+            let plan = FaultPlan::generate(7, LONG, kinds, FaultOverlap::Sequential);
             plan.steps.into_iter().filter(|step| step.kind.lane() != Lane::Redis).collect()
         };
         assert_eq!(nodes(Kind::ALL), nodes(&without));
     }
 
     #[test]
-    fn every_kind_comes_before_one_comes_again_and_all_end_in_time() {
-        for turns in [Turns::One, Turns::All] {
-            let plan = Plan::of(7, LONG, Kind::ALL, turns);
-            for (row, (_, lanes)) in plan.rows().zip(turns.groups()) {
+    fn every_kind_occurs_before_any_repeats_and_all_end_in_time() {
+        for overlap in [FaultOverlap::Sequential, FaultOverlap::Concurrent] {
+            let plan = FaultPlan::generate(7, LONG, Kind::ALL, overlap);
+            for (row, (_, lanes)) in plan.sequences().zip(overlap.groups()) {
                 let all = Kind::ALL.iter().filter(|kind| lanes.contains(&kind.lane())).count();
                 let first: BTreeSet<Kind> = row[..all].iter().map(|(_, step)| step.kind).collect();
                 assert_eq!(first.len(), all);
             }
-            let is_in_time = |step: &Step| step.at >= HEALTHY && step.at + step.holds < LONG;
+            let is_in_time =
+                |step: &PlannedFault| step.at >= WARM_UP && step.at + step.duration < LONG;
             assert!(plan.steps.iter().all(is_in_time));
         }
     }
 
     #[test]
-    fn rows_of_all_turns_overlap_and_have_every_step_once() {
-        let plan = Plan::of(7, LONG, Kind::ALL, Turns::All);
-        let rows: Vec<_> = plan.rows().collect();
+    fn concurrent_groups_overlap_and_contain_every_step_once() {
+        let plan = FaultPlan::generate(7, LONG, Kind::ALL, FaultOverlap::Concurrent);
+        let rows: Vec<_> = plan.sequences().collect();
         assert_eq!(rows.iter().map(Vec::len).sum::<usize>(), plan.steps.len());
-        let overlaps = |(a, b): (&Step, &Step)| a.at < b.at + b.holds && b.at < a.at + a.holds;
+        let overlaps = |(a, b): (&PlannedFault, &PlannedFault)| {
+            a.at < b.at + b.duration && b.at < a.at + a.duration
+        };
         let pairs = rows[0].iter().flat_map(|a| rows[2].iter().map(move |b| (&a.1, &b.1)));
         assert!(pairs.into_iter().any(overlaps));
     }

@@ -10,7 +10,7 @@ pub(crate) const COMPETITIVE: &str = "competitive_ruleset";
 /// An action in a private room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Deed {
+pub(crate) enum PrivateRoomAction {
     Open,
     Join,
     /// Join as a spectator.
@@ -23,7 +23,7 @@ pub(crate) enum Deed {
     Leave,
 }
 
-impl Deed {
+impl PrivateRoomAction {
     fn name(self) -> &'static str {
         match self {
             Self::Open => "party-open",
@@ -115,7 +115,7 @@ pub(crate) enum Call {
         session: String,
         /// The room code. Empty when creating a room.
         party: String,
-        deed: Deed,
+        deed: PrivateRoomAction,
         request: String,
     },
     /// Read the state of a private room.
@@ -197,7 +197,7 @@ impl Call {
 /// Outcome of an operation, in Jepsen's terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Class {
+pub(crate) enum OutcomeClass {
     /// The operation took effect.
     Ok,
     /// The operation definitely did not take effect.

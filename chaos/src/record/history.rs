@@ -12,45 +12,45 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use super::{Actor, Call, Line, Nanos, OpId};
-use crate::broken::{Broken, Doing as _};
+use super::{ActorId, Call, HistoryLine, Nanos, OpId};
+use crate::broken::{ErrorContext as _, HarnessError};
 
 /// File name in the evidence directory.
 const FILE: &str = "history.jsonl";
 
 /// Writer for the history of a run in progress.
 pub(crate) struct History {
-    folder: PathBuf,
-    began: Instant,
+    dir: PathBuf,
+    started_at: Instant,
     next: AtomicU64,
     file: Mutex<BufWriter<File>>,
 }
 
 impl History {
-    pub(crate) fn begin(folder: &Path) -> Result<Self, Broken> {
-        let file = File::create(folder.join(FILE)).doing("create the history")?;
+    pub(crate) fn create(dir: &Path) -> Result<Self, HarnessError> {
+        let file = File::create(dir.join(FILE)).context("create the history")?;
         let file = Mutex::new(BufWriter::new(file));
-        let folder = folder.to_owned();
-        Ok(Self { folder, began: Instant::now(), next: AtomicU64::new(0), file })
+        let dir = dir.to_owned();
+        Ok(Self { dir, started_at: Instant::now(), next: AtomicU64::new(0), file })
     }
 
     /// Returns the time since the start of the run.
     pub(crate) fn now(&self) -> Nanos {
-        u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
+        u64::try_from(self.started_at.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
     /// Returns the evidence directory.
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
+    pub(crate) fn dir(&self) -> &Path {
+        &self.dir
     }
 
     /// Returns the instant at which the run started.
-    pub(crate) fn began(&self) -> Instant {
-        self.began
+    pub(crate) fn started_at(&self) -> Instant {
+        self.started_at
     }
 
     /// Writes a line with the current time. Lines are written in time order.
-    pub(crate) fn write(&self, line: impl FnOnce(Nanos) -> Line) {
+    pub(crate) fn write(&self, line: impl FnOnce(Nanos) -> HistoryLine) {
         let mut file = self.file.lock();
         let line = line(self.now());
         // Write errors are detected at the end, when the history is read.
@@ -60,31 +60,31 @@ impl History {
     }
 
     /// Records the invocation of an operation and returns its id.
-    pub(crate) fn invoke(&self, actor: Actor, node: usize, call: Call) -> OpId {
+    pub(crate) fn invoke(&self, actor: ActorId, node: usize, call: Call) -> OpId {
         let op = self.next.fetch_add(1, Ordering::Relaxed);
-        self.write(|t| Line::Invoke { t, op, actor, node, call });
+        self.write(|t| HistoryLine::Invoke { t, op, actor, node, call });
         op
     }
 
     pub(crate) fn phase(&self, phase: &str) {
-        self.write(|t| Line::Phase { t, phase: phase.to_owned() });
+        self.write(|t| HistoryLine::Phase { t, phase: phase.to_owned() });
     }
 
     /// Flushes buffered lines to the file.
-    pub(crate) fn flush(&self) -> Result<(), Broken> {
-        self.file.lock().flush().doing("write the history")
+    pub(crate) fn flush(&self) -> Result<(), HarnessError> {
+        self.file.lock().flush().context("write the history")
     }
 }
 
 /// Reads all lines of a history. Ignores an incomplete last line, which may still be being written or come from a
 /// killed process.
-pub(crate) fn read(folder: &Path) -> Result<Vec<Line>, Broken> {
-    let text = std::fs::read_to_string(folder.join(FILE)).doing("read the history")?;
+pub(crate) fn read(dir: &Path) -> Result<Vec<HistoryLine>, HarnessError> {
+    let text = std::fs::read_to_string(dir.join(FILE)).context("read the history")?;
     let whole = text.rfind('\n').map_or("", |end| &text[..end]);
     let mut lines = Vec::new();
     for (number, line) in whole.lines().enumerate() {
         let read = serde_json::from_str(line);
-        lines.push(read.doing(&format!("read line {} of the history", number + 1))?);
+        lines.push(read.context(&format!("read line {} of the history", number + 1))?);
     }
     Ok(lines)
 }
@@ -94,56 +94,56 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::record::{Class, Heard};
+    use crate::record::{OutcomeClass, ServerEvent};
 
     #[test]
-    fn what_is_written_is_read_again_in_the_order_of_time() {
-        let folder = tempfile::tempdir().expect("create a directory");
-        let history = History::begin(folder.path()).expect("create the history");
+    fn lines_round_trip_in_time_order() {
+        let dir = tempfile::tempdir().expect("create a directory");
+        let history = History::create(dir.path()).expect("create the history");
         let call = Call::Verify { family: "f".into() };
         let op = history.invoke(3, 1, call.clone());
-        history.write(|t| Line::Return {
+        history.write(|t| HistoryLine::Return {
             t,
             op,
-            class: Class::Ok,
+            class: OutcomeClass::Ok,
             code: String::new(),
             out: Value::Null,
         });
-        let heard = Heard::Gone { dismissed: true, why: "said goodbye".into() };
-        history.write(|t| Line::Heard {
+        let event = ServerEvent::Gone { dismissed: true, why: "said goodbye".into() };
+        history.write(|t| HistoryLine::Heard {
             t,
             actor: 3,
             node: 1,
             player: "p".into(),
             session: "s".into(),
             socket: "x".into(),
-            heard: heard.clone(),
+            heard: event.clone(),
         });
         history.flush().expect("written");
-        let lines = read(folder.path()).expect("readable");
+        let lines = read(dir.path()).expect("readable");
         let [
-            Line::Invoke { t: first, call: read, .. },
-            Line::Return { t: second, .. },
-            Line::Heard { heard: told, .. },
+            HistoryLine::Invoke { t: first, call: read, .. },
+            HistoryLine::Return { t: second, .. },
+            HistoryLine::Heard { heard: read_event, .. },
         ] = &lines[..]
         else {
             panic!("{lines:?}")
         };
         assert!(first <= second);
-        assert_eq!((read, told), (&call, &heard));
+        assert_eq!((read, read_event), (&call, &event));
     }
 
     #[test]
-    fn a_last_line_that_is_cut_short_is_left_out() {
-        let folder = tempfile::tempdir().expect("create a directory");
-        let history = History::begin(folder.path()).expect("create the history");
+    fn truncated_last_line_is_ignored() {
+        let dir = tempfile::tempdir().expect("create a directory");
+        let history = History::create(dir.path()).expect("create the history");
         history.phase("healthy");
         history.flush().expect("written");
-        let path = folder.path().join(FILE);
+        let path = dir.path().join(FILE);
         let whole = std::fs::read_to_string(&path).expect("the file exists");
         std::fs::write(&path, format!("{whole}{{\"ev\":\"pha")).expect("written");
-        assert_eq!(read(folder.path()).expect("readable").len(), 1);
+        assert_eq!(read(dir.path()).expect("readable").len(), 1);
         std::fs::write(&path, format!("{{\"ev\":\"pha\n{whole}")).expect("written");
-        assert!(read(folder.path()).is_err(), "an incomplete line anywhere else is an error");
+        assert!(read(dir.path()).is_err(), "an incomplete line anywhere else is an error");
     }
 }

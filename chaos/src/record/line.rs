@@ -5,11 +5,11 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Actor, Call, Class, Nanos, OpId};
+use super::{ActorId, Call, Nanos, OpId, OutcomeClass};
 
 /// State of a private room, as sent to its members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Party {
+pub(crate) struct PrivateRoomState {
     pub(crate) code: String,
     pub(crate) host: String,
     pub(crate) players: Vec<String>,
@@ -25,7 +25,7 @@ pub(crate) struct Party {
 /// An event that the server pushed to a socket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "kebab-case")]
-pub(crate) enum Heard {
+pub(crate) enum ServerEvent {
     Matched {
         room: String,
         opponent: String,
@@ -54,7 +54,7 @@ pub(crate) enum Heard {
         open: Vec<String>,
     },
     /// An update of the viewer's private room.
-    Party(Party),
+    Party(PrivateRoomState),
     /// Any other private room event.
     PartyNews {
         kind: String,
@@ -73,7 +73,7 @@ pub(crate) enum Heard {
 /// A lifecycle event of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "life", rename_all = "kebab-case")]
-pub(crate) enum Life {
+pub(crate) enum LifecycleEvent {
     Started {
         number: u32,
         pid: u32,
@@ -99,7 +99,7 @@ pub(crate) enum Life {
 /// A node's Raft status, from `raft` in `/cluster/status`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Status {
+pub(crate) struct RaftStatus {
     pub(crate) ready: bool,
     pub(crate) leader: Option<u64>,
     pub(crate) term: u64,
@@ -120,7 +120,7 @@ pub(crate) struct Vote {
 /// Outcome of a fault injection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case")]
-pub(crate) enum Outcome {
+pub(crate) enum FaultOutcome {
     /// The fault was injected and its effect was observed.
     Installed,
     /// The fault was not attempted.
@@ -129,8 +129,8 @@ pub(crate) enum Outcome {
     Indeterminate { reason: String },
 }
 
-impl Outcome {
-    pub(crate) fn unless(happened: bool, reason: &str) -> Self {
+impl FaultOutcome {
+    pub(crate) fn installed_if(happened: bool, reason: &str) -> Self {
         if happened { Self::Installed } else { Self::indeterminate(reason) }
     }
 
@@ -146,7 +146,7 @@ impl Outcome {
 /// A line of the history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "ev", rename_all = "kebab-case")]
-pub(crate) enum Line {
+pub(crate) enum HistoryLine {
     /// The first line, with the run's parameters.
     Run {
         seed: u64,
@@ -168,7 +168,7 @@ pub(crate) enum Line {
     Invoke {
         t: Nanos,
         op: OpId,
-        actor: Actor,
+        actor: ActorId,
         node: usize,
         #[serde(flatten)]
         call: Call,
@@ -176,7 +176,7 @@ pub(crate) enum Line {
     Return {
         t: Nanos,
         op: OpId,
-        class: Class,
+        class: OutcomeClass,
         /// The server's error code, or the reason why there was no response.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         code: String,
@@ -185,14 +185,14 @@ pub(crate) enum Line {
     },
     Heard {
         t: Nanos,
-        actor: Actor,
+        actor: ActorId,
         node: usize,
         player: String,
         session: String,
         /// The socket id assigned by the server.
         socket: String,
         #[serde(flatten)]
-        heard: Heard,
+        heard: ServerEvent,
     },
     FaultBegins {
         t: Nanos,
@@ -205,20 +205,20 @@ pub(crate) enum Line {
         t: Nanos,
         fault: u32,
         #[serde(flatten)]
-        outcome: Outcome,
+        outcome: FaultOutcome,
     },
     Node {
         t: Nanos,
         node: usize,
         #[serde(flatten)]
-        life: Life,
+        life: LifecycleEvent,
     },
     /// Sample of a node's Raft status.
     Sample {
         t: Nanos,
         node: usize,
         #[serde(flatten)]
-        status: Status,
+        status: RaftStatus,
     },
     /// Sample of the resource usage of a node's process and data directory.
     Footprint {

@@ -26,19 +26,19 @@ pub(crate) fn since_epoch(text: &str) -> Option<i64> {
 /// line was read and, if present, its own timestamp (from [`since_epoch`]). The line with the smallest delay gives the
 /// offset between the clocks, so no estimate is later than its read time. Assumes that the process's clock was not
 /// changed.
-pub(crate) fn written(lines: &[(Nanos, Option<i64>)]) -> Vec<Nanos> {
-    let mut written: Vec<Nanos> = lines.iter().map(|(read, _)| *read).collect();
-    let told: Vec<(usize, i64)> = lines
+pub(crate) fn times(lines: &[(Nanos, Option<i64>)]) -> Vec<Nanos> {
+    let mut times: Vec<Nanos> = lines.iter().map(|(read, _)| *read).collect();
+    let offsets: Vec<(usize, i64)> = lines
         .iter()
         .enumerate()
         .filter_map(|(at, (read, own))| Some((at, i64::try_from(*read).ok()? - (*own)?)))
         .collect();
-    let fastest = told.iter().map(|(_, differ)| *differ).min().unwrap_or_default();
-    for (at, differ) in told {
-        let late = u64::try_from(differ - fastest).unwrap_or_default();
-        written[at] = written[at].saturating_sub(late);
+    let fastest = offsets.iter().map(|(_, offset)| *offset).min().unwrap_or_default();
+    for (at, offset) in offsets {
+        let delay = u64::try_from(offset - fastest).unwrap_or_default();
+        times[at] = times[at].saturating_sub(delay);
     }
-    written
+    times
 }
 
 #[cfg(test)]
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_read_as_servers_write_them() {
+    fn server_timestamps_are_parsed() {
         assert_eq!(since_epoch("1970-01-01T00:00:00Z"), Some(0));
         assert_eq!(since_epoch("2000-02-29T12:34:56.789Z"), Some(951_827_696_789_000_000));
         assert_eq!(since_epoch("2026-11-29T23:11:43.000001Z"), Some(1_795_993_903_000_001_000));
@@ -54,9 +54,9 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_was_read_late_was_written_when_its_process_says() {
+    fn line_read_late_is_dated_by_its_own_timestamp() {
         let line = |read: i64, own: i64| (u64::try_from(read).expect("after the start"), Some(own));
         let lines = [line(105, 1_000), line(170, 1_010), (180, None), line(190, 1_080)];
-        assert_eq!(written(&lines), [105, 115, 180, 185]);
+        assert_eq!(times(&lines), [105, 115, 180, 185]);
     }
 }

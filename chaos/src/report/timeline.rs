@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::measures::share;
+use super::stats::quantile;
 use crate::evidence::{Evidence, seconds};
-use crate::record::{Class, Life, Nanos};
+use crate::record::{LifecycleEvent, Nanos, OutcomeClass};
 
 /// Width of a time bucket.
-const STEP: Nanos = 500_000_000;
-const MILLI: f64 = 1e6;
+const BUCKET_WIDTH: Nanos = 500_000_000;
+const NANOS_PER_MILLI: f64 = 1e6;
 
 /// The time series of a run.
 #[derive(Default, Serialize)]
@@ -33,40 +33,45 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
-    pub(super) fn of(evidence: &Evidence) -> Self {
+    pub(super) fn from_evidence(evidence: &Evidence) -> Self {
         let end = evidence.end();
-        let moments = usize::try_from(end / STEP).unwrap_or_default() + 1;
-        let mut line = Self {
-            step_s: seconds(STEP),
+        let buckets = usize::try_from(end / BUCKET_WIDTH).unwrap_or_default() + 1;
+        let mut timeline = Self {
+            step_s: seconds(BUCKET_WIDTH),
             end_s: seconds(end),
-            ok: vec![0; moments],
-            fail: vec![0; moments],
-            info: vec![0; moments],
-            p50_ms: vec![0.0; moments],
-            p99_ms: vec![0.0; moments],
+            ok: vec![0; buckets],
+            fail: vec![0; buckets],
+            info: vec![0; buckets],
+            p50_ms: vec![0.0; buckets],
+            p99_ms: vec![0.0; buckets],
             ..Self::default()
         };
-        line.count(evidence);
-        let nodes = 0..evidence.head.nodes;
-        line.lives = nodes.clone().map(|node| lives(evidence, node)).collect();
-        line.standing = nodes.clone().map(|node| standing(evidence, node)).collect();
-        line.resident_mib = nodes.map(|node| resident(evidence, node)).collect();
-        line.redis = evidence.mirror.iter().map(|seen| (seconds(seen.at), seen.up)).collect();
-        line.phases = evidence.phases.iter().map(|(at, it)| (seconds(*at), it.clone())).collect();
-        line
+        timeline.count(evidence);
+        let nodes = 0..evidence.header.nodes;
+        timeline.lives = nodes.clone().map(|node| lives(evidence, node)).collect();
+        timeline.standing = nodes.clone().map(|node| standing(evidence, node)).collect();
+        timeline.resident_mib = nodes.map(|node| resident(evidence, node)).collect();
+        timeline.redis =
+            evidence.mirror.iter().map(|sample| (seconds(sample.at), sample.up)).collect();
+        timeline.phases =
+            evidence.phases.iter().map(|(at, it)| (seconds(*at), it.clone())).collect();
+        timeline
     }
 
     fn count(&mut self, evidence: &Evidence) {
         let mut times: BTreeMap<usize, Vec<f64>> = BTreeMap::new();
         for op in evidence.ops.iter().filter(|op| op.returned != Nanos::MAX) {
-            let Ok(at) = usize::try_from(op.returned / STEP) else { continue };
+            let Ok(at) = usize::try_from(op.returned / BUCKET_WIDTH) else { continue };
             let counts = match op.class {
-                Class::Ok => {
-                    times.entry(at).or_default().push((op.returned - op.invoked) as f64 / MILLI);
+                OutcomeClass::Ok => {
+                    times
+                        .entry(at)
+                        .or_default()
+                        .push((op.returned - op.invoked) as f64 / NANOS_PER_MILLI);
                     &mut self.ok
                 }
-                Class::Fail => &mut self.fail,
-                Class::Info => &mut self.info,
+                OutcomeClass::Fail => &mut self.fail,
+                OutcomeClass::Info => &mut self.info,
             };
             if let Some(count) = counts.get_mut(at) {
                 *count += 1;
@@ -75,28 +80,31 @@ impl Timeline {
         for (at, mut times) in times {
             times.sort_by(f64::total_cmp);
             if let (Some(p50), Some(p99)) = (self.p50_ms.get_mut(at), self.p99_ms.get_mut(at)) {
-                (*p50, *p99) = (share(&times, 0.5), share(&times, 0.99));
+                (*p50, *p99) = (quantile(&times, 0.5), quantile(&times, 0.99));
             }
         }
     }
 }
 
 fn lives(evidence: &Evidence, node: usize) -> Vec<(f64, f64)> {
-    let (mut lives, mut began) = (Vec::new(), None);
-    for (at, _, life) in evidence.lives.iter().filter(|(_, of, _)| *of == node) {
+    let (mut lives, mut started_at) = (Vec::new(), None);
+    for (at, _, life) in
+        evidence.lifecycle_events.iter().filter(|(_, event_node, _)| *event_node == node)
+    {
         match life {
-            Life::Started { .. } => began = Some(*at),
-            Life::Ready => {}
-            _ => lives.extend(began.take().map(|began| (seconds(began), seconds(*at)))),
+            LifecycleEvent::Started { .. } => started_at = Some(*at),
+            LifecycleEvent::Ready => {}
+            _ => lives
+                .extend(started_at.take().map(|started_at| (seconds(started_at), seconds(*at)))),
         }
     }
-    lives.extend(began.map(|began| (seconds(began), seconds(evidence.end()))));
+    lives.extend(started_at.map(|started_at| (seconds(started_at), seconds(evidence.end()))));
     lives
 }
 
 /// Returns a node's Raft status at each point where it changes.
 fn standing(evidence: &Evidence, node: usize) -> Vec<(f64, u64, bool, bool)> {
-    let of_node = evidence.samples.iter().filter(|(_, of, _)| *of == node);
+    let of_node = evidence.samples.iter().filter(|(_, event_node, _)| *event_node == node);
     let mut standing: Vec<(f64, u64, bool, bool)> = Vec::new();
     for (at, _, status) in of_node {
         let leads = status.leader == Some(evidence.id_at(node, *at));
@@ -109,6 +117,6 @@ fn standing(evidence: &Evidence, node: usize) -> Vec<(f64, u64, bool, bool)> {
 }
 
 fn resident(evidence: &Evidence, node: usize) -> Vec<(f64, f64)> {
-    let of_node = evidence.footprints.iter().filter(|it| it.node == node);
+    let of_node = evidence.resource_samples.iter().filter(|it| it.node == node);
     of_node.map(|it| (seconds(it.at), it.resident_kib as f64 / 1024.0)).collect()
 }

@@ -9,85 +9,97 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 use crate::cluster::{Cluster, REDIS_PREFIX, redis};
-use crate::record::Line;
+use crate::record::HistoryLine;
 
-const SAMPLE_EVERY: Duration = Duration::from_millis(200);
-const FOOTPRINT_EVERY: Duration = Duration::from_secs(2);
-const MIRROR_EVERY: Duration = Duration::from_millis(250);
-const DEATHS_EVERY: Duration = Duration::from_millis(50);
+const STATUS_INTERVAL: Duration = Duration::from_millis(200);
+const RESOURCE_INTERVAL: Duration = Duration::from_secs(2);
+const MIRROR_INTERVAL: Duration = Duration::from_millis(250);
+const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Starts the monitors, which run until the returned set is dropped.
 pub(crate) fn start(cluster: &Arc<Cluster>) -> JoinSet<()> {
-    let mut watchers = JoinSet::new();
+    let mut monitors = JoinSet::new();
     for at in cluster.all() {
-        watchers.spawn(sample(cluster.clone(), at));
-        watchers.spawn(weigh(cluster.clone(), at));
+        monitors.spawn(sample_status(cluster.clone(), at));
+        monitors.spawn(sample_resources(cluster.clone(), at));
     }
     if let Some(address) = cluster.redis_address {
-        watchers.spawn(follow_mirror(cluster.clone(), address));
+        monitors.spawn(sample_mirror(cluster.clone(), address));
     }
-    watchers.spawn(notice_deaths(cluster.clone()));
-    watchers
+    monitors.spawn(monitor_exits(cluster.clone()));
+    monitors
 }
 
-async fn sample(cluster: Arc<Cluster>, node: usize) {
-    let mut pace = tokio::time::interval(SAMPLE_EVERY);
-    pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+async fn sample_status(cluster: Arc<Cluster>, node: usize) {
+    let mut interval = tokio::time::interval(STATUS_INTERVAL);
+    interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
-        pace.tick().await;
+        interval.tick().await;
         if let Some(status) = cluster.status(node).await {
-            cluster.history.write(|t| Line::Sample { t, node, status });
+            cluster.history.write(|t| HistoryLine::Sample { t, node, status });
         }
     }
 }
 
-async fn weigh(cluster: Arc<Cluster>, node: usize) {
-    let mut pace = tokio::time::interval(FOOTPRINT_EVERY);
+async fn sample_resources(cluster: Arc<Cluster>, node: usize) {
+    let mut interval = tokio::time::interval(RESOURCE_INTERVAL);
     loop {
-        pace.tick().await;
+        interval.tick().await;
         let seen = cluster.node_if_free(node).and_then(|node| {
-            let (resident, files) = node.footprint()?;
-            Some((resident, files, folder_bytes(node.folder())))
+            let (resident, files) = node.resource_usage()?;
+            Some((resident, files, dir_bytes(node.dir())))
         });
-        if let Some((resident_kib, open_files, folder_bytes)) = seen {
-            let line = |t| Line::Footprint { t, node, resident_kib, open_files, folder_bytes };
+        if let Some((resident_kib, open_files, dir_bytes)) = seen {
+            let line = |t| HistoryLine::Footprint {
+                t,
+                node,
+                resident_kib,
+                open_files,
+                folder_bytes: dir_bytes,
+            };
             cluster.history.write(line);
         }
     }
 }
 
 /// Returns the total size of the files under a directory.
-fn folder_bytes(folder: &Path) -> u64 {
-    let Ok(items) = std::fs::read_dir(folder) else { return 0 };
+fn dir_bytes(dir: &Path) -> u64 {
+    let Ok(items) = std::fs::read_dir(dir) else { return 0 };
     let sizes = items.flatten().map(|item| match item.metadata() {
-        Ok(about) if about.is_dir() => folder_bytes(&item.path()),
-        Ok(about) => about.len(),
+        Ok(metadata) if metadata.is_dir() => dir_bytes(&item.path()),
+        Ok(metadata) => metadata.len(),
         // The file was removed concurrently.
         Err(_) => 0,
     });
     sizes.sum()
 }
 
-async fn follow_mirror(cluster: Arc<Cluster>, address: SocketAddr) {
-    let mut pace = tokio::time::interval(MIRROR_EVERY);
-    pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+async fn sample_mirror(cluster: Arc<Cluster>, address: SocketAddr) {
+    let mut interval = tokio::time::interval(MIRROR_INTERVAL);
+    interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let key = format!("{REDIS_PREFIX}mirror:applied");
-    let mut question = ::redis::cmd("HMGET");
-    question.arg(key).arg("cluster").arg("index");
+    let mut command = ::redis::cmd("HMGET");
+    command.arg(key).arg("cluster").arg("index");
     loop {
-        pace.tick().await;
+        interval.tick().await;
         let asked = Some(cluster.history.now());
-        let answer = redis::ask::<(Option<String>, Option<u64>)>(address, &question).await;
-        let (up, (of, index)) = (answer.is_ok(), answer.unwrap_or_default());
-        let (of, applied) = (of.unwrap_or_default(), index.unwrap_or_default());
-        cluster.history.write(|t| Line::Mirror { t, asked, up, cluster: of, applied });
+        let reply = redis::query::<(Option<String>, Option<u64>)>(address, &command).await;
+        let (up, (cluster_id, index)) = (reply.is_ok(), reply.unwrap_or_default());
+        let (cluster_id, applied) = (cluster_id.unwrap_or_default(), index.unwrap_or_default());
+        cluster.history.write(|t| HistoryLine::Mirror {
+            t,
+            asked,
+            up,
+            cluster: cluster_id,
+            applied,
+        });
     }
 }
 
-async fn notice_deaths(cluster: Arc<Cluster>) {
-    let mut pace = tokio::time::interval(DEATHS_EVERY);
+async fn monitor_exits(cluster: Arc<Cluster>) {
+    let mut interval = tokio::time::interval(EXIT_CHECK_INTERVAL);
     loop {
-        pace.tick().await;
-        cluster.notice_deaths();
+        interval.tick().await;
+        cluster.record_exits();
     }
 }

@@ -5,79 +5,88 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::World;
-use super::hand::{Done, Guest, Hand, code_of};
-use crate::client::{Answer, Http};
+use super::WorkloadContext;
+use super::test_client::{Guest, OpResult, TestClient, code_of};
+use crate::client::{HttpRequest, HttpResponse};
 use crate::record::Call;
 
 /// Operations per actor and player. Kept small for the linearizability checker.
-const DEEDS: usize = 40;
+const OPS_PER_ACTOR: usize = 40;
 const PAUSE_MS: std::ops::Range<u64> = 20..120;
 
-pub(super) async fn go_on(world: World, first: u32) {
-    let mut maker = Hand::new(&world, first);
+pub(super) async fn run(world: WorkloadContext, first: u32) {
+    let mut creator = TestClient::new(&world, first);
     let mut round = 0;
     while !world.is_stopping() {
-        let Some(guest) = maker.guest().await else { continue };
+        let Some(guest) = creator.create_guest().await else { continue };
         let guest = Arc::new(guest);
-        let mut three = tokio::task::JoinSet::new();
+        let mut actors = tokio::task::JoinSet::new();
         for number in 1..=3 {
-            let hand = Hand::new(&world, first + number);
-            three.spawn(use_name(hand, guest.clone(), round));
+            let client = TestClient::new(&world, first + number);
+            actors.spawn(use_name(client, guest.clone(), round));
         }
-        three.join_all().await;
+        actors.join_all().await;
         round += 1;
     }
 }
 
-async fn use_name(mut hand: Hand, guest: Arc<Guest>, round: u64) {
+async fn use_name(mut client: TestClient, guest: Arc<Guest>, round: u64) {
     // Use a different part of the RNG stream for each player.
-    hand.rng.set_word_pos(u128::from(round) << 32);
-    for deed in 0..DEEDS {
-        if hand.world.is_stopping() {
+    client.rng.set_word_pos(u128::from(round) << 32);
+    for op_number in 0..OPS_PER_ACTOR {
+        if client.world.is_stopping() {
             break;
         }
-        let node = hand.any_node();
-        if hand.chance(0.4) {
-            let name = format!("{}-{round}-{deed}", hand.actor);
-            let request = hand.request();
-            let done = rename(&hand, node, &guest, &name, &request).await;
+        let node = client.random_node();
+        if client.with_probability(0.4) {
+            let name = format!("{}-{round}-{op_number}", client.actor);
+            let request = client.new_request_id();
+            let result = rename(&client, node, &guest, &name, &request).await;
             // Retry through another node after an unknown outcome, and sometimes after a success.
-            if done.class == crate::record::Class::Info || (done.is_ok() && hand.chance(0.2)) {
-                let other = hand.other_node(node);
-                rename(&hand, other, &guest, &name, &request).await;
+            if result.class == crate::record::OutcomeClass::Info
+                || (result.is_ok() && client.with_probability(0.2))
+            {
+                let other = client.other_node(node);
+                rename(&client, other, &guest, &name, &request).await;
             }
         } else {
-            ask(&hand, node, &guest).await;
+            read_name(&client, node, &guest).await;
         }
-        hand.think(PAUSE_MS).await;
+        client.think(PAUSE_MS).await;
     }
 }
 
-async fn rename(hand: &Hand, node: usize, guest: &Guest, name: &str, request: &str) -> Done {
+async fn rename(
+    client: &TestClient,
+    node: usize,
+    guest: &Guest,
+    name: &str,
+    request: &str,
+) -> OpResult {
     let player = guest.player.clone();
-    let address = hand.world.cluster.address(node);
-    let http = Http::put(address, "/api/v1/auth/update-player-name")
+    let address = client.world.cluster.address(node);
+    let http = HttpRequest::put(address, "/api/v1/auth/update-player-name")
         .request(Some(request))
         .token(&guest.access)
         .json(&json!({ "playerId": player, "name": name }));
     let call = Call::Rename { player, name: name.to_owned(), request: request.to_owned() };
-    hand.http(node, call, http, |answer| match answer.status {
-        200 => Done::ok(json!({ "name": answer.body["data"]["playerName"] })),
-        // The server rejected a token that is never revoked here, which the checks will see.
-        _ => Done::fail(code_of(answer)),
-    })
-    .await
+    client
+        .http(node, call, http, |response| match response.status {
+            200 => OpResult::ok(json!({ "name": response.body["data"]["playerName"] })),
+            // The server rejected a token that is never revoked here, which the checks will see.
+            _ => OpResult::fail(code_of(response)),
+        })
+        .await
 }
 
-async fn ask(hand: &Hand, node: usize, guest: &Guest) {
+async fn read_name(client: &TestClient, node: usize, guest: &Guest) {
     let player = guest.player.clone();
-    let address = hand.world.cluster.address(node);
-    let http = Http::get(address, format!("/api/v1/auth/check-player/{player}"));
-    let read = |answer: &Answer| match answer.status {
-        200 => Done::ok(json!({ "name": answer.body["data"]["playerName"] })),
-        404 => Done::ok(json!({ "name": Value::Null })),
-        _ => Done::fail(code_of(answer)),
+    let address = client.world.cluster.address(node);
+    let http = HttpRequest::get(address, format!("/api/v1/auth/check-player/{player}"));
+    let read = |response: &HttpResponse| match response.status {
+        200 => OpResult::ok(json!({ "name": response.body["data"]["playerName"] })),
+        404 => OpResult::ok(json!({ "name": Value::Null })),
+        _ => OpResult::fail(code_of(response)),
     };
-    hand.http(node, Call::Name { player }, http, read).await;
+    client.http(node, Call::Name { player }, http, read).await;
 }

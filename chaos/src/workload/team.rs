@@ -8,12 +8,12 @@ const TEAMS: &str = include_str!("../../../tests/teams.json");
 
 /// Teams for scripted games: none, or a Harbour captain's speciality. They alternate, because each game rejects teams
 /// that it does not know.
-const OF_GAMES: [Option<&str>; 6] =
+const SCRIPTED_GAME_TEAMS: [Option<&str>; 6] =
     [None, Some("boatswain"), None, Some("lookout"), None, Some("smuggler")];
 
 /// Returns the join payload with this team number for a scripted game.
-pub(super) fn of_game(number: usize) -> Value {
-    json!({ "team": OF_GAMES[number % OF_GAMES.len()] })
+pub(super) fn scripted_game_payload(number: usize) -> Value {
+    json!({ "team": SCRIPTED_GAME_TEAMS[number % SCRIPTED_GAME_TEAMS.len()] })
 }
 
 /// Returns a legacy client's join payload with this team number.
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_number_has_a_team_of_pets() {
+    fn every_number_yields_a_team_of_pets() {
         for number in [0, 1, 99] {
             let schema = schema(number, "p");
             let pets = schema["team"].as_array().expect("the team is an array");
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_competes_brings_six_pets_of_different_species() {
+    fn competitive_team_has_six_different_species() {
         for number in 0..9 {
             let team = allowed(number, COMPETITIVE);
             let species: BTreeSet<&str> =

@@ -6,75 +6,77 @@ use std::time::{Duration, Instant};
 use rand::Rng as _;
 use serde_json::{Value, json};
 
-use super::hand::{Done, Guest, Hand, code_of};
-use crate::client::{Answer, Dial, Http};
-use crate::record::{Call, Class};
+use super::test_client::{Guest, OpResult, TestClient, code_of};
+use crate::client::{ConnectOptions, HttpRequest, HttpResponse};
+use crate::record::{Call, OutcomeClass};
 
 /// Number of requests made while the token is valid.
-const BEFORE: usize = 8;
+const REQUESTS_BEFORE_LOGOUT: usize = 8;
 /// How long a revoked token is tried.
-const TRIED_FOR_MS: u64 = 4_000;
-const TRIED_FOR: Duration = Duration::from_millis(TRIED_FOR_MS);
+const TRY_REVOKED_MS: u64 = 4_000;
+const TRY_REVOKED_FOR: Duration = Duration::from_millis(TRY_REVOKED_MS);
 const PAUSE_MS: std::ops::Range<u64> = 30..90;
 /// Maximum number of logout attempts.
-const TRIES_MAX: usize = 20;
+const LOGOUT_ATTEMPTS_MAX: usize = 20;
 
-pub(super) async fn go_on(mut hand: Hand) {
+pub(super) async fn run(mut client: TestClient) {
     // Stagger the actors. If they all logged out together, a fault could start and end between two rounds of logouts.
-    hand.think(0..TRIED_FOR_MS).await;
-    while !hand.world.is_stopping() {
-        let Some(mut guest) = hand.guest().await else { continue };
-        for _ in 0..BEFORE {
-            let node = hand.any_node();
-            match hand.rng.random_range(0..10) {
-                0 => exchange(&mut hand, node, &mut guest).await,
-                1 | 2 => enter(&hand, node, &guest).await,
-                _ => verify(&hand, node, &guest).await,
+    client.think(0..TRY_REVOKED_MS).await;
+    while !client.world.is_stopping() {
+        let Some(mut guest) = client.create_guest().await else { continue };
+        for _ in 0..REQUESTS_BEFORE_LOGOUT {
+            let node = client.random_node();
+            match client.rng.random_range(0..10) {
+                0 => refresh_tokens(&mut client, node, &mut guest).await,
+                1 | 2 => connect_with_token(&client, node, &guest).await,
+                _ => verify(&client, node, &guest).await,
             }
-            hand.think(PAUSE_MS).await;
+            client.think(PAUSE_MS).await;
         }
-        log_out(&mut hand, &guest).await;
-        let (began, mut node) = (Instant::now(), 0);
-        while began.elapsed() < TRIED_FOR && !hand.world.is_stopping() {
-            if hand.chance(0.1) {
-                enter(&hand, node, &guest).await;
+        log_out(&mut client, &guest).await;
+        let (started_at, mut node) = (Instant::now(), 0);
+        while started_at.elapsed() < TRY_REVOKED_FOR && !client.world.is_stopping() {
+            if client.with_probability(0.1) {
+                connect_with_token(&client, node, &guest).await;
             } else {
-                verify(&hand, node, &guest).await;
+                verify(&client, node, &guest).await;
             }
-            node = (node + 1) % hand.world.cluster.size();
-            hand.think(PAUSE_MS).await;
+            node = (node + 1) % client.world.cluster.size();
+            client.think(PAUSE_MS).await;
         }
     }
 }
 
-async fn verify(hand: &Hand, node: usize, guest: &Guest) {
-    let http = Http::get(hand.world.cluster.address(node), "/api/v1/auth/verify");
+async fn verify(client: &TestClient, node: usize, guest: &Guest) {
+    let http = HttpRequest::get(client.world.cluster.address(node), "/api/v1/auth/verify");
     let call = Call::Verify { family: guest.player.clone() };
-    let read = |answer: &Answer| match answer.status {
-        200 => Done::ok(json!({ "counts": true })),
-        401 => Done::ok(json!({ "counts": false })),
-        _ => Done::fail(code_of(answer)),
+    let read = |response: &HttpResponse| match response.status {
+        200 => OpResult::ok(json!({ "counts": true })),
+        401 => OpResult::ok(json!({ "counts": false })),
+        _ => OpResult::fail(code_of(response)),
     };
-    hand.http(node, call, http.token(&guest.access), read).await;
+    client.http(node, call, http.token(&guest.access), read).await;
 }
 
 /// Connects a socket with the token, then disconnects.
-async fn enter(hand: &Hand, node: usize, guest: &Guest) {
-    let dial = Dial {
-        address: hand.world.cluster.address(node),
-        from: hand.from,
+async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
+    let options = ConnectOptions {
+        address: client.world.cluster.address(node),
+        from: client.from,
         player: guest.player.clone(),
-        session: format!("door-{}", hand.actor),
+        session: format!("door-{}", client.actor),
         token: Some(guest.access.clone()),
         npm: None,
     };
     let call = Call::Enter { family: guest.player.clone() };
-    let (_, socket) = hand
-        .connect(node, call, &dial, |text| match text {
-            "TOKEN_BLACKLISTED" | "INVALID_TOKEN" => {
-                Done { class: Class::Ok, code: text.to_owned(), out: json!({ "counts": false }) }
-            }
-            _ => Done::info(text),
+    let (_, socket) = client
+        .connect(node, call, &options, |text| match text {
+            "TOKEN_BLACKLISTED" | "INVALID_TOKEN" => OpResult {
+                class: OutcomeClass::Ok,
+                code: text.to_owned(),
+                out: json!({ "counts": false }),
+            },
+            _ => OpResult::info(text),
         })
         .await;
     if let Some(socket) = socket {
@@ -83,40 +85,40 @@ async fn enter(hand: &Hand, node: usize, guest: &Guest) {
 }
 
 /// Exchanges the refresh token, in up to two attempts. The second reply must equal the first.
-async fn exchange(hand: &mut Hand, node: usize, guest: &mut Guest) {
+async fn refresh_tokens(client: &mut TestClient, node: usize, guest: &mut Guest) {
     // An attempt with an unknown outcome may have consumed the token, and reusing it would revoke the whole family.
     let token = std::mem::take(&mut guest.refresh);
     if token.is_empty() {
         return;
     }
-    let request = hand.request();
+    let request = client.new_request_id();
     let mut at = node;
     for _ in 0..2 {
-        let http = Http::post(hand.world.cluster.address(at), "/api/v1/auth/refresh")
+        let http = HttpRequest::post(client.world.cluster.address(at), "/api/v1/auth/refresh")
             .request(Some(&request))
             .json(&json!({ "refreshToken": token }));
         let call = Call::Refresh { family: guest.player.clone(), request: request.clone() };
         let pair = parking_lot::Mutex::new(None);
-        let read = |answer: &Answer| {
-            let data = &answer.body["data"];
+        let read = |response: &HttpResponse| {
+            let data = &response.body["data"];
             let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-            if answer.status != 200 {
-                return Done::fail(code_of(answer));
+            if response.status != 200 {
+                return OpResult::fail(code_of(response));
             }
             let (access, refresh) = (text(&data["accessToken"]), text(&data["refreshToken"]));
             // Record only the tokens' last characters, which is enough to compare them.
             let end = |token: &str| token.chars().rev().take(12).collect::<String>();
             let out = json!({ "access": end(&access), "refresh": end(&refresh) });
             *pair.lock() = Some((access, refresh));
-            Done::ok(out)
+            OpResult::ok(out)
         };
-        let done = hand.http(at, call, http, read).await;
-        let gives_up = done.class == Class::Fail && !done.code.starts_with("unsent");
-        at = hand.other_node(at);
+        let result = client.http(at, call, http, read).await;
+        let gives_up = result.class == OutcomeClass::Fail && !result.code.starts_with("unsent");
+        at = client.other_node(at);
         if let Some((access, refresh)) = pair.into_inner() {
             guest.access = access;
             guest.refresh = refresh;
-            if !hand.chance(0.3) {
+            if !client.with_probability(0.3) {
                 return;
             }
         } else if gives_up {
@@ -126,24 +128,24 @@ async fn exchange(hand: &mut Hand, node: usize, guest: &mut Guest) {
 }
 
 /// Logs out, retrying on other nodes until the outcome is known.
-async fn log_out(hand: &mut Hand, guest: &Guest) {
-    let (request, mut node) = (hand.request(), hand.any_node());
-    for _ in 0..TRIES_MAX {
-        let http = Http::post(hand.world.cluster.address(node), "/api/v1/auth/logout")
+async fn log_out(client: &mut TestClient, guest: &Guest) {
+    let (request, mut node) = (client.new_request_id(), client.random_node());
+    for _ in 0..LOGOUT_ATTEMPTS_MAX {
+        let http = HttpRequest::post(client.world.cluster.address(node), "/api/v1/auth/logout")
             .request(Some(&request))
             .token(&guest.access);
         let call = Call::Logout { family: guest.player.clone(), request: request.clone() };
-        let done = hand
-            .http(node, call, http, |answer| match answer.status {
-                200 => Done::ok(Value::Null),
-                _ => Done::fail(code_of(answer)),
+        let result = client
+            .http(node, call, http, |response| match response.status {
+                200 => OpResult::ok(Value::Null),
+                _ => OpResult::fail(code_of(response)),
             })
             .await;
-        let is_known = done.is_ok() || done.code.starts_with("401");
-        if is_known || hand.world.is_stopping() {
+        let is_known = result.is_ok() || result.code.starts_with("401");
+        if is_known || client.world.is_stopping() {
             return;
         }
-        hand.again().await;
-        node = hand.other_node(node);
+        client.back_off().await;
+        node = client.other_node(node);
     }
 }

@@ -5,54 +5,54 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::fighter::heard;
-use super::hand::Hand;
-use super::sight::{Glimpse, Sight};
-use super::visit::Visit;
-use crate::client::Event;
-use crate::record::{Call, Heard};
+use super::fighter::battle_event;
+use super::session::PlayerSession;
+use super::test_client::TestClient;
+use super::view::{BattleViewTracker, Revealed};
+use crate::client::SocketEvent;
+use crate::record::{Call, ServerEvent};
 
 /// Number of battles that one guest spectates.
 const BATTLES: usize = 4;
 /// Maximum time spent on one battle.
-const PATIENCE: Duration = Duration::from_secs(20);
-const SILENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(20);
+const EVENT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A battle that is being spectated.
-pub(super) struct Watched {
+pub(super) struct SpectatedBattle {
     pub(super) room: String,
     pub(super) is_over: bool,
-    sight: Sight,
+    view: BattleViewTracker,
 }
 
 /// Spectates battles until the run stops.
-pub(super) async fn go_on(mut hand: Hand) {
-    while !hand.world.is_stopping() {
-        let Some(guest) = hand.guest().await else { continue };
-        let mut visit = Visit::new(hand, guest);
+pub(super) async fn run(mut client: TestClient) {
+    while !client.world.is_stopping() {
+        let Some(guest) = client.create_guest().await else { continue };
+        let mut visit = PlayerSession::new(client, guest);
         let mut last = None;
         for _ in 0..BATTLES {
             last = watch_one(&mut visit, last).await;
         }
-        hand = visit.close().await;
+        client = visit.close().await;
     }
 }
 
 /// Spectates the most recently matched battle, if it differs from `before`. Returns its room id.
-async fn watch_one(visit: &mut Visit, before: Option<String>) -> Option<String> {
-    let began = Instant::now();
+async fn watch_one(visit: &mut PlayerSession, before: Option<String>) -> Option<String> {
+    let started_at = Instant::now();
     let mut room = None;
-    let mut watched: Option<Watched> = None;
-    while !visit.hand.world.is_stopping() && began.elapsed() < PATIENCE {
+    let mut watched: Option<SpectatedBattle> = None;
+    while !visit.client.world.is_stopping() && started_at.elapsed() < TIMEOUT {
         if visit.socket.is_none() {
             watched = None;
-            if !visit.come_back().await {
+            if !visit.reconnect().await {
                 break;
             }
         }
         match (&mut watched, &room) {
             (Some(watched), _) => {
-                if let Some(event) = visit.hear(SILENCE).await {
+                if let Some(event) = visit.next_event(EVENT_TIMEOUT).await {
                     visit.watch(watched, &event);
                 }
                 if watched.is_over {
@@ -63,66 +63,66 @@ async fn watch_one(visit: &mut Visit, before: Option<String>) -> Option<String> 
                 watched = visit.spectate(room).await;
                 if watched.is_none() {
                     // The battle may have ended.
-                    visit.hand.again().await;
+                    visit.client.back_off().await;
                     break;
                 }
             }
             (None, None) => {
-                room = visit.hand.world.last_match().filter(|room| Some(room) != before.as_ref());
-                visit.hand.again().await;
+                room = visit.client.world.last_match().filter(|room| Some(room) != before.as_ref());
+                visit.client.back_off().await;
             }
         }
     }
     // Use a new connection for the next battle, because this one would keep receiving the current battle's events.
     if watched.is_some() {
-        visit.go_elsewhere();
+        visit.switch_node();
     }
     room.or(before)
 }
 
-impl Visit {
+impl PlayerSession {
     /// Joins the battle in this room as a spectator.
-    pub(super) async fn spectate(&mut self, room: &str) -> Option<Watched> {
-        let (player, session) = self.whom();
+    pub(super) async fn spectate(&mut self, room: &str) -> Option<SpectatedBattle> {
+        let (player, session) = self.ids();
         let payload = json!({ "battleRoomId": room });
         let call = Call::Spectate { player, session, room: room.to_owned() };
-        let done = self.ask(call, ("joinSpectateBattle", Some(&payload)), Value::clone).await;
-        let (room, sight) = (room.to_owned(), Sight::of(""));
-        done.is_ok().then_some(Watched { room, is_over: false, sight })
+        let result = self.emit(call, ("joinSpectateBattle", Some(&payload)), Value::clone).await;
+        let (room, view) = (room.to_owned(), BattleViewTracker::new(""));
+        result.is_ok().then_some(SpectatedBattle { room, is_over: false, view })
     }
 
     /// Handles an event if it concerns the spectated battle.
-    pub(super) fn watch(&self, watched: &mut Watched, event: &Event) {
-        let Event::Push(name, argument) = event else { return };
+    pub(super) fn watch(&self, watched: &mut SpectatedBattle, event: &SocketEvent) {
+        let SocketEvent::Push(name, argument) = event else { return };
         match name.as_str() {
             "battleEvent" => self.watch_message(watched, argument),
             "roomClosed" if argument["roomId"] == *watched.room => {
-                self.note(Heard::RoomClosed { room: watched.room.clone() });
+                self.record_event(ServerEvent::RoomClosed { room: watched.room.clone() });
                 watched.is_over = true;
             }
             _ => {}
         }
     }
 
-    fn watch_message(&self, watched: &mut Watched, message: &Value) {
-        let Watched { room, sight, .. } = watched;
+    fn watch_message(&self, watched: &mut SpectatedBattle, message: &Value) {
+        let SpectatedBattle { room, view, .. } = watched;
         let sequence = &message["sequenceId"];
         // A spectator's first message is the current state, in the form of a battle start.
-        let glimpse = if message["data"]["players"].is_array() {
+        let revealed = if message["data"]["players"].is_array() {
             let mut state = message["data"].clone();
             if state["sequenceId"].is_null() {
                 state["sequenceId"] = sequence.clone();
             }
-            sight.whole(&state)
+            view.apply_state(&state)
         } else {
             if let Some(sequence) = sequence.as_i64() {
-                self.note(heard(room.clone(), sequence, message));
+                self.record_event(battle_event(room.clone(), sequence, message));
             }
-            sight.message(message)
+            view.apply_message(message)
         };
-        if let Some(Glimpse { sequence, seen, open }) = glimpse {
+        if let Some(Revealed { sequence, seen, open }) = revealed {
             let room = room.clone();
-            self.note(Heard::Seen { room, sequence, plays: false, seen, open });
+            self.record_event(ServerEvent::Seen { room, sequence, plays: false, seen, open });
         }
     }
 }

@@ -106,7 +106,7 @@ impl Event {
     ];
 
     /// Returns the event with the given wire name.
-    pub fn of(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|event| event.name() == name)
     }
 
@@ -176,12 +176,12 @@ impl Event {
     }
 
     /// Returns whether this is a private room event.
-    pub fn is_of_private_rooms(self) -> bool {
+    pub fn is_private_room_event(self) -> bool {
         self.error_code() == INTERNAL_ERROR
     }
 
     /// Returns whether the event queries the state of a battle.
-    pub fn asks_battle(self) -> bool {
+    pub fn is_battle_query(self) -> bool {
         matches!(
             self,
             Self::GetState
@@ -305,14 +305,14 @@ const RESERVED: [&str; 12] = [
 ];
 
 /// Maximum length of a custom event name, in bytes.
-pub const FREE_NAME_BYTES_MAX: usize = 64;
+pub const CUSTOM_NAME_BYTES_MAX: usize = 64;
 
 /// Returns whether `name` is valid for a custom event: well-formed, and not used by the game or by Socket.IO.
-pub fn is_free_name(name: &str) -> bool {
-    let of_the_game = Push::ALL.iter().map(|push| push.name());
-    let of_clients = Event::ALL.iter().map(|event| event.name());
-    let mut taken = of_the_game.chain(of_clients).chain(RESERVED).chain([PONG]);
-    (1..=FREE_NAME_BYTES_MAX).contains(&name.len())
+pub fn is_valid_custom_name(name: &str) -> bool {
+    let push_names = Push::ALL.iter().map(|push| push.name());
+    let client_names = Event::ALL.iter().map(|event| event.name());
+    let mut taken = push_names.chain(client_names).chain(RESERVED).chain([PONG]);
+    (1..=CUSTOM_NAME_BYTES_MAX).contains(&name.len())
         && name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',')
         && taken.all(|taken| taken != name)
 }
@@ -325,10 +325,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_that_is_none_of_the_games_has_a_short_name_of_its_own() {
-        assert!(is_free_name(&"n".repeat(FREE_NAME_BYTES_MAX)));
-        for taken in ["", "ready", "pong", "error", "a b", &"n".repeat(FREE_NAME_BYTES_MAX + 1)] {
-            assert!(!is_free_name(taken), "{taken}");
+    fn custom_event_name_must_be_short_and_unreserved() {
+        assert!(is_valid_custom_name(&"n".repeat(CUSTOM_NAME_BYTES_MAX)));
+        for taken in ["", "ready", "pong", "error", "a b", &"n".repeat(CUSTOM_NAME_BYTES_MAX + 1)] {
+            assert!(!is_valid_custom_name(taken), "{taken}");
         }
     }
 }

@@ -16,12 +16,12 @@ use std::borrow::Cow;
 use serde_json::Value as Json;
 
 /// Replaces the escapes of lone surrogates in JSON text with the escape of U+FFFD.
-pub fn mended(json: &str) -> Cow<'_, str> {
+pub fn replace_lone_surrogates(json: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(json);
     let mut at = 0;
     while let Some(next) = json.as_bytes().get(at..).and_then(|rest| memchr::memchr(b'\\', rest)) {
         let escape = at + next;
-        at = match (unit(json, escape), unit(json, escape + 6)) {
+        at = match (escaped_code_unit(json, escape), escaped_code_unit(json, escape + 6)) {
             // Every other escape is at least two bytes long.
             (None, _) => escape + 2,
             (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => escape + 12,
@@ -36,24 +36,24 @@ pub fn mended(json: &str) -> Cow<'_, str> {
 }
 
 /// Returns the UTF-16 code unit if a `\u1234` escape starts at `at`.
-fn unit(json: &str, at: usize) -> Option<u16> {
+fn escaped_code_unit(json: &str, at: usize) -> Option<u16> {
     let digits = json.get(at..at + 6)?.strip_prefix("\\u")?;
     let plain = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     plain.then(|| u16::from_str_radix(digits, 16).ok()).flatten()
 }
 
 /// Returns whether every supported database can store this text.
-pub fn is_lasting(text: &str) -> bool {
+pub fn is_storable(text: &str) -> bool {
     !text.contains('\0')
 }
 
 /// Returns whether every supported database can store all strings and keys in this value.
-pub fn is_all_lasting(value: &Json) -> bool {
+pub fn is_json_storable(value: &Json) -> bool {
     match value {
-        Json::String(text) => is_lasting(text),
-        Json::Array(values) => values.iter().all(is_all_lasting),
+        Json::String(text) => is_storable(text),
+        Json::Array(values) => values.iter().all(is_json_storable),
         Json::Object(fields) => {
-            fields.iter().all(|(name, value)| is_lasting(name) && is_all_lasting(value))
+            fields.iter().all(|(name, value)| is_storable(name) && is_json_storable(value))
         }
         Json::Null | Json::Bool(_) | Json::Number(_) => true,
     }
@@ -67,8 +67,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn halves_of_characters_are_replaced_and_nothing_else() {
-        for (text, mended_text) in [
+    fn only_lone_surrogates_are_replaced() {
+        for (text, expected) in [
             (r#""\ud83d""#, r#""\ufffd""#),
             (r#""\uD83D\uDC20""#, r#""\uD83D\uDC20""#),
             (r#""\udc20\ud83d""#, r#""\ufffd\ufffd""#),
@@ -82,32 +82,32 @@ mod tests {
             ("\\", "\\"),
             ("\\é\\ud8é", "\\é\\ud8é"),
         ] {
-            assert_eq!(mended(text), mended_text);
+            assert_eq!(replace_lone_surrogates(text), expected);
         }
-        assert!(matches!(mended(r#"{"name":"\u6e38 🐠"}"#), Cow::Borrowed(_)));
+        assert!(matches!(replace_lone_surrogates(r#"{"name":"\u6e38 🐠"}"#), Cow::Borrowed(_)));
     }
 
     #[test]
-    fn a_nul_is_found_wherever_it_stands() {
-        assert!(is_all_lasting(&json!({"a": ["x", 1, null, {"b": "\u{1}"}]})));
-        assert!(!is_all_lasting(&json!({"a": ["x", {"b": "\u{0}"}]})));
-        assert!(!is_all_lasting(&json!({"a\u{0}": 1})));
+    fn nul_is_found_in_nested_values_and_keys() {
+        assert!(is_json_storable(&json!({"a": ["x", 1, null, {"b": "\u{1}"}]})));
+        assert!(!is_json_storable(&json!({"a": ["x", {"b": "\u{0}"}]})));
+        assert!(!is_json_storable(&json!({"a\u{0}": 1})));
     }
 
     proptest! {
         /// The result matches the standard library's lossy UTF-16 decoding.
         #[test]
-        fn any_utf_16_becomes_text(
+        fn any_utf_16_matches_lossy_decoding(
             units in prop::collection::vec(prop_oneof![any::<u16>(), 0xd700_u16..0xe100], 0..12),
         ) {
             let escaped: String = units.iter().map(|unit| format!("\\u{unit:04x}")).collect();
-            let text: String = serde_json::from_str(&mended(&format!("\"{escaped}\""))).unwrap();
+            let text: String = serde_json::from_str(&replace_lone_surrogates(&format!("\"{escaped}\""))).unwrap();
             prop_assert_eq!(text, String::from_utf16_lossy(&units));
         }
 
         #[test]
-        fn no_text_does_harm(text in "(\\\\|u|d|8|é|\"|.){0,20}") {
-            prop_assert_eq!(mended(&text).len(), text.len());
+        fn arbitrary_text_keeps_its_length(text in "(\\\\|u|d|8|é|\"|.){0,20}") {
+            prop_assert_eq!(replace_lone_surrogates(&text).len(), text.len());
         }
     }
 }

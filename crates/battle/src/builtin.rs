@@ -23,19 +23,19 @@ use serverv2_machine::{
     BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PackRef, Seat, WallTime,
 };
 
-use self::legality::{Ask, Choice};
+use self::legality::{Choice, Prompt};
 use self::phases::Step;
-use self::random::Stream;
+use self::random::RandomStream;
 use self::state::Side;
 use super::clocks::Clocks;
 use super::engine::{
-    AnimationRequest, AnimationStart, Battle, BattleEngine, Call, ClockSnapshot, DISCONNECT,
-    Progress, Selection, SetupError, Sink, TrueEnd, Verdict, Viewer, Visible,
+    ActualEnd, AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ClockSnapshot,
+    DISCONNECT, Progress, Selection, SetupError, Sink, Verdict, Viewer, Visible,
 };
 use super::pack::Pack;
 use super::rulesets::RuleSets;
 use super::team;
-use super::team::gate::TeamFormat;
+use super::team::admission::TeamFormat;
 use super::view::{BattleView, MarkView, Phase, Status, View};
 
 /// Engine that creates battles with the built-in rules and one pack.
@@ -59,7 +59,7 @@ impl BuiltinEngine {
     /// Whether every species, skill, ability and emblem that a normalized team names exists in the pack.
     #[cfg(any(test, feature = "testing"))]
     pub fn knows_team(&self, team: &str) -> bool {
-        serde_json::from_str(team).is_ok_and(|team| self.pack.knows(&team))
+        serde_json::from_str(team).is_ok_and(|team| self.pack.contains_team(&team))
     }
 
     fn side(
@@ -67,15 +67,15 @@ impl BuiltinEngine {
         setup: &BattleSetup,
         seat: Seat,
         taken: &mut BTreeSet<NanoId>,
-        random: &mut Stream,
+        random: &mut RandomStream,
     ) -> Result<Side, SetupError> {
-        let refuse = |reason: &str| SetupError(format!("team of player {seat}: {reason}"));
+        let reject = |reason: &str| SetupError(format!("team of player {seat}: {reason}"));
         let player = &setup.players[seat.index()];
-        let payload = serde_json::from_str(&player.team).map_err(|_| refuse("not valid JSON"))?;
+        let payload = serde_json::from_str(&player.team).map_err(|_| reject("not valid JSON"))?;
         let team = team::read(Some(&payload), &mut || random.id());
-        let mut team = team.map_err(|error| refuse(&error.to_string()))?;
+        let mut team = team.map_err(|error| reject(&error.to_string()))?;
         if team.id != player.player {
-            return Err(refuse("belongs to another player"));
+            return Err(reject("belongs to another player"));
         }
         // Pet ids must be unique across both teams. On a clash, the newer ticket's pet gets a new id.
         for pet in &mut team.team {
@@ -83,7 +83,8 @@ impl BuiltinEngine {
                 pet.id = random.id();
             }
         }
-        Side::new(team, &self.pack, random).ok_or_else(|| refuse("uses content that is not in this pack"))
+        Side::new(team, &self.pack, random)
+            .ok_or_else(|| reject("uses content that is not in this pack"))
     }
 }
 
@@ -97,10 +98,13 @@ impl BattleEngine for BuiltinEngine {
     }
 
     fn init(&self, setup: &BattleSetup) -> Result<Box<dyn Battle>, SetupError> {
-        if !self.pack.is(&setup.pack) {
-            return Err(SetupError(format!("the engine's pack is {}, but the battle needs {}", self.reference, setup.pack)));
+        if !self.pack.matches(&setup.pack) {
+            return Err(SetupError(format!(
+                "the engine's pack is {}, but the battle needs {}",
+                self.reference, setup.pack
+            )));
         }
-        let mut random = Stream::new(&setup.seed, 0);
+        let mut random = RandomStream::new(&setup.seed, 0);
         let battle_id = random.id();
         let mut taken = BTreeSet::new();
         let a = self.side(setup, Seat::A, &mut taken, &mut random)?;
@@ -114,7 +118,7 @@ impl BattleEngine for BuiltinEngine {
             turn: 0,
             next_sequence: 0,
             sides: [a, b],
-            asked: [None; 2],
+            prompts: [None; 2],
             chosen: [None; 2],
             clocks: Clocks::new(setup.clocks, setup.at),
             outcome: None,
@@ -134,7 +138,7 @@ struct BuiltinBattle {
     /// Sequence id of the next message.
     next_sequence: u64,
     sides: [Side; 2],
-    asked: [Option<Ask>; 2],
+    prompts: [Option<Prompt>; 2],
     chosen: [Option<Choice>; 2],
     clocks: Clocks,
     outcome: Option<Outcome>,
@@ -145,13 +149,14 @@ struct BuiltinBattle {
 impl BuiltinBattle {
     /// Returns the seats that have been prompted and have not chosen yet.
     fn pending(&self) -> impl Iterator<Item = Seat> {
-        let waits =
-            |seat: &Seat| self.asked[seat.index()].is_some() && self.chosen[seat.index()].is_none();
-        Seat::BOTH.into_iter().filter(waits)
+        let is_pending = |seat: &Seat| {
+            self.prompts[seat.index()].is_some() && self.chosen[seat.index()].is_none()
+        };
+        Seat::BOTH.into_iter().filter(is_pending)
     }
 
-    fn step<'a>(&self, call: Call, sink: &'a mut dyn Sink) -> Step<'a> {
-        Step { sink, random: Stream::new(&self.seed, call.input) }
+    fn step<'a>(&self, call: CallContext, sink: &'a mut dyn Sink) -> Step<'a> {
+        Step { sink, random: RandomStream::new(&self.seed, call.input) }
     }
 
     /// Handles expired clocks: ends the battle if a player's total time has run out, and otherwise chooses for each
@@ -173,7 +178,7 @@ impl BuiltinBattle {
 }
 
 impl Visible for BuiltinBattle {
-    fn look(&self, viewer: Viewer) -> View {
+    fn view(&self, viewer: Viewer) -> View {
         let side = |seat: Seat| {
             let own = viewer == Viewer::Observer || viewer == Viewer::Player(seat);
             self.sides[seat.index()].view(own)
@@ -190,11 +195,11 @@ impl Visible for BuiltinBattle {
 }
 
 impl Battle for BuiltinBattle {
-    fn start(&mut self, call: Call, sink: &mut dyn Sink) -> Progress {
+    fn start(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
         if self.status == Status::Unstarted {
             self.clocks.settle(call.now);
             let mut step = self.step(call, sink);
-            self.begin(&mut step);
+            self.start_battle(&mut step);
         }
         self.progress()
     }
@@ -203,7 +208,7 @@ impl Battle for BuiltinBattle {
         &mut self,
         seat: Seat,
         selection: &Selection,
-        call: Call,
+        call: CallContext,
         sink: &mut dyn Sink,
     ) -> (Verdict, Progress) {
         self.clocks.settle(call.now);
@@ -219,7 +224,7 @@ impl Battle for BuiltinBattle {
         (verdict, self.progress())
     }
 
-    fn tick(&mut self, call: Call, sink: &mut dyn Sink) -> Progress {
+    fn tick(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
         if self.status == Status::On {
             self.clocks.settle(call.now);
             let mut step = self.step(call, sink);
@@ -231,13 +236,13 @@ impl Battle for BuiltinBattle {
     fn start_animation(
         &mut self,
         animation: &AnimationRequest<'_>,
-        call: Call,
+        call: CallContext,
         sink: &mut dyn Sink,
     ) -> (AnimationStart, Progress) {
         self.clocks.settle(call.now);
         let id = self.step(call, sink).random.id();
         let AnimationRequest { by, expected_ms, .. } = *animation;
-        let began = self.status == Status::On && self.clocks.begin_animation(id, by, expected_ms);
+        let began = self.status == Status::On && self.clocks.start_animation(id, by, expected_ms);
         let start = match began {
             true => AnimationStart::Started { id: id.to_string() },
             false => AnimationStart::Disabled,
@@ -245,7 +250,7 @@ impl Battle for BuiltinBattle {
         (start, self.progress())
     }
 
-    fn end_animation(&mut self, id: &str, call: Call, _sink: &mut dyn Sink) -> Progress {
+    fn end_animation(&mut self, id: &str, call: CallContext, _sink: &mut dyn Sink) -> Progress {
         self.clocks.settle(call.now);
         if let Ok(id) = id.parse() {
             self.clocks.end_animation(id);
@@ -257,14 +262,14 @@ impl Battle for BuiltinBattle {
         &mut self,
         seat: Seat,
         _reason: LeaveReason,
-        call: Call,
+        call: CallContext,
         sink: &mut dyn Sink,
     ) -> Progress {
         if self.status != Status::Ended {
             self.clocks.settle(call.now);
             let mut step = self.step(call, sink);
             let winner = Some(seat.opponent());
-            step.sink.ending(TrueEnd { reason: DISCONNECT, fixed_words: true });
+            step.sink.ending(ActualEnd { reason: DISCONNECT, contract_reasons_only: true });
             self.end(Outcome { winner, reason: EndReason::Surrender }, &mut step);
         }
         self.progress()

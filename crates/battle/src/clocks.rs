@@ -23,7 +23,7 @@ const ANIMATION_GRACE_MS: u64 = 1_000;
 /// Represents "no limit" (a limit of 0 in the settings). Equal to JavaScript's `Number.MAX_SAFE_INTEGER`.
 const UNLIMITED_MS: i64 = 9_007_199_254_740_991;
 /// Allowed difference between a clock and the client's display, in seconds. Smaller differences are imperceptible.
-const UNSEEN_S: f64 = 0.1;
+const DISPLAY_TOLERANCE_S: f64 = 0.1;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Clocks {
@@ -96,18 +96,18 @@ impl Clocks {
     }
 
     /// Resets and starts the given seats' turn clocks, immediately or after the last animation.
-    pub(crate) fn reset(&mut self, who: [bool; 2]) {
+    pub(crate) fn reset(&mut self, active_seats: [bool; 2]) {
         for seat in &mut self.seats {
             seat.phase = TimerPhase::Paused;
         }
-        self.deferred = who;
+        self.deferred = active_seats;
         if self.animations.is_empty() {
             self.run_deferred();
         }
     }
 
     /// Resets and starts one seat's turn clock, immediately or after the last animation. The other seat is unaffected.
-    pub(crate) fn ask(&mut self, seat: Seat) {
+    pub(crate) fn reset_seat(&mut self, seat: Seat) {
         self.seats[seat.index()].phase = TimerPhase::Paused;
         self.deferred[seat.index()] = true;
         if self.animations.is_empty() {
@@ -150,7 +150,7 @@ impl Clocks {
     }
 
     /// Starts an animation. Returns `false` if a limit is reached. Call `settle` first.
-    pub(crate) fn begin_animation(&mut self, id: NanoId, by: Seat, expected_ms: u32) -> bool {
+    pub(crate) fn start_animation(&mut self, id: NanoId, by: Seat, expected_ms: u32) -> bool {
         let left_ms = PAUSE_PER_TURN_MAX_MS.saturating_sub(self.paused_ms);
         let begun = &mut self.begun[by.index()];
         if self.animations.len() >= ANIMATIONS_MAX
@@ -228,19 +228,19 @@ impl Clocks {
         now: LogTime,
         WallTime(timestamp): WallTime,
     ) -> [ClockSnapshot; 2] {
-        let then = self.at(now);
+        let advanced = self.at(now);
         Seat::BOTH.map(|seat| {
-            let SeatClock { phase, turn_ms, total_ms } = then.seats[seat.index()];
-            let waits = then.deferred[seat.index()];
-            let reason = if waits { PauseReason::Animation } else { PauseReason::System };
+            let SeatClock { phase, turn_ms, total_ms } = advanced.seats[seat.index()];
+            let is_deferred = advanced.deferred[seat.index()];
+            let reason = if is_deferred { PauseReason::Animation } else { PauseReason::System };
             ClockSnapshot {
                 timestamp,
                 player_id: players[seat.index()],
                 state: phase,
                 remaining_turn_time: seconds(turn_ms),
                 remaining_total_time: seconds(total_ms),
-                config: TimerConfig::from(then.limits),
-                has_active_animations: !then.animations.is_empty(),
+                config: TimerConfig::from(advanced.limits),
+                has_active_animations: !advanced.animations.is_empty(),
                 pause_reason: (phase == TimerPhase::Paused).then_some(reason),
                 last_update_time: timestamp,
             }
@@ -257,17 +257,17 @@ impl Clocks {
 
 impl ClockSnapshot {
     /// Whether a client that received this snapshot would display `later`, within the tolerance, just by counting down.
-    pub(crate) fn leads_to(&self, later: &Self) -> bool {
+    pub(crate) fn predicts(&self, later: &Self) -> bool {
         let runs = self.state == TimerPhase::Running && !self.has_active_animations;
         let passed_ms = if runs { later.timestamp.saturating_sub(self.timestamp) } else { 0 };
-        let shows = |left: f64, is: f64| {
-            ((left - passed_ms as f64 / 1000.0).max(0.0) - is).abs() < UNSEEN_S
+        let is_close = |left: f64, actual: f64| {
+            ((left - passed_ms as f64 / 1000.0).max(0.0) - actual).abs() < DISPLAY_TOLERANCE_S
         };
         self.state == later.state
             && self.has_active_animations == later.has_active_animations
             && self.pause_reason == later.pause_reason
-            && shows(self.remaining_turn_time, later.remaining_turn_time)
-            && shows(self.remaining_total_time, later.remaining_total_time)
+            && is_close(self.remaining_turn_time, later.remaining_turn_time)
+            && is_close(self.remaining_total_time, later.remaining_total_time)
     }
 }
 

@@ -32,7 +32,7 @@ pub enum Delta<'a> {
         new: &'a BattleView,
     },
     /// Delta for scripted rules.
-    Own(json::Delta<'a>),
+    Scripted(json::Delta<'a>),
 }
 
 impl<'a> Delta<'a> {
@@ -45,15 +45,15 @@ impl<'a> Delta<'a> {
     }
 
     /// Like `between`, but for views of either kind of rules.
-    pub fn of(old: Option<&'a View>, new: &'a View) -> Option<Self> {
+    pub fn between_views(old: Option<&'a View>, new: &'a View) -> Option<Self> {
         match (old, new) {
             (Some(View::Pets(old)), View::Pets(new)) => Self::between(Some(old), new),
             (_, View::Pets(new)) => Self::between(None, new),
             (Some(View::Own(old)), View::Own(new)) if Arc::ptr_eq(&old.state, &new.state) => None,
             (Some(View::Own(old)), View::Own(new)) => {
-                json::Delta::between(Some(&old.state), &new.state).map(Self::Own)
+                json::Delta::between(Some(&old.state), &new.state).map(Self::Scripted)
             }
-            (_, View::Own(new)) => json::Delta::between(None, &new.state).map(Self::Own),
+            (_, View::Own(new)) => json::Delta::between(None, &new.state).map(Self::Scripted),
         }
     }
 }
@@ -61,7 +61,7 @@ impl<'a> Delta<'a> {
 impl Serialize for Delta<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let new = match self {
-            Self::Own(delta) => return delta.serialize(serializer),
+            Self::Scripted(delta) => return delta.serialize(serializer),
             Self::Pets { old: Some(old), new } => return new.change(old, serializer),
             Self::Pets { old: None, new } => new,
         };
@@ -76,7 +76,7 @@ impl Serialize for Delta<'_> {
 }
 
 /// A value that can serialise its difference from an older value.
-trait Tell {
+trait Diff {
     /// Whether the value is unchanged.
     fn same(&self, old: &Self) -> bool;
     /// Serialises the delta from `old` to `self`. Only called if they differ.
@@ -89,7 +89,7 @@ struct Change<'a, T: ?Sized> {
     new: &'a T,
 }
 
-impl<T: Tell + ?Sized> Serialize for Change<'_, T> {
+impl<T: Diff + ?Sized> Serialize for Change<'_, T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.new.change(self.old, serializer)
     }
@@ -109,7 +109,7 @@ impl<T: Serialize + ?Sized> Serialize for Removed<'_, T> {
 }
 
 /// Writes the delta of a required key, if it changed.
-fn entry<M: SerializeMap, T: Tell + ?Sized>(
+fn entry<M: SerializeMap, T: Diff + ?Sized>(
     map: &mut M,
     key: &str,
     old: &T,
@@ -119,7 +119,7 @@ fn entry<M: SerializeMap, T: Tell + ?Sized>(
 }
 
 /// Writes the delta of an optional key, if it changed.
-fn optional_entry<M: SerializeMap, T: Tell + Serialize>(
+fn optional_entry<M: SerializeMap, T: Diff + Serialize>(
     map: &mut M,
     key: &str,
     old: &Option<T>,
@@ -133,7 +133,7 @@ fn optional_entry<M: SerializeMap, T: Tell + Serialize>(
     }
 }
 
-fn optional_same<T: Tell>(old: &Option<T>, new: &Option<T>) -> bool {
+fn optional_same<T: Diff>(old: &Option<T>, new: &Option<T>) -> bool {
     match (old, new) {
         (None, None) => true,
         (Some(old), Some(new)) => new.same(old),
@@ -144,7 +144,7 @@ fn optional_same<T: Tell>(old: &Option<T>, new: &Option<T>) -> bool {
 /// Implements diffing for types that are replaced whole.
 macro_rules! replaced {
     ($($type:ty),* $(,)?) => {
-        $(impl Tell for $type {
+        $(impl Diff for $type {
             fn same(&self, old: &Self) -> bool {
                 self == old
             }
@@ -164,7 +164,7 @@ replaced!(
 macro_rules! object {
     ($type:ident { $($key:literal: $field:ident),* $(,)? }
         optional { $($optional_key:literal: $optional:ident),* } unsent { $($unsent:ident),* }) => {
-        impl Tell for $type {
+        impl Diff for $type {
             fn same(&self, old: &Self) -> bool {
                 let $type { $($field: _,)* $($optional: _,)* $($unsent: _,)* } = self;
                 $(self.$field.same(&old.$field) &&)*
@@ -212,7 +212,7 @@ object!(MarkView {
     "config": config,
 } optional {} unsent {});
 
-impl<T: Tell + ?Sized> Tell for Arc<T> {
+impl<T: Diff + ?Sized> Diff for Arc<T> {
     fn same(&self, old: &Self) -> bool {
         Self::ptr_eq(self, old) || (**self).same(old)
     }
@@ -222,13 +222,13 @@ impl<T: Tell + ?Sized> Tell for Arc<T> {
 }
 
 /// Marker for array elements that are diffed by index. Arrays of strings are replaced whole instead.
-trait Item: Tell + Serialize {}
-impl Item for PlayerView {}
-impl Item for PetView {}
-impl Item for SkillView {}
-impl Item for MarkView {}
+trait ArrayElement: Diff + Serialize {}
+impl ArrayElement for PlayerView {}
+impl ArrayElement for PetView {}
+impl ArrayElement for SkillView {}
+impl ArrayElement for MarkView {}
 
-impl<T: Item> Tell for [T] {
+impl<T: ArrayElement> Diff for [T] {
     fn same(&self, old: &Self) -> bool {
         self.len() == old.len() && self.iter().zip(old).all(|(new, old)| new.same(old))
     }
@@ -249,7 +249,7 @@ impl<T: Item> Tell for [T] {
     }
 }
 
-impl<T: Item> Tell for Vec<T> {
+impl<T: ArrayElement> Diff for Vec<T> {
     fn same(&self, old: &Self) -> bool {
         self.as_slice().same(old)
     }
@@ -258,7 +258,7 @@ impl<T: Item> Tell for Vec<T> {
     }
 }
 
-impl<T: Item, const N: usize> Tell for [T; N] {
+impl<T: ArrayElement, const N: usize> Diff for [T; N] {
     fn same(&self, old: &Self) -> bool {
         self.as_slice().same(old)
     }
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_patched_state_equals_the_new_one_whatever_changed() {
+    fn applying_delta_yields_new_state() {
         let states = states();
         for old in &states {
             for new in &states {
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_delta_builds_the_state_from_nothing() {
+    fn first_delta_builds_state_from_empty_object() {
         for new in states() {
             let mut client = json!({});
             patch(&mut client, &delta(None, &new).unwrap());
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn deltas_are_written_as_in_the_contract() {
+    fn delta_format_matches_contract() {
         let old = state(&[pet('p', &[], None)]);
         assert_eq!(delta(Some(&old), &old), None);
 
@@ -388,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sequence_id_alone_is_no_change() {
+    fn sequence_id_change_alone_produces_no_delta() {
         let old = state(&[]);
         let mut new = old.clone();
         new.sequence_id = Some(4);

@@ -20,12 +20,12 @@ use utoipa::ToSchema;
 use super::message::Message;
 use super::rulesets::{RuleSet, RuleSets};
 use super::schema::NanoIdText;
-use super::team::gate::TeamFormat;
+use super::team::admission::TeamFormat;
 use super::view::View;
 
 /// Time and input number of a call into a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Call {
+pub struct CallContext {
     /// Log time of the input.
     pub now: LogTime,
     /// Wall-clock time of the input. Only shown to clients, and never used for decisions.
@@ -145,7 +145,7 @@ pub enum Viewer {
 /// A state that can be viewed. A [`Sink`] receives one with each message.
 pub trait Visible {
     /// Returns the state as this viewer may see it.
-    fn look(&self, viewer: Viewer) -> View;
+    fn view(&self, viewer: Viewer) -> View;
 }
 
 /// End reason: the loser disconnected and did not return.
@@ -153,11 +153,11 @@ pub const DISCONNECT: &str = "disconnect";
 
 /// The actual reason why the server ends a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TrueEnd {
+pub struct ActualEnd {
     /// `surrender`, `total_time_timeout` or [`DISCONNECT`].
     pub reason: &'static str,
     /// Whether the battle's clients accept only the contract's values in `data.reason`.
-    pub fixed_words: bool,
+    pub contract_reasons_only: bool,
 }
 
 /// Receives each message of a call, together with the state at that point (contract 5.6).
@@ -166,7 +166,7 @@ pub trait Sink {
     fn message(&mut self, message: Message, state: &dyn Visible);
 
     /// Called just before the battle ends for a reason that its `BATTLE_END` message may not contain.
-    fn ending(&mut self, _end: TrueEnd) {}
+    fn ending(&mut self, _end: ActualEnd) {}
 
     /// Returns the viewers for which the state must be available with each message.
     fn viewers(&self) -> Vec<Viewer> {
@@ -279,7 +279,7 @@ pub trait BattleEngine: Send + Sync {
     fn team_format(&self) -> TeamFormat<'_>;
 
     /// Validates a team with the scripted rules. Blocks until they reply.
-    fn check_own_team(&self, _team: &Json, _rule_set: &RuleSet) -> Result<(), String> {
+    fn check_scripted_team(&self, _team: &Json, _rule_set: &RuleSet) -> Result<(), String> {
         Ok(())
     }
 
@@ -306,37 +306,37 @@ pub struct AnimationRequest<'a> {
 /// A battle. Calls that advance it never panic or fail: a call that is not valid in the current state has no effect.
 pub trait Battle: Visible + Send {
     /// Starts the battle once both players are ready.
-    fn start(&mut self, call: Call, sink: &mut dyn Sink) -> Progress;
+    fn start(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress;
 
     /// Submits a player's choice.
     fn submit(
         &mut self,
         seat: Seat,
         selection: &Selection,
-        call: Call,
+        call: CallContext,
         sink: &mut dyn Sink,
     ) -> (Verdict, Progress);
 
     /// Handles the deadline in `wake_at`. An earlier call has no effect.
-    fn tick(&mut self, call: Call, sink: &mut dyn Sink) -> Progress;
+    fn tick(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress;
 
     /// Starts a client's animation, which pauses the clocks.
     fn start_animation(
         &mut self,
         animation: &AnimationRequest<'_>,
-        call: Call,
+        call: CallContext,
         sink: &mut dyn Sink,
     ) -> (AnimationStart, Progress);
 
     /// Ends a client's animation. Unknown ids are ignored.
-    fn end_animation(&mut self, id: &str, call: Call, sink: &mut dyn Sink) -> Progress;
+    fn end_animation(&mut self, id: &str, call: CallContext, sink: &mut dyn Sink) -> Progress;
 
     /// Ends the battle immediately because a player has left permanently.
     fn leave(
         &mut self,
         seat: Seat,
         reason: LeaveReason,
-        call: Call,
+        call: CallContext,
         sink: &mut dyn Sink,
     ) -> Progress;
 
@@ -362,7 +362,7 @@ pub trait Battle: Visible + Send {
 
     /// Parses the choice in a Raft log entry. Returns `None` if these rules do not recognise it, which makes it
     /// illegal.
-    fn read(&self, text: &str) -> Option<Selection> {
+    fn parse_selection(&self, text: &str) -> Option<Selection> {
         Selection::from_log(text)
     }
 
@@ -378,7 +378,7 @@ pub trait Battle: Visible + Send {
 
     /// Sets a multiplier for the compute limit of scripted rules. Where another node's verdict is authoritative, this
     /// node must not be stricter than that node.
-    fn be_patient(&mut self, _times: u32) {}
+    fn set_time_limit_factor(&mut self, _factor: u32) {}
 
     /// Sets the battle's rule set, before the first input.
     fn set_rule_set(&mut self, _rule_set: &RuleSet) {}
@@ -387,16 +387,16 @@ pub trait Battle: Visible + Send {
     fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, Verdict> {
         match self.check(seat, &selection) {
             Verdict::Accepted => Ok(selection),
-            refused => Err(refused),
+            rejected => Err(rejected),
         }
     }
 
     /// Pauses the clocks for up to `ms` while this player waits for a rebuild. 0 ends the pause. Only called for
     /// scripted battles.
-    fn pause(&mut self, _seat: Seat, _ms: u32, _call: Call) {}
+    fn pause(&mut self, _seat: Seat, _ms: u32, _call: CallContext) {}
 
     /// Returns the reason that the rules gave for ending with [`EndReason::Rules`].
-    fn own_end_reason(&self) -> Option<&str> {
+    fn scripted_end_reason(&self) -> Option<&str> {
         None
     }
 

@@ -12,59 +12,59 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use serverv2_machine::PackRef;
 use serverv2_machine::limits::PACKS_PER_NODE_MAX;
-use serverv2_rules::{Bundle, ENGINE, Fault};
+use serverv2_rules::{Bundle, ENGINE, RulesError};
 use tracing::{info, warn};
 
 use super::builtin::BuiltinEngine;
 use super::engine::BattleEngine;
 use super::pack::{Pack, PackError, manifest};
-use super::studio::{self, StudioEngine};
+use super::scripted::{self, ScriptedEngine};
 
 /// Minimum length of a digest prefix that identifies a pack. A shorter one could later match another pack.
 const DIGEST_DIGITS_MIN: usize = 6;
 
 /// Returns the scripted rules stored in the Raft log under a pack reference.
-type Fetch = Box<dyn Fn(&PackRef) -> Option<Vec<u8>> + Send + Sync>;
+type FetchRules = Box<dyn Fn(&PackRef) -> Option<Vec<u8>> + Send + Sync>;
 
 /// Battle engines, keyed by the pack reference to which battles are pinned.
 #[derive(Clone)]
 pub struct Engines {
     by_pack: Arc<BTreeMap<PackRef, Arc<dyn BattleEngine>>>,
     /// Engines for the scripted rules that are currently loaded.
-    studio: Arc<Mutex<BTreeMap<PackRef, Arc<StudioEngine>>>>,
+    scripted: Arc<Mutex<BTreeMap<PackRef, Arc<ScriptedEngine>>>>,
     /// Held while loading scripted rules.
     loading: Arc<Mutex<()>>,
-    fetch: Arc<OnceLock<Fetch>>,
+    fetch: Arc<OnceLock<FetchRules>>,
     /// Directory for recordings of battles whose rules failed on this node.
-    failures: Arc<OnceLock<PathBuf>>,
+    failures_dir: Arc<OnceLock<PathBuf>>,
     /// Pack references that this node announces, the preferred one first.
     packs: Vec<PackRef>,
     /// Id and reference of each local pack.
-    ids: Brought,
+    ids: NamedPacks,
 }
 
 /// Pairs of pack id and pack reference.
-type Brought = Vec<(String, PackRef)>;
+type NamedPacks = Vec<(String, PackRef)>;
 
 /// Priority of a pack reference, by the clusters that may use it. If there are too many references to announce, the
 /// last variants are dropped first. A node cannot join its cluster without the active reference, whereas the others
 /// only matter once they are activated.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum KnownTo {
+enum AnnouncePriority {
     /// The reference with which new clusters start.
-    Founders,
+    NewClusters,
     /// Used by clusters of any version.
-    All,
+    AllClusters,
     /// Used by clusters that activated the pack after servers switched to a different element chart for it.
-    Newer,
+    NewerClusters,
     /// Used by clusters created from a copy of the pack with different line endings.
-    Copies,
+    OtherLineEndings,
 }
 
 /// Contents of a pack directory.
-enum Loaded {
+enum LoadedPack {
     Data(Box<Pack>),
-    Studio(Bundle),
+    Scripted(Bundle),
 }
 
 /// Error loading the packs. It prevents the server from starting.
@@ -74,10 +74,10 @@ pub enum EnginesError {
     #[error("invalid pack: {0}")]
     Pack(#[from] PackError),
     /// The packs directory cannot be read.
-    #[error("cannot read the packs directory {}: {error}", .folder.display())]
-    Folder {
+    #[error("cannot read the packs directory {}: {error}", .dir.display())]
+    Dir {
         /// Path of the directory.
-        folder: PathBuf,
+        dir: PathBuf,
         /// The underlying error.
         error: std::io::Error,
     },
@@ -89,31 +89,34 @@ pub enum EnginesError {
 impl Engines {
     /// Loads the starter pack and all packs in `packs_dir`.
     pub fn load(packs_dir: Option<&Path>) -> Result<Self, EnginesError> {
-        Self::load_as(packs_dir, false)
+        Self::load_with(packs_dir, false)
     }
 
-    /// Like `load`. If `while_written` is set, scripted rules that fail to load are skipped, because their author is
+    /// Like `load`. If `skip_broken_rules` is set, scripted rules that fail to load are skipped, because their author is
     /// still editing them.
-    pub fn load_as(packs_dir: Option<&Path>, while_written: bool) -> Result<Self, EnginesError> {
+    pub fn load_with(
+        packs_dir: Option<&Path>,
+        skip_broken_rules: bool,
+    ) -> Result<Self, EnginesError> {
         let mut packs = Vec::new();
-        if let Some(folder) = packs_dir {
-            for pack in pack_folders(folder)? {
-                packs.push(match studio::pack::read(&pack)? {
-                    Some(bundle) => Loaded::Studio(bundle),
-                    None => Loaded::Data(Pack::from_folder(&pack)?.into()),
+        if let Some(dir) = packs_dir {
+            for pack in pack_dirs(dir)? {
+                packs.push(match scripted::pack::read(&pack)? {
+                    Some(bundle) => LoadedPack::Scripted(bundle),
+                    None => LoadedPack::Data(Pack::from_dir(&pack)?.into()),
                 });
             }
             if packs.len() >= PACKS_PER_NODE_MAX {
-                return Err(EnginesError::TooMany(folder.to_owned()));
+                return Err(EnginesError::TooMany(dir.to_owned()));
             }
         }
-        packs.push(Loaded::Data(Pack::starter().into()));
+        packs.push(LoadedPack::Data(Pack::starter().into()));
         let mut engines = Self {
             by_pack: Arc::default(),
-            studio: Arc::default(),
+            scripted: Arc::default(),
             loading: Arc::default(),
             fetch: Arc::default(),
-            failures: Arc::default(),
+            failures_dir: Arc::default(),
             packs: Vec::new(),
             ids: Vec::new(),
         };
@@ -121,28 +124,29 @@ impl Engines {
         let mut known = Vec::new();
         for pack in packs {
             let pack = match pack {
-                Loaded::Data(pack) => *pack,
-                Loaded::Studio(bundle) => {
+                LoadedPack::Data(pack) => *pack,
+                LoadedPack::Scripted(bundle) => {
                     let id = bundle.id.clone();
                     let bundle = Arc::new(bundle);
-                    let brought = engines.bring(&bundle).map_err(|fault| unusable(&fault, &bundle));
-                    let reference = match brought {
+                    let loaded =
+                        engines.load_rules(&bundle).map_err(|fault| to_pack_error(&fault, &bundle));
+                    let reference = match loaded {
                         Ok(reference) => reference,
-                        Err(error) if while_written => {
+                        Err(error) if skip_broken_rules => {
                             warn!(%error, "skipping rules until they are fixed");
                             continue;
                         }
                         Err(error) => return Err(error.into()),
                     };
-                    if !engines.ids.iter().any(|(_, there)| *there == reference) {
+                    if !engines.ids.iter().any(|(_, existing)| *existing == reference) {
                         engines.ids.push((id, reference.clone()));
-                        known.push((KnownTo::All, reference));
+                        known.push((AnnouncePriority::AllClusters, reference));
                     }
                     continue;
                 }
             };
             let reference = pack.reference();
-            let (ignored, former) = (pack.ignored(), pack.former());
+            let (ignored, former) = (pack.ignored(), pack.legacy());
             let before = former.as_ref().map(|former| former.reference().to_string());
             info!(
                 pack = pack.id,
@@ -155,26 +159,36 @@ impl Engines {
             for file in pack.empty_files() {
                 warn!(pack = pack.id, file, "pack has an empty data file");
             }
-            if !engines.ids.iter().any(|(_, there)| *there == reference) {
+            if !engines.ids.iter().any(|(_, existing)| *existing == reference) {
                 engines.ids.push((pack.id.clone(), reference));
             }
-            let to = if former.is_some() { KnownTo::Newer } else { KnownTo::All };
-            for (to, pack) in [(to, Some(pack)), (KnownTo::All, former)] {
+            let priority = if former.is_some() {
+                AnnouncePriority::NewerClusters
+            } else {
+                AnnouncePriority::AllClusters
+            };
+            for (priority, pack) in
+                [(priority, Some(pack)), (AnnouncePriority::AllClusters, former)]
+            {
                 let Some(pack) = pack.map(Arc::new) else { continue };
                 let engine: Arc<dyn BattleEngine> = Arc::new(BuiltinEngine::new(pack.clone()));
-                let others = pack.other_references().map(|other| (KnownTo::Copies, other));
-                for (to, reference) in std::iter::once((to, pack.reference())).chain(others) {
+                let others = pack
+                    .other_references()
+                    .map(|other| (AnnouncePriority::OtherLineEndings, other));
+                for (priority, reference) in
+                    std::iter::once((priority, pack.reference())).chain(others)
+                {
                     if let Entry::Vacant(free) = by_pack.entry(reference.clone()) {
                         free.insert(engine.clone());
-                        known.push((to, reference));
+                        known.push((priority, reference));
                     }
                 }
             }
         }
-        if let Some((to, _)) = known.first_mut() {
-            *to = KnownTo::Founders;
+        if let Some((priority, _)) = known.first_mut() {
+            *priority = AnnouncePriority::NewClusters;
         }
-        known.sort_by_key(|(to, _)| *to);
+        known.sort_by_key(|(priority, _)| *priority);
         known.truncate(PACKS_PER_NODE_MAX);
         engines.packs = known.into_iter().map(|(_, reference)| reference).collect();
         engines.by_pack = Arc::new(by_pack);
@@ -187,7 +201,7 @@ impl Engines {
         if let Some(engine) = self.by_pack.get(pack) {
             return Some(engine.clone());
         }
-        let known = self.studio.lock().get(pack).cloned();
+        let known = self.scripted.lock().get(pack).cloned();
         let engine = match known {
             Some(engine) => engine,
             None if *pack.engine == *ENGINE => self.load_stored(pack)?,
@@ -196,74 +210,75 @@ impl Engines {
         Some(engine)
     }
 
-    fn load_stored(&self, pack: &PackRef) -> Option<Arc<StudioEngine>> {
-        let bundle = Arc::new(studio::pack::inflate(&self.fetch.get()?(pack)?)?);
-        if studio::reference(&bundle) != *pack {
+    fn load_stored(&self, pack: &PackRef) -> Option<Arc<ScriptedEngine>> {
+        let bundle = Arc::new(scripted::pack::inflate(&self.fetch.get()?(pack)?)?);
+        if scripted::reference(&bundle) != *pack {
             warn!(%pack, "the rules stored in the Raft log do not match their pack reference");
             return None;
         }
-        match self.bring(&bundle) {
-            Ok(_) => self.studio.lock().get(pack).cloned(),
+        match self.load_rules(&bundle) {
+            Ok(_) => self.scripted.lock().get(pack).cloned(),
             Err(fault) => {
-                warn!(%pack, fault = studio::described(&fault, &bundle), "failed to load rules");
+                warn!(%pack, fault = scripted::describe_error(&fault, &bundle), "failed to load rules");
                 None
             }
         }
     }
 
     /// Loads scripted rules unless they are already loaded. At the limit, evicts idle rules that can be fetched again.
-    pub fn bring(&self, bundle: &Arc<Bundle>) -> Result<PackRef, Fault> {
-        let reference = studio::reference(bundle);
-        let is_known = || self.studio.lock().contains_key(&reference);
+    pub fn load_rules(&self, bundle: &Arc<Bundle>) -> Result<PackRef, RulesError> {
+        let reference = scripted::reference(bundle);
+        let is_known = || self.scripted.lock().contains_key(&reference);
         if is_known() {
             return Ok(reference);
         }
         // A separate lock prevents loading twice without blocking battles that use other rules.
         let _loading = self.loading.lock();
         if !is_known() {
-            let engine = StudioEngine::new(bundle.clone())?;
-            let mut studio = self.studio.lock();
-            if studio.len() >= PACKS_PER_NODE_MAX {
-                let is_here = |pack: &PackRef| self.ids.iter().any(|(_, there)| there == pack);
-                studio.retain(|pack, engine| is_here(pack) || !engine.is_idle());
+            let engine = ScriptedEngine::new(bundle.clone())?;
+            let mut scripted = self.scripted.lock();
+            if scripted.len() >= PACKS_PER_NODE_MAX {
+                let is_local =
+                    |pack: &PackRef| self.ids.iter().any(|(_, existing)| existing == pack);
+                scripted.retain(|pack, engine| is_local(pack) || !engine.is_idle());
             }
             info!(pack = bundle.id, version = bundle.version, %reference, "loaded rules");
-            studio.insert(reference.clone(), Arc::new(engine));
+            scripted.insert(reference.clone(), Arc::new(engine));
         }
         Ok(reference)
     }
 
     /// Returns the pack's bundle, if it has scripted rules that are loaded on this node.
     pub fn bundle(&self, pack: &PackRef) -> Option<Arc<Bundle>> {
-        self.studio.lock().get(pack).map(|engine| engine.bundle().clone())
+        self.scripted.lock().get(pack).map(|engine| engine.bundle().clone())
     }
 
     /// Whether a battle pinned to this pack can start without loading anything.
     pub fn is_loaded(&self, pack: &PackRef) -> bool {
-        self.by_pack.contains_key(pack) || self.studio.lock().contains_key(pack)
+        self.by_pack.contains_key(pack) || self.scripted.lock().contains_key(pack)
     }
 
     /// Sets the source of scripted rules that this node lacks. Only the first call has an effect.
-    pub fn fetch_from(&self, fetch: Fetch) {
+    pub fn fetch_from(&self, fetch: FetchRules) {
         let _ = self.fetch.set(fetch);
     }
 
     /// Sets the directory for recordings of battles whose rules failed. Only the first call has an effect.
-    pub fn keep_failures_in(&self, folder: PathBuf) {
-        let _ = self.failures.set(folder);
+    pub fn set_failures_dir(&self, dir: PathBuf) {
+        let _ = self.failures_dir.set(dir);
     }
 
-    /// Returns the directory set by [`Self::keep_failures_in`].
-    pub(super) fn failures(&self) -> Option<&Path> {
-        self.failures.get().map(PathBuf::as_path)
+    /// Returns the directory set by [`Self::set_failures_dir`].
+    pub(super) fn failures_dir(&self) -> Option<&Path> {
+        self.failures_dir.get().map(PathBuf::as_path)
     }
 
     /// Rescans `packs_dir` for scripted rules, and loads changed ones alongside their previous versions. Returns the
     /// ids and references of the valid packs, and the errors of the others.
-    pub fn look_again(&self, packs_dir: &Path) -> Result<(Brought, Vec<PackError>), EnginesError> {
+    pub fn rescan(&self, packs_dir: &Path) -> Result<(NamedPacks, Vec<PackError>), EnginesError> {
         let (mut found, mut broken) = (Vec::new(), Vec::new());
-        for folder in pack_folders(packs_dir)? {
-            let bundle = match studio::pack::read(&folder) {
+        for dir in pack_dirs(packs_dir)? {
+            let bundle = match scripted::pack::read(&dir) {
                 Ok(Some(bundle)) => Arc::new(bundle),
                 Ok(None) => continue,
                 Err(error) => {
@@ -271,9 +286,9 @@ impl Engines {
                     continue;
                 }
             };
-            match self.bring(&bundle) {
+            match self.load_rules(&bundle) {
                 Ok(reference) => found.push((bundle.id.clone(), reference)),
-                Err(fault) => broken.push(unusable(&fault, &bundle)),
+                Err(fault) => broken.push(to_pack_error(&fault, &bundle)),
             }
         }
         Ok((found, broken))
@@ -281,12 +296,12 @@ impl Engines {
 
     /// Finds a pack by id or digest prefix. The error lists the available packs.
     pub fn find(&self, name: &str) -> Result<&PackRef, String> {
-        let begins = |pack: &&PackRef| {
+        let matches_prefix = |pack: &&PackRef| {
             name.len() >= DIGEST_DIGITS_MIN && pack.digest.to_string().starts_with(name)
         };
         let named = self.ids.iter().filter(|(id, _)| id == name).map(|(_, pack)| pack);
         let all = self.ids.iter().map(|(_, pack)| pack).chain(self.by_pack.keys());
-        let found: BTreeSet<&PackRef> = named.chain(all.filter(begins)).collect();
+        let found: BTreeSet<&PackRef> = named.chain(all.filter(matches_prefix)).collect();
         let mut found = found.into_iter();
         match (found.next(), found.next()) {
             (Some(pack), None) => Ok(pack),
@@ -308,22 +323,22 @@ impl Engines {
     }
 }
 
-fn unusable(fault: &Fault, bundle: &Bundle) -> PackError {
+fn to_pack_error(fault: &RulesError, bundle: &Bundle) -> PackError {
     let (file, reason) =
-        (format!("{}/{}", bundle.id, bundle.file), studio::described(fault, bundle));
+        (format!("{}/{}", bundle.id, bundle.file), scripted::describe_error(fault, bundle));
     PackError { file, line: None, reason }
 }
 
 /// Returns the subdirectories that contain a pack, sorted by name. If the directory is itself a pack, returns only
 /// that.
-pub fn pack_folders(folder: &Path) -> Result<Vec<PathBuf>, EnginesError> {
-    let failed = |error| EnginesError::Folder { folder: folder.to_owned(), error };
+pub fn pack_dirs(dir: &Path) -> Result<Vec<PathBuf>, EnginesError> {
+    let failed = |error| EnginesError::Dir { dir: dir.to_owned(), error };
     let holds_pack = |path: &Path| path.join(manifest::FILE).is_file();
-    if holds_pack(folder) {
-        return Ok(vec![folder.to_owned()]);
+    if holds_pack(dir) {
+        return Ok(vec![dir.to_owned()]);
     }
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).map_err(failed)? {
+    for entry in std::fs::read_dir(dir).map_err(failed)? {
         let path = entry.map_err(failed)?.path();
         if holds_pack(&path) {
             found.push(path);
@@ -341,7 +356,7 @@ mod tests {
     use crate::builtin::testing::sample_setup;
 
     #[test]
-    fn without_a_folder_there_is_the_starter_pack() {
+    fn starter_pack_is_loaded_without_packs_dir() {
         let engines = Engines::load(None).unwrap();
         let [starter, former] = engines.packs() else { panic!("{:?}", engines.packs()) };
         assert_eq!(engines.find("starter"), Ok(starter));
@@ -354,17 +369,17 @@ mod tests {
     }
 
     #[test]
-    fn each_way_in_which_a_cluster_may_know_a_pack_leads_to_its_engine() {
-        let folder = tempfile::tempdir().unwrap();
+    fn every_reference_to_a_pack_resolves_to_its_engine() {
+        let dir = tempfile::tempdir().unwrap();
         for (name, text) in [
             ("pack.json", include_str!("packs/starter/pack.json")),
             ("species.yaml", include_str!("packs/starter/species.yaml")),
             ("skills.yaml", include_str!("packs/starter/skills.yaml")),
             ("elements.yaml", include_str!("packs/starter/elements.yaml")),
         ] {
-            std::fs::write(folder.path().join(name), text.replace('\n', "\r\n")).unwrap();
+            std::fs::write(dir.path().join(name), text.replace('\n', "\r\n")).unwrap();
         }
-        let engines = Engines::load(Some(folder.path())).unwrap();
+        let engines = Engines::load(Some(dir.path())).unwrap();
         // A copy of the starter pack with other line endings is still the same pack.
         assert_eq!(engines.packs()[0], Pack::starter().reference());
         assert_eq!((engines.packs().len(), engines.ids.len()), (3, 1));
@@ -377,24 +392,24 @@ mod tests {
     }
 
     #[test]
-    fn of_more_packs_than_a_node_may_announce_those_that_clusters_know_come_first() {
-        let folder = tempfile::tempdir().unwrap();
+    fn references_known_to_clusters_are_announced_first() {
+        let dir = tempfile::tempdir().unwrap();
         let write = |path: PathBuf, text: &str| {
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, text).unwrap();
         };
         for number in 0..PACKS_PER_NODE_MAX - 1 {
-            let pack = folder.path().join(format!("{number:02}"));
+            let pack = dir.path().join(format!("{number:02}"));
             let skills = include_str!("packs/starter/skills.yaml");
             write(pack.join("pack.json"), include_str!("packs/starter/pack.json"));
             write(pack.join("species.yaml"), include_str!("packs/starter/species.yaml"));
             write(pack.join("skills.yaml"), &format!("{skills}# {number}\n"));
             write(pack.join("elements.yaml"), include_str!("packs/starter/elements.yaml"));
         }
-        let engines = Engines::load(Some(folder.path())).unwrap();
-        let packs = pack_folders(folder.path()).unwrap();
-        let packs: Vec<Pack> = packs.iter().map(|pack| Pack::from_folder(pack).unwrap()).collect();
-        let former = packs.iter().map(|pack| pack.former().unwrap().reference());
+        let engines = Engines::load(Some(dir.path())).unwrap();
+        let packs = pack_dirs(dir.path()).unwrap();
+        let packs: Vec<Pack> = packs.iter().map(|pack| Pack::from_dir(pack).unwrap()).collect();
+        let former = packs.iter().map(|pack| pack.legacy().unwrap().reference());
         let expected: Vec<_> = std::iter::once(packs[0].reference()).chain(former).collect();
         assert_eq!(engines.packs(), expected);
         // Battles pinned to the references that are not announced can still be played.
@@ -402,7 +417,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_is_missing_is_refused_by_name() {
+    fn missing_packs_dir_is_named_in_error() {
         let error = Engines::load(Some(Path::new("/nowhere/packs"))).err().unwrap();
         assert!(error.to_string().contains("/nowhere/packs"), "{error}");
     }

@@ -15,9 +15,9 @@
 mod background;
 mod due;
 mod failed;
-mod farewell;
 mod mailbox;
 mod repair;
+mod repeat_close;
 mod room;
 #[cfg(test)]
 mod tests;
@@ -29,19 +29,19 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use serverv2_machine::{NodeId, NumberedInput, RoomId, Seat, SocketId};
 use serverv2_raft::Cluster;
 
-use self::mailbox::{LETTERS_MAX, Mailbox};
-use self::repair::Faults;
+use self::mailbox::{Mailbox, WORK_ITEMS_MAX};
+use self::repair::ReplicaErrorCounts;
 use self::worker::Worker;
 use super::engines::Engines;
 use super::recording::Recordings;
 use super::replica::{OnInput, Replica};
 
-pub use self::mailbox::{Cause, Ending, Opening, Watcher};
-pub use self::room::Statement;
-pub use super::replica::Audience;
+pub use self::mailbox::{CommittedEnd, InputCause, OpenReplica, Watcher};
+pub use self::room::PeerDigest;
+pub use super::replica::BattleSubscriber;
 
 /// Runs a closure that emits several messages to sockets, and flushes them as one batch.
-pub type Together = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;
+pub type EmitBatcher = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;
 
 struct WorkerHandle {
     mailbox: Arc<Mailbox>,
@@ -51,7 +51,7 @@ struct WorkerHandle {
 /// Handle to the worker threads that run this node's battle replicas.
 pub struct BattleHost {
     workers: Vec<WorkerHandle>,
-    faults: Arc<Faults>,
+    errors: Arc<ReplicaErrorCounts>,
 }
 
 impl BattleHost {
@@ -60,37 +60,37 @@ impl BattleHost {
         cluster: &Cluster,
         engines: &Engines,
         recordings: &Arc<Recordings>,
-        together: &Together,
+        batcher: &EmitBatcher,
     ) -> std::io::Result<Self> {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let faults = Arc::<Faults>::default();
+        let errors = Arc::<ReplicaErrorCounts>::default();
         let workers = (0..cores.saturating_sub(1).max(1))
             .map(|number| {
-                let mailbox = Arc::new(Mailbox::new(LETTERS_MAX));
+                let mailbox = Arc::new(Mailbox::new(WORK_ITEMS_MAX));
                 let replicas = Arc::<AtomicUsize>::default();
                 let (mail, count) = (mailbox.clone(), replicas.clone());
-                let (together, faults) = (together.clone(), faults.clone());
+                let (batcher, errors) = (batcher.clone(), errors.clone());
                 let worker =
-                    Worker::new(cluster, engines, recordings, mail, count, faults, together);
+                    Worker::new(cluster, engines, recordings, mail, count, errors, batcher);
                 std::thread::Builder::new()
                     .name(format!("battles-{number}"))
                     .spawn(move || worker.run())?;
                 Ok(WorkerHandle { mailbox, replicas })
             })
             .collect::<std::io::Result<_>>()?;
-        Ok(Self { workers, faults })
+        Ok(Self { workers, errors })
     }
 
     /// Builds the room's replica unless it exists, then attaches the given sockets.
-    pub fn open(&self, room: RoomId, opening: Opening) {
-        self.mailbox(room).write(room, |letter| letter.open(opening));
+    pub fn open(&self, room: RoomId, opening: OpenReplica) {
+        self.mailbox(room).write(room, |work| work.open(opening));
     }
 
     /// Delivers a committed input to the room's replica.
-    pub fn input(&self, room: RoomId, input: NumberedInput, cause: Cause) {
-        self.mailbox(room).write(room, |letter| {
-            letter.causes.push((input.number, cause));
-            letter.input(input);
+    pub fn input(&self, room: RoomId, input: NumberedInput, cause: InputCause) {
+        self.mailbox(room).write(room, |work| {
+            work.causes.push((input.number, cause));
+            work.input(input);
         });
     }
 
@@ -98,44 +98,44 @@ impl BattleHost {
     /// are pending.
     pub fn on_input(&self, room: RoomId, number: u32, waiter: OnInput) {
         // A rejected callback is dropped here, after the mailbox lock is released.
-        let _refused = self.mailbox(room).write(room, |letter| letter.wait(number, waiter));
+        let _rejected = self.mailbox(room).write(room, |work| work.add_waiter(number, waiter));
     }
 
     /// Reports that the battle's end is committed. Its last messages are sent before the room is closed.
-    pub fn ended(&self, room: RoomId, ending: Ending) {
-        self.mailbox(room).write(room, |letter| letter.end(ending));
+    pub fn ended(&self, room: RoomId, ending: CommittedEnd) {
+        self.mailbox(room).write(room, |work| work.end(ending));
     }
 
     /// Compares this node's replica with a digest published by another node.
-    pub fn stated(&self, room: RoomId, statement: Statement) {
-        self.mailbox(room).write(room, |letter| letter.state(statement));
+    pub fn compare_digest(&self, room: RoomId, peer_digest: PeerDigest) {
+        self.mailbox(room).write(room, |work| work.add_peer_digest(peer_digest));
     }
 
     /// Reports that the room has been removed from the state machine.
     pub fn removed(&self, room: RoomId) {
-        self.mailbox(room).write(room, |letter| letter.removed = true);
+        self.mailbox(room).write(room, |work| work.removed = true);
     }
 
     /// Reports that the room has a new coordinator.
-    pub fn home_moved(&self, room: RoomId, home: NodeId) {
-        self.mailbox(room).write(room, |letter| letter.home = Some(home));
+    pub fn coordinator_moved(&self, room: RoomId, coordinator: NodeId) {
+        self.mailbox(room).write(room, |work| work.coordinator = Some(coordinator));
     }
 
     /// Detaches a socket from its seat.
     pub fn detach(&self, room: RoomId, seat: Seat, socket: SocketId) {
-        self.mailbox(room).write(room, |letter| letter.leave(seat, socket));
+        self.mailbox(room).write(room, |work| work.leave(seat, socket));
     }
 
     /// Runs `visit` on the room's worker, after all earlier work. It receives `None` if there is no replica. The
     /// closure is dropped if too many are pending.
     pub fn visit(&self, room: RoomId, visit: impl FnOnce(Option<&mut Replica>) + Send + 'static) {
         // A rejected closure is dropped here, after the mailbox lock is released.
-        let _refused = self.mailbox(room).write(room, |letter| letter.ask(Box::new(visit)));
+        let _rejected = self.mailbox(room).write(room, |work| work.add_query(Box::new(visit)));
     }
 
-    /// Runs `sequel` on the room's worker, after the messages from all earlier work have been sent to its sockets.
-    pub fn after(&self, room: RoomId, sequel: impl FnOnce() + Send + 'static) {
-        self.mailbox(room).write(room, |letter| letter.sequels.push(Box::new(sequel)));
+    /// Runs `callback` on the room's worker, after the messages from all earlier work have been sent to its sockets.
+    pub fn after(&self, room: RoomId, callback: impl FnOnce() + Send + 'static) {
+        self.mailbox(room).write(room, |work| work.callbacks.push(Box::new(callback)));
     }
 
     /// Whether the room is being replayed. Its pending work is held until the replay finishes.
@@ -144,8 +144,8 @@ impl BattleHost {
     }
 
     /// Reconciles all replicas with the replicated state. Called after a gap in the effect feed.
-    pub fn compare_all(&self) {
-        self.workers.iter().for_each(|worker| worker.mailbox.compare());
+    pub fn reconcile_all(&self) {
+        self.workers.iter().for_each(|worker| worker.mailbox.request_reconcile());
     }
 
     /// Returns the number of replicas on this node, including those of battles that have just ended.
@@ -154,16 +154,16 @@ impl BattleHost {
     }
 
     /// Returns the replica error counters since startup, by name.
-    pub fn faults(&self) -> [(&'static str, u64); 4] {
-        self.faults.read()
+    pub fn errors(&self) -> [(&'static str, u64); 4] {
+        self.errors.read()
     }
 
     fn mailbox(&self, room: RoomId) -> &Mailbox {
-        let spread = room
+        let hash = room
             .as_str()
             .bytes()
             .fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-        &self.workers[spread % self.workers.len()].mailbox
+        &self.workers[hash % self.workers.len()].mailbox
     }
 }
 

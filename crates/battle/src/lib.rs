@@ -6,7 +6,7 @@
 //! a pack at startup. The caller supplies the time and the seed.
 //!
 //! * [`rulesets`] defines which players are matched, and which teams are allowed.
-//! * [`studio`] runs scripted rules in separate processes.
+//! * [`scripted`] runs scripted rules in separate processes.
 //! * [`host`] runs this node's battles as [`replica`]s, on dedicated threads.
 
 pub mod builtin;
@@ -23,9 +23,9 @@ pub mod recording;
 pub mod replica;
 pub mod rulesets;
 pub mod schema;
+pub mod scripted;
 pub mod selection;
 pub mod starter;
-pub mod studio;
 pub mod team;
 pub mod view;
 

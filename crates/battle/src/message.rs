@@ -2,7 +2,7 @@
 //!
 //! `data` is the same for every viewer and contains only ids. Anything else that a viewer learns is in its own
 //! `stateDelta`. The sequence id and battle id belong to the message, so all replicas and the report agree on them.
-//! [`Event`] lists the types that the built-in engine sends. Scripted rules define their own ([`What`]).
+//! [`Event`] lists the types that the built-in engine sends. Scripted rules define their own ([`AnyEvent`]).
 
 use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 
 mod any;
 
-pub use self::any::{Audience, What};
+pub use self::any::{AnyEvent, Recipients};
 use super::delta::Delta;
 use super::engine::Target;
 use super::schema::NanoIdText;
@@ -26,9 +26,9 @@ pub struct Message {
     /// The battle's id, which differs from the room id.
     pub battle_id: NanoId,
     /// The event.
-    pub event: What,
+    pub event: AnyEvent,
     /// Recipients of the message.
-    pub audience: Audience,
+    pub audience: Recipients,
     /// The actual reason of a `BATTLE_END` whose data gives a different one. Not part of the digest.
     pub end_reason: Option<&'static str>,
 }
@@ -36,33 +36,41 @@ pub struct Message {
 impl Message {
     /// Creates a message for all viewers, as the built-in rules always do.
     pub fn to_all(sequence_id: u64, battle_id: NanoId, event: Event) -> Self {
-        let (event, audience) = (What::Pets(event), Audience::default());
+        let (event, audience) = (AnyEvent::Pets(event), Recipients::default());
         Self { sequence_id, battle_id, event, audience, end_reason: None }
     }
 
     /// Returns the serialisable form for a viewer that receives every message.
-    pub fn on_wire<'a>(&'a self, delta: Option<&'a Delta<'a>>) -> OnWire<'a> {
-        OnWire { message: self, delta, sequence_id: self.sequence_id }
+    pub fn on_wire<'a>(&'a self, delta: Option<&'a Delta<'a>>) -> WireMessage<'a> {
+        WireMessage { message: self, delta, sequence_id: self.sequence_id }
     }
 
     /// Returns the serialisable form for a player, or `None` if the message is not for them.
-    pub fn for_seat<'a>(&'a self, seat: Seat, delta: Option<&'a Delta<'a>>) -> Option<OnWire<'a>> {
-        let Audience { only, unheard } = self.audience;
+    pub fn for_seat<'a>(
+        &'a self,
+        seat: Seat,
+        delta: Option<&'a Delta<'a>>,
+    ) -> Option<WireMessage<'a>> {
+        let Recipients { only, unheard } = self.audience;
         // Each client gets consecutive ids, because a gap would reveal that a private message was sent.
         let sequence_id = self.sequence_id - unheard[seat.index()];
-        only.is_none_or(|only| only == seat).then_some(OnWire { message: self, delta, sequence_id })
+        only.is_none_or(|only| only == seat).then_some(WireMessage {
+            message: self,
+            delta,
+            sequence_id,
+        })
     }
 }
 
 /// A message with a viewer's delta, ready to be serialised.
 #[derive(Clone, Copy, Debug)]
-pub struct OnWire<'a> {
+pub struct WireMessage<'a> {
     message: &'a Message,
     delta: Option<&'a Delta<'a>>,
     sequence_id: u64,
 }
 
-impl Serialize for OnWire<'_> {
+impl Serialize for WireMessage<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut object = serializer.serialize_struct("Message", 4)?;
         object.serialize_field("type", self.message.event.name())?;
@@ -331,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn every_type_is_written_as_the_contract_says() {
+    fn every_event_type_serialises_as_in_contract() {
         let table = [
             (Event::BattleStart {}, r#""BATTLE_START" {}"#),
             (Event::TurnStart { turn: 1 }, r#""TURN_START" {"turn":1}"#),

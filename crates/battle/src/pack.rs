@@ -15,7 +15,7 @@ mod chart;
 mod files;
 #[cfg(test)]
 mod fuzz;
-mod loose;
+mod lenient;
 pub(super) mod manifest;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,21 +73,21 @@ pub struct Pack {
     pub id: String,
     /// Human-readable version of the pack.
     pub version: String,
-    names: Names,
+    digests: PackDigests,
     /// Digests of the pack with the legacy element chart, if older servers used that chart for it.
-    former_names: Option<Names>,
+    legacy_digests: Option<PackDigests>,
     species: BTreeMap<Arc<str>, Species>,
     skills: BTreeMap<Arc<str>, Skill>,
     marks: BTreeSet<Arc<str>>,
     chart: ElementChart,
     rule_sets: RuleSets,
-    ignored: Ignored,
+    ignored: IgnoredFeatures,
     empty_files: Vec<String>,
 }
 
 /// Digests by which clusters may refer to a pack.
 #[derive(Clone, Debug)]
-struct Names {
+struct PackDigests {
     digest: Digest,
     /// Digests of copies with other line endings or encodings.
     others: Vec<Digest>,
@@ -95,7 +95,7 @@ struct Names {
 
 /// Counts of the pack features that the built-in rules ignore.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Ignored {
+pub struct IgnoredFeatures {
     /// Number of distinct effects that skills refer to.
     pub effects: usize,
     /// Number of distinct marks that species list as an ability or emblem.
@@ -163,42 +163,42 @@ pub struct Skill {
 
 impl Pack {
     /// Loads the pack in a directory.
-    pub fn from_folder(folder: &Path) -> Result<Self, PackError> {
-        files::load(&|path| files::read_file(&folder.join(path)), &rulesets::read(folder)?)
+    pub fn from_dir(dir: &Path) -> Result<Self, PackError> {
+        files::load(&|path| files::read_file(&dir.join(path)), &rulesets::read(dir)?)
     }
 
     /// Returns the small starter pack that is embedded in the binary.
     pub fn starter() -> Self {
-        let pack = files::load(&files::read_embedded, &rulesets::Files::new());
+        let pack = files::load(&files::read_embedded, &rulesets::RuleSetFiles::new());
         let mut pack = pack.expect("the embedded pack is validated by a test");
         // The embedded pack has no copies with other line endings.
-        pack.former_names.iter_mut().for_each(|names| names.others.clear());
+        pack.legacy_digests.iter_mut().for_each(|digests| digests.others.clear());
         pack
     }
 
     /// Returns this pack as older servers ran it, if they used a different element chart for it.
-    pub fn former(&self) -> Option<Self> {
-        let names = self.former_names.clone()?;
-        Some(Self { names, former_names: None, chart: ElementChart::former(), ..self.clone() })
+    pub fn legacy(&self) -> Option<Self> {
+        let digests = self.legacy_digests.clone()?;
+        Some(Self { digests, legacy_digests: None, chart: ElementChart::legacy(), ..self.clone() })
     }
 
     /// Returns the reference to which battles with this pack and the built-in rules are pinned.
     pub fn reference(&self) -> PackRef {
-        PackRef { engine: ENGINE.into(), digest: self.names.digest }
+        PackRef { engine: ENGINE.into(), digest: self.digests.digest }
     }
 
     /// Returns the references used by clusters created from copies with other line endings.
     pub fn other_references(&self) -> impl Iterator<Item = PackRef> {
-        self.names.others.iter().map(|digest| PackRef { engine: ENGINE.into(), digest: *digest })
+        self.digests.others.iter().map(|digest| PackRef { engine: ENGINE.into(), digest: *digest })
     }
 
     /// Whether `reference` refers to this pack.
-    pub fn is(&self, reference: &PackRef) -> bool {
+    pub fn matches(&self, reference: &PackRef) -> bool {
         *reference == self.reference() || self.other_references().any(|other| other == *reference)
     }
 
     /// Returns the counts of ignored features, for logging at startup.
-    pub fn ignored(&self) -> Ignored {
+    pub fn ignored(&self) -> IgnoredFeatures {
         self.ignored
     }
 
@@ -243,7 +243,7 @@ impl Pack {
     }
 
     /// Whether every species, skill and mark in a team exists in the pack.
-    pub fn knows(&self, team: &Team) -> bool {
+    pub fn contains_team(&self, team: &Team) -> bool {
         team.team.iter().all(|pet| {
             let marks = [&pet.ability, &pet.emblem];
             self.species.contains_key(pet.species.as_str())

@@ -16,7 +16,10 @@ pub(crate) fn patch(state: &mut Value, delta: &Value) {
             patch_array(state.as_array_mut().expect("an array delta applies to an array"), delta);
         }
         Value::Object(delta) => {
-            patch_object(state.as_object_mut().expect("an object delta applies to an object"), delta);
+            patch_object(
+                state.as_object_mut().expect("an object delta applies to an object"),
+                delta,
+            );
         }
         other => panic!("not a delta: {other}"),
     }

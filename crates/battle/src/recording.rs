@@ -66,7 +66,7 @@ impl Recorder {
         }
         let mut messages = std::mem::take(&mut *self.messages.lock());
         messages.push(b']');
-        let view = replica.battle().look(Viewer::Observer);
+        let view = replica.battle().view(Viewer::Observer);
         let Some(record) = replica.battle().record() else {
             return Some(Recording { messages, state: serde_json::to_vec(&view).ok()? });
         };
@@ -97,8 +97,8 @@ impl Recordings {
     /// Removes a room's recording, and returns it if its digest matches the committed one.
     pub fn take(&self, room: RoomId, digest: Digest) -> Option<Recording> {
         let mut waiting = self.0.lock();
-        let at = waiting.iter().position(|(of, ..)| *of == room)?;
-        let (_, own, recording) = waiting.remove(at)?;
-        (own == digest).then_some(recording)
+        let at = waiting.iter().position(|(id, ..)| *id == room)?;
+        let (_, recorded_digest, recording) = waiting.remove(at)?;
+        (recorded_digest == digest).then_some(recording)
     }
 }

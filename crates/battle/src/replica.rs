@@ -6,7 +6,7 @@
 //! between, so duplicates are harmless.
 
 mod checkpoint;
-mod stage;
+mod fanout;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,12 +17,12 @@ use serverv2_machine::{
     WallTime,
 };
 
-use self::stage::Stage;
+use self::fanout::Fanout;
 use super::engine::{
-    AnimationRequest, AnimationStart, Battle, BattleEngine, Call, ClockSnapshot, Progress,
+    AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ClockSnapshot, Progress,
     Selection, SetupError, TimerState, Verdict, Viewer,
 };
-use super::message::OnWire;
+use super::message::WireMessage;
 use super::view::View;
 
 /// Maximum number of repeatable inputs (animations, ready, replaced choices) per seat and battle. The gateway rejects
@@ -39,11 +39,11 @@ pub const DIGEST_EVERY: u32 = 16;
 const DIGESTS_KEPT: usize = 8;
 
 /// A socket that receives a battle's messages for one seat.
-pub trait Audience: Send + Sync {
+pub trait BattleSubscriber: Send + Sync {
     /// Returns the socket's id.
     fn id(&self) -> &SocketId;
     /// Sends a message, rendered for this viewer.
-    fn battle_event(&self, message: &OnWire<'_>);
+    fn battle_event(&self, message: &WireMessage<'_>);
     /// Sends notice that the room is closed.
     fn room_closed(&self, room: RoomId);
     /// Sends the current clocks, from which the client counts down.
@@ -51,7 +51,7 @@ pub trait Audience: Send + Sync {
     /// Sends the full state, on which subsequent deltas are based.
     fn state(&self, room: RoomId, state: &View);
     /// Like `state`, but with both players' clocks, for a socket that rejoins an existing battle.
-    fn returned(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot; 2]);
+    fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot; 2]);
 }
 
 /// Result of applying an input to this replica.
@@ -71,7 +71,7 @@ pub enum InputResult {
 pub type OnInput = Box<dyn FnOnce(Option<&InputResult>) + Send>;
 
 /// Callback that is called with each message as rendered for an observer, with nothing hidden.
-pub type OnMessage = Box<dyn FnMut(&OnWire<'_>) + Send>;
+pub type OnMessage = Box<dyn FnMut(&WireMessage<'_>) + Send>;
 
 /// A battle's local replica, with its attached sockets.
 pub struct Replica {
@@ -86,7 +86,7 @@ pub struct Replica {
     /// The last [`DIGESTS_KEPT`] digests with their input numbers, taken every [`DIGEST_EVERY`] inputs.
     digests: VecDeque<(u32, Digest)>,
     progress: Progress,
-    stage: Stage,
+    stage: Fanout,
     broken: bool,
 }
 
@@ -99,7 +99,7 @@ impl Replica {
         engine: &dyn BattleEngine,
     ) -> Result<Self, SetupError> {
         let mut battle = engine.init(&setup)?;
-        battle.set_rule_set(engine.rule_sets().of(rule_set.map(RuleSetId::as_str)));
+        battle.set_rule_set(engine.rule_sets().get_or_default(rule_set.map(RuleSetId::as_str)));
         let progress = battle.progress();
         Ok(Self {
             room,
@@ -111,19 +111,19 @@ impl Replica {
             optional: [0; 2],
             digests: VecDeque::new(),
             progress,
-            stage: Stage::default(),
+            stage: Fanout::default(),
             broken: false,
         })
     }
 
     /// Attaches an observer to a battle that has not started.
-    pub fn observe(&mut self, tell: OnMessage) {
-        self.observe_as(Viewer::Observer, tell);
+    pub fn observe(&mut self, on_message: OnMessage) {
+        self.observe_as(Viewer::Observer, on_message);
     }
 
     /// Attaches an observer with this viewer's perspective, starting from the current state.
-    pub fn observe_as(&mut self, viewer: Viewer, tell: OnMessage) {
-        self.stage.observe(viewer, tell, self.battle.as_ref());
+    pub fn observe_as(&mut self, viewer: Viewer, on_message: OnMessage) {
+        self.stage.observe(viewer, on_message, self.battle.as_ref());
     }
 
     /// Removes the observer.
@@ -196,15 +196,15 @@ impl Replica {
 
     /// Consumes the next input. Duplicates are ignored. A gap is an error, and the caller must fetch the missing
     /// inputs.
-    pub fn consume(&mut self, input: &NumberedInput) -> Result<(), Gap> {
+    pub fn consume(&mut self, input: &NumberedInput) -> Result<(), InputGap> {
         let next = self.last_input() + 1;
         if input.number < next {
             return Ok(());
         }
         if input.number > next {
-            return Err(Gap);
+            return Err(InputGap);
         }
-        let call = Call { now: input.at, wall: input.wall, input: input.number };
+        let call = CallContext { now: input.at, wall: input.wall, input: input.number };
         let result = self.advance(&input.input, call);
         for waiter in self.waiting.remove(&input.number).unwrap_or_default() {
             waiter(Some(&result));
@@ -212,7 +212,7 @@ impl Replica {
         self.results.push(result);
         self.progress = self.battle.progress();
         if self.is_watched() {
-            self.stage.heard(input, self.battle.clocks(input.at, input.wall));
+            self.stage.finish_input(input, self.battle.clocks(input.at, input.wall));
         }
         if input.number.is_multiple_of(DIGEST_EVERY) {
             if self.digests.len() == DIGESTS_KEPT {
@@ -223,7 +223,7 @@ impl Replica {
         Ok(())
     }
 
-    fn advance(&mut self, input: &Input, call: Call) -> InputResult {
+    fn advance(&mut self, input: &Input, call: CallContext) -> InputResult {
         let stage = &mut self.stage;
         match input {
             Input::Ready(seat) => {
@@ -239,7 +239,7 @@ impl Replica {
                 if !self.progress.pending.contains(seat) {
                     self.optional[seat.index()] += 1;
                 }
-                let verdict = match self.battle.read(text) {
+                let verdict = match self.battle.parse_selection(text) {
                     Some(selection) => self.battle.submit(*seat, &selection, call, stage).0,
                     None => Verdict::NotLegal,
                 };
@@ -274,7 +274,7 @@ impl Replica {
 
     /// Calls `waiter` with an input's result: immediately if the input has been consumed, and otherwise when it is.
     pub fn on_input(&mut self, number: u32, waiter: OnInput) {
-        match number.checked_sub(1).and_then(|place| self.results.get(place as usize)) {
+        match number.checked_sub(1).and_then(|index| self.results.get(index as usize)) {
             Some(result) => waiter(Some(result)),
             None => self.waiting.entry(number).or_default().push(waiter),
         }
@@ -285,7 +285,7 @@ impl Replica {
     pub fn attach(
         &mut self,
         seat: Seat,
-        audience: Arc<dyn Audience>,
+        audience: Arc<dyn BattleSubscriber>,
         returned: Option<(LogTime, WallTime)>,
     ) {
         if self.stage.is_watched_by(seat, audience.id()) {
@@ -298,21 +298,27 @@ impl Replica {
 
     /// Records that this socket's client has loaded or reloaded the battle. The client will process subsequent
     /// messages, and has no clocks yet.
-    pub fn loaded(&mut self, seat: Seat, page: &dyn Audience, now: LogTime, wall: WallTime) {
-        let runs = self.ready == [true; 2] && self.progress.result.is_none();
-        let clocks = runs.then(|| self.battle.clocks(now, wall));
-        self.stage.loaded(seat, page, clocks.map(|clocks| of_seat(clocks, seat)));
+    pub fn loaded(
+        &mut self,
+        seat: Seat,
+        client: &dyn BattleSubscriber,
+        now: LogTime,
+        wall: WallTime,
+    ) {
+        let is_running = self.ready == [true; 2] && self.progress.result.is_none();
+        let clocks = is_running.then(|| self.battle.clocks(now, wall));
+        self.stage.loaded(seat, client, clocks.map(|clocks| for_seat(clocks, seat)));
     }
 
     /// Resends the state, when due, to players who reconnected and whose clients may not have recovered.
-    pub fn show_again(&mut self, now: LogTime) {
+    pub fn resend_state(&mut self, now: LogTime) {
         if !self.broken {
-            self.stage.show_again(self.room, self.battle.as_ref(), now);
+            self.stage.resend_state(self.room, self.battle.as_ref(), now);
         }
     }
 
     /// Returns the seats and sockets of the clients that may not have recovered.
-    pub fn frozen(&self) -> impl Iterator<Item = (Seat, &Arc<dyn Audience>)> {
+    pub fn frozen(&self) -> impl Iterator<Item = (Seat, &Arc<dyn BattleSubscriber>)> {
         self.stage.frozen()
     }
 
@@ -323,8 +329,8 @@ impl Replica {
 
     /// Takes over the sockets and input waiters of another replica of this battle. Must be called before the first
     /// input. Messages that the sockets already have are not resent.
-    pub fn stand_in_for(&mut self, other: &mut Self) {
-        self.stage.stand_in_for(&mut other.stage);
+    pub fn take_over_from(&mut self, other: &mut Self) {
+        self.stage.take_over_from(&mut other.stage);
         self.waiting = std::mem::take(&mut other.waiting);
     }
 
@@ -335,11 +341,11 @@ impl Replica {
 
     /// Notifies all attached sockets that the room is closed, and returns their ids. A second call notifies none.
     pub fn close(&mut self) -> Vec<SocketId> {
-        let told = self.stage.close(self.room);
+        let notified = self.stage.close(self.room);
         for waiter in std::mem::take(&mut self.waiting).into_values().flatten() {
             waiter(None);
         }
-        told
+        notified
     }
 
     /// Marks the replica as unable to continue, because the engine failed on an input.
@@ -359,14 +365,14 @@ impl Replica {
     }
 
     /// Sets the multiplier for the compute limit of scripted rules.
-    pub fn be_patient(&mut self, times: u32) {
-        self.battle.be_patient(times);
+    pub fn set_time_limit_factor(&mut self, factor: u32) {
+        self.battle.set_time_limit_factor(factor);
     }
 
     /// Makes all further digests diverge, for tests.
     #[cfg(feature = "failpoints")]
-    pub(super) fn falsify(&mut self) {
-        self.stage.falsify();
+    pub(super) fn corrupt_digest(&mut self) {
+        self.stage.corrupt_digest();
     }
 
     /// Returns the choices that this player may make now.
@@ -381,7 +387,7 @@ impl Replica {
 }
 
 /// Returns the element of a pair that belongs to `seat`.
-fn of_seat<T>([a, b]: [T; 2], seat: Seat) -> T {
+fn for_seat<T>([a, b]: [T; 2], seat: Seat) -> T {
     match seat {
         Seat::A => a,
         Seat::B => b,
@@ -390,7 +396,7 @@ fn of_seat<T>([a, b]: [T; 2], seat: Seat) -> T {
 
 /// Error returned when inputs are missing between the last one consumed and the given one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Gap;
+pub struct InputGap;
 
 #[cfg(test)]
 mod tests;

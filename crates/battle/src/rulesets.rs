@@ -5,8 +5,8 @@
 //! override them (`folder.rs`). Battles do not depend on a rule set lookup: what they need from it is in the Raft log,
 //! starting with the ticket of a player who queues.
 
+pub mod dir;
 mod file;
-pub mod folder;
 mod numbers;
 mod settings;
 mod team;
@@ -15,12 +15,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use serde_json::{Value as Json, json};
-use serverv2_machine::{Clocks, Line, Pairing, RuleSetChoice, RuleSetId, Window};
+use serverv2_machine::{Clocks, Pairing, QueueConfig, RatingWindow, RuleSetChoice, RuleSetId};
 
-pub use self::folder::{Files, RULE_SETS_MAX, paths, read};
-use self::settings::Settings;
-pub use self::team::Complaint;
+pub use self::dir::{RULE_SETS_MAX, RuleSetFiles, paths, read};
+use self::settings::RuleSetSettings;
 use self::team::TeamRules;
+pub use self::team::TeamViolation;
 use super::pack::{Pack, PackError};
 use super::team::Team;
 
@@ -29,8 +29,8 @@ const STANDARD: &str = "standard";
 
 static BUILT_IN: LazyLock<[Arc<RuleSet>; 2]> = LazyLock::new(|| {
     [include_str!("rulesets/casual.toml"), include_str!("rulesets/competitive.toml")].map(|text| {
-        let said = file::read(text).map_err(|wrong| wrong.reason);
-        let rule_set = said.expect("the built-in rule sets are validated by a test").rule_set;
+        let parsed = file::read(text).map_err(|error| error.reason);
+        let rule_set = parsed.expect("the built-in rule sets are validated by a test").rule_set;
         Arc::new(RuleSet { is_built_in: true, ..rule_set })
     })
 });
@@ -48,23 +48,23 @@ pub struct RuleSet {
     pub author: String,
     /// Free-form tags.
     pub tags: Vec<String>,
-    line: Line,
+    queue: QueueConfig,
     clocks: Clocks,
     team: TeamRules,
     has_team_rules: bool,
     is_built_in: bool,
-    settings: Settings,
+    settings: RuleSetSettings,
 }
 
 impl RuleSet {
     /// Returns the id that clients use.
     pub fn id(&self) -> &str {
-        self.line.rule_set.as_str()
+        self.queue.rule_set.as_str()
     }
 
     /// Returns the queue configuration that goes into the Raft log.
-    pub fn line(&self) -> Line {
-        self.line.clone()
+    pub fn queue(&self) -> QueueConfig {
+        self.queue.clone()
     }
 
     /// Returns the time limits of its battles.
@@ -88,27 +88,27 @@ impl RuleSet {
     }
 
     /// Returns the rating window, if players are paired by rating.
-    pub fn window(&self) -> Option<Window> {
-        match self.line.pairing {
+    pub fn window(&self) -> Option<RatingWindow> {
+        match self.queue.pairing {
             Pairing::FirstCome => None,
             Pairing::ByRating(window) => Some(window),
         }
     }
 
     /// Returns human-readable descriptions of its restrictions.
-    pub fn described(&self) -> Vec<String> {
-        let mut rules = self.team.described();
+    pub fn describe(&self) -> Vec<String> {
+        let mut rules = self.team.describe();
         let Clocks { turn_s, total_s, .. } = self.clocks;
         rules.push(format!("Time: {turn_s} s per choice, {total_s} s in total per battle"));
-        if self.line.battles_at_once > 0 {
-            rules.push(format!("Battles at a time: {}", self.line.battles_at_once));
+        if self.queue.battles_at_once > 0 {
+            rules.push(format!("Battles at a time: {}", self.queue.battles_at_once));
         }
         rules
     }
 
     /// Returns all violations in a team of pets, in check order. Without a pack, species-specific checks are skipped.
-    pub fn complaints(&self, team: &Team, pack: Option<&Pack>) -> Vec<Complaint> {
-        self.team.complaints(team, pack)
+    pub fn violations(&self, team: &Team, pack: Option<&Pack>) -> Vec<TeamViolation> {
+        self.team.violations(team, pack)
     }
 }
 
@@ -130,23 +130,23 @@ impl Default for RuleSets {
 
 impl RuleSets {
     /// Parses a pack's rule set files, and adds the built-in rule sets that they do not override.
-    pub fn of_pack(files: &Files) -> Result<Self, PackError> {
+    pub fn from_files(files: &RuleSetFiles) -> Result<Self, PackError> {
         let mut found = Self::default();
         let mut files_by_id: BTreeMap<String, &str> = BTreeMap::new();
         let mut default_file: Option<&str> = None;
         for (name, text) in files {
-            let refuse = |line, reason| {
-                Err(PackError { file: format!("{}/{name}", folder::FOLDER), line, reason })
+            let reject = |line, reason| {
+                Err(PackError { file: format!("{}/{name}", dir::DIR), line, reason })
             };
-            let file::Said { rule_set, is_default } = match file::read(text) {
-                Ok(said) => said,
-                Err(wrong) => return refuse(wrong.line, wrong.reason),
+            let file::ParsedRuleSet { rule_set, is_default } = match file::read(text) {
+                Ok(parsed) => parsed,
+                Err(error) => return reject(error.line, error.reason),
             };
             if let Some(other) = files_by_id.insert(rule_set.id().to_owned(), name) {
-                return refuse(None, format!("{other} also has the id `{}`", rule_set.id()));
+                return reject(None, format!("{other} also has the id `{}`", rule_set.id()));
             }
             if is_default && let Some(other) = default_file.replace(name) {
-                return refuse(None, format!("{other} is also marked as the default"));
+                return reject(None, format!("{other} is also marked as the default"));
             }
             let rule_set = Arc::new(rule_set);
             if is_default || default_file.is_none() && rule_set.id() == found.default.id() {
@@ -161,7 +161,7 @@ impl RuleSets {
     }
 
     /// Returns the rule set with this id, or the default if the id is missing or unknown.
-    pub fn of(&self, id: Option<&str>) -> &RuleSet {
+    pub fn get_or_default(&self, id: Option<&str>) -> &RuleSet {
         id.and_then(|id| self.get(id)).unwrap_or(&self.default)
     }
 
@@ -169,18 +169,18 @@ impl RuleSets {
     /// support rule sets.
     pub fn choice(&self, id: Option<&str>, is_wrapped: bool) -> RuleSetChoice {
         match id.and_then(|id| self.get(id)) {
-            Some(named) => RuleSetChoice::Named(named.line.rule_set.clone()),
+            Some(named) => RuleSetChoice::Named(named.queue.rule_set.clone()),
             None if id.is_none() && !is_wrapped => RuleSetChoice::Legacy,
             None => RuleSetChoice::Default,
         }
     }
 
     /// Resolves a choice in this pack. The error is the id that the pack lacks.
-    pub fn chosen(&self, choice: &RuleSetChoice) -> Result<&Arc<RuleSet>, RuleSetId> {
+    pub fn resolve(&self, choice: &RuleSetChoice) -> Result<&Arc<RuleSet>, RuleSetId> {
         match choice {
             RuleSetChoice::Legacy | RuleSetChoice::Default => Ok(&self.default),
             RuleSetChoice::Named(id) => {
-                self.all.iter().find(|it| it.line.rule_set == *id).ok_or_else(|| id.clone())
+                self.all.iter().find(|it| it.queue.rule_set == *id).ok_or_else(|| id.clone())
             }
         }
     }

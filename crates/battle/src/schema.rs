@@ -152,7 +152,7 @@ pub fn selection() -> Value {
 pub fn battle_message() -> Value {
     let data = serde_json::to_value(Event::schema()).unwrap_or_default();
     let variants = data["oneOf"].as_array().into_iter().flatten();
-    let one = |data: &Value| {
+    let message_schema = |data: &Value| {
         let mut message = json!({
             "title": data["title"],
             "description": data["description"],
@@ -167,12 +167,11 @@ pub fn battle_message() -> Value {
             },
         });
         if data["title"] == "BATTLE_END" {
-            let description =
-                "The actual reason, `disconnect`, when `data.reason` only holds the closest standard value.";
+            let description = "The actual reason, `disconnect`, when `data.reason` only holds the closest standard value.";
             message["properties"]["endReason"] =
                 json!({"type": "string", "description": description});
         }
         message
     };
-    json!({"oneOf": variants.map(one).collect::<Vec<_>>()})
+    json!({"oneOf": variants.map(message_schema).collect::<Vec<_>>()})
 }

@@ -88,7 +88,7 @@ impl Selection {
     }
 
     /// Wraps a client's payload for a scripted battle. The rules decide later whether it is a valid choice.
-    pub fn own(payload: &Value) -> Result<Self, SelectionError> {
+    pub fn scripted(payload: &Value) -> Result<Self, SelectionError> {
         let text = payload.to_string();
         if text.len() > SELECTION_BYTES_MAX {
             return Err(SelectionError::TooLong);
@@ -103,22 +103,22 @@ impl Selection {
     }
 
     /// Returns the choice in the form listed by `getAvailableSelection`.
-    pub fn on_wire(&self, player: PlayerId) -> OnWire<'_> {
-        OnWire { selection: self, player }
+    pub fn on_wire(&self, player: PlayerId) -> WireSelection<'_> {
+        WireSelection { selection: self, player }
     }
 }
 
 /// A choice with its player, in the form sent to clients. Choices of scripted rules are sent unchanged.
 #[derive(Clone, Copy, Debug)]
-pub struct OnWire<'a> {
+pub struct WireSelection<'a> {
     selection: &'a Selection,
     player: PlayerId,
 }
 
-impl Serialize for OnWire<'_> {
+impl Serialize for WireSelection<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         #[derive(Serialize)]
-        struct Pets<'a> {
+        struct BuiltinSelection<'a> {
             #[serde(flatten)]
             selection: &'a Selection,
             player: PlayerId,
@@ -127,7 +127,7 @@ impl Serialize for OnWire<'_> {
             Selection::Own(text) => serde_json::from_str::<&RawValue>(text)
                 .map_err(S::Error::custom)?
                 .serialize(serializer),
-            selection => Pets { selection, player: self.player }.serialize(serializer),
+            selection => BuiltinSelection { selection, player: self.player }.serialize(serializer),
         }
     }
 }
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn well_formed_choices_survive_the_log_and_the_wire() {
+    fn valid_selections_round_trip_through_log_and_wire() {
         let payloads = [
             json!({"type": "use-skill", "player": ANN, "skill": "any text", "target": "self"}),
             json!({"type": "use-skill", "player": ANN, "skill": PET, "target": "opponent"}),
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_choices_are_refused_with_the_reason() {
+    fn malformed_selections_are_rejected_with_reason() {
         use SelectionError::*;
         let table = [
             (json!(null), NotAnObject),
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_log_holds_and_nobody_knows_is_no_choice() {
+    fn unrecognised_log_text_is_not_a_selection() {
         for text in ["", "{}", "null", r#"{"type":"dance"}"#, r#"{"type":"use-skill"}"#] {
             assert_eq!(Selection::from_log(text), None);
         }

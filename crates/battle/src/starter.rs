@@ -27,16 +27,16 @@ pub fn sample_team_from(
 ) -> Value {
     const NATURES: [&str; 5] = ["Hardy", "Adamant", "Modest", "Jolly", "Calm"];
     let species: Vec<_> = pack.all_species().collect();
-    let pets = (0..pets.clamp(1, PETS_MAX)).map(|place| {
+    let pets = (0..pets.clamp(1, PETS_MAX)).map(|index| {
         // The step is coprime with the starter pack's number of species, so a team has no duplicates.
-        let species = species[(variant + place * 5) % species.len()];
+        let species = species[(variant + index * 5) % species.len()];
         let mut pet = json!({
             "name": species.id.trim_start_matches("pet_"),
             "species": species.id,
             "level": 100,
             "evs": {"hp": 6, "atk": 126, "def": 0, "spa": 126, "spd": 0, "spe": 252},
             "ivs": {"hp": 31, "atk": 31, "def": 31, "spa": 31, "spd": 31, "spe": 31},
-            "nature": NATURES[(variant + place) % NATURES.len()],
+            "nature": NATURES[(variant + index) % NATURES.len()],
             "gender": species.genders.map_or(Gender::NoGender, |genders| genders[0]),
             "skills": species
                 .learnable

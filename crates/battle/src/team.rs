@@ -2,13 +2,13 @@
 //!
 //! A team is parsed once, before it is proposed. A valid team has only known keys and an id for every pet, and fits in
 //! the Raft log. The queue, room and battle all share that one text. An invalid team yields all the messages that
-//! clients show, in the order of the schema's fields. [`gate`] runs the remaining checks, including whether the
+//! clients show, in the order of the schema's fields. [`admission`] runs the remaining checks, including whether the
 //! species, skills and marks exist in the pack.
 //!
 //! In addition to the contract, names are limited to 64 characters, `maxHp` has an upper bound, and the whole text has
 //! a size limit. These are reported like any other validation error.
 
-pub mod gate;
+pub mod admission;
 mod reader;
 
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ use serverv2_machine::limits::TEAM_BYTES_MAX;
 use serverv2_machine::{NanoId, PlayerId};
 use utoipa::ToSchema;
 
-use self::reader::Reader;
+use self::reader::TeamParser;
 use super::view::Number;
 
 /// All keys that a `joinMatchmaking` payload may have, at any depth. Others are dropped (contract 5.1).
@@ -162,23 +162,23 @@ natures!(
 );
 
 /// Parses `player`'s `joinMatchmaking` payload, bare or wrapped as `{playerSchema, ruleSetId}` (contract 3.9), and
-/// returns the text for the Raft log. `fresh` generates ids for pets without one.
+/// returns the text for the Raft log. `new_id` generates ids for pets without one.
 pub fn normalize(
     payload: Option<&Value>,
     player: PlayerId,
-    fresh: &mut dyn FnMut() -> NanoId,
+    new_id: &mut dyn FnMut() -> NanoId,
 ) -> Result<String, TeamError> {
     let payload = payload.map(|payload| payload.get("playerSchema").unwrap_or(payload));
-    normalized(payload, player, fresh).map(|(_, text)| text)
+    normalized(payload, player, new_id).map(|(_, text)| text)
 }
 
 /// Parses `player`'s `PlayerSchema`, and returns the team and its text for the Raft log.
 fn normalized(
     schema: Option<&Value>,
     player: PlayerId,
-    fresh: &mut dyn FnMut() -> NanoId,
+    new_id: &mut dyn FnMut() -> NanoId,
 ) -> Result<(Team, String), TeamError> {
-    let team = read(schema, fresh)?;
+    let team = read(schema, new_id)?;
     if team.id != player {
         return Err(TeamError::PlayerIdMismatch);
     }
@@ -197,19 +197,22 @@ pub fn is_pet_list(pets: &Value) -> bool {
 }
 
 /// Parses a `PlayerSchema`, dropping unknown keys and giving every pet a unique id.
-pub fn read(payload: Option<&Value>, fresh: &mut dyn FnMut() -> NanoId) -> Result<Team, TeamError> {
-    let mut reader = Reader { messages: Vec::new() };
+pub fn read(
+    payload: Option<&Value>,
+    new_id: &mut dyn FnMut() -> NanoId,
+) -> Result<Team, TeamError> {
+    let mut reader = TeamParser { messages: Vec::new() };
     let draft = reader.team(payload);
     match draft {
         Some((name, id, drafts)) if reader.messages.is_empty() => {
             let mut taken = BTreeSet::new();
             let pets = drafts.into_iter().map(|(id, mut pet)| {
-                pet.id = id.filter(|id| !taken.contains(id)).unwrap_or_else(&mut *fresh);
+                pet.id = id.filter(|id| !taken.contains(id)).unwrap_or_else(&mut *new_id);
                 taken.insert(pet.id);
                 pet
             });
             let team = pets.collect();
-            Ok(Team { name, id: id.unwrap_or_else(|| PlayerId(fresh())), team })
+            Ok(Team { name, id: id.unwrap_or_else(|| PlayerId(new_id())), team })
         }
         _ => Err(TeamError::Invalid(reader.messages)),
     }

@@ -24,7 +24,7 @@ pub enum View {
     /// A view in the format that the built-in game's clients expect.
     Pets(BattleView),
     /// A view defined by scripted rules.
-    Own(OwnView),
+    Own(ScriptedView),
 }
 
 impl View {
@@ -39,14 +39,14 @@ impl View {
 
 /// A view computed by scripted rules. If it is a JSON object, it is serialised with the last message's sequence id.
 #[derive(Clone, Debug, PartialEq)]
-pub struct OwnView {
+pub struct ScriptedView {
     /// The state that the rules returned.
     pub state: Arc<Value>,
     /// Sequence id of the last message reflected in this state. Never part of a delta.
     pub sequence_id: Option<u64>,
 }
 
-impl Serialize for OwnView {
+impl Serialize for ScriptedView {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let (Some(state), Some(number)) = (self.state.as_object(), self.sequence_id) else {
             return self.state.serialize(serializer);
@@ -338,13 +338,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_numbers_are_written_without_a_fraction() {
+    fn whole_numbers_serialise_without_fraction() {
         let text = serde_json::to_string(&[Number(100.0), Number(123.2), Number(-0.5)]);
         assert_eq!(text.unwrap(), "[100,123.2,-0.5]");
     }
 
     #[test]
-    fn a_sequence_id_is_written_only_when_there_is_one() {
+    fn sequence_id_is_serialised_only_if_present() {
         let player = |id: &str| PlayerView {
             name: "n".into(),
             id: id.parse().unwrap(),

@@ -1,9 +1,9 @@
 //! Settings for announcements: events outside the game that are broadcast to sockets.
 
-use serverv2_base::events::is_free_name;
+use serverv2_base::events::is_valid_custom_name;
 
-use super::Problem;
-use super::setting::NotAllowed;
+use super::SettingError;
+use super::setting::InvalidValue;
 
 /// Maximum number of event names in a list.
 const EVENTS_MAX: usize = 64;
@@ -22,9 +22,9 @@ pub struct AnnounceSettings {
 }
 
 impl AnnounceSettings {
-    pub(super) fn check(&self, has_redis: bool, problems: &mut Vec<Problem>) {
+    pub(super) fn check(&self, has_redis: bool, problems: &mut Vec<SettingError>) {
         if self.node_interop && !has_redis {
-            problems.push(Problem::text(
+            problems.push(SettingError::text(
                 "NODE_INTEROP is true: REDIS_URL or REDIS_HOST must point to the Redis that the Node processes use"
                     .into(),
             ));
@@ -33,13 +33,13 @@ impl AnnounceSettings {
 }
 
 /// Parses a list of event names, rejecting reserved names such as the game's own events.
-pub(super) fn events(parts: &[&str]) -> Result<Vec<String>, NotAllowed> {
+pub(super) fn events(parts: &[&str]) -> Result<Vec<String>, InvalidValue> {
     if parts.is_empty() {
-        return Err(NotAllowed::default());
+        return Err(InvalidValue::default());
     }
-    let wrong = |(at, name): &(usize, &&str)| *at >= EVENTS_MAX || !is_free_name(name);
-    match parts.iter().enumerate().find(wrong) {
-        Some((_, name)) => Err(NotAllowed::part(name)),
+    let is_invalid = |(at, name): &(usize, &&str)| *at >= EVENTS_MAX || !is_valid_custom_name(name);
+    match parts.iter().enumerate().find(is_invalid) {
+        Some((_, name)) => Err(InvalidValue::part(name)),
         None => Ok(parts.iter().map(|name| (*name).to_owned()).collect()),
     }
 }
@@ -51,12 +51,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_of_the_game_and_of_the_libraries_can_not_be_announced() {
+    fn reserved_event_names_cannot_be_announced() {
         assert_eq!(events(&["news", "shop"]).unwrap(), ["news", "shop"]);
-        assert_eq!(events(&[]), Err(NotAllowed::default()));
+        assert_eq!(events(&[]), Err(InvalidValue::default()));
         let game = Push::ALL.map(Push::name).into_iter().chain(Event::ALL.map(Event::name));
         for bad in game.chain(["connect", "disconnect", "pong", "nöws"]) {
-            assert_eq!(events(&["news", bad]), Err(NotAllowed::part(bad)));
+            assert_eq!(events(&["news", bad]), Err(InvalidValue::part(bad)));
         }
     }
 }

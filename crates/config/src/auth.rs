@@ -1,9 +1,9 @@
 //! Settings for tokens, guest authentication and rate limits.
 
-use serverv2_machine::{Lifetimes, Network};
+use serverv2_machine::{Network, TokenLifetimes};
 
 use super::Secret;
-use super::setting::NotAllowed;
+use super::setting::InvalidValue;
 use crate::addresses::mail::is_address;
 
 /// Token and rate limit settings.
@@ -12,7 +12,7 @@ pub struct AuthSettings {
     /// Previous signing secret. Its tokens are accepted in addition to those of `JWT_SECRET`.
     pub previous_secret: Option<Secret>,
     /// The secrets before surrounding whitespace was trimmed. Other services may have signed tokens with these.
-    pub secrets_as_given: Vec<Secret>,
+    pub untrimmed_secrets: Vec<Secret>,
     /// Lifetime of access tokens.
     pub access_lifetime: Lifetime,
     /// Lifetime of refresh tokens.
@@ -33,13 +33,13 @@ pub struct AuthSettings {
 
 impl AuthSettings {
     /// Returns the lifetimes of new tokens.
-    pub fn lifetimes(&self) -> Lifetimes {
-        Lifetimes { access_ms: self.access_lifetime.ms, refresh_ms: self.refresh_lifetime.ms }
+    pub fn lifetimes(&self) -> TokenLifetimes {
+        TokenLifetimes { access_ms: self.access_lifetime.ms, refresh_ms: self.refresh_lifetime.ms }
     }
 
     /// Returns the secrets that are used only to verify tokens, not to sign them.
-    pub fn other_secrets(&self) -> impl Iterator<Item = &Secret> {
-        self.previous_secret.iter().chain(&self.secrets_as_given)
+    pub fn verification_secrets(&self) -> impl Iterator<Item = &Secret> {
+        self.previous_secret.iter().chain(&self.untrimmed_secrets)
     }
 }
 
@@ -50,14 +50,15 @@ pub struct Lifetime {
     pub ms: u64,
     /// The lifetime reported to clients, in seconds (contract 1.6). The Node server computes it only for hours, minutes
     /// and days, and reports one day for any other unit.
-    pub told_s: u64,
+    pub reported_s: u64,
 }
 
 #[cfg(any(test, feature = "testing"))]
 impl AuthSettings {
     /// Returns default settings that trust the given proxies.
     pub fn trusting(list: &str) -> Self {
-        let trusted_proxies = networks(&super::typed::parts(list)).expect("a list of networks");
+        let trusted_proxies =
+            networks(&super::normalise::split_list(list)).expect("a list of networks");
         Self { trusted_proxies, ..Self::default() }
     }
 }
@@ -86,20 +87,20 @@ impl Lifetime {
             _ => return None,
         };
         let ms = number.checked_mul(unit_ms)?;
-        let told_s = if matches!(unit, "h" | "m" | "d") { ms / 1_000 } else { DAY_S };
-        (1_000..=LIFETIME_MAX_MS).contains(&ms).then_some(Self { ms, told_s })
+        let reported_s = if matches!(unit, "h" | "m" | "d") { ms / 1_000 } else { DAY_S };
+        (1_000..=LIFETIME_MAX_MS).contains(&ms).then_some(Self { ms, reported_s })
     }
 }
 
-pub(super) fn networks(parts: &[&str]) -> Result<Vec<Network>, NotAllowed> {
-    let parse = |part: &&str| part.parse::<Network>().map_err(|_| NotAllowed::part(part));
+pub(super) fn networks(parts: &[&str]) -> Result<Vec<Network>, InvalidValue> {
+    let parse = |part: &&str| part.parse::<Network>().map_err(|_| InvalidValue::part(part));
     parts.iter().map(parse).collect()
 }
 
-pub(super) fn emails(parts: &[&str]) -> Result<Vec<String>, NotAllowed> {
+pub(super) fn emails(parts: &[&str]) -> Result<Vec<String>, InvalidValue> {
     let parse = |part: &&str| {
-        let fine = is_address(part).then(|| part.to_lowercase());
-        fine.ok_or_else(|| NotAllowed::part(part))
+        let valid = is_address(part).then(|| part.to_lowercase());
+        valid.ok_or_else(|| InvalidValue::part(part))
     };
     parts.iter().map(parse).collect()
 }
@@ -109,8 +110,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lifetimes_are_read_as_the_existing_server_reads_them() {
-        for (text, ms, told_s) in [
+    fn lifetimes_parse_like_the_node_server() {
+        for (text, ms, reported_s) in [
             ("180d", 15_552_000_000, 15_552_000),
             ("12h", 43_200_000, 43_200),
             ("30m", 1_800_000, 1_800),
@@ -121,7 +122,7 @@ mod tests {
             ("7 Days", 604_800_000, 86_400),
             ("60000", 60_000, 86_400),
         ] {
-            assert_eq!(Lifetime::parse(text), Some(Lifetime { ms, told_s }), "{text}");
+            assert_eq!(Lifetime::parse(text), Some(Lifetime { ms, reported_s }), "{text}");
         }
         for text in
             ["", "d", "1", "999", "0d", "-1d", "1.5h", "1x", "101y", "99999999999999999999d"]

@@ -1,32 +1,32 @@
 //! Settings for an external database.
 
-use super::{Problem, Secret};
-use crate::addresses::postgres::{self, Target};
+use super::{Secret, SettingError};
+use crate::addresses::postgres::{self, PostgresTarget};
 
 /// The external database that stores accounts instead of the cluster's own records, if any.
 #[derive(Clone, Debug, Default)]
 pub struct DatabaseSettings {
     /// The parsed PostgreSQL connection string.
-    pub target: Option<Target>,
+    pub target: Option<PostgresTarget>,
     /// Value of `DATABASE_URL`.
     pub(super) url: Option<Secret>,
     /// Value of `SUPABASE_DB_URL`, an alias for `DATABASE_URL`.
     pub(super) supabase_url: Option<Secret>,
     /// Whether the Node server's `SUPABASE_URL`, the URL of an HTTP API, is set.
-    pub(super) api_named: bool,
+    pub(super) has_supabase_api_url: bool,
     /// Maximum number of database connections of this node.
     pub connections_max: u32,
 }
 
 impl DatabaseSettings {
     /// Merges the two URL settings and parses the result into `target`.
-    pub(super) fn unite(&mut self, problems: &mut Vec<Problem>) {
+    pub(super) fn resolve(&mut self, problems: &mut Vec<SettingError>) {
         match (&self.url, self.supabase_url.take()) {
-            (Some(url), Some(other)) if *url != other => problems.push(Problem::text(
+            (Some(url), Some(other)) if *url != other => problems.push(SettingError::text(
                 "DATABASE_URL and SUPABASE_DB_URL are both set and differ: set only one of them".into(),
             )),
             (None, Some(other)) => self.url = Some(other),
-            (None, None) if self.api_named => problems.push(Problem::text(
+            (None, None) if self.has_supabase_api_url => problems.push(SettingError::text(
                 "SUPABASE_URL is set and DATABASE_URL is not: this server connects directly to the database, not \
                  to Supabase's HTTP API. Set DATABASE_URL (or SUPABASE_DB_URL) to the connection string: in the \
                  Supabase dashboard open the project, press \"Connect\", choose \"Direct connection\" or \"Session \
@@ -36,10 +36,10 @@ impl DatabaseSettings {
             )),
             _ => {}
         }
-        match self.url.as_ref().map(|url| postgres::target(url.reveal())).transpose() {
+        match self.url.as_ref().map(|url| postgres::parse_target(url.reveal())).transpose() {
             Ok(target) => self.target = target,
             // The error describes the problem without revealing the URL.
-            Err(problem) => problems.push(Problem::text(format!(
+            Err(problem) => problems.push(SettingError::text(format!(
                 "DATABASE_URL is (hidden) and cannot be used: {problem}"
             ))),
         }

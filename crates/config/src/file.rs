@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serverv2_base::text;
 
-use super::{Problem, SECRET_FILES, SETTINGS};
+use super::{SECRET_FILES, SETTINGS, SettingError};
 
 /// Maximum size of the configuration file.
 pub const FILE_BYTES_MAX: u64 = 1024 * 1024;
@@ -21,26 +21,26 @@ impl FileSettings {
 }
 
 /// Reads the file and appends any errors to `problems`.
-pub(super) fn read(path: &Path, problems: &mut Vec<Problem>) -> FileSettings {
+pub(super) fn read(path: &Path, problems: &mut Vec<SettingError>) -> FileSettings {
     let shown = path.display();
     let table = text::file::read(path, FILE_BYTES_MAX)
-        .map_err(|why| format!("--config is \"{shown}\": cannot read the file: {why}"))
+        .map_err(|reason| format!("--config is \"{shown}\": cannot read the file: {reason}"))
         .and_then(|text| {
             text.parse::<toml::Table>().map_err(|error| {
                 // Avoid the library's full error text: it quotes the line, which may contain a secret.
                 let before = text.get(..error.span().map_or(0, |span| span.start)).unwrap_or("");
                 let line = before.matches('\n').count() + 1;
-                let hint = text::file::lookalike(&text, line);
+                let hint = text::file::lookalike_hint(&text, line);
                 let hint = hint.map_or_else(String::new, |hint| format!("; {hint}"));
-                let why = error.message();
-                format!("--config is \"{shown}\": invalid TOML: line {line}: {why}{hint}")
+                let reason = error.message();
+                format!("--config is \"{shown}\": invalid TOML: line {line}: {reason}{hint}")
             })
         });
     let mut settings = FileSettings::default();
     let table = match table {
         Ok(table) => table,
         Err(text) => {
-            problems.push(Problem::text(text));
+            problems.push(SettingError::text(text));
             return settings;
         }
     };
@@ -48,7 +48,7 @@ pub(super) fn read(path: &Path, problems: &mut Vec<Problem>) -> FileSettings {
         if let Some(secret) = SECRET_FILES.iter().find(|it| it.name.to_ascii_lowercase() == key) {
             match value {
                 toml::Value::String(path) => drop(settings.0.insert(secret.name, path)),
-                other => problems.push(Problem::text(format!(
+                other => problems.push(SettingError::text(format!(
                     "{} is a {} (from the file): expected a file path",
                     secret.name,
                     other.type_str()
@@ -57,7 +57,7 @@ pub(super) fn read(path: &Path, problems: &mut Vec<Problem>) -> FileSettings {
             continue;
         }
         let Some(setting) = SETTINGS.iter().find(|setting| setting.file_key() == key) else {
-            problems.push(Problem::text(format!(
+            problems.push(SettingError::text(format!(
                 "\"{key}\" in \"{shown}\" is not a setting; use the names that --help lists, in lower case"
             )));
             continue;
@@ -70,7 +70,7 @@ pub(super) fn read(path: &Path, problems: &mut Vec<Problem>) -> FileSettings {
                 parts.iter().filter_map(toml::Value::as_str).collect::<Vec<_>>().join(",")
             }
             other => {
-                problems.push(Problem::text(format!(
+                problems.push(SettingError::text(format!(
                     "{} is a {} (from the file): expected {}",
                     setting.name,
                     other.type_str(),

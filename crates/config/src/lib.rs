@@ -9,7 +9,7 @@
 //! misspelt limit is not silently ignored.
 //!
 //! An empty value is treated as unset, because Compose files pass such values. Surrounding whitespace and quotes are
-//! stripped (`typed.rs`). Settings that were given but have no effect are reported in [`Settings::remarks`].
+//! stripped (`typed.rs`). Settings that were given but have no effect are reported in [`Settings::warnings`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,11 +21,12 @@ pub mod addresses;
 mod announce;
 mod auth;
 mod database;
-mod existing;
+mod defaults;
 pub mod file;
-mod fitting;
+mod legacy;
 mod load;
 mod mail;
+mod normalise;
 mod origin;
 mod pages;
 mod peers;
@@ -36,17 +37,16 @@ pub mod secret_files;
 mod setting;
 mod table;
 mod traces;
-mod typed;
 mod value;
 
 pub use announce::AnnounceSettings;
 pub use auth::{AuthSettings, Lifetime};
 pub use database::DatabaseSettings;
-pub use load::{Shown, Sources, load, only, shown};
+pub use load::{EffectiveSetting, Sources, load, load_only, shown};
 pub use mail::{MailProvider, MailSettings};
 pub use origin::origin;
 pub use pages::PageSettings;
-pub use peers::PeerTlsWish;
+pub use peers::PeerTlsMode;
 pub use redis::RedisSettings;
 pub use reports::ReportSettings;
 pub use reports::Retention;
@@ -59,9 +59,9 @@ pub use value::LogFormat;
 
 pub use serverv2_base::text::secret::Secret;
 
-use load::Origin;
+use load::ValueOrigin;
 use serverv2_base::events::Event;
-use setting::NotAllowed;
+use setting::InvalidValue;
 
 /// The mode that the server was started in. It selects the defaults and the checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,7 +108,7 @@ pub struct Settings {
     /// Directory of this node's peer certificates.
     pub peer_certs: Option<PathBuf>,
     /// TLS mode for peer connections, if set.
-    pub peer_tls: Option<PeerTlsWish>,
+    pub peer_tls: Option<PeerTlsMode>,
     /// Directory of the public certificate, if this node terminates TLS for players itself.
     pub tls_certs: Option<PathBuf>,
     /// Time without contact after which a node is marked dead.
@@ -150,7 +150,7 @@ pub struct Settings {
     /// Time limit for all choices of one player in a battle.
     pub total_time_limit: Duration,
     /// Whether either time limit was set explicitly. If so, they override those of every rule set.
-    pub clocks_are_given: bool,
+    pub has_explicit_time_limits: bool,
     /// Whether anyone may spectate matchmade battles.
     pub public_battles: bool,
     /// How far spectators lag behind the players.
@@ -200,36 +200,37 @@ pub struct Settings {
     pub log_level: String,
 
     /// Warnings about settings that were ignored or adjusted, one sentence each. They are logged at startup.
-    pub remarks: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 impl Settings {
     /// Rejects settings that only make sense for a single node, when `nodes` nodes on this host will share them.
-    pub fn check_for_several(&self, nodes: u16) -> Result<(), BadSettings> {
+    pub fn check_for_dev_cluster(&self, nodes: u16) -> Result<(), InvalidSettings> {
         let mut problems = Vec::new();
-        let mut must = |right: bool, text: String| {
-            if !right {
-                problems.push(Problem(format!("when starting several nodes, {text}")));
+        let mut require = |holds: bool, text: String| {
+            if !holds {
+                problems.push(SettingError(format!("when starting several nodes, {text}")));
             }
         };
         let last = peers::MAX_PORT_WITH_PEER - (nodes - 1);
-        must(self.port <= last, format!("PORT is \"{}\": expected at most {last}", self.port));
-        must(self.node_id == 1, "NODE_ID must not be set: the nodes are numbered from 1".into());
-        must(self.peers.is_empty(), "PEERS must not be set".into());
-        must(self.peer_bind.is_none(), "PEER_BIND must not be set".into());
-        must(self.agent_bind.is_none(), "AGENT_BIND must not be set".into());
-        must(self.pages.console_bind.is_none(), "CONSOLE_BIND must not be set".into());
-        must(self.instance_id == "node-1", "CLUSTER_INSTANCE_ID must not be set".into());
-        must(self.cluster_enabled, "CLUSTER_ENABLED must not be \"false\"".into());
-        if problems.is_empty() { Ok(()) } else { Err(BadSettings(problems)) }
+        require(self.port <= last, format!("PORT is \"{}\": expected at most {last}", self.port));
+        require(self.node_id == 1, "NODE_ID must not be set: the nodes are numbered from 1".into());
+        require(self.peers.is_empty(), "PEERS must not be set".into());
+        require(self.peer_bind.is_none(), "PEER_BIND must not be set".into());
+        require(self.agent_bind.is_none(), "AGENT_BIND must not be set".into());
+        require(self.pages.console_bind.is_none(), "CONSOLE_BIND must not be set".into());
+        require(self.instance_id == "node-1", "CLUSTER_INSTANCE_ID must not be set".into());
+        require(self.cluster_enabled, "CLUSTER_ENABLED must not be \"false\"".into());
+        if problems.is_empty() { Ok(()) } else { Err(InvalidSettings(problems)) }
     }
 
     /// Merges `ARCADIA_PACKS_DIR` into `packs_dir`.
-    fn unite_packs_dirs(&mut self) {
+    fn merge_packs_dirs(&mut self) {
         match (&self.packs_dir, self.arcadia_packs_dir.take()) {
             (None, other) => self.packs_dir = other,
             (Some(own), Some(other)) if *own != other => {
-                self.remarks.push("ARCADIA_PACKS_DIR is ignored because PACKS_DIR is also set".into());
+                self.warnings
+                    .push("ARCADIA_PACKS_DIR is ignored because PACKS_DIR is also set".into());
             }
             (Some(_), _) => {}
         }
@@ -273,7 +274,7 @@ impl Settings {
             arcadia_packs_dir: None,
             turn_time_limit: Duration::ZERO,
             total_time_limit: Duration::ZERO,
-            clocks_are_given: false,
+            has_explicit_time_limits: false,
             public_battles: false,
             spectator_delay: Duration::ZERO,
             disconnect_grace: Duration::ZERO,
@@ -294,30 +295,30 @@ impl Settings {
             traces: TraceSettings::default(),
             log_format: LogFormat::Pretty,
             log_level: String::new(),
-            remarks: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 }
 
 /// Checks constraints that involve several settings.
-fn check_together(settings: &Settings, problems: &mut Vec<Problem>) {
+fn check_constraints(settings: &Settings, problems: &mut Vec<SettingError>) {
     let loopback = settings.bind_host.is_loopback();
     let host = settings.bind_host;
     match settings.mode {
-        Mode::Dev if !loopback => problems.push(Problem::text(format!(
+        Mode::Dev if !loopback => problems.push(SettingError::text(format!(
             "BIND_HOST is \"{host}\": `dev` listens only on loopback addresses (127.0.0.1, ::1), because it \
              requires no secrets; use `run` to listen on other addresses"
         ))),
         Mode::Run if settings.cluster_enabled => {
             if settings.jwt_secret.is_none() {
-                problems.push(Problem::text(
+                problems.push(SettingError::text(
                     "JWT_SECRET is not set: in cluster mode all nodes must sign tokens with the same \
                      secret; set it, or set CLUSTER_ENABLED to \"false\" for a single node"
                         .into(),
                 ));
             }
             if !loopback && settings.cluster_secret.is_none() {
-                problems.push(Problem::text(format!(
+                problems.push(SettingError::text(format!(
                     "CLUSTER_SECRET is not set and BIND_HOST is \"{host}\": on a non-loopback address, nodes must \
                      authenticate each other; set it, or bind to 127.0.0.1, or set CLUSTER_ENABLED to \"false\" \
                      for a single node"
@@ -329,14 +330,14 @@ fn check_together(settings: &Settings, problems: &mut Vec<Problem>) {
     if let (Mode::Dev, Some(agent)) = (settings.mode, settings.agent_bind)
         && !agent.ip().is_loopback()
     {
-        problems.push(Problem::text(format!(
+        problems.push(SettingError::text(format!(
             "AGENT_BIND is \"{agent}\": `dev` listens only on loopback addresses (127.0.0.1, ::1)"
         )));
     }
     if let (Mode::Dev, Some(console)) = (settings.mode, settings.pages.console_bind)
         && !console.ip().is_loopback()
     {
-        problems.push(Problem::text(format!(
+        problems.push(SettingError::text(format!(
             "CONSOLE_BIND is \"{console}\": `dev` listens only on loopback addresses (127.0.0.1, ::1)"
         )));
     }
@@ -344,14 +345,14 @@ fn check_together(settings: &Settings, problems: &mut Vec<Problem>) {
     mail::check(&settings.mail, problems);
     let (min, max) = (settings.raft_election_min, settings.raft_election_max);
     if min >= max {
-        problems.push(Problem::text(format!(
+        problems.push(SettingError::text(format!(
             "RAFT_ELECTION_MIN_MS is \"{}\": expected less than RAFT_ELECTION_MAX_MS (\"{}\")",
             min.as_millis(),
             max.as_millis()
         )));
     }
     if settings.raft_heartbeat * 2 > min {
-        problems.push(Problem::text(format!(
+        problems.push(SettingError::text(format!(
             "RAFT_HEARTBEAT_MS is \"{}\": expected at most half of RAFT_ELECTION_MIN_MS (\"{}\"), so that one \
              lost heartbeat does not start an election",
             settings.raft_heartbeat.as_millis(),
@@ -359,7 +360,7 @@ fn check_together(settings: &Settings, problems: &mut Vec<Problem>) {
         )));
     }
     if settings.turn_time_limit > settings.total_time_limit {
-        problems.push(Problem::text(format!(
+        problems.push(SettingError::text(format!(
             "TURN_TIME_LIMIT is \"{}\": expected at most TOTAL_TIME_LIMIT (\"{}\")",
             settings.turn_time_limit.as_secs(),
             settings.total_time_limit.as_secs()
@@ -369,16 +370,22 @@ fn check_together(settings: &Settings, problems: &mut Vec<Problem>) {
 
 /// One configuration error, as a sentence for the operator.
 #[derive(Debug, PartialEq, Eq)]
-struct Problem(String);
+struct SettingError(String);
 
-impl Problem {
-    fn value(setting: &Setting, value: &str, origin: Origin, refused: &NotAllowed) -> Self {
+impl SettingError {
+    fn value(
+        setting: &Setting,
+        value: &str,
+        origin: ValueOrigin,
+        rejection: &InvalidValue,
+    ) -> Self {
         let shown = if setting.secret { "(hidden)".to_owned() } else { format!("{value:?}") };
         // Describe anomalies in values that are redacted or hard to read, so that the error can still be diagnosed.
-        let is_unclear = setting.secret || typed::is_garbled(value);
-        let oddity = typed::oddity(value).filter(|_| is_unclear);
+        let is_unclear = setting.secret || normalise::is_garbled(value);
+        let oddity = normalise::anomaly(value).filter(|_| is_unclear);
         let oddity = oddity.map_or_else(String::new, |oddity| format!(", {oddity}"));
-        let part = refused.part.as_ref().map_or_else(String::new, |part| format!(", not {part:?}"));
+        let part =
+            rejection.part.as_ref().map_or_else(String::new, |part| format!(", not {part:?}"));
         let (name, allowed) = (setting.name, setting.allowed());
         Self(format!("{name} is {shown} ({origin}{oddity}): expected {allowed}{part}"))
     }
@@ -390,19 +397,19 @@ impl Problem {
 
 /// Error that lists all invalid settings, one per line.
 #[derive(Debug, PartialEq, Eq)]
-pub struct BadSettings(Vec<Problem>);
+pub struct InvalidSettings(Vec<SettingError>);
 
-impl fmt::Display for BadSettings {
+impl fmt::Display for InvalidSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("invalid settings, nothing was started:")?;
-        for Problem(text) in &self.0 {
+        for SettingError(text) in &self.0 {
             write!(f, "\n  {text}")?;
         }
         Ok(())
     }
 }
 
-impl std::error::Error for BadSettings {}
+impl std::error::Error for InvalidSettings {}
 
 #[cfg(test)]
 mod tests;

@@ -6,10 +6,10 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::file::{self, FileSettings};
-use super::setting::{Kind, NotAllowed, Setting};
+use super::setting::{InvalidValue, Setting, SettingKind};
 use super::{
-    BadSettings, Mode, Problem, SETTINGS, Secret, Settings, check_together, existing, fitting,
-    platform, secret_files, typed,
+    InvalidSettings, Mode, SETTINGS, Secret, SettingError, Settings, check_constraints, defaults,
+    legacy, normalise, platform, secret_files,
 };
 
 /// The sources that settings are read from. Tests supply their own.
@@ -23,7 +23,7 @@ pub struct Sources<'a> {
 }
 
 /// Loads and validates the settings. On failure, returns all errors.
-pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, BadSettings> {
+pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettings> {
     let mut problems = Vec::new();
     let file = match &sources.file {
         None => FileSettings::default(),
@@ -41,42 +41,45 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, BadSettings> 
         };
         let found = found.and_then(|(value, origin)| {
             let has = |name: &str| is_given(name, sources, &file);
-            let value = platform::without_link(setting.name, value, has, &mut settings.remarks)?;
+            let value =
+                platform::resolve_service_link(setting.name, value, has, &mut settings.warnings)?;
             Some((value, origin))
         });
-        secret_files::remark(setting, sources, &mut settings.remarks);
-        let (value, origin) = match (&found, setting.default.of(mode)) {
+        secret_files::warn_if_ignored(setting, sources, &mut settings.warnings);
+        let (value, origin) = match (&found, setting.default.for_mode(mode)) {
             (Some((value, origin)), _) => (value.as_str(), *origin),
-            (None, Some(default)) => (default, Origin::Default),
+            (None, Some(default)) => (default, ValueOrigin::Default),
             (None, None) => continue,
         };
         if found.is_some() {
             given.insert(setting.name);
         }
         match set(setting, &mut settings, value) {
-            Ok(()) => remark_on_secret(setting, value, origin, &mut settings),
-            Err(refused) => problems.push(Problem::value(setting, value, origin, &refused)),
+            Ok(()) => warn_about_secret(setting, value, origin, &mut settings),
+            Err(rejection) => {
+                problems.push(SettingError::value(setting, value, origin, &rejection))
+            }
         }
     }
-    settings.remarks.extend(existing::remarks(sources.env));
-    settings.unite_packs_dirs();
-    fitting::fit(&mut settings, &|name| given.contains(name));
+    settings.warnings.extend(legacy::warnings(sources.env));
+    settings.merge_packs_dirs();
+    defaults::adjust(&mut settings, &|name| given.contains(name));
     if settings.instance_id.is_empty() {
         settings.instance_id = format!("node-{}", settings.node_id);
     }
-    settings.database.unite(&mut problems);
-    settings.redis.unite(&mut problems);
+    settings.database.resolve(&mut problems);
+    settings.redis.resolve(&mut problems);
     settings.announce.check(settings.redis.address.is_some(), &mut problems);
     // Constraints between settings are only meaningful once every value is valid.
     if problems.is_empty() {
-        check_together(&settings, &mut problems);
+        check_constraints(&settings, &mut problems);
     }
-    if problems.is_empty() { Ok(settings) } else { Err(BadSettings(problems)) }
+    if problems.is_empty() { Ok(settings) } else { Err(InvalidSettings(problems)) }
 }
 
 /// The effective value of a setting, for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Shown {
+pub struct EffectiveSetting {
     /// The setting's name.
     pub name: &'static str,
     /// The value, if there is one. Secrets are redacted.
@@ -88,7 +91,7 @@ pub struct Shown {
 }
 
 /// Returns all settings with their sources. The values are not validated.
-pub fn shown(mode: Mode, sources: &Sources<'_>) -> Vec<Shown> {
+pub fn shown(mode: Mode, sources: &Sources<'_>) -> Vec<EffectiveSetting> {
     let file = match &sources.file {
         None => FileSettings::default(),
         Some(path) => file::read(path, &mut Vec::new()),
@@ -96,24 +99,26 @@ pub fn shown(mode: Mode, sources: &Sources<'_>) -> Vec<Shown> {
     let show = |setting: &Setting| {
         let found = find(setting, sources, &file).ok().flatten();
         let is_given = found.is_some();
-        let default = || Some((setting.default.of(mode)?.to_owned(), Origin::Default));
+        let default = || Some((setting.default.for_mode(mode)?.to_owned(), ValueOrigin::Default));
         let (value, origin) = match found.or_else(default) {
             Some((_, origin)) if setting.secret => {
                 (Some("(hidden)".to_owned()), origin.to_string())
             }
-            Some((value, origin)) => (Some(typed::bare(&value).to_owned()), origin.to_string()),
+            Some((value, origin)) => {
+                (Some(normalise::trimmed(&value).to_owned()), origin.to_string())
+            }
             None => (None, "not set".to_owned()),
         };
-        Shown { name: setting.name, value, origin, is_given }
+        EffectiveSetting { name: setting.name, value, origin, is_given }
     };
     SETTINGS.iter().map(show).collect()
 }
 
 /// Loads only the named settings, for commands that need no others. Also returns those that were set explicitly.
-pub fn only(
+pub fn load_only(
     names: &[&str],
     sources: &Sources<'_>,
-) -> Result<(Settings, BTreeSet<&'static str>), BadSettings> {
+) -> Result<(Settings, BTreeSet<&'static str>), InvalidSettings> {
     let (mut problems, mut given) = (Vec::new(), BTreeSet::new());
     let file = match &sources.file {
         None => FileSettings::default(),
@@ -121,7 +126,8 @@ pub fn only(
     };
     let mut settings = Settings::blank(Mode::Run);
     for setting in SETTINGS.iter().filter(|setting| names.contains(&setting.name)) {
-        let default = || Some((setting.default.of(Mode::Run)?.to_owned(), Origin::Default));
+        let default =
+            || Some((setting.default.for_mode(Mode::Run)?.to_owned(), ValueOrigin::Default));
         let found = match find(setting, sources, &file) {
             Ok(Some(found)) => {
                 given.insert(setting.name);
@@ -134,56 +140,68 @@ pub fn only(
             }
         };
         let Some((value, origin)) = found else { continue };
-        if let Err(refused) = set(setting, &mut settings, &value) {
-            problems.push(Problem::value(setting, &value, origin, &refused));
+        if let Err(rejection) = set(setting, &mut settings, &value) {
+            problems.push(SettingError::value(setting, &value, origin, &rejection));
         }
     }
-    if problems.is_empty() { Ok((settings, given)) } else { Err(BadSettings(problems)) }
+    if problems.is_empty() { Ok((settings, given)) } else { Err(InvalidSettings(problems)) }
 }
 
 /// Parses and stores a value. If a data directory exists with the quotes of `DATA_DIR` in its name, it stays in use.
-fn set(setting: &Setting, settings: &mut Settings, value: &str) -> Result<(), NotAllowed> {
+fn set(setting: &Setting, settings: &mut Settings, value: &str) -> Result<(), InvalidValue> {
     setting.set(settings, value)?;
-    let named = Path::new(value.trim());
-    if setting.name == "DATA_DIR" && settings.data_dir != named && named.join("header").is_file() {
-        settings.data_dir = named.to_owned();
-        settings.remarks.push(format!(
+    let literal_path = Path::new(value.trim());
+    if setting.name == "DATA_DIR"
+        && settings.data_dir != literal_path
+        && literal_path.join("header").is_file()
+    {
+        settings.data_dir = literal_path.to_owned();
+        settings.warnings.push(format!(
             "DATA_DIR is quoted, and a data directory exists with the quotes in its name: using {}",
-            named.display()
+            literal_path.display()
         ));
     }
     Ok(())
 }
 
 /// A value and its source, if the setting was given.
-pub(super) type Found = Option<(String, Origin)>;
+pub(super) type SourcedValue = Option<(String, ValueOrigin)>;
 
 /// Returns the value from the highest-priority source that has one. An empty string is a value only in a flag or in the
 /// file, and only for settings that may be empty, such as a list of origins or a prefix.
-fn find(setting: &Setting, sources: &Sources<'_>, file: &FileSettings) -> Result<Found, Problem> {
-    let says = |value: &str| !typed::bare(value).is_empty() || setting.may_be_empty();
-    if let Some(value) = sources.flags.get(setting.name).filter(|value| says(value)) {
-        return Ok(Some((value.clone(), Origin::Flag)));
+fn find(
+    setting: &Setting,
+    sources: &Sources<'_>,
+    file: &FileSettings,
+) -> Result<SourcedValue, SettingError> {
+    let is_value = |value: &str| !normalise::trimmed(value).is_empty() || setting.may_be_empty();
+    if let Some(value) = sources.flags.get(setting.name).filter(|value| is_value(value)) {
+        return Ok(Some((value.clone(), ValueOrigin::Flag)));
     }
-    if let Some(found) = secret_files::by_flag(setting, sources)? {
+    if let Some(found) = secret_files::from_flag(setting, sources)? {
         return Ok(Some(found));
     }
     if let Some(value) = (sources.env)(setting.name) {
         match value.into_string() {
-            Ok(value) if typed::bare(&value).is_empty() => {}
-            Ok(value) => return Ok(Some((value, Origin::Environment))),
+            Ok(value) if normalise::trimmed(&value).is_empty() => {}
+            Ok(value) => return Ok(Some((value, ValueOrigin::Environment))),
             Err(value) => {
-                let (shown, refused) = (value.to_string_lossy(), NotAllowed::default());
-                return Err(Problem::value(setting, &shown, Origin::Environment, &refused));
+                let (shown, rejection) = (value.to_string_lossy(), InvalidValue::default());
+                return Err(SettingError::value(
+                    setting,
+                    &shown,
+                    ValueOrigin::Environment,
+                    &rejection,
+                ));
             }
         }
     }
-    if let Some(found) = secret_files::by_environment(setting, sources)? {
+    if let Some(found) = secret_files::from_environment(setting, sources)? {
         return Ok(Some(found));
     }
-    match file.get(setting.name).filter(|value| says(value)) {
-        Some(value) => Ok(Some((value.to_owned(), Origin::File))),
-        None => secret_files::by_file(setting, file),
+    match file.get(setting.name).filter(|value| is_value(value)) {
+        Some(value) => Ok(Some((value.to_owned(), ValueOrigin::File))),
+        None => secret_files::from_config_file(setting, file),
     }
 }
 
@@ -194,37 +212,37 @@ fn is_given(name: &str, sources: &Sources<'_>, file: &FileSettings) -> bool {
 
 /// Warns about anomalies in a secret, because its value is never shown. This server has always trimmed surrounding
 /// whitespace, but other services that share `JWT_SECRET` may not.
-fn remark_on_secret(setting: &Setting, value: &str, origin: Origin, settings: &mut Settings) {
-    let Kind::Secret { .. } = setting.kind else { return };
-    let (name, secret) = (setting.name, typed::secret(setting.name, value));
+fn warn_about_secret(setting: &Setting, value: &str, origin: ValueOrigin, settings: &mut Settings) {
+    let SettingKind::Secret { .. } = setting.kind else { return };
+    let (name, secret) = (setting.name, normalise::trim_secret(setting.name, value));
     if secret != value {
         if name.starts_with("JWT_SECRET") {
-            settings.auth.secrets_as_given.push(Secret::new(value));
+            settings.auth.untrimmed_secrets.push(Secret::new(value));
         }
-        let end = if value.starts_with(typed::MARK) && !secret.starts_with(typed::MARK) {
+        let anomaly = if value.starts_with(normalise::BOM) && !secret.starts_with(normalise::BOM) {
             "a leading byte order mark"
         } else if value.ends_with('\r') {
             "a trailing carriage return"
         } else {
             "surrounding whitespace"
         };
-        settings.remarks.push(format!("{name} has {end} ({origin}), which is stripped"));
+        settings.warnings.push(format!("{name} has {anomaly} ({origin}), which is stripped"));
     }
-    if secret.starts_with(typed::MARK) {
-        settings.remarks.push(format!(
+    if secret.starts_with(normalise::BOM) {
+        settings.warnings.push(format!(
             "{name} has a leading byte order mark ({origin}): either all nodes or none must have it"
         ));
     }
-    if typed::is_quoted(secret) {
+    if normalise::is_quoted(secret) {
         settings
-            .remarks
+            .warnings
             .push(format!("{name} is quoted ({origin}): the quotes are part of the secret"));
     }
 }
 
 /// The source of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Origin {
+pub(super) enum ValueOrigin {
     Flag,
     Environment,
     File,
@@ -235,7 +253,7 @@ pub(super) enum Origin {
     Default,
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for ValueOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Flag => "from the command line",

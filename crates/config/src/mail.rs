@@ -1,6 +1,6 @@
 //! Email settings: the provider, and rate limits for verification codes.
 
-use super::{Problem, Secret};
+use super::{Secret, SettingError};
 
 /// How emails are delivered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,14 +42,14 @@ pub struct MailSettings {
 }
 
 /// Checks constraints that involve several email settings.
-pub(super) fn check(mail: &MailSettings, problems: &mut Vec<Problem>) {
+pub(super) fn check(mail: &MailSettings, problems: &mut Vec<SettingError>) {
     if mail.provider == MailProvider::Smtp && mail.smtp_host.is_none() {
-        problems.push(Problem::text(
+        problems.push(SettingError::text(
             "SMTP_HOST is not set: it is required when EMAIL_PROVIDER is \"smtp\"".into(),
         ));
     }
     if mail.smtp_user.is_some() != mail.smtp_pass.is_some() {
-        problems.push(Problem::text(
+        problems.push(SettingError::text(
             "SMTP_USER and SMTP_PASS go together: set both or neither".into(),
         ));
     }

@@ -8,12 +8,12 @@ use url::Url;
 pub fn origin(text: &str) -> Option<String> {
     let url = Url::parse(text).ok()?;
     let bare = matches!(url.path(), "" | "/") && url.query().is_none() && url.fragment().is_none();
-    let nobody = url.username().is_empty() && url.password().is_none();
+    let has_no_userinfo = url.username().is_empty() && url.password().is_none();
     let host = url.host_str().filter(|host| !host.is_empty() && !host.contains('*'))?;
     // `Url::port` omits a default port, such as 443 for `https`.
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
     let origin = format!("{}://{}{port}", url.scheme(), host.to_ascii_lowercase());
-    (bare && nobody).then_some(origin)
+    (bare && has_no_userinfo).then_some(origin)
 }
 
 #[cfg(test)]
@@ -21,8 +21,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn origins_are_written_as_browsers_write_them() {
-        for (text, written) in [
+    fn origins_are_normalised_as_in_browsers() {
+        for (text, normalised) in [
             ("https://game.example", "https://game.example"),
             ("HTTPS://Game.Example:443/", "https://game.example"),
             ("http://game.example:80", "http://game.example"),
@@ -32,7 +32,7 @@ mod tests {
             ("capacitor://LocalHost", "capacitor://localhost"),
             ("chrome-extension://abc", "chrome-extension://abc"),
         ] {
-            assert_eq!(origin(text).as_deref(), Some(written), "{text}");
+            assert_eq!(origin(text).as_deref(), Some(normalised), "{text}");
         }
         for text in [
             "*",

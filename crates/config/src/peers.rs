@@ -3,16 +3,16 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use super::{Mode, Problem, Settings};
+use super::{Mode, SettingError, Settings};
 
 /// Offset from `PORT` to the default peer port.
-const PEER_PORT_DISTANCE: u16 = 10_000;
+const PEER_PORT_OFFSET: u16 = 10_000;
 /// Highest `PORT` for which the default peer port is valid.
-pub(super) const MAX_PORT_WITH_PEER: u16 = u16::MAX - PEER_PORT_DISTANCE;
+pub(super) const MAX_PORT_WITH_PEER: u16 = u16::MAX - PEER_PORT_OFFSET;
 
 /// TLS mode for connections between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PeerTlsWish {
+pub enum PeerTlsMode {
     /// No TLS: the network is trusted.
     Off,
     /// TLS with every node that supports it.
@@ -21,7 +21,7 @@ pub enum PeerTlsWish {
     Require,
 }
 
-impl PeerTlsWish {
+impl PeerTlsMode {
     pub(super) fn parse(text: &str) -> Option<Self> {
         match &*text.to_ascii_lowercase() {
             // YAML parses an unquoted `off` as `false`.
@@ -36,13 +36,13 @@ impl PeerTlsWish {
 impl Settings {
     /// Returns the certificate directory and whether TLS is required, or `None` if peer connections use plaintext.
     pub fn peer_certificates(&self) -> Option<(&Path, bool)> {
-        let wish = self.peer_tls.unwrap_or(PeerTlsWish::Require);
-        let folder = self.peer_certs.as_deref().filter(|_| wish != PeerTlsWish::Off)?;
-        Some((folder, wish == PeerTlsWish::Require))
+        let tls_mode = self.peer_tls.unwrap_or(PeerTlsMode::Require);
+        let dir = self.peer_certs.as_deref().filter(|_| tls_mode != PeerTlsMode::Off)?;
+        Some((dir, tls_mode == PeerTlsMode::Require))
     }
 
     /// Returns whether peer traffic leaves this host unencrypted without an explicit `PEER_TLS=off`.
-    pub fn peers_can_be_overheard(&self) -> bool {
+    pub fn has_unintended_plaintext_peers(&self) -> bool {
         !self.peers.is_empty()
             && !self.peer_address().ip().is_loopback()
             && self.peer_certs.is_none()
@@ -51,7 +51,7 @@ impl Settings {
 
     /// Returns the socket address to listen on for peers.
     pub fn peer_address(&self) -> SocketAddr {
-        let port = self.port.saturating_add(PEER_PORT_DISTANCE);
+        let port = self.port.saturating_add(PEER_PORT_OFFSET);
         self.peer_bind.unwrap_or_else(|| SocketAddr::new(self.bind_host, port))
     }
 
@@ -74,11 +74,11 @@ impl Settings {
 }
 
 /// Checks the constraints that `PEERS` and `PEER_TLS` place on other settings.
-pub(super) fn check(settings: &Settings, problems: &mut Vec<Problem>) {
-    if matches!(settings.peer_tls, Some(PeerTlsWish::Prefer | PeerTlsWish::Require))
+pub(super) fn check(settings: &Settings, problems: &mut Vec<SettingError>) {
+    if matches!(settings.peer_tls, Some(PeerTlsMode::Prefer | PeerTlsMode::Require))
         && settings.peer_certs.is_none()
     {
-        problems.push(Problem::text(
+        problems.push(SettingError::text(
             "PEER_TLS is set: PEER_CERTS must also be set; `serverv2 certs` creates certificates"
                 .into(),
         ));
@@ -86,25 +86,28 @@ pub(super) fn check(settings: &Settings, problems: &mut Vec<Problem>) {
     if settings.peers.is_empty() {
         return;
     }
-    let mut must = |right: bool, text: &str| {
-        if !right {
-            problems.push(Problem::text(format!("PEERS is set: {text}")));
+    let mut require = |holds: bool, text: &str| {
+        if !holds {
+            problems.push(SettingError::text(format!("PEERS is set: {text}")));
         }
     };
-    must(settings.cluster_enabled, "CLUSTER_ENABLED must not be \"false\"");
-    must(settings.peers.contains_key(&settings.node_id), "it must also list this node's NODE_ID");
+    require(settings.cluster_enabled, "CLUSTER_ENABLED must not be \"false\"");
+    require(
+        settings.peers.contains_key(&settings.node_id),
+        "it must also list this node's NODE_ID",
+    );
     let bound = settings.peer_bind.is_some() || (1..=MAX_PORT_WITH_PEER).contains(&settings.port);
-    must(bound, "PEER_BIND must be set if PORT is 0 or above 55535");
+    require(bound, "PEER_BIND must be set if PORT is 0 or above 55535");
     let peers_on_loopback = match settings.peer_bind {
         Some(bind) => bind.ip().is_loopback(),
         None => settings.bind_host.is_loopback(),
     };
     // In `run` mode this is already checked for every cluster.
-    must(
+    require(
         settings.mode == Mode::Run || settings.jwt_secret.is_some(),
         "JWT_SECRET must be set: all nodes must sign tokens with the same secret",
     );
-    must(
+    require(
         peers_on_loopback || settings.cluster_secret.is_some(),
         "CLUSTER_SECRET must be set to listen for peers on a non-loopback address",
     );

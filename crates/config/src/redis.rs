@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::{Problem, Secret};
-use crate::addresses::redis::{Address, Watched};
+use super::{Secret, SettingError};
+use crate::addresses::redis::{RedisAddress, SentinelSettings};
 
 /// Redis connection and usage settings. Redis is disabled unless a URL or a host is set.
 #[derive(Clone, Debug, Default)]
 pub struct RedisSettings {
     /// The address, from `REDIS_URL` or built from its components.
-    pub address: Option<Address>,
+    pub address: Option<RedisAddress>,
     /// Components of the address, under the Node server's setting names.
     pub(super) host: Option<String>,
     pub(super) port: u16,
@@ -63,14 +63,14 @@ impl RedisSettings {
     }
 
     /// Builds `address` from the component settings and the Sentinel settings.
-    pub(super) fn unite(&mut self, problems: &mut Vec<Problem>) {
-        match (&self.address, self.in_parts()) {
-            (Some(_), Some(_)) => problems.push(Problem::text(
+    pub(super) fn resolve(&mut self, problems: &mut Vec<SettingError>) {
+        match (&self.address, self.url_from_parts()) {
+            (Some(_), Some(_)) => problems.push(SettingError::text(
                 "REDIS_URL and REDIS_HOST are both set: set only one of them".into(),
             )),
-            (None, Some(url)) => match Address::parse(url.reveal()) {
+            (None, Some(url)) => match RedisAddress::parse(url.reveal()) {
                 Ok(address) => self.address = Some(address),
-                Err(problem) => problems.push(Problem::text(format!(
+                Err(problem) => problems.push(SettingError::text(format!(
                     "REDIS_HOST and its related settings cannot be used: {problem}"
                 ))),
             },
@@ -80,9 +80,9 @@ impl RedisSettings {
         let (user, password) = (self.sentinel_user.clone(), self.sentinel_password.clone());
         match self.address.take() {
             Some(address) => {
-                self.address = Some(address.of_sentinels(Watched { name, user, password }));
+                self.address = Some(address.with_sentinel(SentinelSettings { name, user, password }));
             }
-            None => problems.push(Problem::text(
+            None => problems.push(SettingError::text(
                 "REDIS_SENTINEL_MASTER is set and REDIS_URL is not: REDIS_URL must list the Sentinels"
                     .into(),
             )),
@@ -90,18 +90,18 @@ impl RedisSettings {
     }
 
     /// Builds a URL from the component settings, if a host is set.
-    fn in_parts(&self) -> Option<Secret> {
+    fn url_from_parts(&self) -> Option<Secret> {
         let host = self.host.as_ref()?;
         let scheme = if self.tls { "rediss" } else { "redis" };
-        let password = self.password.as_ref().map(|password| encoded(password.reveal()));
-        let user = encoded(self.user.as_deref().unwrap_or_default());
-        let who = password.map_or_else(String::new, |password| format!("{user}:{password}@"));
-        Some(Secret::new(format!("{scheme}://{who}{host}:{}/{}", self.port, self.db)))
+        let password = self.password.as_ref().map(|password| percent_encode(password.reveal()));
+        let user = percent_encode(self.user.as_deref().unwrap_or_default());
+        let userinfo = password.map_or_else(String::new, |password| format!("{user}:{password}@"));
+        Some(Secret::new(format!("{scheme}://{userinfo}{host}:{}/{}", self.port, self.db)))
     }
 }
 
 /// Percent-encodes everything except ASCII letters and digits.
-fn encoded(text: &str) -> String {
+fn percent_encode(text: &str) -> String {
     let mut out = String::new();
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() {
@@ -118,32 +118,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_asked_for_and_not_done_is_said_and_nothing_else() {
-        let done = RedisSettings { ready_check: true, ..RedisSettings::default() };
-        assert_eq!(done.ignored().count(), 0);
+    fn only_ignored_settings_produce_warnings() {
+        let supported = RedisSettings { ready_check: true, ..RedisSettings::default() };
+        assert_eq!(supported.ignored().count(), 0);
         let names = |settings: RedisSettings| -> Vec<&str> {
             settings.ignored().filter_map(|text| text.split([' ', '=']).next()).collect()
         };
         assert_eq!(
-            names(RedisSettings { retries_given: true, ..done.clone() }),
+            names(RedisSettings { retries_given: true, ..supported.clone() }),
             ["REDIS_MAX_RETRIES"]
         );
         assert_eq!(
-            names(RedisSettings { ready_check: false, ..done.clone() }),
+            names(RedisSettings { ready_check: false, ..supported.clone() }),
             ["REDIS_ENABLE_READY_CHECK"]
         );
-        assert_eq!(names(RedisSettings { lazy_connect: true, ..done }), ["REDIS_LAZY_CONNECT"]);
+        assert_eq!(
+            names(RedisSettings { lazy_connect: true, ..supported }),
+            ["REDIS_LAZY_CONNECT"]
+        );
     }
 
     #[test]
-    fn the_parts_make_one_address() {
+    fn url_is_built_from_component_settings() {
         let mut settings = RedisSettings { port: 6379, ..RedisSettings::default() };
-        assert_eq!(settings.in_parts(), None);
+        assert_eq!(settings.url_from_parts(), None);
         settings.host = Some("cache".into());
-        assert_eq!(settings.in_parts().unwrap().reveal(), "redis://cache:6379/0");
+        assert_eq!(settings.url_from_parts().unwrap().reveal(), "redis://cache:6379/0");
         settings.password = Some(Secret::new("p@ss/word"));
         settings.tls = true;
         settings.db = 2;
-        assert_eq!(settings.in_parts().unwrap().reveal(), "rediss://:p%40ss%2Fword@cache:6379/2");
+        assert_eq!(
+            settings.url_from_parts().unwrap().reveal(),
+            "rediss://:p%40ss%2Fword@cache:6379/2"
+        );
     }
 }

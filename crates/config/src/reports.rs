@@ -8,9 +8,9 @@ pub struct ReportSettings {
     /// Whether reports are recorded and their routes are served.
     pub enabled: bool,
     /// How long reports are retained.
-    pub kept: Duration,
+    pub retention_period: Duration,
     /// Age at which an open report is closed if its battle is no longer running.
-    pub open_at_most: Duration,
+    pub abandoned_after: Duration,
 }
 
 impl ReportSettings {
@@ -19,8 +19,8 @@ impl ReportSettings {
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         Retention {
             enabled: self.enabled,
-            reports_ms: ms(self.kept),
-            open_ms: ms(self.open_at_most),
+            reports_ms: ms(self.retention_period),
+            open_ms: ms(self.abandoned_after),
         }
     }
 }

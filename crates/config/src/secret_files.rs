@@ -9,9 +9,9 @@ use std::path::Path;
 use serverv2_base::text;
 
 use super::file::FileSettings;
-use super::load::{Found, Origin, Sources};
+use super::load::{SourcedValue, Sources, ValueOrigin};
 use super::setting::Setting;
-use super::{Problem, typed};
+use super::{SettingError, normalise};
 
 /// Maximum size of a secret file.
 pub const SECRET_BYTES_MAX: u64 = 64 * 1024;
@@ -22,15 +22,15 @@ const CREDENTIALS: &str = "CREDENTIALS_DIRECTORY";
 #[derive(Clone, Copy, Debug)]
 pub struct SecretFile {
     /// Name of the secret setting.
-    pub of: &'static str,
+    pub setting: &'static str,
     /// Name of the environment variable. In lower case, it is the key in the configuration file.
     pub name: &'static str,
     /// The command-line flag.
     pub flag: &'static str,
 }
 
-const fn named(of: &'static str, name: &'static str, flag: &'static str) -> SecretFile {
-    SecretFile { of, name, flag }
+const fn named(setting: &'static str, name: &'static str, flag: &'static str) -> SecretFile {
+    SecretFile { setting, name, flag }
 }
 
 /// The `_FILE` variants of all secret settings.
@@ -58,18 +58,24 @@ pub const SECRET_FILES: &[SecretFile] = &[
 impl Setting {
     /// Returns the setting's `_FILE` variant, if it is a secret.
     pub fn secret_file(&self) -> Option<&'static SecretFile> {
-        SECRET_FILES.iter().find(|file| file.of == self.name)
+        SECRET_FILES.iter().find(|file| file.setting == self.name)
     }
 }
 
 /// Reads the secret from the file given by a flag.
-pub(super) fn by_flag(setting: &Setting, sources: &Sources<'_>) -> Result<Found, Problem> {
+pub(super) fn from_flag(
+    setting: &Setting,
+    sources: &Sources<'_>,
+) -> Result<SourcedValue, SettingError> {
     let named = setting.secret_file().and_then(|file| sources.flags.get(file.name));
     open(setting, named.map(String::as_str))
 }
 
 /// Reads the secret from the file given in the environment, or from a systemd credential.
-pub(super) fn by_environment(setting: &Setting, sources: &Sources<'_>) -> Result<Found, Problem> {
+pub(super) fn from_environment(
+    setting: &Setting,
+    sources: &Sources<'_>,
+) -> Result<SourcedValue, SettingError> {
     let Some(file) = setting.secret_file() else { return Ok(None) };
     let named = (sources.env)(file.name);
     let named = named.map(|path| path.to_string_lossy().into_owned());
@@ -77,50 +83,57 @@ pub(super) fn by_environment(setting: &Setting, sources: &Sources<'_>) -> Result
     if found.is_some() {
         return Ok(found);
     }
-    let Some(folder) = (sources.env)(CREDENTIALS) else { return Ok(None) };
-    let (folder, key) = (Path::new(&folder), setting.file_key());
+    let Some(dir) = (sources.env)(CREDENTIALS) else { return Ok(None) };
+    let (dir, key) = (Path::new(&dir), setting.file_key());
     let names = [setting.name.to_owned(), key.replace('_', "-"), key];
-    let Some(path) = names.iter().map(|name| folder.join(name)).find(|path| path.is_file()) else {
+    let Some(path) = names.iter().map(|name| dir.join(name)).find(|path| path.is_file()) else {
         return Ok(None);
     };
-    read(setting, &path).map(|value| Some((value, Origin::Credential)))
+    read(setting, &path).map(|value| Some((value, ValueOrigin::Credential)))
 }
 
 /// Reads the secret from the file given in the configuration file.
-pub(super) fn by_file(setting: &Setting, file: &FileSettings) -> Result<Found, Problem> {
+pub(super) fn from_config_file(
+    setting: &Setting,
+    file: &FileSettings,
+) -> Result<SourcedValue, SettingError> {
     let named = setting.secret_file().and_then(|it| file.get(it.name));
     open(setting, named)
 }
 
 /// Warns if `NAME_FILE` is ignored because `NAME` is also set in the environment.
-pub(super) fn remark(setting: &Setting, sources: &Sources<'_>, remarks: &mut Vec<String>) {
+pub(super) fn warn_if_ignored(
+    setting: &Setting,
+    sources: &Sources<'_>,
+    warnings: &mut Vec<String>,
+) {
     let Some(file) = setting.secret_file() else { return };
     let has = |name: &str| {
         let value = (sources.env)(name);
-        value.is_some_and(|value| !typed::bare(&value.to_string_lossy()).is_empty())
+        value.is_some_and(|value| !normalise::trimmed(&value.to_string_lossy()).is_empty())
     };
     if has(setting.name) && has(file.name) {
-        remarks.push(format!("{} is ignored because {} is also set", file.name, setting.name));
+        warnings.push(format!("{} is ignored because {} is also set", file.name, setting.name));
     }
 }
 
 /// Reads the secret from the given path, if any. An empty path is treated as unset.
-fn open(setting: &Setting, named: Option<&str>) -> Result<Found, Problem> {
-    let named = named.map(typed::bare).filter(|path| !path.is_empty());
+fn open(setting: &Setting, named: Option<&str>) -> Result<SourcedValue, SettingError> {
+    let named = named.map(normalise::trimmed).filter(|path| !path.is_empty());
     let Some(path) = named else { return Ok(None) };
-    read(setting, Path::new(path)).map(|value| Some((value, Origin::SecretFile)))
+    read(setting, Path::new(path)).map(|value| Some((value, ValueOrigin::SecretFile)))
 }
 
-fn read(setting: &Setting, path: &Path) -> Result<String, Problem> {
-    let refused = |why: &str| {
+fn read(setting: &Setting, path: &Path) -> Result<String, SettingError> {
+    let invalid = |reason: &str| {
         let name = setting.secret_file().map_or(setting.name, |file| file.name);
-        Problem::text(format!("{name} is \"{}\": {why}", path.display()))
+        SettingError::text(format!("{name} is \"{}\": {reason}", path.display()))
     };
     let text = text::file::read(path, SECRET_BYTES_MAX)
-        .map_err(|why| refused(&format!("cannot read the file: {why}")))?;
+        .map_err(|reason| invalid(&format!("cannot read the file: {reason}")))?;
     let value = text.trim_end_matches('\n');
     if value.trim().is_empty() {
-        return Err(refused("the file is empty: it must contain the secret and nothing else"));
+        return Err(invalid("the file is empty: it must contain the secret and nothing else"));
     }
     Ok(value.to_owned())
 }

@@ -1,6 +1,6 @@
 //! The definition of a setting: its names, default, allowed values and parser.
 
-use super::{Mode, Settings, typed};
+use super::{Mode, Settings, normalise};
 
 /// The definition of one setting, used by `--help`, error messages and the parser.
 #[derive(Clone, Copy)]
@@ -16,15 +16,15 @@ pub struct Setting {
     /// Description for `--help`.
     pub help: &'static str,
     /// The default value.
-    pub default: Preset,
+    pub default: SettingDefault,
     /// Whether the value must always be redacted.
     pub secret: bool,
-    pub(super) kind: Kind,
+    pub(super) kind: SettingKind,
 }
 
 /// The default value of a setting.
 #[derive(Clone, Copy)]
-pub enum Preset {
+pub enum SettingDefault {
     /// No default. The string describes what applies when the setting is unset.
     Unset(&'static str),
     /// The same default in all modes.
@@ -38,9 +38,9 @@ pub enum Preset {
     },
 }
 
-impl Preset {
+impl SettingDefault {
     /// Returns the default in the given mode.
-    pub fn of(self, mode: Mode) -> Option<&'static str> {
+    pub fn for_mode(self, mode: Mode) -> Option<&'static str> {
         match (self, mode) {
             (Self::Unset(_), _) => None,
             (Self::Always(text), _)
@@ -52,7 +52,7 @@ impl Preset {
 
 /// The type and parser of a setting. Validation and help text use the same range.
 #[derive(Clone, Copy)]
-pub(super) enum Kind {
+pub(super) enum SettingKind {
     Number {
         unit: &'static str,
         min: u64,
@@ -73,18 +73,18 @@ pub(super) enum Kind {
     },
     List {
         allowed: &'static str,
-        put: fn(&mut Settings, &[&str]) -> Result<(), NotAllowed>,
+        put: fn(&mut Settings, &[&str]) -> Result<(), InvalidValue>,
     },
 }
 
 /// Error returned when a string is not a valid value for a setting.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct NotAllowed {
+pub(super) struct InvalidValue {
     /// The offending list item, if a single item is at fault.
     pub(super) part: Option<String>,
 }
 
-impl NotAllowed {
+impl InvalidValue {
     /// Creates an error for a list item that is invalid or exceeds the list's maximum length.
     pub(super) fn part(part: &str) -> Self {
         Self { part: Some(part.to_owned()) }
@@ -95,25 +95,27 @@ impl Setting {
     /// Describes the allowed values.
     pub fn allowed(&self) -> String {
         match self.kind {
-            Kind::Number { unit, min, max, .. } => {
+            SettingKind::Number { unit, min, max, .. } => {
                 format!("an integer from {min} to {max}{unit}")
             }
-            Kind::Switch { .. } => "true or false".into(),
-            Kind::Text { allowed, .. } | Kind::Secret { allowed, .. } => allowed.into(),
-            Kind::List { allowed, .. } => format!("a list of {allowed}"),
+            SettingKind::Switch { .. } => "true or false".into(),
+            SettingKind::Text { allowed, .. } | SettingKind::Secret { allowed, .. } => {
+                allowed.into()
+            }
+            SettingKind::List { allowed, .. } => format!("a list of {allowed}"),
         }
     }
 
     /// Returns whether the flag can be given without a value.
     pub fn is_switch(&self) -> bool {
-        matches!(self.kind, Kind::Switch { .. })
+        matches!(self.kind, SettingKind::Switch { .. })
     }
 
     /// Returns the full text that `--help` prints for the setting.
-    pub fn explain(&self, mode: Mode) -> String {
+    pub fn long_help(&self, mode: Mode) -> String {
         let default = match self.default {
-            Preset::Unset(meaning) => meaning,
-            preset => preset.of(mode).unwrap_or("none"),
+            SettingDefault::Unset(meaning) => meaning,
+            preset => preset.for_mode(mode).unwrap_or("none"),
         };
         let (help, name) = (self.help, self.name);
         format!("{help}\n[env: {name}] [default: {default}] [allowed: {}]", self.allowed())
@@ -134,23 +136,25 @@ impl Setting {
     }
 
     /// Parses `text` and stores the value in `settings`.
-    pub(super) fn set(&self, settings: &mut Settings, text: &str) -> Result<(), NotAllowed> {
+    pub(super) fn set(&self, settings: &mut Settings, text: &str) -> Result<(), InvalidValue> {
         let done = match self.kind {
-            Kind::Number { min, max, put, .. } => {
-                let number = typed::bare(text).parse::<u64>().ok();
+            SettingKind::Number { min, max, put, .. } => {
+                let number = normalise::trimmed(text).parse::<u64>().ok();
                 number.filter(|it| (min..=max).contains(it)).map(|it| put(settings, it))
             }
-            Kind::Switch { put } => {
-                let word = typed::bare(text).to_ascii_lowercase();
+            SettingKind::Switch { put } => {
+                let word = normalise::trimmed(text).to_ascii_lowercase();
                 word.parse::<bool>().ok().map(|it| put(settings, it))
             }
-            Kind::Text { put, .. } => put(settings, typed::bare(text)),
-            Kind::Secret { put, .. } => put(settings, typed::secret(self.name, text)),
-            Kind::List { put, .. } => {
-                return put(settings, &typed::parts(&typed::closed_up(text)));
+            SettingKind::Text { put, .. } => put(settings, normalise::trimmed(text)),
+            SettingKind::Secret { put, .. } => {
+                put(settings, normalise::trim_secret(self.name, text))
+            }
+            SettingKind::List { put, .. } => {
+                return put(settings, &normalise::split_list(&normalise::trim_around_equals(text)));
             }
         };
-        done.ok_or_else(NotAllowed::default)
+        done.ok_or_else(InvalidValue::default)
     }
 }
 
@@ -159,8 +163,8 @@ pub(super) const fn row(
     name: &'static str,
     flag: &'static str,
     section: &'static str,
-    default: Preset,
-    kind: Kind,
+    default: SettingDefault,
+    kind: SettingKind,
     help: &'static str,
 ) -> Setting {
     Setting { name, flag, short: None, section, help, default, secret: false, kind }
@@ -172,36 +176,36 @@ pub(super) const fn number(
     min: u64,
     max: u64,
     put: fn(&mut Settings, u64),
-) -> Kind {
-    Kind::Number { unit, min, max, put }
+) -> SettingKind {
+    SettingKind::Number { unit, min, max, put }
 }
 
 /// A string that `put` validates and stores.
 pub(super) const fn text(
     allowed: &'static str,
     put: fn(&mut Settings, &str) -> Option<()>,
-) -> Kind {
-    Kind::Text { allowed, put }
+) -> SettingKind {
+    SettingKind::Text { allowed, put }
 }
 
 /// A secret string, whose quotes are not stripped.
 pub(super) const fn secret(
     allowed: &'static str,
     put: fn(&mut Settings, &str) -> Option<()>,
-) -> Kind {
-    Kind::Secret { allowed, put }
+) -> SettingKind {
+    SettingKind::Secret { allowed, put }
 }
 
 /// A list of items as described by `allowed`.
 pub(super) const fn list(
     allowed: &'static str,
-    put: fn(&mut Settings, &[&str]) -> Result<(), NotAllowed>,
-) -> Kind {
-    Kind::List { allowed, put }
+    put: fn(&mut Settings, &[&str]) -> Result<(), InvalidValue>,
+) -> SettingKind {
+    SettingKind::List { allowed, put }
 }
 
 /// Concatenates tables. `N` is their total number of rows.
-pub(super) const fn joined<const N: usize>(tables: &[&[Setting]]) -> [Setting; N] {
+pub(super) const fn concat_tables<const N: usize>(tables: &[&[Setting]]) -> [Setting; N] {
     let mut all = [tables[0][0]; N];
     let (mut table, mut row, mut at) = (0, 0, 0);
     while at < N {

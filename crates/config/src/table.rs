@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use super::announce::events;
 use super::auth::{emails, networks};
-use super::setting::Preset::{Always, ByMode, Unset};
-use super::setting::{Kind, Setting, joined, list, number, row, secret, text};
-use super::typed::parts;
+use super::normalise::split_list;
+use super::setting::SettingDefault::{Always, ByMode, Unset};
+use super::setting::{Setting, SettingKind, concat_tables, list, number, row, secret, text};
 use super::value::{event_limits, is_filter, is_label, origins, peers};
-use super::{Lifetime, LogFormat, PeerTlsWish, Secret};
+use super::{Lifetime, LogFormat, PeerTlsMode, Secret};
 
 mod services;
 
@@ -28,16 +28,17 @@ const SECONDS: &str = " (seconds)";
 const BYTES: &str = " (bytes)";
 const PER_MINUTE: &str = " (per 60 s; 0 means no limit)";
 const EVENTS: &str = "1 to 64 event names that the game does not use";
-const LIFETIME: &str = "a number with the unit s, m, h, d, w or y, or a number of milliseconds; 1s to 100y";
+const LIFETIME: &str =
+    "a number with the unit s, m, h, d, w or y, or a number of milliseconds; 1s to 100y";
 
-const PARTS: [&[Setting]; 2] = [OWN, services::ROWS];
+const PARTS: [&[Setting]; 2] = [CORE, services::ROWS];
 
 /// All settings, in the order in which `--help` lists them.
-pub static SETTINGS: &[Setting] = &joined::<{ OWN.len() + services::ROWS.len() }>(&PARTS);
+pub static SETTINGS: &[Setting] = &concat_tables::<{ CORE.len() + services::ROWS.len() }>(&PARTS);
 
 /// Settings of the server itself, as opposed to external services.
 #[rustfmt::skip]
-const OWN: &[Setting] = &[
+const CORE: &[Setting] = &[
     Setting {
         short: Some('p'),
         ..row("PORT", "port", HTTP, Always("8102"),
@@ -110,7 +111,7 @@ const OWN: &[Setting] = &[
         }),
         "Directory for this node's Raft log and snapshots. Created if it does not exist."),
     row("CLUSTER_ENABLED", "cluster-enabled", CLUSTER, Always("true"),
-        Kind::Switch { put: |s, v| s.cluster_enabled = v },
+        SettingKind::Switch { put: |s, v| s.cluster_enabled = v },
         "Whether to run in cluster mode, which requires the cluster's secrets even with a single node. If false, \
          the node is standalone."),
     row("CLUSTER_NAME", "cluster-name", CLUSTER, Always("serverv2"),
@@ -146,7 +147,7 @@ const OWN: &[Setting] = &[
         "Directory with ca.crt, tls.crt and tls.key, as created by `serverv2 certs`. Enables TLS between nodes. \
          Changed files are reloaded without a restart."),
     row("PEER_TLS", "peer-tls", CLUSTER, Unset("require if PEER_CERTS is set, otherwise off"),
-        text("off, prefer or require", |s, v| PeerTlsWish::parse(v).map(|v| s.peer_tls = Some(v))),
+        text("off, prefer or require", |s, v| PeerTlsMode::parse(v).map(|v| s.peer_tls = Some(v))),
         "TLS mode between nodes. `prefer` uses plaintext with nodes that have no certificates, for rolling out \
          TLS in a running cluster. `off` declares the network between the nodes to be trusted."),
     row("NODE_GONE_AFTER_MS", "node-gone-after-ms", CLUSTER, Always("3000"),
@@ -279,30 +280,30 @@ const OWN: &[Setting] = &[
         number(SECONDS, 0, 3_600, |s, n| s.disconnect_grace = Duration::from_secs(n)),
         "Grace period for reconnecting to a battle. With 0, a disconnected player loses immediately."),
     row("PUBLIC_BATTLES", "public-battles", GAME, Always("true"),
-        Kind::Switch { put: |s, v| s.public_battles = v },
+        SettingKind::Switch { put: |s, v| s.public_battles = v },
         "Whether anyone may spectate matchmade battles. Spectators see of each player only what the opponent may see."),
     row("SPECTATOR_DELAY", "spectator-delay", GAME, Always("0"),
         number(SECONDS, 0, 600, |s, n| s.spectator_delay = Duration::from_secs(n)),
         "How far spectators of a public battle lag behind the players."),
 
     row("ENABLE_BATTLE_REPORTS", "enable-battle-reports", REPORTS, Always("true"),
-        Kind::Switch { put: |s, v| s.reports.enabled = v },
+        SettingKind::Switch { put: |s, v| s.reports.enabled = v },
         "Whether battle reports and player statistics are recorded, and /api/v1/battles, /players and /statistics \
          are served. Use the same value on all nodes; the leader's value decides."),
     row("BATTLE_REPORT_RETENTION", "battle-report-retention", REPORTS, Always("7d"),
-        text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.reports.kept = Duration::from_millis(v.ms))),
+        text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.reports.retention_period = Duration::from_millis(v.ms))),
         "How long a battle report is retained, from the start of the battle. Player statistics are kept."),
     row("BATTLE_ABANDONED_AFTER", "battle-abandoned-after", REPORTS, Always("24h"),
         text(LIFETIME, |s, v| {
-            Lifetime::parse(v).map(|v| s.reports.open_at_most = Duration::from_millis(v.ms))
+            Lifetime::parse(v).map(|v| s.reports.abandoned_after = Duration::from_millis(v.ms))
         }),
         "Age at which an open report is closed as abandoned if its battle is no longer running."),
 
     row("PLAY_PAGE", "play-page", PAGES, ByMode { dev: "true", run: "false" },
-        Kind::Switch { put: |s, v| s.pages.play = v },
+        SettingKind::Switch { put: |s, v| s.pages.play = v },
         "Whether to serve /play/, a page on which anyone can play as a guest."),
     row("CONSOLE", "console", PAGES, Always("true"),
-        Kind::Switch { put: |s, v| s.pages.console = v },
+        SettingKind::Switch { put: |s, v| s.pages.console = v },
         "Whether to serve /console/, a page for operators, who sign in with `serverv2 console` or as admins."),
     row("CONSOLE_BIND", "console-bind", PAGES, Unset("none: the console is served on PORT"),
         text("an IP address and a port, like 127.0.0.1:9103", |s, v| {
@@ -329,7 +330,7 @@ const OWN: &[Setting] = &[
     row("LOG_LEVEL", "log-level", LOG, Always("info"),
         text("off, error, warn, info, debug, trace, or directives like info,serverv2_raft=debug",
             |s, v| {
-                let v = parts(v).join(",").to_ascii_lowercase();
+                let v = split_list(v).join(",").to_ascii_lowercase();
                 is_filter(&v).then(|| s.log_level = v)
             }),
         "Log level or filter directives."),

@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::Write;
 
-use super::{BadSettings, LogFormat, MailProvider, Mode, SETTINGS, Settings, Sources, load};
+use super::{InvalidSettings, LogFormat, MailProvider, Mode, SETTINGS, Settings, Sources, load};
 
 mod fuzz;
-mod given;
 mod page;
 mod ranges;
+mod raw_values;
 mod secrets;
 
 /// Loads settings from the given flags, environment and file contents.
-fn with(
+fn load_with(
     mode: Mode,
     flags: &[(&'static str, &str)],
     env: &[(&str, &str)],
     file: Option<&str>,
-) -> Result<Settings, BadSettings> {
+) -> Result<Settings, InvalidSettings> {
     let env: BTreeMap<String, OsString> =
         env.iter().map(|(name, value)| ((*name).to_owned(), OsString::from(value))).collect();
     let file = file.map(|text| {
@@ -36,22 +36,22 @@ fn with(
     )
 }
 
-fn refusal(
+fn load_error(
     mode: Mode,
     flags: &[(&'static str, &str)],
     env: &[(&str, &str)],
     file: Option<&str>,
 ) -> String {
-    with(mode, flags, env, file).expect_err("the settings are rejected").to_string()
+    load_with(mode, flags, env, file).expect_err("the settings are rejected").to_string()
 }
 
 const SECRETS: [(&str, &str); 2] =
     [("JWT_SECRET", "tell nobody"), ("CLUSTER_SECRET", "a shared secret of nodes")];
 
 #[test]
-fn a_flag_beats_the_environment_beats_the_file_beats_the_default() {
+fn precedence_is_flag_then_environment_then_file_then_default() {
     let port = |flags: &[(&'static str, &str)], env: &[(&str, &str)], file| {
-        with(Mode::Dev, flags, env, file).unwrap().port
+        load_with(Mode::Dev, flags, env, file).unwrap().port
     };
     let (flag, env, file) = ([("PORT", "1")], [("PORT", "2")], Some("port = 3"));
     assert_eq!(port(&flag, &env, file), 1);
@@ -61,8 +61,8 @@ fn a_flag_beats_the_environment_beats_the_file_beats_the_default() {
 }
 
 #[test]
-fn dev_needs_nothing_and_stays_on_loopback() {
-    let settings = with(Mode::Dev, &[], &[], None).unwrap();
+fn dev_needs_no_configuration_and_binds_to_loopback() {
+    let settings = load_with(Mode::Dev, &[], &[], None).unwrap();
     assert_eq!(settings.bind_host.to_string(), "127.0.0.1");
     assert_eq!(settings.data_dir.to_str(), Some("./data/single"));
     assert!(settings.jwt_secret.is_none() && settings.cluster_secret.is_none());
@@ -71,20 +71,20 @@ fn dev_needs_nothing_and_stays_on_loopback() {
 }
 
 #[test]
-fn an_empty_variable_counts_as_not_set() {
-    assert_eq!(with(Mode::Dev, &[], &[("PORT", "")], None).unwrap().port, 8102);
+fn empty_variable_is_treated_as_unset() {
+    assert_eq!(load_with(Mode::Dev, &[], &[("PORT", "")], None).unwrap().port, 8102);
 }
 
 #[test]
-fn a_list_may_be_an_array_in_the_file() {
+fn list_can_be_a_toml_array() {
     let settings =
-        with(Mode::Dev, &[], &[], Some("cors_origin = ['https://a.example', 'http://b:1/']"))
+        load_with(Mode::Dev, &[], &[], Some("cors_origin = ['https://a.example', 'http://b:1/']"))
             .unwrap();
     assert_eq!(settings.cors_origins, ["https://a.example", "http://b:1"]);
 }
 
 #[test]
-fn a_bad_value_is_refused_with_its_name_its_value_and_what_is_allowed() {
+fn error_shows_name_value_source_and_allowed_values() {
     let rows: &[(&'static str, &str, &str)] = &[
         ("PORT", "70000", "an integer from 0 to 65535"),
         ("PORT", "80x", "an integer from 0 to 65535"),
@@ -110,10 +110,10 @@ fn a_bad_value_is_refused_with_its_name_its_value_and_what_is_allowed() {
     ];
     for (name, value, allowed) in rows {
         for (text, origin) in [
-            (refusal(Mode::Dev, &[(name, value)], &[], None), "from the command line"),
-            (refusal(Mode::Dev, &[], &[(name, value)], None), "from the environment"),
+            (load_error(Mode::Dev, &[(name, value)], &[], None), "from the command line"),
+            (load_error(Mode::Dev, &[], &[(name, value)], None), "from the environment"),
             (
-                refusal(
+                load_error(
                     Mode::Dev,
                     &[],
                     &[],
@@ -129,17 +129,17 @@ fn a_bad_value_is_refused_with_its_name_its_value_and_what_is_allowed() {
 }
 
 #[test]
-fn all_bad_settings_are_reported_at_once() {
-    let text = refusal(Mode::Dev, &[("PORT", "x")], &[("NODE_ID", "y")], Some("no_such = 1"));
+fn all_invalid_settings_are_reported_together() {
+    let text = load_error(Mode::Dev, &[("PORT", "x")], &[("NODE_ID", "y")], Some("no_such = 1"));
     for part in ["PORT is", "NODE_ID is", "\"no_such\" in"] {
         assert!(text.contains(part), "{text}");
     }
 }
 
 #[test]
-fn a_file_that_is_missing_or_no_toml_is_refused() {
-    assert!(refusal(Mode::Dev, &[], &[], Some("port = = 1")).contains("invalid TOML"));
-    assert!(refusal(Mode::Dev, &[], &[], Some("[port]\nx = 1")).contains("PORT is a table"));
+fn missing_or_malformed_config_file_is_rejected() {
+    assert!(load_error(Mode::Dev, &[], &[], Some("port = = 1")).contains("invalid TOML"));
+    assert!(load_error(Mode::Dev, &[], &[], Some("[port]\nx = 1")).contains("PORT is a table"));
     let missing = Sources {
         flags: BTreeMap::new(),
         env: &|_| None,
@@ -150,57 +150,57 @@ fn a_file_that_is_missing_or_no_toml_is_refused() {
 }
 
 #[test]
-fn a_broken_file_is_named_by_line_without_showing_what_it_holds() {
-    let text = refusal(Mode::Run, &[], &[], Some("port = 1\njwt_secret = \"tell nobody\nx = 1"));
+fn toml_error_shows_line_number_but_not_contents() {
+    let text = load_error(Mode::Run, &[], &[], Some("port = 1\njwt_secret = \"tell nobody\nx = 1"));
     assert!(text.contains("invalid TOML: line 2: "), "{text}");
     assert!(!text.contains("nobody"), "{text}");
 }
 
 #[test]
-fn a_cluster_without_its_secrets_is_refused() {
-    let text = refusal(Mode::Run, &[], &[], None);
+fn cluster_mode_requires_secrets() {
+    let text = load_error(Mode::Run, &[], &[], None);
     assert!(text.contains("JWT_SECRET is not set"), "{text}");
     assert!(text.contains("CLUSTER_SECRET is not set"), "{text}");
 
-    let text = refusal(Mode::Run, &[], &SECRETS[..1], None);
+    let text = load_error(Mode::Run, &[], &SECRETS[..1], None);
     assert!(!text.contains("JWT_SECRET is not set"), "{text}");
     assert!(text.contains("CLUSTER_SECRET is not set"), "{text}");
 
-    assert!(with(Mode::Run, &[], &SECRETS, None).is_ok());
-    assert!(with(Mode::Run, &[("BIND_HOST", "127.0.0.1")], &SECRETS[..1], None).is_ok());
-    assert!(with(Mode::Run, &[("CLUSTER_ENABLED", "false")], &[], None).is_ok());
+    assert!(load_with(Mode::Run, &[], &SECRETS, None).is_ok());
+    assert!(load_with(Mode::Run, &[("BIND_HOST", "127.0.0.1")], &SECRETS[..1], None).is_ok());
+    assert!(load_with(Mode::Run, &[("CLUSTER_ENABLED", "false")], &[], None).is_ok());
 }
 
 #[test]
-fn nodes_with_peers_must_list_themselves_and_know_where_to_listen() {
+fn peers_must_include_own_node_and_have_a_listen_address() {
     let peers = ("PEERS", "1=10.0.0.1:18102,2=10.0.0.2:18102,3=10.0.0.3:18102");
-    let settings = with(Mode::Run, &[peers, ("NODE_ID", "2")], &SECRETS, None).unwrap();
+    let settings = load_with(Mode::Run, &[peers, ("NODE_ID", "2")], &SECRETS, None).unwrap();
     assert_eq!(settings.peers.len(), 3);
     assert_eq!(settings.peer_address().to_string(), "0.0.0.0:18102");
-    for (flags, wanted) in [
+    for (flags, expected) in [
         (vec![peers, ("NODE_ID", "4")], "it must also list this node's NODE_ID"),
         (vec![peers, ("PORT", "0")], "PEER_BIND must be set"),
         (vec![("PEERS", "1=a:1,1=b:2")], "distinct ids"),
         (vec![("PEERS", "1=nowhere")], "1=host:port"),
         (vec![peers, ("CLUSTER_ENABLED", "false")], "CLUSTER_ENABLED must not be"),
     ] {
-        let text = refusal(Mode::Run, &flags, &SECRETS, None);
-        assert!(text.contains(wanted), "{flags:?}: {text}");
+        let text = load_error(Mode::Run, &flags, &SECRETS, None);
+        assert!(text.contains(expected), "{flags:?}: {text}");
     }
-    assert!(with(Mode::Dev, &[peers], &SECRETS, None).is_ok());
-    let text = refusal(Mode::Dev, &[peers], &[], None);
+    assert!(load_with(Mode::Dev, &[peers], &SECRETS, None).is_ok());
+    let text = load_error(Mode::Dev, &[peers], &[], None);
     assert!(text.contains("JWT_SECRET must be set"), "{text}");
 }
 
 #[test]
-fn settings_of_one_node_are_refused_where_several_are_started() {
+fn per_node_settings_are_rejected_for_a_dev_cluster() {
     let check = |flags: &[(&'static str, &str)]| {
-        with(Mode::Dev, flags, &SECRETS, None).unwrap().check_for_several(3)
+        load_with(Mode::Dev, flags, &SECRETS, None).unwrap().check_for_dev_cluster(3)
     };
     assert!(check(&[]).is_ok());
     assert!(check(&[("PORT", "0")]).is_ok());
     assert!(check(&[("PORT", "55533")]).is_ok());
-    for (flag, wanted) in [
+    for (flag, expected) in [
         (("PORT", "55534"), "PORT is \"55534\": expected at most 55533"),
         (("NODE_ID", "2"), "NODE_ID must not be set"),
         (("PEER_BIND", "127.0.0.1:1"), "PEER_BIND must not be set"),
@@ -210,22 +210,22 @@ fn settings_of_one_node_are_refused_where_several_are_started() {
         (("CLUSTER_ENABLED", "false"), "CLUSTER_ENABLED must not be"),
     ] {
         let text = check(&[flag]).unwrap_err().to_string();
-        assert!(text.contains(wanted), "{flag:?}: {text}");
+        assert!(text.contains(expected), "{flag:?}: {text}");
     }
 }
 
 #[test]
-fn dev_off_loopback_is_refused() {
-    let text = refusal(Mode::Dev, &[("BIND_HOST", "0.0.0.0")], &SECRETS, None);
+fn dev_rejects_non_loopback_addresses() {
+    let text = load_error(Mode::Dev, &[("BIND_HOST", "0.0.0.0")], &SECRETS, None);
     assert!(text.contains("BIND_HOST is \"0.0.0.0\""), "{text}");
-    let text = refusal(Mode::Dev, &[("AGENT_BIND", "0.0.0.0:9102")], &SECRETS, None);
+    let text = load_error(Mode::Dev, &[("AGENT_BIND", "0.0.0.0:9102")], &SECRETS, None);
     assert!(text.contains("AGENT_BIND is \"0.0.0.0:9102\""), "{text}");
-    assert!(with(Mode::Dev, &[("AGENT_BIND", "[::1]:9102")], &[], None).is_ok());
-    assert!(with(Mode::Dev, &[("BIND_HOST", "::1")], &[], None).is_ok());
+    assert!(load_with(Mode::Dev, &[("AGENT_BIND", "[::1]:9102")], &[], None).is_ok());
+    assert!(load_with(Mode::Dev, &[("BIND_HOST", "::1")], &[], None).is_ok());
 }
 
 #[test]
-fn settings_that_contradict_each_other_are_refused() {
+fn conflicting_settings_are_rejected() {
     for (flags, part) in [
         (
             [("RAFT_ELECTION_MIN_MS", "400"), ("RAFT_ELECTION_MAX_MS", "400")],
@@ -237,35 +237,35 @@ fn settings_that_contradict_each_other_are_refused() {
         ),
         ([("TURN_TIME_LIMIT", "60"), ("TOTAL_TIME_LIMIT", "30")], "at most TOTAL_TIME_LIMIT"),
     ] {
-        let text = refusal(Mode::Dev, &flags, &[], None);
+        let text = load_error(Mode::Dev, &flags, &[], None);
         assert!(text.contains(part), "{text}");
     }
 }
 
 #[test]
-fn a_relay_is_named_where_mails_are_sent_and_a_user_has_a_password() {
+fn smtp_requires_a_host_and_complete_credentials() {
     let smtp = ("EMAIL_PROVIDER", "smtp");
     let (user, password) = (("SMTP_USER", "ann"), ("SMTP_PASS", "tell nobody"));
-    let text = refusal(Mode::Dev, &[], &[smtp], None);
+    let text = load_error(Mode::Dev, &[], &[smtp], None);
     assert!(text.contains("SMTP_HOST is not set"), "{text}");
-    for one in [user, password] {
-        let text = refusal(Mode::Dev, &[], &[smtp, ("SMTP_HOST", "mail"), one], None);
+    for credential in [user, password] {
+        let text = load_error(Mode::Dev, &[], &[smtp, ("SMTP_HOST", "mail"), credential], None);
         assert!(text.contains("SMTP_USER and SMTP_PASS go together"), "{text}");
         assert!(!text.contains("nobody"), "{text}");
     }
     let env = [smtp, ("SMTP_HOST", "mail"), user, password, ("SMTP_SECURE", "true")];
-    let mail = with(Mode::Dev, &[], &env, None).unwrap().mail;
+    let mail = load_with(Mode::Dev, &[], &env, None).unwrap().mail;
     assert_eq!((mail.provider, mail.smtp_port), (MailProvider::Smtp, 587));
     assert_eq!(mail.smtp_secure, Some(true), "also from the environment");
     assert_eq!((&*mail.from, &*mail.from_name), ("noreply@yuuinih.com", "阿卡迪亚永恒"));
 }
 
 #[test]
-fn a_secret_is_never_shown() {
-    let text = refusal(Mode::Run, &[], &[("CLUSTER_SECRET", "short one")], None);
+fn secrets_are_redacted_in_errors_and_debug_output() {
+    let text = load_error(Mode::Run, &[], &[("CLUSTER_SECRET", "short one")], None);
     assert!(text.contains("CLUSTER_SECRET is (hidden)"), "{text}");
     assert!(!text.contains("short one"), "{text}");
-    let settings = with(Mode::Run, &[], &SECRETS, None).unwrap();
+    let settings = load_with(Mode::Run, &[], &SECRETS, None).unwrap();
     let shown = format!("{settings:?}");
     for (_, secret) in SECRETS {
         assert!(!shown.contains(secret));
@@ -273,12 +273,12 @@ fn a_secret_is_never_shown() {
 }
 
 #[test]
-fn every_default_is_allowed_and_every_flag_is_its_name_in_kebab_case() {
+fn defaults_are_valid_and_flags_are_kebab_case_names() {
     for setting in SETTINGS {
         assert_eq!(setting.flag, setting.name.to_ascii_lowercase().replace('_', "-"));
         assert!(setting.help.ends_with('.'), "{}", setting.name);
         for mode in [Mode::Dev, Mode::Run] {
-            if let Some(default) = setting.default.of(mode) {
+            if let Some(default) = setting.default.for_mode(mode) {
                 let set = setting.set(&mut Settings::blank(mode), default);
                 assert_eq!(set, Ok(()), "{}", setting.name);
             }

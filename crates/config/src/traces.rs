@@ -4,7 +4,7 @@ use hyper::Uri;
 use hyper::header::{HeaderName, HeaderValue};
 
 use super::Secret;
-use super::setting::NotAllowed;
+use super::setting::InvalidValue;
 
 /// Tracing settings.
 #[derive(Clone, Debug, Default)]
@@ -32,11 +32,11 @@ pub struct TraceSettings {
 pub enum Sampler {
     /// Trace all requests.
     #[default]
-    All,
+    AlwaysOn,
     /// Trace no requests.
-    Nothing,
+    AlwaysOff,
     /// Trace a fraction of the requests.
-    Part,
+    Ratio,
 }
 
 impl Sampler {
@@ -44,9 +44,9 @@ impl Sampler {
     /// root sampler.
     pub(super) fn parse(text: &str) -> Option<Self> {
         match text.strip_prefix("parentbased_").unwrap_or(text) {
-            "always_on" => Some(Self::All),
-            "always_off" => Some(Self::Nothing),
-            "traceidratio" => Some(Self::Part),
+            "always_on" => Some(Self::AlwaysOn),
+            "always_off" => Some(Self::AlwaysOff),
+            "traceidratio" => Some(Self::Ratio),
             _ => None,
         }
     }
@@ -55,16 +55,16 @@ impl Sampler {
 impl TraceSettings {
     /// Returns the URL to send traces to and the request headers, or `None` if tracing is disabled.
     pub fn collector(&self) -> Option<(Uri, Vec<(HeaderName, HeaderValue)>)> {
-        if self.disabled || self.sampler == Sampler::Nothing {
+        if self.disabled || self.sampler == Sampler::AlwaysOff {
             return None;
         }
         let address = match (&self.traces_endpoint, &self.endpoint) {
-            (Some(own), _) => own.clone(),
+            (Some(traces_url), _) => traces_url.clone(),
             // Tolerate a base URL that already ends in `/v1/traces`.
-            (None, Some(all)) => {
-                let all = all.to_string();
-                let all = all.trim_end_matches('/').trim_end_matches("/v1/traces");
-                let text = format!("{all}/v1/traces");
+            (None, Some(base)) => {
+                let base = base.to_string();
+                let base = base.trim_end_matches('/').trim_end_matches("/v1/traces");
+                let text = format!("{base}/v1/traces");
                 text.parse().ok()?
             }
             (None, None) => return None,
@@ -75,7 +75,7 @@ impl TraceSettings {
 
     /// Returns the fraction of requests to trace.
     pub fn ratio(&self) -> f64 {
-        if self.sampler == Sampler::Part { self.ratio.unwrap_or(1.0) } else { 1.0 }
+        if self.sampler == Sampler::Ratio { self.ratio.unwrap_or(1.0) } else { 1.0 }
     }
 
     /// Returns the service name.
@@ -101,8 +101,8 @@ pub(super) fn headers(text: &str) -> Option<Vec<(HeaderName, HeaderValue)>> {
 }
 
 /// Parses resource attributes, given as `name=value` with percent-encoded values.
-pub(super) fn attributes(parts: &[&str]) -> Result<Vec<(String, String)>, NotAllowed> {
-    parts.iter().map(|part| pair(part).ok_or_else(|| NotAllowed::part(part))).collect()
+pub(super) fn attributes(parts: &[&str]) -> Result<Vec<(String, String)>, InvalidValue> {
+    parts.iter().map(|part| pair(part).ok_or_else(|| InvalidValue::part(part))).collect()
 }
 
 fn pair(part: &str) -> Option<(String, String)> {
@@ -116,11 +116,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn traces_go_where_the_usual_variables_say() {
-        let to = |endpoint: &str, own: Option<&str>| {
+    fn collector_url_follows_otel_variables() {
+        let to = |endpoint: &str, traces_url: Option<&str>| {
             let settings = TraceSettings {
                 endpoint: address(endpoint),
-                traces_endpoint: own.and_then(address),
+                traces_endpoint: traces_url.and_then(address),
                 headers: Some(Secret::new("api-key=a%20b, x=1")),
                 ..TraceSettings::default()
             };
@@ -137,12 +137,12 @@ mod tests {
     }
 
     #[test]
-    fn samplers_have_their_names_in_opentelemetry() {
+    fn samplers_parse_from_opentelemetry_names() {
         for (name, sampler) in [
-            ("always_on", Some(Sampler::All)),
-            ("parentbased_always_on", Some(Sampler::All)),
-            ("always_off", Some(Sampler::Nothing)),
-            ("parentbased_traceidratio", Some(Sampler::Part)),
+            ("always_on", Some(Sampler::AlwaysOn)),
+            ("parentbased_always_on", Some(Sampler::AlwaysOn)),
+            ("always_off", Some(Sampler::AlwaysOff)),
+            ("parentbased_traceidratio", Some(Sampler::Ratio)),
             ("jaeger_remote", None),
         ] {
             assert_eq!(Sampler::parse(name), sampler, "{name}");

@@ -6,7 +6,7 @@ use serverv2_base::events::Event;
 use tracing_subscriber::EnvFilter;
 
 use super::origin;
-use super::setting::NotAllowed;
+use super::setting::InvalidValue;
 
 /// Format of log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,16 +21,16 @@ pub enum LogFormat {
 /// library, which treats a misspelt level as a target name.
 pub(super) fn is_filter(text: &str) -> bool {
     const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
-    let part_fine = |part: &str| {
+    let is_valid_directive = |part: &str| {
         let (target, level) = part.split_once('=').unwrap_or(("any", part));
         !target.is_empty() && LEVELS.contains(&level)
     };
-    text.split(',').all(part_fine) && EnvFilter::builder().parse(text).is_ok()
+    text.split(',').all(is_valid_directive) && EnvFilter::builder().parse(text).is_ok()
 }
 
 /// Parses a list of origins and normalises them as browsers do.
-pub(super) fn origins(parts: &[&str]) -> Result<Vec<String>, NotAllowed> {
-    parts.iter().map(|part| origin(part).ok_or_else(|| NotAllowed::part(part))).collect()
+pub(super) fn origins(parts: &[&str]) -> Result<Vec<String>, InvalidValue> {
+    parts.iter().map(|part| origin(part).ok_or_else(|| InvalidValue::part(part))).collect()
 }
 
 /// Returns whether `text` is a valid node or cluster name. These names appear in file names and on dashboards.
@@ -45,15 +45,15 @@ const LABEL_LEN_MAX: usize = 64;
 const PEERS_MAX: usize = 7;
 
 /// Parses a list of `1=host:port` items with distinct node ids.
-pub(super) fn peers(parts: &[&str]) -> Result<BTreeMap<u64, String>, NotAllowed> {
+pub(super) fn peers(parts: &[&str]) -> Result<BTreeMap<u64, String>, InvalidValue> {
     let mut peers = BTreeMap::new();
     for part in parts {
-        let (id, address) = peer(part).ok_or_else(|| NotAllowed::part(part))?;
+        let (id, address) = peer(part).ok_or_else(|| InvalidValue::part(part))?;
         if peers.len() == PEERS_MAX || peers.insert(id, address.to_owned()).is_some() {
-            return Err(NotAllowed::part(part));
+            return Err(InvalidValue::part(part));
         }
     }
-    if peers.is_empty() { Err(NotAllowed::default()) } else { Ok(peers) }
+    if peers.is_empty() { Err(InvalidValue::default()) } else { Ok(peers) }
 }
 
 fn peer(text: &str) -> Option<(u64, &str)> {
@@ -65,7 +65,7 @@ fn peer(text: &str) -> Option<(u64, &str)> {
 }
 
 /// Parses a list of client event names (case-insensitive), each with a rate limit per second.
-pub(super) fn event_limits(parts: &[&str]) -> Result<Vec<(Event, u32)>, NotAllowed> {
+pub(super) fn event_limits(parts: &[&str]) -> Result<Vec<(Event, u32)>, InvalidValue> {
     let read = |part: &str| {
         let (name, rate) = part.split_once(['=', ':'])?;
         let is_named = |event: &Event| event.name().eq_ignore_ascii_case(name.trim());
@@ -75,7 +75,7 @@ pub(super) fn event_limits(parts: &[&str]) -> Result<Vec<(Event, u32)>, NotAllow
     let mut limits: Vec<(Event, u32)> = Vec::new();
     for part in parts {
         let limit = read(part).filter(|(event, _)| limits.iter().all(|(named, _)| named != event));
-        limits.push(limit.ok_or_else(|| NotAllowed::part(part))?);
+        limits.push(limit.ok_or_else(|| InvalidValue::part(part))?);
     }
     Ok(limits)
 }

@@ -11,8 +11,8 @@
 //! through the same Redis are emitted here, and announcements made here are broadcast to them. Each node receives those
 //! broadcasts directly, and recognises and ignores its own cluster's by their sender id.
 
-mod figures;
 pub mod local;
+mod metrics;
 pub mod node;
 mod notice;
 mod plain;
@@ -26,30 +26,30 @@ use serverv2_raft::Cluster;
 use tokio::sync::Semaphore;
 use tracing::debug;
 
-use self::figures::Count;
-pub use self::figures::Figures;
-use self::local::{Incoming, LocalDelivery, LocalQueue};
-pub use self::notice::condition_question;
+use self::local::{IncomingMessage, LocalDelivery, LocalQueue};
+pub use self::metrics::AnnounceMetrics;
+use self::metrics::NoticeOutcome;
+pub use self::notice::condition_request;
 pub use self::notice::{Announcement, DATA_BYTES_MAX, To};
 use serverv2_config::AnnounceSettings;
-use serverv2_stores::redis::subscriber::{self, Wanted};
+use serverv2_stores::redis::subscriber::{self, SubscribedChannels};
 use serverv2_stores::redis::{Operation, Redis, keys};
 
-use self::notice::{Asked, Notice, Order, asked, count_question};
+use self::notice::{Notice, NoticeCommand, PeerRequestKind, count_request, request_kind};
 use crate::health::LocalCondition;
 use crate::sockets::sessions::LocalSessions;
 
 /// Maximum number of in-flight notices from this node. Further ones are rejected.
 const SENDING_MAX: usize = 32;
 /// Timeout for a peer's reply.
-const PEER_PATIENCE: Duration = Duration::from_secs(1);
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Replies by which a peer accepts or rejects a notice.
-const TAKEN: &[u8] = b"+";
-const NOT_TAKEN: &[u8] = b"-";
+const ACCEPTED: &[u8] = b"+";
+const REJECTED: &[u8] = b"-";
 
 /// Error returned when an announcement is not sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotSent {
+pub enum AnnounceError {
     /// Too many notices are in flight.
     #[error("too many announcements are in flight")]
     Busy,
@@ -60,11 +60,11 @@ pub enum NotSent {
 
 /// Number of nodes that a notice reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Heard {
+pub struct NoticeReach {
     /// Nodes that received the notice, including this one.
     pub nodes: usize,
     /// Total number of nodes that should have received it.
-    pub of: usize,
+    pub total: usize,
 }
 
 /// Socket count of each node, or `None` if the node did not reply.
@@ -80,7 +80,7 @@ pub struct Announcer {
     node: Option<NodeInterop>,
     local: LocalQueue,
     sending: Arc<Semaphore>,
-    figures: Arc<Figures>,
+    metrics: Arc<AnnounceMetrics>,
 }
 
 /// Settings for broadcasting to Node servers.
@@ -102,7 +102,7 @@ impl Announcer {
     ) -> Arc<Self> {
         let id = cluster.id().unwrap_or_default();
         let uid = keys::node_uid(id);
-        let figures = Arc::<Figures>::default();
+        let metrics = Arc::<AnnounceMetrics>::default();
         let node = settings.node_interop.then(|| NodeInterop {
             uid: uid.clone(),
             key: settings.node_key.clone(),
@@ -112,31 +112,35 @@ impl Announcer {
             cluster: cluster.clone(),
             sessions: sessions.clone(),
             condition: condition.clone(),
-            figures: figures.clone(),
+            metrics: metrics.clone(),
             uid,
             node_events: settings.node_events.clone(),
         };
         let local = delivery.start();
         let channel = redis.as_ref().map_or_else(String::new, |it| keys::notices(it.prefix(), id));
         if let Some(redis) = redis.clone() {
-            let wanted = Wanted {
+            let wanted = SubscribedChannels {
                 channel: channel.clone(),
                 pattern: node.as_ref().map(|node| keys::node_broadcasts(&node.key)),
             };
             let (own, local) = (channel.clone(), local.clone());
-            tokio::spawn(subscriber::keep(redis, wanted, move |channel, bytes| {
+            tokio::spawn(subscriber::run(redis, wanted, move |channel, bytes| {
                 let is_own = channel == own;
-                local.put(if is_own { Incoming::Notice(bytes) } else { Incoming::Node(bytes) });
+                local.push(if is_own {
+                    IncomingMessage::Notice(bytes)
+                } else {
+                    IncomingMessage::Node(bytes)
+                });
             }));
         }
         let (queue, counted) = (local.clone(), sessions.clone());
-        cluster.listen(Box::new(move |_, bytes| match asked(bytes) {
-            Some(Asked::Notice) => {
-                let taken = queue.put(Incoming::Notice(bytes.to_vec()));
-                if taken { TAKEN } else { NOT_TAKEN }.to_vec()
+        cluster.listen(Box::new(move |_, bytes| match request_kind(bytes) {
+            Some(PeerRequestKind::Notice) => {
+                let accepted = queue.push(IncomingMessage::Notice(bytes.to_vec()));
+                if accepted { ACCEPTED } else { REJECTED }.to_vec()
             }
-            Some(Asked::Count) => counted.count().to_string().into_bytes(),
-            Some(Asked::Condition) => condition.answer(),
+            Some(PeerRequestKind::Count) => counted.count().to_string().into_bytes(),
+            Some(PeerRequestKind::Condition) => condition.encoded_report(),
             None => Vec::new(),
         }));
         Arc::new(Self {
@@ -147,43 +151,49 @@ impl Announcer {
             node,
             local,
             sending: Arc::new(Semaphore::new(SENDING_MAX)),
-            figures,
+            metrics,
         })
     }
 
     /// Returns this node's notice counters.
-    pub fn figures(&self) -> &Figures {
-        &self.figures
+    pub fn metrics(&self) -> &AnnounceMetrics {
+        &self.metrics
     }
 
     /// Emits an event on all nodes. Delivery continues if the caller drops the future.
-    pub async fn announce(self: &Arc<Self>, it: Announcement) -> Result<Heard, NotSent> {
+    pub async fn announce(
+        self: &Arc<Self>,
+        announcement: Announcement,
+    ) -> Result<NoticeReach, AnnounceError> {
         let for_node = self.node.as_ref().and_then(|node| {
-            let allowed = node.events.contains(&it.event);
+            let allowed = node.events.contains(&announcement.event);
             allowed
-                .then(|| node::encode(&node.uid, &it))
+                .then(|| node::encode(&node.uid, &announcement))
                 .flatten()
                 .map(|(room, bytes)| (keys::node_channel(&node.key, room.as_deref()), bytes))
         });
-        self.send(Order::Announce(it), for_node).await
+        self.send(NoticeCommand::Announce(announcement), for_node).await
     }
 
     /// Disconnects a player's sockets on all nodes. The clients do not reconnect automatically.
-    pub async fn disconnect(self: &Arc<Self>, player: PlayerId) -> Result<Heard, NotSent> {
-        self.send(Order::Disconnect(player), None).await
+    pub async fn disconnect(
+        self: &Arc<Self>,
+        player: PlayerId,
+    ) -> Result<NoticeReach, AnnounceError> {
+        self.send(NoticeCommand::Disconnect(player), None).await
     }
 
     /// Requests that a node drain and stop, as it would on a signal.
-    pub async fn drain(self: &Arc<Self>, node: NodeId) -> Result<Heard, NotSent> {
-        self.send(Order::Drain(node), None).await
+    pub async fn drain(self: &Arc<Self>, node: NodeId) -> Result<NoticeReach, AnnounceError> {
+        self.send(NoticeCommand::Drain(node), None).await
     }
 
     /// Returns the socket count of each live node.
     pub async fn sockets(&self) -> SocketCounts {
-        let others = self.cluster.others();
-        let told = self.cluster.tell(others.clone(), count_question(), PEER_PATIENCE).await;
+        let others = self.cluster.other_live_nodes();
+        let replies = self.cluster.send_notice(others.clone(), count_request(), PEER_TIMEOUT).await;
         let count = |node: &NodeId| {
-            told.get(node).and_then(|answer| std::str::from_utf8(answer).ok()?.parse().ok())
+            replies.get(node).and_then(|answer| std::str::from_utf8(answer).ok()?.parse().ok())
         };
         let mut counts = vec![(self.cluster.node(), Some(self.sessions.count()))];
         counts.extend(others.iter().map(|node| (*node, count(node))));
@@ -193,46 +203,46 @@ impl Announcer {
 
     async fn send(
         self: &Arc<Self>,
-        order: Order,
+        order: NoticeCommand,
         for_node: Option<(String, Vec<u8>)>,
-    ) -> Result<Heard, NotSent> {
-        let place = self.sending.clone().try_acquire_owned().map_err(|_| NotSent::Busy)?;
-        let notice = Notice::new(order).encode().ok_or(NotSent::TooLarge)?;
-        if !self.local.put(Incoming::Notice(notice.clone())) {
-            return Err(NotSent::Busy);
+    ) -> Result<NoticeReach, AnnounceError> {
+        let permit = self.sending.clone().try_acquire_owned().map_err(|_| AnnounceError::Busy)?;
+        let notice = Notice::new(order).encode().ok_or(AnnounceError::TooLarge)?;
+        if !self.local.push(IncomingMessage::Notice(notice.clone())) {
+            return Err(AnnounceError::Busy);
         }
-        self.figures.add(Count::Sent, 1);
+        self.metrics.add(NoticeOutcome::Sent, 1);
         let this = self.clone();
         let sending = tokio::spawn(async move {
-            let _place = place;
+            let _permit = permit;
             if let Some((channel, bytes)) = for_node {
                 this.publish(&channel, bytes).await;
             }
-            this.tell_others(notice).await
+            this.send_to_peers(notice).await
         });
-        let alone = Heard { nodes: 1, of: 1 + self.cluster.others().len() };
-        Ok(sending.await.unwrap_or(alone))
+        let local_only = NoticeReach { nodes: 1, total: 1 + self.cluster.other_live_nodes().len() };
+        Ok(sending.await.unwrap_or(local_only))
     }
 
-    async fn tell_others(&self, notice: Vec<u8>) -> Heard {
-        let others = self.cluster.others();
-        let of = 1 + others.len();
+    async fn send_to_peers(&self, notice: Vec<u8>) -> NoticeReach {
+        let others = self.cluster.other_live_nodes();
+        let total = 1 + others.len();
         if others.is_empty() {
-            return Heard { nodes: 1, of };
+            return NoticeReach { nodes: 1, total };
         }
         // The receiver count includes this node, which is also subscribed.
-        let heard = self.publish(&self.channel, notice.clone()).await;
-        if heard >= of {
-            return Heard { nodes: of, of };
+        let receivers = self.publish(&self.channel, notice.clone()).await;
+        if receivers >= total {
+            return NoticeReach { nodes: total, total };
         }
-        let told = self.cluster.tell(others, notice, PEER_PATIENCE).await;
-        let taken = told.values().filter(|answer| *answer == TAKEN).count();
-        let lost = of - 1 - taken;
+        let replies = self.cluster.send_notice(others, notice, PEER_TIMEOUT).await;
+        let accepted = replies.values().filter(|answer| *answer == ACCEPTED).count();
+        let lost = total - 1 - accepted;
         if lost > 0 {
             debug!(lost, "a notice did not reach all nodes");
-            self.figures.add(Count::Lost, lost);
+            self.metrics.add(NoticeOutcome::Lost, lost);
         }
-        Heard { nodes: of - lost, of }
+        NoticeReach { nodes: total - lost, total }
     }
 
     /// Publishes to Redis and returns the number of receivers. In a Redis Cluster, this only counts the subscribers of

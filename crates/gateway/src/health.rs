@@ -5,7 +5,7 @@ pub mod condition;
 mod readiness;
 pub(crate) mod stats;
 
-pub use condition::{Condition, Health, Instance, LocalCondition};
-pub use readiness::{LocalReadiness, State};
+pub use condition::{Health, Instance, LocalCondition, NodeCondition};
+pub use readiness::{LocalReadiness, ReadinessState};
 pub use stats::has_started;
 pub use stats::{LocalStats, Stats};

@@ -1,9 +1,9 @@
 //! Accepted connections: limits their number, and lets other tasks close them.
 //!
 //! A WebSocket lives on inside a library long after its request has completed, so it can only be ended through its
-//! stream. [`CutStream`] is that stream. [`Connection`] is its handle, which is stored in the extensions of each
+//! stream. [`ClosableStream`] is that stream. [`Connection`] is its handle, which is stored in the extensions of each
 //! request received on it. [`LocalConnections`] counts the connections, refuses those above the limit, and closes all
-//! of them at shutdown. A stream closes itself if a write makes no progress for [`WRITE_PATIENCE`], or if its client is
+//! of them at shutdown. A stream closes itself if a write makes no progress for [`WRITE_TIMEOUT`], or if its client is
 //! idle for too long ([`silence`]).
 
 use std::collections::hash_map::Entry;
@@ -19,58 +19,58 @@ use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+pub mod accept;
 pub mod client;
-pub mod entrance;
-pub mod silence;
+pub mod idle;
 mod stream;
 
-pub use entrance::{Entered, Entrance};
-use silence::Silence;
-pub use silence::watch;
-pub use stream::CutStream;
+pub use accept::{AcceptConfig, AcceptedStream};
+use idle::IdleTimer;
+pub use idle::enable_keepalive;
+pub use stream::ClosableStream;
 
 /// Timeout for a write that makes no progress.
-pub const WRITE_PATIENCE: Duration = Duration::from_secs(15);
+pub const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Handle to an accepted connection. Clones refer to the same connection.
 #[derive(Clone)]
-pub struct Connection(Arc<Shared>);
+pub struct Connection(Arc<ConnectionState>);
 
-struct Shared {
+struct ConnectionState {
     peer: SocketAddr,
     /// The client's socket address, as reported by a proxy.
     client: OnceLock<SocketAddr>,
     /// Whether the connection counts towards its IP address's limit.
     is_counted: AtomicBool,
-    among: Weak<LocalConnections>,
+    registry: Weak<LocalConnections>,
     number: u64,
     /// The Socket.IO session that was upgraded onto this connection from another.
-    carries: OnceLock<String>,
-    silence: Silence,
-    cut: AtomicBool,
+    upgraded_session: OnceLock<String>,
+    silence: IdleTimer,
+    closed: AtomicBool,
     // Different tasks read and write a stream, and both must be woken when it is closed.
     reader: AtomicWaker,
     writer: AtomicWaker,
 }
 
 impl Connection {
-    fn new(peer: SocketAddr, among: &Arc<LocalConnections>, number: u64) -> Self {
-        Self(Arc::new(Shared {
+    fn new(peer: SocketAddr, registry: &Arc<LocalConnections>, number: u64) -> Self {
+        Self(Arc::new(ConnectionState {
             peer,
             client: OnceLock::new(),
             is_counted: AtomicBool::new(false),
-            among: Arc::downgrade(among),
+            registry: Arc::downgrade(registry),
             number,
-            carries: OnceLock::new(),
-            silence: Silence::new(among.idle),
-            cut: AtomicBool::new(false),
+            upgraded_session: OnceLock::new(),
+            silence: IdleTimer::new(registry.idle),
+            closed: AtomicBool::new(false),
             reader: AtomicWaker::new(),
             writer: AtomicWaker::new(),
         }))
     }
 
     /// Returns the connection on which a request arrived, or `None` if there is none (in tests).
-    pub fn of(request: &Parts) -> Option<Self> {
+    pub fn from_request(request: &Parts) -> Option<Self> {
         request.extensions.get().cloned()
     }
 
@@ -86,90 +86,90 @@ impl Connection {
     }
 
     /// Records the client on whose behalf a proxy has connected. Call it once, before anything else.
-    fn comes_from(&self, client: SocketAddr) {
+    fn set_client(&self, client: SocketAddr) {
         let _ = self.0.client.set(client);
     }
 
     /// Closes the transport: reads and writes fail, and their owner drops the stream. Has no effect if it is already
     /// closed.
     pub fn close(&self) {
-        self.0.cut.store(true, Ordering::Release);
+        self.0.closed.store(true, Ordering::Release);
         self.0.reader.wake();
         self.0.writer.wake();
     }
 
     /// Records that a session started on another connection now uses this one. Only the first call has an effect,
     /// because a WebSocket carries a single session.
-    pub(crate) fn carry(&self, session: &str) {
-        if let Some(among) = self.0.among.upgrade()
-            && self.0.carries.set(session.to_owned()).is_ok()
+    pub(crate) fn adopt_session(&self, session: &str) {
+        if let Some(registry) = self.0.registry.upgrade()
+            && self.0.upgraded_session.set(session.to_owned()).is_ok()
         {
-            among.open.lock().carriers.insert((session.to_owned(), self.0.number), self.clone());
+            registry.open.lock().upgraded.insert((session.to_owned(), self.0.number), self.clone());
         }
     }
 
     /// Closes the connections to which this session was upgraded.
-    pub(crate) fn close_carriers(&self, session: &str) {
-        let Some(among) = self.0.among.upgrade() else { return };
+    pub(crate) fn close_upgraded(&self, session: &str) {
+        let Some(registry) = self.0.registry.upgrade() else { return };
         let first = (session.to_owned(), 0);
-        let open = among.open.lock();
-        let all = open.carriers.range(first..).take_while(|((of, _), _)| of == session);
+        let open = registry.open.lock();
+        let all = open.upgraded.range(first..).take_while(|((id, _), _)| id == session);
         all.for_each(|(_, connection)| connection.close());
     }
 
     /// Marks the start of a request. Its handler decides how long it may take.
-    pub fn ask(&self, headers: &HeaderMap) {
-        self.0.silence.ask(headers);
+    pub fn start_request(&self, headers: &HeaderMap) {
+        self.0.silence.on_request(headers);
     }
 
     /// Marks the end of a request, after which the connection is idle. Not called for an upgrade.
-    pub fn answered(&self) {
-        self.0.silence.answered();
+    pub fn finish_request(&self) {
+        self.0.silence.on_response();
         // Wake the reader so that it recomputes its deadline.
         self.0.reader.wake();
     }
 
-    fn is_cut(&self) -> bool {
-        self.0.cut.load(Ordering::Acquire)
+    fn is_closed(&self) -> bool {
+        self.0.closed.load(Ordering::Acquire)
     }
 }
 
 /// All open connections of this process.
 pub struct LocalConnections {
     // A lock instead of a channel, because opening and closing are short and rare, and must take effect immediately.
-    open: Mutex<Open>,
+    open: Mutex<OpenConnections>,
     count: watch::Sender<usize>,
     max: usize,
     /// Idle timeout, if configured.
     idle: Option<Duration>,
-    write_patience: Duration,
+    write_timeout: Duration,
     refused: AtomicU64,
     stalled: AtomicU64,
-    entrance: OnceLock<Entrance>,
+    entrance: OnceLock<AcceptConfig>,
 }
 
 #[derive(Default)]
-struct Open {
+struct OpenConnections {
     next: u64,
     connections: BTreeMap<u64, Connection>,
     /// Number of counted connections per IP address.
     by_address: HashMap<IpAddr, usize>,
     /// Connections that carry a session started on another connection.
-    carriers: BTreeMap<(String, u64), Connection>,
+    upgraded: BTreeMap<(String, u64), Connection>,
 }
 
 impl LocalConnections {
     /// Creates an empty set that allows `max` connections. Without an `idle` timeout, a default suited to each client
     /// applies.
     pub fn new(max: usize, idle: Option<Duration>) -> Arc<Self> {
-        Self::with_patience(max, idle, WRITE_PATIENCE)
+        Self::with_write_timeout(max, idle, WRITE_TIMEOUT)
     }
 
     /// Like `new`, with a custom write timeout.
-    pub fn with_patience(
+    pub fn with_write_timeout(
         max: usize,
         idle: Option<Duration>,
-        write_patience: Duration,
+        write_timeout: Duration,
     ) -> Arc<Self> {
         let count = watch::Sender::new(0);
         Arc::new(Self {
@@ -177,7 +177,7 @@ impl LocalConnections {
             count,
             max,
             idle,
-            write_patience,
+            write_timeout,
             refused: AtomicU64::new(0),
             stalled: AtomicU64::new(0),
             entrance: OnceLock::new(),
@@ -185,17 +185,17 @@ impl LocalConnections {
     }
 
     /// Sets how connections are accepted. Call it once, before the first connection.
-    pub fn enter_by(&self, entrance: Entrance) {
+    pub fn set_entrance(&self, entrance: AcceptConfig) {
         let _ = self.entrance.set(entrance);
     }
 
     /// Returns the TLS and proxy configuration, or `None` for plain HTTP.
-    pub fn entrance(&self) -> Option<&Entrance> {
+    pub fn entrance(&self) -> Option<&AcceptConfig> {
         self.entrance.get().filter(|it| it.tls.is_some() || !it.proxies.is_empty())
     }
 
     /// Wraps an accepted stream, or drops and thereby closes it if the limit is reached.
-    pub fn admit<S>(self: &Arc<Self>, stream: S, peer: SocketAddr) -> Option<CutStream<S>> {
+    pub fn admit<S>(self: &Arc<Self>, stream: S, peer: SocketAddr) -> Option<ClosableStream<S>> {
         let mut open = self.open.lock();
         if open.connections.len() >= self.max {
             self.refused.fetch_add(1, Ordering::Relaxed);
@@ -206,18 +206,18 @@ impl LocalConnections {
         let connection = Connection::new(peer, self, number);
         open.connections.insert(number, connection.clone());
         self.count.send_replace(open.connections.len());
-        let place = Place { connections: self.clone(), number };
-        Some(CutStream::new(stream, connection, place))
+        let permit = ConnectionPermit { connections: self.clone(), number };
+        Some(ClosableStream::new(stream, connection, permit))
     }
 
     /// Counts a connection towards its IP address's limit. Returns `false` if the limit is reached. Call it once, when
     /// the client's address is known.
-    pub fn has_room_for(&self, connection: &Connection) -> bool {
+    pub fn try_count_address(&self, connection: &Connection) -> bool {
         let max = self.entrance.get().map_or(0, |entrance| entrance.per_address);
         if max == 0 || self.entrance().is_some_and(|entrance| entrance.is_proxy(connection)) {
             return true;
         }
-        let address = client::place(connection.address());
+        let address = client::limit_key(connection.address());
         let mut open = self.open.lock();
         let count = open.by_address.entry(address).or_default();
         if *count >= max {
@@ -250,7 +250,7 @@ impl LocalConnections {
     }
 
     /// Closes every open connection.
-    pub fn cut_all(&self) {
+    pub fn close_all(&self) {
         let open: Vec<Connection> = self.open.lock().connections.values().cloned().collect();
         for connection in open {
             connection.close();
@@ -266,21 +266,21 @@ impl LocalConnections {
 }
 
 /// Permit for one open connection, released when its stream is dropped.
-struct Place {
+struct ConnectionPermit {
     connections: Arc<LocalConnections>,
     number: u64,
 }
 
-impl Drop for Place {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         let mut open = self.connections.open.lock();
         if let Some(connection) = open.connections.remove(&self.number) {
-            if let Some(session) = connection.0.carries.get() {
-                open.carriers.remove(&(session.clone(), self.number));
+            if let Some(session) = connection.0.upgraded_session.get() {
+                open.upgraded.remove(&(session.clone(), self.number));
             }
             if connection.0.is_counted.load(Ordering::Relaxed)
                 && let Entry::Occupied(mut count) =
-                    open.by_address.entry(client::place(connection.address()))
+                    open.by_address.entry(client::limit_key(connection.address()))
             {
                 *count.get_mut() -= 1;
                 if *count.get() == 0 {
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cut_wakes_a_reader_that_waits_and_fails_the_next_write() {
+    async fn close_wakes_a_blocked_reader_and_fails_the_next_write() {
         let connections = LocalConnections::new(1, None);
         let (near, mut far) = duplex(64);
         let mut stream = connections.admit(near, peer()).unwrap();
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_above_the_bound_is_refused_until_another_closes() {
+    fn connection_above_limit_is_refused_until_another_closes() {
         let connections = LocalConnections::new(1, None);
         let first = connections.admit((), peer());
         assert!(first.is_some());
@@ -336,32 +336,32 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_that_takes_nothing_is_cut() {
-        let connections = LocalConnections::with_patience(1, None, Duration::from_millis(20));
-        let (near, _deaf) = duplex(64);
+    async fn client_that_stops_reading_is_disconnected() {
+        let connections = LocalConnections::with_write_timeout(1, None, Duration::from_millis(20));
+        let (near, _never_read) = duplex(64);
         let mut stream = connections.admit(near, peer()).unwrap();
         let handle = stream.connection().clone();
         stream.write_all(&[0; 64]).await.unwrap();
         let error = stream.write_u8(0).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-        assert!(handle.is_cut(), "the reader is notified");
+        assert!(handle.is_closed(), "the reader is notified");
     }
 
     #[test]
-    fn a_session_that_moved_is_cut_where_it_is_now() {
+    fn upgraded_session_is_closed_on_its_new_connection() {
         let connections = LocalConnections::new(3, None);
         let [first, second, other] = [(); 3].map(|()| connections.admit((), peer()).unwrap());
-        second.connection().carry("session");
-        other.connection().carry("session of another");
-        first.connection().close_carriers("session");
-        let cut = [&first, &second, &other].map(|stream| stream.connection().is_cut());
+        second.connection().adopt_session("session");
+        other.connection().adopt_session("session of another");
+        first.connection().close_upgraded("session");
+        let cut = [&first, &second, &other].map(|stream| stream.connection().is_closed());
         assert_eq!(cut, [false, true, false]);
         drop((first, second, other));
-        assert!(connections.open.lock().carriers.is_empty());
+        assert!(connections.open.lock().upgraded.is_empty());
     }
 
     #[test]
-    fn an_ipv4_client_has_one_address_whatever_the_listener() {
+    fn ipv4_mapped_address_is_canonicalised() {
         let connection = Connection::new(peer(), &LocalConnections::new(1, None), 0);
         assert_eq!(connection.address().to_string(), "10.1.2.3");
     }

@@ -10,21 +10,21 @@ pub mod asyncapi;
 mod battle;
 mod connect;
 pub mod dispatcher;
-pub mod front;
 #[cfg(test)]
 mod fuzz;
-pub mod galleries;
 pub mod guesses;
 pub mod heartbeat;
 pub mod inbox;
+pub mod interceptor;
 mod matchmaking;
-pub mod parties;
-mod polled;
+mod polling_utf8;
+pub mod private_rooms;
 mod recheck;
+mod replay_stream;
 mod revoked;
 mod settings;
+pub mod spectator_replicas;
 mod spectators;
-mod staged;
 mod state;
 mod teams;
 mod timekeeper;
@@ -39,59 +39,59 @@ use axum::Router;
 use axum::middleware::{from_fn_with_state, map_request};
 use parking_lot::Mutex;
 use serverv2_machine::{Command, KeyScope, Reply, ScopedKey};
-use serverv2_raft::{Cluster, EffectFeed, ProposeError, seldom};
+use serverv2_raft::{Cluster, EffectFeed, ProposeError, log_limited};
 use socketioxide::{ParserConfig, SocketIo, TransportType};
 use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::debug;
 
-pub use crate::sockets::gates::EventRate;
+pub use crate::sockets::rate_limiter::EventRate;
 
 use self::arguments::{Arguments, BadArguments, arguments};
-use self::dispatcher::{Acks, Dispatcher, Failure};
-use self::front::Front;
-use self::galleries::Galleries;
-use self::guesses::Guesses;
+use self::dispatcher::{Acks, Dispatcher, ProposalFailure};
+use self::guesses::RoomCodeGuesses;
 use self::heartbeat::Heartbeat;
-use self::inbox::Inbound;
-use self::parties::former::FormerParties;
-pub use self::settings::Door;
+use self::inbox::InboundEvent;
+use self::interceptor::TransportFrontend;
+use self::private_rooms::former_members::FormerMembers;
+pub use self::settings::GatewayAuth;
 pub use self::settings::GatewaySettings;
+use self::spectator_replicas::SpectatorReplicas;
 use serverv2_base::events::Event;
-use serverv2_base::traces::{self, Step};
+use serverv2_base::traces::{self, TraceStage};
 use serverv2_battle::engines::Engines;
-use serverv2_battle::host::{BattleHost, Together};
+use serverv2_battle::host::{BattleHost, EmitBatcher};
 use serverv2_stores::credentials::{CodeKey, TokenKeys};
 use serverv2_stores::records::Records;
 use serverv2_stores::redis::blacklist::Blacklist;
-use serverv2_stores::redis::mirror::Marks;
+use serverv2_stores::redis::mirror::DirtySet;
 use serverv2_stores::reports::LocalReports;
 
 use crate::announce::Announcer;
-use crate::sockets::counters::{Counters, Cut};
-use crate::sockets::cutter::{Cutter, ToClose};
-use crate::sockets::gates::Gates;
-use crate::sockets::line;
+use crate::sockets::counters::{DisconnectReason, SocketCounters};
+use crate::sockets::disconnector::{Disconnector, PollingCloseQueue};
+use crate::sockets::outbox;
+use crate::sockets::rate_limiter::RateLimiters;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::{LocalSocket, Responder};
-use crate::sockets::wire::Refusal;
+use crate::sockets::wire::AckError;
 
 /// Interval between batches of disconnects during a drain.
-const DRAIN_STEP: Duration = Duration::from_millis(50);
+const DRAIN_INTERVAL: Duration = Duration::from_millis(50);
 /// Maximum number of unsent packets per connection. Beyond that, the client is disconnected as a slow reader.
 pub const UNSENT_PACKETS_MAX: usize = 1_024;
 /// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. Most events fit in it.
-const READ_BYTES: usize = 1_024;
+const READ_BUFFER_BYTES: usize = 1_024;
 /// Engine.IO's ping interval and ping timeout (contract 3.1).
 const ENGINE_PING: (Duration, Duration) = (Duration::from_secs(25), Duration::from_secs(60));
 /// Timeout from opening the transport to the CONNECT packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a request to commit. After that, the client is informed that the outcome is unknown, which the contract
 /// (3.3) requires within 5 s.
-pub const ANSWER_PATIENCE: Duration = Duration::from_millis(4_500);
+pub const COMMIT_TIMEOUT: Duration = Duration::from_millis(4_500);
 /// Timeout from a commit until this node's dispatcher and workers send its ack.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+const ACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The Socket.IO gateway of a node.
 pub struct Gateway {
@@ -112,28 +112,28 @@ pub struct Gateway {
     /// Raft log index up to which all effects have been delivered.
     pub delivered: watch::Receiver<u64>,
     /// Limits the number of sockets. Each holds a permit until its `CloseSession` is in the Raft log.
-    places: Arc<Semaphore>,
-    cutter: Cutter,
+    socket_permits: Arc<Semaphore>,
+    disconnector: Disconnector,
     heartbeat: Arc<Heartbeat>,
     /// Counters for received events and disconnects.
-    pub counters: Arc<Counters>,
+    pub counters: Arc<SocketCounters>,
     /// Rate limits per player and per IP address.
-    pub gates: Arc<Gates>,
-    /// Queue of polling sessions to close. Taken once, by `cut_through`.
-    to_close: Mutex<Option<ToClose>>,
+    pub rate_limiter: Arc<RateLimiters>,
+    /// Queue of polling sessions to close. Taken once, by `spawn_polling_closer`.
+    to_close: Mutex<Option<PollingCloseQueue>>,
     /// Set once this node starts shutting down.
     stopping: AtomicBool,
     codes: Arc<CodeKey>,
     /// Tracks lookups of private rooms that do not exist.
-    guesses: Guesses,
-    former: Arc<FormerParties>,
-    galleries: Arc<Galleries>,
+    guesses: RoomCodeGuesses,
+    legacy_rooms: Arc<FormerMembers>,
+    spectator_replicas: Arc<SpectatorReplicas>,
     /// Relays peer signals between browsers, once it has been set.
     announcer: OnceLock<Arc<Announcer>>,
 }
 
 /// A client event that is being handled.
-struct Asked {
+struct EventRequest {
     /// The socket that sent the event.
     socket: Arc<LocalSocket>,
     /// The event's payload, if any.
@@ -147,10 +147,10 @@ struct Asked {
     /// Sends the ack.
     responder: Responder,
     /// Completes when the ack has been sent.
-    answered: oneshot::Receiver<()>,
+    acked: oneshot::Receiver<()>,
 }
 
-impl Asked {
+impl EventRequest {
     /// Returns the payload, or JSON null if there is none.
     fn payload(&self) -> &serde_json::Value {
         self.payload.as_ref().unwrap_or(&serde_json::Value::Null)
@@ -158,7 +158,7 @@ impl Asked {
 }
 
 /// Callback that the dispatcher runs with a command's outcome.
-type OnAnswer = Box<dyn FnOnce(Responder, Result<Reply, Failure>) + Send>;
+type OnOutcome = Box<dyn FnOnce(Responder, Result<Reply, ProposalFailure>) + Send>;
 
 impl Gateway {
     /// Starts the gateway and its background tasks, which run until the effect feed ends.
@@ -166,20 +166,20 @@ impl Gateway {
         cluster: &Cluster,
         feed: EffectFeed,
         engines: Engines,
-        door: Door,
+        auth: GatewayAuth,
         reports: Arc<LocalReports>,
-        marks: Option<Arc<Marks>>,
+        marks: Option<Arc<DirtySet>>,
         settings: GatewaySettings,
     ) -> std::io::Result<Arc<Self>> {
-        let Door { tokens, records, blacklist, codes } = door;
+        let GatewayAuth { tokens, records, blacklist, codes } = auth;
         let runtime = tokio::runtime::Handle::current();
-        let together: Together = Arc::new(move |say| line::together(&runtime, say));
+        let together: EmitBatcher = Arc::new(move |emit| outbox::batched(&runtime, emit));
         let host = Arc::new(BattleHost::start(cluster, &engines, &reports.recordings, &together)?);
         let (sessions, acks) = (Arc::<LocalSessions>::default(), Arc::<Acks>::default());
         let (delivered_sender, delivered) = watch::channel(0);
-        let counters = Arc::<Counters>::default();
-        let former = Arc::<FormerParties>::default();
-        let galleries = Galleries::new(cluster.clone(), engines.clone());
+        let counters = Arc::<SocketCounters>::default();
+        let legacy_rooms = Arc::<FormerMembers>::default();
+        let spectator_replicas = SpectatorReplicas::new(cluster.clone(), engines.clone());
         let dispatcher = Dispatcher {
             cluster: cluster.clone(),
             sessions: sessions.clone(),
@@ -189,12 +189,12 @@ impl Gateway {
             records: records.clone(),
             reports: reports.clone(),
             marks,
-            former: former.clone(),
-            galleries: galleries.clone(),
+            former_members: legacy_rooms.clone(),
+            spectator_replicas: spectator_replicas.clone(),
             delivered: delivered_sender,
         };
         tokio::spawn(dispatcher.run(feed));
-        tokio::spawn(timekeeper::keep_time(cluster.clone(), delivered.clone()));
+        tokio::spawn(timekeeper::run_ticks(cluster.clone(), delivered.clone()));
         tokio::spawn(admission::watch_isolation(
             cluster.clone(),
             sessions.clone(),
@@ -206,10 +206,11 @@ impl Gateway {
         }
         let heartbeat = Arc::<Heartbeat>::default();
         tokio::spawn(heartbeat::beat(Arc::downgrade(&heartbeat), cluster.clone()));
-        let (cutter, to_close) = Cutter::new(counters.clone());
-        let places = Arc::new(Semaphore::new(settings.sockets_max));
-        let of_events = settings.rates_of_events.clone();
-        let gates = Arc::new(Gates::new(settings.player_rate, settings.address_rate, of_events));
+        let (disconnector, to_close) = Disconnector::new(counters.clone());
+        let socket_permits = Arc::new(Semaphore::new(settings.sockets_max));
+        let event_rates = settings.per_event_rates.clone();
+        let rate_limiter =
+            Arc::new(RateLimiters::new(settings.player_rate, settings.address_rate, event_rates));
         let gateway = Arc::new(Self {
             cluster: cluster.clone(),
             host,
@@ -222,17 +223,17 @@ impl Gateway {
             blacklist,
             settings,
             delivered,
-            gates,
-            places,
-            cutter,
+            rate_limiter,
+            socket_permits,
+            disconnector,
             heartbeat,
             counters,
             to_close: Mutex::new(Some(to_close)),
             stopping: AtomicBool::new(false),
             codes,
-            guesses: Guesses::default(),
-            former,
-            galleries,
+            guesses: RoomCodeGuesses::default(),
+            legacy_rooms,
+            spectator_replicas,
             announcer: OnceLock::new(),
         });
         tokio::spawn(recheck::run(Arc::downgrade(&gateway), gateway.delivered.clone()));
@@ -240,12 +241,12 @@ impl Gateway {
     }
 
     /// Sets the announcer that relays peer signals to other nodes. Only the first call has an effect.
-    pub fn signal_through(&self, announcer: Arc<Announcer>) {
+    pub fn set_announcer(&self, announcer: Arc<Announcer>) {
         let _ = self.announcer.set(announcer);
     }
 
     /// Wraps the given routes so that `/socket.io/` is served by this gateway.
-    pub fn serve_before(self: &Arc<Self>, routes: Router) -> Router {
+    pub fn wrap_routes(self: &Arc<Self>, routes: Router) -> Router {
         let parser = ParserConfig::common()
             .max_incoming_binaries(0)
             .max_incoming_binary_buf_size(0)
@@ -259,18 +260,19 @@ impl Gateway {
             .max_payload(self.settings.payload_bytes_max as u64)
             .ws_max_message_size(self.settings.payload_bytes_max)
             .ws_max_frame_size(self.settings.payload_bytes_max)
-            .ws_read_buffer_size(READ_BYTES)
+            .ws_read_buffer_size(READ_BUFFER_BYTES)
             .max_buffer_size(UNSENT_PACKETS_MAX)
             .build_with_inner_svc(Router::new());
         connect::serve(self, &io);
-        let closing = from_fn_with_state(self.clone(), transport::refuse_newcomers);
-        let front = Front::new(library, self.cutter.clone(), self.settings.sockets_max);
-        let routes = routes.layer(from_fn_with_state(front, front::serve));
-        routes.layer(map_request(polled::mended)).layer(closing)
+        let closing = from_fn_with_state(self.clone(), transport::refuse_new_sessions);
+        let front =
+            TransportFrontend::new(library, self.disconnector.clone(), self.settings.sockets_max);
+        let routes = routes.layer(from_fn_with_state(front, interceptor::serve));
+        routes.layer(map_request(polling_utf8::replace_invalid_utf8)).layer(closing)
     }
 
     /// Spawns the task that closes polling sessions through the service that serves them. It runs until it is aborted.
-    pub fn cut_through(&self, service: Router) -> Option<JoinHandle<()>> {
+    pub fn spawn_polling_closer(&self, service: Router) -> Option<JoinHandle<()>> {
         let to_close = self.to_close.lock().take()?;
         Some(tokio::spawn(transport::close_polling(to_close, service)))
     }
@@ -287,11 +289,12 @@ impl Gateway {
     pub async fn drain(&self, period: Duration) {
         self.stop();
         let sockets = self.sessions.all();
-        let steps = period.as_millis().div_ceil(DRAIN_STEP.as_millis()).max(1);
-        let of_step = sockets.len().div_ceil(usize::try_from(steps).unwrap_or(usize::MAX)).max(1);
-        for step in sockets.chunks(of_step) {
-            step.iter().for_each(|(socket, _)| socket.cut(Cut::Draining));
-            tokio::time::sleep(DRAIN_STEP.min(period)).await;
+        let steps = period.as_millis().div_ceil(DRAIN_INTERVAL.as_millis()).max(1);
+        let batch_size =
+            sockets.len().div_ceil(usize::try_from(steps).unwrap_or(usize::MAX)).max(1);
+        for step in sockets.chunks(batch_size) {
+            step.iter().for_each(|(socket, _)| socket.disconnect(DisconnectReason::Draining));
+            tokio::time::sleep(DRAIN_INTERVAL.min(period)).await;
         }
     }
 
@@ -305,75 +308,75 @@ impl Gateway {
     }
 
     /// Handles one event from a socket's inbox until it is acked. The socket's next event waits until then.
-    async fn handle(&self, socket: &Arc<LocalSocket>, inbound: Inbound) {
+    async fn handle(&self, socket: &Arc<LocalSocket>, inbound: InboundEvent) {
         let event = inbound.event;
         debug!(event = event.name(), player.id = %socket.session.player, socket.id = %socket.id, "received");
         let (arguments, deadline) = (arguments(event, inbound.text()), inbound.deadline());
-        let (responder, answered) = Responder::new(socket.clone(), event, inbound.ack);
+        let (responder, acked) = Responder::new(socket.clone(), event, inbound.ack);
         match arguments {
             Ok(Arguments { payload, whole_team, key }) => {
                 let scope = KeyScope::Player(socket.session.player);
                 let key = key.map(|key| ScopedKey { scope, key });
                 let socket = socket.clone();
-                let asked =
-                    Asked { socket, payload, whole_team, key, deadline, responder, answered };
-                self.serve(asked).await;
+                let req =
+                    EventRequest { socket, payload, whole_team, key, deadline, responder, acked };
+                self.serve(req).await;
             }
-            Err(bad) => responder.refuse(bad_arguments(event, bad)),
+            Err(bad) => responder.reject(bad_arguments(event, bad)),
         }
     }
 
-    async fn serve(&self, asked: Asked) {
+    async fn serve(&self, req: EventRequest) {
         // A retry gets the same ack as the first attempt, even if the state has changed since.
-        let Some(asked) = self.not_answered_before(asked).await else { return };
-        match asked.responder.event() {
-            Event::GetServerState => asked.responder.success(state::server_state(&self.cluster)),
-            Event::JoinMatchmaking => self.join_matchmaking(asked).await,
-            Event::CancelMatchmaking => self.cancel_matchmaking(asked).await,
-            Event::Ready => self.ready(asked).await,
-            Event::SubmitPlayerSelection => self.submit_selection(asked).await,
-            Event::StartAnimation => self.start_animation(asked).await,
-            Event::EndAnimation | Event::ReportAnimationEnd => self.end_animation(asked).await,
+        let Some(req) = self.replay_if_retry(req).await else { return };
+        match req.responder.event() {
+            Event::GetServerState => req.responder.success(state::server_state(&self.cluster)),
+            Event::JoinMatchmaking => self.join_matchmaking(req).await,
+            Event::CancelMatchmaking => self.cancel_matchmaking(req).await,
+            Event::Ready => self.ready(req).await,
+            Event::SubmitPlayerSelection => self.submit_selection(req).await,
+            Event::StartAnimation => self.start_animation(req).await,
+            Event::EndAnimation | Event::ReportAnimationEnd => self.end_animation(req).await,
             Event::GetState
             | Event::GetAvailableSelection
             | Event::IsTimerEnabled
             | Event::GetPlayerTimerState
             | Event::GetAllPlayerTimerStates
-            | Event::GetTimerConfig => self.ask_battle(asked).await,
-            Event::JoinSpectateBattle => self.watch_battle(asked).await,
-            Event::LeaveSpectateBattle => self.watch_no_longer(asked),
-            _ => self.serve_party(asked).await,
+            | Event::GetTimerConfig => self.query_battle(req).await,
+            Event::JoinSpectateBattle => self.watch_battle(req).await,
+            Event::LeaveSpectateBattle => self.stop_watching(req),
+            _ => self.handle_private_room_event(req).await,
         }
     }
 
     /// If the request id has been acked before, sends that ack again and returns `None`. Otherwise returns the request.
-    async fn not_answered_before(&self, asked: Asked) -> Option<Asked> {
-        let Some(reply) = asked.key.as_ref().and_then(|key| self.first_answer(key)) else {
-            return Some(asked);
+    async fn replay_if_retry(&self, req: EventRequest) -> Option<EventRequest> {
+        let Some(reply) = req.key.as_ref().and_then(|key| self.stored_reply(key)) else {
+            return Some(req);
         };
         match reply {
-            Reply::InParty(_) => self.answer_party(asked.responder, &reply),
-            Reply::Done(_) if asked.responder.event().is_of_private_rooms() => {
-                self.answer_party(asked.responder, &reply);
+            Reply::InPrivateRoom(_) => self.ack_private_room_event(req.responder, &reply),
+            Reply::Done(_) if req.responder.event().is_private_room_event() => {
+                self.ack_private_room_event(req.responder, &reply);
             }
-            _ => battle::answer_retry(&self.host, asked.responder, &reply),
+            _ => battle::ack_retry(&self.host, req.responder, &reply),
         }
         // The ack may come from the battle's worker, but it is always sent.
-        let _ = tokio::time::timeout(ANSWER_TIMEOUT, asked.answered).await;
+        let _ = tokio::time::timeout(ACK_TIMEOUT, req.acked).await;
         None
     }
 
     /// Rejects a request that is invalid in the current state. If that state was caused by an earlier attempt of the
     /// same request that was still in flight, sends that attempt's ack instead.
-    async fn refuse(&self, asked: Asked, refusal: Refusal) {
-        if let Some(asked) = self.not_answered_before(asked).await {
-            asked.responder.refuse(refusal);
+    async fn reject(&self, req: EventRequest, refusal: AckError) {
+        if let Some(req) = self.replay_if_retry(req).await {
+            req.responder.reject(refusal);
         }
     }
 
     /// Proposes a command and waits until the dispatcher has sent its ack.
-    async fn commit(&self, command: Command, asked: Asked, answer: OnAnswer) {
-        let Asked { socket, key, deadline, responder, answered, .. } = asked;
+    async fn commit(&self, command: Command, req: EventRequest, on_outcome: OnOutcome) {
+        let EventRequest { socket, key, deadline, responder, acked, .. } = req;
         let request = self.cluster.next_request();
         debug!(
             request.id = %request,
@@ -382,27 +385,27 @@ impl Gateway {
             event = responder.event().name(),
             "proposing a command for an event"
         );
-        let event = traces::begin(Step::Event, responder.event().name(), request);
-        let log = traces::begin(Step::Log, "log", request);
+        let event = traces::start_span(TraceStage::Event, responder.event().name(), request);
+        let log = traces::start_span(TraceStage::Log, "log", request);
         let player = socket.session.player;
         let hold = self.cluster.hold(request);
-        self.acks.owe(request, hold, Box::new(move |outcome| answer(responder, outcome)));
-        match self.cluster.submit_by(deadline, request, command, key).await {
+        self.acks.register(request, hold, Box::new(move |outcome| on_outcome(responder, outcome)));
+        match self.cluster.submit_with_deadline(deadline, request, command, key).await {
             Ok(committed) => {
                 if let Some(log) = log {
                     log.end(&[("raft.index", &committed.index)]);
                 }
-                if tokio::time::timeout(ANSWER_TIMEOUT, answered).await.is_err() {
+                if tokio::time::timeout(ACK_TIMEOUT, acked).await.is_err() {
                     // The feed skipped the entry (a gap), so ack with the stored outcome, which is identical.
-                    if let Some(owed) = self.acks.take(request) {
-                        owed(committed.outcome.map_err(Failure::Rejected));
+                    if let Some(pending_ack) = self.acks.take(request) {
+                        pending_ack(committed.outcome.map_err(ProposalFailure::Rejected));
                     }
                 }
             }
             Err(error) => {
                 debug!(%request, %error, "a command did not complete in time");
-                if let Some(owed) = self.acks.take(request) {
-                    owed(Err(Failure::Unavailable));
+                if let Some(pending_ack) = self.acks.take(request) {
+                    pending_ack(Err(ProposalFailure::Unavailable));
                 }
             }
         }
@@ -412,37 +415,37 @@ impl Gateway {
     }
 
     /// Proposes a command and waits until this node has delivered its effects.
-    async fn commit_seen(&self, command: Command) -> Result<(), ProposeError> {
+    async fn commit_and_deliver(&self, command: Command) -> Result<(), ProposeError> {
         let request = self.cluster.next_request();
         let committed = self.cluster.submit(request, command, None).await?;
         committed.outcome.map_err(ProposeError::Rejected)?;
         let mut delivered = self.delivered.clone();
         let seen = delivered.wait_for(|index| *index >= committed.index);
-        match tokio::time::timeout(ANSWER_TIMEOUT, seen).await {
+        match tokio::time::timeout(ACK_TIMEOUT, seen).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(ProposeError::Stopped),
             Err(_) => {
-                seldom!(warn, ""; raft.index = committed.index, "the dispatcher is lagging");
+                log_limited!(warn, ""; raft.index = committed.index, "the dispatcher is lagging");
                 Err(ProposeError::Unknown)
             }
         }
     }
 
     /// Returns the stored reply for a client's request id, if this node has one.
-    fn first_answer(&self, key: &ScopedKey) -> Option<Reply> {
-        self.cluster.read(|machine, _| machine.answered_key(key).cloned()).value
+    fn stored_reply(&self, key: &ScopedKey) -> Option<Reply> {
+        self.cluster.read(|machine, _| machine.cached_reply_for_key(key).cloned()).value
     }
 }
 
-fn bad_arguments(event: Event, bad: BadArguments) -> Refusal {
+fn bad_arguments(event: Event, bad: BadArguments) -> AckError {
     let details = match (bad, event) {
         (BadArguments::BadRequestId, _) => "INVALID_REQUEST_ID",
-        (BadArguments::NotLasting, Event::JoinMatchmaking) => {
+        (BadArguments::ContainsNul, Event::JoinMatchmaking) => {
             "Invalid player data: a string contains a NUL character (U+0000)"
         }
         (_, Event::JoinMatchmaking) => "Invalid player data: not readable",
         (_, Event::SubmitPlayerSelection) => "INVALID_SELECTION_DATA",
         _ => "INVALID_PAYLOAD",
     };
-    Refusal::new(event.error_code(), details)
+    AckError::new(event.error_code(), details)
 }

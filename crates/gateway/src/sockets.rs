@@ -4,10 +4,10 @@
 //! All code that sends to clients builds on this module. It contains no game logic.
 
 pub(crate) mod counters;
-pub(crate) mod cutter;
-pub mod gates;
-pub mod line;
-pub mod parties;
+pub(crate) mod disconnector;
+pub mod outbox;
+pub mod private_rooms;
+pub mod rate_limiter;
 pub mod sessions;
 pub(crate) mod socket;
 pub(crate) mod wire;

@@ -19,8 +19,8 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use serverv2_gateway::announce::condition_question;
-use serverv2_gateway::health::condition::Told;
+use serverv2_gateway::announce::condition_request;
+use serverv2_gateway::health::condition::NodeReport;
 use serverv2_gateway::health::{Instance, LocalCondition};
 use serverv2_machine::NodeId;
 use serverv2_raft::Cluster;
@@ -31,7 +31,7 @@ use self::choice::{Candidate, best};
 /// Interval between polls of the other nodes.
 const PERIOD: Duration = Duration::from_secs(1);
 /// Timeout for a poll.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum age of poll results. Older ones mean that this process was paused or overloaded, and are ignored.
 const FRESH_FOR: Duration = Duration::from_secs(3);
 
@@ -40,116 +40,124 @@ pub struct Balance {
     cluster: Cluster,
     local: Arc<LocalCondition>,
     // The lock is only held while choosing among a handful of nodes.
-    round: Mutex<Round>,
+    round: Mutex<PollRound>,
     /// Counts of failed (index 0) and successful (index 1) assignments.
     assigned: [AtomicU64; 2],
 }
 
 /// Results of one poll.
-struct Round {
+struct PollRound {
     at: Instant,
-    others: BTreeMap<NodeId, Told>,
-    sent: BTreeMap<NodeId, Sent>,
+    others: BTreeMap<NodeId, NodeReport>,
+    assignments: BTreeMap<NodeId, RecentAssignments>,
 }
 
 /// Clients recently assigned to a node, which its connection count may not include yet.
 #[derive(Clone, Copy, Default)]
-struct Sent {
+struct RecentAssignments {
     /// Assigned since the latest poll.
-    since: usize,
+    current: usize,
     /// Assigned between the two latest polls.
-    before: usize,
+    previous: usize,
 }
 
 impl Balance {
     /// Starts polling. The task exits when the last handle is dropped.
     pub(crate) fn start(cluster: &Cluster, local: Arc<LocalCondition>) -> Arc<Self> {
-        let nothing = Round { at: Instant::now(), others: BTreeMap::new(), sent: BTreeMap::new() };
+        let empty_round =
+            PollRound { at: Instant::now(), others: BTreeMap::new(), assignments: BTreeMap::new() };
         let this = Arc::new(Self {
             cluster: cluster.clone(),
             local,
-            round: Mutex::new(nothing),
+            round: Mutex::new(empty_round),
             assigned: Default::default(),
         });
-        tokio::spawn(keep_asking(Arc::downgrade(&this)));
+        tokio::spawn(poll_loop(Arc::downgrade(&this)));
         this
     }
 
     /// Picks the best instance for a new client. Returns `None` if no node accepts clients.
     pub fn assign(&self) -> Option<Instance> {
         let me = self.cluster.node();
-        let own = self.local.told();
-        let staying = self.cluster.read(|machine, _| {
-            let staying = machine.nodes().filter(|node| node.live && !node.draining);
-            staying.map(|node| node.id).collect::<BTreeSet<_>>()
+        let own = self.local.report();
+        let eligible = self.cluster.read(|machine, _| {
+            let eligible = machine.nodes().filter(|node| node.live && !node.draining);
+            eligible.map(|node| node.id).collect::<BTreeSet<_>>()
         });
         let mut round = self.round.lock();
         let fresh = round.at.elapsed() < FRESH_FOR;
         let others = round.others.iter().filter(|_| fresh);
-        let all = others.map(|(id, told)| (*id, told)).chain([(me, &own)]);
-        let named =
-            best(all.filter(|(id, _)| staying.value.contains(id)).map(|(id, told)| Candidate {
+        let all = others.map(|(id, status)| (*id, status)).chain([(me, &own)]);
+        let chosen = best(all.filter(|(id, _)| eligible.value.contains(id)).map(|(id, status)| {
+            Candidate {
                 id,
-                is_asked: id == me,
-                condition: told.condition,
-                coming: round.sent.get(&id).map_or(0, |sent| sent.since + sent.before),
-            }));
-        self.assigned[usize::from(named.is_some())].fetch_add(1, Ordering::Relaxed);
-        let named = named?;
-        round.sent.entry(named).or_default().since += 1;
-        if named == me {
+                is_local: id == me,
+                condition: status.condition,
+                pending: round
+                    .assignments
+                    .get(&id)
+                    .map_or(0, |assignments| assignments.current + assignments.previous),
+            }
+        }));
+        self.assigned[usize::from(chosen.is_some())].fetch_add(1, Ordering::Relaxed);
+        let chosen = chosen?;
+        round.assignments.entry(chosen).or_default().current += 1;
+        if chosen == me {
             Some(own.instance)
         } else {
-            Some(round.others.get(&named)?.instance.clone())
+            Some(round.others.get(&chosen)?.instance.clone())
         }
     }
 
     /// Returns the condition of this node and of all nodes that replied recently.
-    pub(crate) fn conditions(&self) -> BTreeMap<NodeId, Told> {
+    pub(crate) fn conditions(&self) -> BTreeMap<NodeId, NodeReport> {
         let round = self.round.lock();
         let fresh = round.at.elapsed() < FRESH_FOR;
         let others = round.others.iter().filter(|_| fresh);
-        let mut all: BTreeMap<_, _> = others.map(|(id, told)| (*id, told.clone())).collect();
-        all.insert(self.cluster.node(), self.local.told());
+        let mut all: BTreeMap<_, _> = others.map(|(id, status)| (*id, status.clone())).collect();
+        all.insert(self.cluster.node(), self.local.report());
         all
     }
 
     /// Returns the counts of failed and successful assignments, by metric label.
     pub fn assigned(&self) -> [(&'static str, u64); 2] {
-        let read = |named: bool| self.assigned[usize::from(named)].load(Ordering::Relaxed);
+        let read = |chosen: bool| self.assigned[usize::from(chosen)].load(Ordering::Relaxed);
         [("none", read(false)), ("named", read(true))]
     }
 
-    async fn ask(&self) {
+    async fn poll_peers(&self) {
         self.local.sample();
-        let others = self.cluster.others();
-        let answers = self.cluster.tell(others, condition_question(), PATIENCE).await;
-        let told = answers.into_iter().filter_map(|(id, bytes)| Some((id, Told::decode(&bytes)?)));
-        let others: BTreeMap<_, _> = told.collect();
+        let others = self.cluster.other_live_nodes();
+        let answers = self.cluster.send_notice(others, condition_request(), TIMEOUT).await;
+        let status =
+            answers.into_iter().filter_map(|(id, bytes)| Some((id, NodeReport::decode(&bytes)?)));
+        let others: BTreeMap<_, _> = status.collect();
         let mut round = self.round.lock();
-        let mut sent = std::mem::take(&mut round.sent);
-        sent.values_mut().for_each(|sent| *sent = Sent { since: 0, before: sent.since });
-        sent.retain(|_, sent| sent.before > 0);
-        *round = Round { at: Instant::now(), others, sent };
+        let mut assignments = std::mem::take(&mut round.assignments);
+        assignments.values_mut().for_each(|assignments| {
+            *assignments = RecentAssignments { current: 0, previous: assignments.current }
+        });
+        assignments.retain(|_, assignments| assignments.previous > 0);
+        *round = PollRound { at: Instant::now(), others, assignments };
     }
 }
 
-async fn keep_asking(balance: Weak<Balance>) {
+async fn poll_loop(balance: Weak<Balance>) {
     let mut period = interval(PERIOD);
     period.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         period.tick().await;
         let Some(balance) = balance.upgrade() else { return };
-        balance.ask().await;
+        balance.poll_peers().await;
     }
 }
 
 #[cfg(test)]
 mod testing {
-    use serverv2_gateway::health::{Condition, Health};
+    use serverv2_gateway::health::{Health, NodeCondition};
 
     /// A healthy node with room for 100 connections.
-    pub(super) fn with(connections: usize, load: f64) -> Condition {
-        Condition { health: Health::Healthy, connections, connections_max: 100, load }
+    pub(super) fn with(connections: usize, load: f64) -> NodeCondition {
+        NodeCondition { health: Health::Healthy, connections, connections_max: 100, load }
     }
 }

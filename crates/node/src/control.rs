@@ -23,7 +23,7 @@ use std::time::Duration;
 use axum::Router;
 use rustix::process::geteuid;
 use serverv2_gateway::net::LocalConnections;
-use serverv2_raft::seldom;
+use serverv2_raft::log_limited;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
@@ -39,52 +39,53 @@ mod routes;
 mod starting;
 
 pub use find::running_below;
-pub use lifecycle::{ActivePack, LevelsState, WantedPack};
+pub use lifecycle::{ActivatePackRequest, ActivePack, LevelsState};
 pub use routes::{
-    ChangeOrder, ClusterState, ConsolePass, NodeState, WantedPass, console_pass, router,
+    ClusterState, ConsoleLogin, ConsoleTokenRequest, MembershipChangeRequest, NodeState,
+    issue_console_login, router,
 };
 pub use starting::starting_router;
 
 /// File name of the socket in the data directory.
 pub(crate) const SOCKET: &str = "control.sock";
 /// Temporary name of the socket until its permissions are set.
-const UNFINISHED: &str = "control.new";
+const TEMP_SOCKET: &str = "control.new";
 /// Maximum length of a Unix socket path, in bytes.
 const ADDRESS_BYTES_MAX: usize = 107;
 /// Maximum number of concurrent clients. Further clients wait.
-pub const CALLERS_MAX: usize = 16;
+pub const CLIENTS_MAX: usize = 16;
 /// Timeout for a client to start sending its first request.
-const FIRST_PATIENCE: Duration = Duration::from_secs(10);
+const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Idle timeout for a client. It is longer than a node's shutdown, because `drain` keeps its connection open to wait
 /// for that.
-const IDLE_MAX: Duration = Duration::from_secs(300);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Timeout for a client that stops reading a response. It is generous because a backup may be written to a slow disk.
-const STALL_MAX: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Placeholder, because clients of a Unix socket have no IP address.
 const NO_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 /// Timeout for sending in-flight responses at shutdown.
-const LAST_ANSWERS: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay after a failed accept.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Tracks the connected clients, so that each receives its response before the process exits.
 #[derive(Clone)]
-pub struct Callers {
-    places: Arc<Semaphore>,
-    leaving: CancellationToken,
+pub struct ControlConnections {
+    permits: Arc<Semaphore>,
+    shutdown: CancellationToken,
 }
 
-impl Callers {
+impl ControlConnections {
     /// Creates a tracker with no clients.
     pub fn new() -> Self {
-        Self { places: Arc::new(Semaphore::new(CALLERS_MAX)), leaving: CancellationToken::new() }
+        Self { permits: Arc::new(Semaphore::new(CLIENTS_MAX)), shutdown: CancellationToken::new() }
     }
 
     /// Closes each connection after its in-flight response. Call this once no more connections are accepted.
-    pub async fn dismiss(&self) {
-        self.leaving.cancel();
-        let all = u32::try_from(CALLERS_MAX).unwrap_or(u32::MAX);
-        if timeout(LAST_ANSWERS, self.places.acquire_many(all)).await.is_err() {
+    pub async fn close_all(&self) {
+        self.shutdown.cancel();
+        let all = u32::try_from(CLIENTS_MAX).unwrap_or(u32::MAX);
+        if timeout(SHUTDOWN_TIMEOUT, self.permits.acquire_many(all)).await.is_err() {
             debug!("a control command was interrupted by process exit");
         }
     }
@@ -100,44 +101,45 @@ pub struct ControlSocket {
 
 impl ControlSocket {
     /// Binds the socket in the node's data directory, which this process must have locked.
-    pub fn bind(folder: &Path) -> io::Result<Self> {
-        let (unfinished, path) = (folder.join(UNFINISHED), folder.join(SOCKET));
-        match std::fs::remove_file(&unfinished) {
+    pub fn bind(dir: &Path) -> io::Result<Self> {
+        let (temp_path, path) = (dir.join(TEMP_SOCKET), dir.join(SOCKET));
+        match std::fs::remove_file(&temp_path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
-        let address = Address::in_folder(folder, UNFINISHED)?;
+        let address = SocketPath::in_dir(dir, TEMP_SOCKET)?;
         let listener = UnixListener::bind(address.path())?;
-        std::fs::set_permissions(&unfinished, Permissions::from_mode(0o600))?;
-        let file = identity(&unfinished)?;
+        std::fs::set_permissions(&temp_path, Permissions::from_mode(0o600))?;
+        let file = file_identity(&temp_path)?;
         // Replaces any socket left by a dead process.
-        std::fs::rename(&unfinished, &path)?;
+        std::fs::rename(&temp_path, &path)?;
         Ok(Self { listener, path, file })
     }
 
     /// Accepts connections for as long as the future is polled, and serves each with the latest routes. Connections
-    /// outlive the future, until [`Callers::dismiss`]: a client detects the exit of this process by its connection
+    /// outlive the future, until [`ControlConnections::close_all`]: a client detects the exit of this process by its connection
     /// closing.
     pub async fn serve(
         self,
         routes: watch::Receiver<Router>,
-        Callers { places, leaving }: Callers,
+        ControlConnections { permits, shutdown }: ControlConnections,
     ) {
-        let callers = LocalConnections::with_patience(CALLERS_MAX, Some(IDLE_MAX), STALL_MAX);
+        let connections =
+            LocalConnections::with_write_timeout(CLIENTS_MAX, Some(IDLE_TIMEOUT), STALL_TIMEOUT);
         loop {
-            let Ok(place) = places.clone().acquire_owned().await else { return };
+            let Ok(permit) = permits.clone().acquire_owned().await else { return };
             match self.listener.accept().await {
                 Ok((stream, _)) => {
-                    let (routes, callers) = (routes.borrow().clone(), callers.clone());
-                    let leaving = leaving.clone();
+                    let (routes, connections) = (routes.borrow().clone(), connections.clone());
+                    let shutdown = shutdown.clone();
                     tokio::spawn(async move {
-                        answer(stream, routes, callers, leaving).await;
-                        drop(place);
+                        serve_connection(stream, routes, connections, shutdown).await;
+                        drop(permit);
                     });
                 }
                 Err(error) => {
-                    seldom!(warn, error; %error, "failed to accept a control connection");
-                    sleep(ACCEPT_PAUSE).await;
+                    log_limited!(warn, error; %error, "failed to accept a control connection");
+                    sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
         }
@@ -146,61 +148,63 @@ impl ControlSocket {
 
 impl Drop for ControlSocket {
     fn drop(&mut self) {
-        if identity(&self.path).is_ok_and(|file| file == self.file) {
+        if file_identity(&self.path).is_ok_and(|file| file == self.file) {
             // The file may already be gone.
             let _ = std::fs::remove_file(&self.path);
         }
     }
 }
 
-fn identity(path: &Path) -> io::Result<(u64, u64)> {
-    let about = std::fs::symlink_metadata(path)?;
-    Ok((about.dev(), about.ino()))
+fn file_identity(path: &Path) -> io::Result<(u64, u64)> {
+    let metadata = std::fs::symlink_metadata(path)?;
+    Ok((metadata.dev(), metadata.ino()))
 }
 
 /// Serves one client connection until it closes.
-async fn answer(
+async fn serve_connection(
     stream: UnixStream,
     routes: Router,
-    callers: Arc<LocalConnections>,
-    leaving: CancellationToken,
+    connections: Arc<LocalConnections>,
+    shutdown: CancellationToken,
 ) {
-    match stream.peer_cred().map(|caller| caller.uid()) {
+    match stream.peer_cred().map(|client| client.uid()) {
         Ok(0) => {}
         Ok(uid) if uid == geteuid().as_raw() => {}
         Ok(uid) => {
-            seldom!(warn, uid; uid, "rejected a control connection from another user");
+            log_limited!(warn, uid; uid, "rejected a control connection from another user");
             return;
         }
-        Err(error) => return debug!(%error, "a control client disconnected before its credentials were read"),
+        Err(error) => {
+            return debug!(%error, "a control client disconnected before its credentials were read");
+        }
     }
     // A client that is suspended in its terminal must not block other clients.
-    let heard = timeout(FIRST_PATIENCE, stream.readable());
-    if !matches!(leaving.run_until_cancelled(heard).await, Some(Ok(_))) {
+    let received = timeout(FIRST_REQUEST_TIMEOUT, stream.readable());
+    if !matches!(shutdown.run_until_cancelled(received).await, Some(Ok(_))) {
         return debug!("closed a control connection that sent no request");
     }
-    if let Some(stream) = callers.admit(stream, NO_ADDRESS) {
+    if let Some(stream) = connections.admit(stream, NO_ADDRESS) {
         let handle = stream.connection().clone();
-        run::answer(stream, handle, routes, leaving).await;
+        run::serve_http(stream, handle, routes, shutdown).await;
     }
 }
 
 /// A socket path that fits in a Unix socket address. If the directory's path is too long, the directory is opened and
 /// the path goes through its file descriptor, which stays open for the lifetime of this value.
-struct Address {
+struct SocketPath {
     path: PathBuf,
-    _folder: Option<File>,
+    _dir: Option<File>,
 }
 
-impl Address {
-    fn in_folder(folder: &Path, name: impl AsRef<OsStr>) -> io::Result<Self> {
-        let path = folder.join(name.as_ref());
+impl SocketPath {
+    fn in_dir(dir: &Path, name: impl AsRef<OsStr>) -> io::Result<Self> {
+        let path = dir.join(name.as_ref());
         if path.as_os_str().len() <= ADDRESS_BYTES_MAX {
-            return Ok(Self { path, _folder: None });
+            return Ok(Self { path, _dir: None });
         }
-        let open = File::open(folder)?;
+        let open = File::open(dir)?;
         let path = PathBuf::from(format!("/proc/self/fd/{}", open.as_raw_fd())).join(name.as_ref());
-        Ok(Self { path, _folder: Some(open) })
+        Ok(Self { path, _dir: Some(open) })
     }
 
     fn path(&self) -> &Path {
@@ -215,58 +219,58 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_a_dead_process_left_is_replaced_and_an_end_leaves_nothing() {
-        let folder = tempfile::tempdir().unwrap();
-        let dead = std::os::unix::net::UnixListener::bind(folder.path().join(SOCKET)).unwrap();
+    async fn stale_socket_is_replaced_and_file_is_removed_on_drop() {
+        let dir = tempfile::tempdir().unwrap();
+        let dead = std::os::unix::net::UnixListener::bind(dir.path().join(SOCKET)).unwrap();
         drop(dead);
-        std::fs::write(folder.path().join(UNFINISHED), "of one that died in between").unwrap();
-        let socket = ControlSocket::bind(folder.path()).unwrap();
-        let mode = std::fs::metadata(folder.path().join(SOCKET)).unwrap().permissions().mode();
+        std::fs::write(dir.path().join(TEMP_SOCKET), "of one that died in between").unwrap();
+        let socket = ControlSocket::bind(dir.path()).unwrap();
+        let mode = std::fs::metadata(dir.path().join(SOCKET)).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
-        UnixStream::connect(folder.path().join(SOCKET)).await.unwrap();
+        UnixStream::connect(dir.path().join(SOCKET)).await.unwrap();
         drop(socket);
-        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+        assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
     }
 
     #[tokio::test]
-    async fn one_caller_too_many_waits_until_another_has_left() {
-        async fn ask(caller: &mut UnixStream) {
-            caller.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
+    async fn client_over_the_limit_waits_until_another_disconnects() {
+        async fn send_request(client: &mut UnixStream) {
+            client.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
         }
-        async fn hear(caller: &mut UnixStream) {
-            let mut heard = Vec::new();
-            while !heard.ends_with(b"heard") {
-                assert_ne!(caller.read_buf(&mut heard).await.unwrap(), 0);
+        async fn read_response(client: &mut UnixStream) {
+            let mut received = Vec::new();
+            while !received.ends_with(b"heard") {
+                assert_ne!(client.read_buf(&mut received).await.unwrap(), 0);
             }
         }
-        let folder = tempfile::tempdir().unwrap();
-        let socket = ControlSocket::bind(folder.path()).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let socket = ControlSocket::bind(dir.path()).unwrap();
         let (_routes, routes) = watch::channel(Router::new().fallback(async || "heard"));
-        let callers = Callers::new();
-        let serving = tokio::spawn(socket.serve(routes, callers.clone()));
-        let call = || UnixStream::connect(folder.path().join(SOCKET));
+        let connections = ControlConnections::new();
+        let serving = tokio::spawn(socket.serve(routes, connections.clone()));
+        let connect = || UnixStream::connect(dir.path().join(SOCKET));
         let mut served = Vec::new();
-        for _ in 0..CALLERS_MAX {
-            let mut caller = call().await.unwrap();
-            ask(&mut caller).await;
-            hear(&mut caller).await;
-            served.push(caller);
+        for _ in 0..CLIENTS_MAX {
+            let mut client = connect().await.unwrap();
+            send_request(&mut client).await;
+            read_response(&mut client).await;
+            served.push(client);
         }
-        assert_eq!(callers.places.available_permits(), 0);
-        let mut next = call().await.unwrap();
-        ask(&mut next).await;
+        assert_eq!(connections.permits.available_permits(), 0);
+        let mut next = connect().await.unwrap();
+        send_request(&mut next).await;
         served.pop();
-        hear(&mut next).await;
+        read_response(&mut next).await;
         serving.abort();
     }
 
     #[tokio::test]
-    async fn a_folder_may_have_a_longer_path_than_an_address() {
-        let folder = tempfile::tempdir().unwrap();
-        let long = folder.path().join("x".repeat(200));
+    async fn socket_works_in_a_dir_with_a_very_long_path() {
+        let dir = tempfile::tempdir().unwrap();
+        let long = dir.path().join("x".repeat(200));
         std::fs::create_dir(&long).unwrap();
         let _socket = ControlSocket::bind(&long).unwrap();
-        let address = Address::in_folder(&long, SOCKET).unwrap();
+        let address = SocketPath::in_dir(&long, SOCKET).unwrap();
         UnixStream::connect(address.path()).await.unwrap();
     }
 }

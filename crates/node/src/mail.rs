@@ -2,7 +2,7 @@
 //!
 //! With the `console` provider, an email is only logged, for development. With `smtp`, it is sent to an SMTP relay
 //! (`relay`). At most [`SENDING_MAX`] emails are in flight at once. Each fails if it is not delivered within
-//! [`PATIENCE`], which includes the time spent queued.
+//! [`TIMEOUT`], which includes the time spent queued.
 //!
 //! A relay may reject an email temporarily, for example for greylisting. The request then succeeds, and the email is
 //! retried for as long as its code is valid.
@@ -26,7 +26,7 @@ use serverv2_machine::{Email, NanoId, Purpose};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
-use self::relay::{Envelope, Relay, Step};
+use self::relay::{Envelope, SmtpRelay, SmtpStep};
 
 mod greeting;
 mod message;
@@ -37,9 +37,9 @@ mod tests;
 /// Maximum number of emails in flight. Further ones wait.
 const SENDING_MAX: usize = 16;
 /// Timeout for sending an email. The player is waiting for the response.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// Delays between retries of a temporarily rejected email. Their total is within the lifetime of its code.
-const AGAIN_AFTER: [Duration; 5] = [
+const RETRY_DELAYS: [Duration; 5] = [
     Duration::from_secs(15),
     Duration::from_secs(30),
     Duration::from_secs(60),
@@ -47,7 +47,7 @@ const AGAIN_AFTER: [Duration; 5] = [
     Duration::from_secs(240),
 ];
 /// Maximum number of emails waiting for a retry. Further ones fail.
-const WAITING_MAX: usize = 256;
+const RETRYING_MAX: usize = 256;
 
 /// Error returned when an email is not sent. After a timeout, it may have been sent anyway.
 #[derive(Debug, thiserror::Error)]
@@ -59,17 +59,17 @@ pub enum MailError {
     #[error("cannot build the message: {0}")]
     Message(#[from] std::io::Error),
     /// Sending timed out.
-    #[error("the SMTP relay did not respond within {PATIENCE:?}")]
+    #[error("the SMTP relay did not respond within {TIMEOUT:?}")]
     TimedOut,
     /// The relay rejected a command.
-    #[error("the SMTP relay rejected {} with code {code}", step.asked())]
-    Refused {
+    #[error("the SMTP relay rejected {} with code {code}", step.description())]
+    Rejected {
         /// The step that was rejected.
-        step: Step,
+        step: SmtpStep,
         /// The SMTP reply code.
         code: String,
         /// Whether the rejection is temporary.
-        for_now: bool,
+        is_temporary: bool,
     },
     /// The relay is unreachable, or the connection failed.
     #[error("cannot use the SMTP relay: {0}")]
@@ -86,12 +86,12 @@ pub enum MailSetupError {
     #[error("cannot set up TLS for the SMTP relay: {0}")]
     Tls(#[from] tokio_rustls::rustls::Error),
     /// The CA file cannot be used.
-    #[error("SMTP_CA_FILE {}: {why}", path.display())]
-    Authority {
+    #[error("SMTP_CA_FILE {}: {reason}", path.display())]
+    CaFile {
         /// Path of the file.
         path: PathBuf,
         /// Description of the error.
-        why: String,
+        reason: String,
     },
 }
 
@@ -99,17 +99,17 @@ pub enum MailSetupError {
 pub struct Mailer {
     from: String,
     from_name: String,
-    way: Way,
-    places: Arc<Semaphore>,
-    patience: Duration,
+    transport: MailTransport,
+    permits: Arc<Semaphore>,
+    timeout: Duration,
     /// Id of the email awaiting a retry, by recipient. An email with a newer code replaces it.
-    waiting: Arc<Mutex<BTreeMap<Email, NanoId>>>,
-    again_after: &'static [Duration],
+    retrying: Arc<Mutex<BTreeMap<Email, NanoId>>>,
+    retry_delays: &'static [Duration],
 }
 
-enum Way {
+enum MailTransport {
     Console,
-    Smtp(Arc<Relay>),
+    Smtp(Arc<SmtpRelay>),
 }
 
 impl Mailer {
@@ -118,19 +118,21 @@ impl Mailer {
         if !is_address(&settings.from) {
             return Err(MailSetupError::From(settings.from.clone()));
         }
-        let way = match (settings.provider, &settings.smtp_host) {
-            (MailProvider::Smtp, Some(host)) => Way::Smtp(Arc::new(Relay::new(settings, host)?)),
+        let transport = match (settings.provider, &settings.smtp_host) {
+            (MailProvider::Smtp, Some(host)) => {
+                MailTransport::Smtp(Arc::new(SmtpRelay::new(settings, host)?))
+            }
             // Settings validation rejects SMTP without a host.
-            (MailProvider::Console | MailProvider::Smtp, _) => Way::Console,
+            (MailProvider::Console | MailProvider::Smtp, _) => MailTransport::Console,
         };
         Ok(Self {
             from: settings.from.clone(),
             from_name: settings.from_name.replace(char::is_control, " "),
-            way,
-            places: Arc::new(Semaphore::new(SENDING_MAX)),
-            patience: PATIENCE,
-            waiting: Arc::default(),
-            again_after: &AGAIN_AFTER,
+            transport,
+            permits: Arc::new(Semaphore::new(SENDING_MAX)),
+            timeout: TIMEOUT,
+            retrying: Arc::default(),
+            retry_delays: &RETRY_DELAYS,
         })
     }
 
@@ -142,14 +144,14 @@ impl Mailer {
         purpose: Purpose,
         player_name: Option<&str>,
     ) -> Result<(), MailError> {
-        let letter = message::letter(code, purpose, player_name);
-        let relay = match &self.way {
-            Way::Smtp(relay) => relay,
-            Way::Console => {
+        let content = message::code_email(code, purpose, player_name);
+        let relay = match &self.transport {
+            MailTransport::Smtp(relay) => relay,
+            MailTransport::Console => {
                 tracing::info!(
                     mail.to = to.as_str(),
-                    mail.subject = letter.subject,
-                    mail.text = letter.text,
+                    mail.subject = content.subject,
+                    mail.text = content.text,
                     "email not sent because EMAIL_PROVIDER is console"
                 );
                 return Ok(());
@@ -161,34 +163,34 @@ impl Mailer {
         let message = MessageBuilder::new()
             .from((self.from_name.as_str(), self.from.as_str()))
             .to(to.as_str())
-            .subject(letter.subject)
+            .subject(content.subject)
             .message_id(format!("{}@{}", random::nano_id(), domain_of(&self.from)))
-            .text_body(letter.text)
-            .html_body(letter.html)
+            .text_body(content.text)
+            .html_body(content.html)
             .write_to_vec()?;
-        self.waiting.lock().remove(to);
-        let trying = Trying {
+        self.retrying.lock().remove(to);
+        let delivery = MailDelivery {
             relay: relay.clone(),
-            places: self.places.clone(),
-            patience: self.patience,
+            permits: self.permits.clone(),
+            timeout: self.timeout,
             envelope: Envelope { from: self.from.clone(), to: to.as_str().to_owned(), message },
         };
-        match trying.once().await {
-            Err(error) if error.may_pass() => {
+        match delivery.attempt().await {
+            Err(error) if error.is_retryable() => {
                 let id = random::nano_id();
                 {
-                    let mut waiting = self.waiting.lock();
-                    if waiting.len() >= WAITING_MAX {
+                    let mut retrying = self.retrying.lock();
+                    if retrying.len() >= RETRYING_MAX {
                         return Err(error);
                     }
-                    waiting.insert(to.clone(), id);
+                    retrying.insert(to.clone(), id);
                 }
-                let (waiting, to) = (self.waiting.clone(), to.clone());
-                tokio::spawn(trying.again(self.again_after, move |is_done| {
-                    let mut waiting = waiting.lock();
-                    let is_newest = waiting.get(&to) == Some(&id);
+                let (retrying, to) = (self.retrying.clone(), to.clone());
+                tokio::spawn(delivery.retry(self.retry_delays, move |is_done| {
+                    let mut retrying = retrying.lock();
+                    let is_newest = retrying.get(&to) == Some(&id);
                     if is_done && is_newest {
-                        waiting.remove(&to);
+                        retrying.remove(&to);
                     }
                     is_newest
                 }));
@@ -200,33 +202,33 @@ impl Mailer {
 }
 
 /// An email being delivered to the SMTP relay.
-struct Trying {
-    relay: Arc<Relay>,
-    places: Arc<Semaphore>,
-    patience: Duration,
+struct MailDelivery {
+    relay: Arc<SmtpRelay>,
+    permits: Arc<Semaphore>,
+    timeout: Duration,
     envelope: Envelope,
 }
 
-impl Trying {
-    async fn once(&self) -> Result<(), MailError> {
+impl MailDelivery {
+    async fn attempt(&self) -> Result<(), MailError> {
         let sending = async {
-            let _place = self.places.acquire().await;
+            let _permit = self.permits.acquire().await;
             self.relay.send(&self.envelope).await
         };
-        timeout(self.patience, sending).await.unwrap_or(Err(MailError::TimedOut))
+        timeout(self.timeout, sending).await.unwrap_or(Err(MailError::TimedOut))
     }
 
-    /// Retries after each of these delays. `waits` returns whether the email is still the newest for its recipient, and
+    /// Retries after each of these delays. `is_current` returns whether the email is still the newest for its recipient, and
     /// is called with `true` when retrying ends.
-    async fn again(self, pauses: &[Duration], waits: impl Fn(bool) -> bool) {
+    async fn retry(self, delays: &[Duration], is_current: impl Fn(bool) -> bool) {
         let mut last = None;
-        for pause in pauses {
-            sleep(*pause).await;
-            if !waits(false) {
+        for delay in delays {
+            sleep(*delay).await;
+            if !is_current(false) {
                 return;
             }
-            match self.once().await {
-                Err(error) if error.may_pass() => last = Some(error),
+            match self.attempt().await {
+                Err(error) if error.is_retryable() => last = Some(error),
                 Err(error) => {
                     last = Some(error);
                     break;
@@ -237,7 +239,7 @@ impl Trying {
                 }
             }
         }
-        waits(true);
+        is_current(true);
         if let Some(error) = last {
             tracing::info!(%error, "failed to deliver an email that was temporarily rejected");
         }
@@ -247,18 +249,25 @@ impl Trying {
 impl MailError {
     /// Whether a retry may succeed. A rejection before the recipient step affects all emails and needs an operator, so
     /// it is not retried.
-    fn may_pass(&self) -> bool {
-        matches!(self, Self::Refused { step: Step::Receiver | Step::Message, for_now: true, .. })
+    fn is_retryable(&self) -> bool {
+        matches!(
+            self,
+            Self::Rejected {
+                step: SmtpStep::Recipient | SmtpStep::Message,
+                is_temporary: true,
+                ..
+            }
+        )
     }
 }
 
-impl Step {
-    fn asked(self) -> &'static str {
+impl SmtpStep {
+    fn description(self) -> &'static str {
         match self {
             Self::Greeting => "the greeting (which uses SMTP_HELO_NAME)",
             Self::Login => "the login of SMTP_USER",
             Self::Sender => "the sender EMAIL_FROM",
-            Self::Receiver => "the recipient",
+            Self::Recipient => "the recipient",
             Self::Message => "the message",
         }
     }

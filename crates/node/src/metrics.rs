@@ -24,10 +24,10 @@ use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, prometheus_text};
 use prometheus_client::registry::Registry;
-use serverv2_base::system::cpu::Cpu;
+use serverv2_base::system::cpu::CpuSampler;
 use serverv2_config::Settings;
 use serverv2_gateway::announce::Announcer;
-use serverv2_gateway::health::{LocalReadiness, State, Stats};
+use serverv2_gateway::health::{LocalReadiness, ReadinessState, Stats};
 use serverv2_gateway::net::LocalConnections;
 use serverv2_gateway::socketio::Gateway;
 use serverv2_raft::Cluster;
@@ -37,7 +37,7 @@ use serverv2_stores::reports::LocalReports;
 
 use self::http::LocalRequests;
 use self::node::NodeSample;
-use self::page::Page;
+use self::page::MetricsPage;
 use self::process::ProcessSample;
 use crate::balance::Balance;
 
@@ -47,7 +47,7 @@ pub(crate) use self::http::measure;
 const PAGE_AGE_MAX: Duration = Duration::from_millis(200);
 
 /// The components from which metrics are collected.
-pub(crate) struct Parts<'a> {
+pub(crate) struct MetricSources<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) readiness: &'a LocalReadiness,
     pub(crate) connections: &'a LocalConnections,
@@ -60,7 +60,7 @@ pub(crate) struct Parts<'a> {
     pub(crate) mirror: Option<&'a Mirror>,
     pub(crate) stats: Stats,
     /// Number of HTTP requests rejected by the rate limiter.
-    pub(crate) refused: u64,
+    pub(crate) rate_limited: u64,
 }
 
 /// Metrics state that persists between scrapes.
@@ -68,18 +68,18 @@ pub(crate) struct Parts<'a> {
 pub struct LocalMetrics {
     requests: LocalRequests,
     // The lock is held while rendering, so a concurrent scrape reuses the result.
-    last: Mutex<Last>,
+    last: Mutex<LastScrape>,
 }
 
 #[derive(Default)]
-struct Last {
+struct LastScrape {
     page: Option<(Instant, Bytes)>,
-    cpu: Cpu,
+    cpu: CpuSampler,
 }
 
 impl LocalMetrics {
     /// Returns the metrics page, which is at most 200 ms old.
-    pub(crate) fn page(&self, of: &Parts<'_>) -> Result<Bytes, fmt::Error> {
+    pub(crate) fn page(&self, sources: &MetricSources<'_>) -> Result<Bytes, fmt::Error> {
         let mut last = self.last.lock();
         if let Some((at, page)) = &last.page
             && at.elapsed() < PAGE_AGE_MAX
@@ -87,13 +87,13 @@ impl LocalMetrics {
             return Ok(page.clone());
         }
         let sample = Sample {
-            state: of.readiness.now().0,
-            process: ProcessSample::take(of.readiness, &mut last.cpu),
-            node: Some(NodeSample::take(of, self.requests.failed())),
+            state: sources.readiness.now().0,
+            process: ProcessSample::take(sources.readiness, &mut last.cpu),
+            node: Some(NodeSample::take(sources, self.requests.failed())),
         };
-        let mut registry = registry(of.settings, sample);
+        let mut registry = registry(sources.settings, sample);
         self.requests.register(&mut registry);
-        let page = written(&registry)?;
+        let page = render(&registry)?;
         last.page = Some((Instant::now(), page.clone()));
         Ok(page)
     }
@@ -104,9 +104,9 @@ pub(crate) fn starting_page(
     readiness: &LocalReadiness,
     settings: &Settings,
 ) -> Result<Bytes, fmt::Error> {
-    let process = ProcessSample::take(readiness, &mut Cpu::default());
+    let process = ProcessSample::take(readiness, &mut CpuSampler::default());
     let sample = Sample { state: readiness.now().0, process, node: None };
-    written(&registry(settings, sample))
+    render(&registry(settings, sample))
 }
 
 fn registry(settings: &Settings, sample: Sample) -> Registry {
@@ -116,7 +116,7 @@ fn registry(settings: &Settings, sample: Sample) -> Registry {
     registry
 }
 
-fn written(registry: &Registry) -> Result<Bytes, fmt::Error> {
+fn render(registry: &Registry) -> Result<Bytes, fmt::Error> {
     let mut text = String::new();
     prometheus_text::encode(&mut text, registry)?;
     Ok(text.into())
@@ -125,7 +125,7 @@ fn written(registry: &Registry) -> Result<Bytes, fmt::Error> {
 /// Values for one scrape.
 #[derive(Debug)]
 struct Sample {
-    state: State,
+    state: ReadinessState,
     process: ProcessSample,
     /// `None` while the node is starting.
     node: Option<NodeSample>,
@@ -133,10 +133,15 @@ struct Sample {
 
 impl Collector for Sample {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let mut page = Page::new(encoder);
+        let mut page = MetricsPage::new(encoder);
         page.info(names::BUILD, &[("version", env!("CARGO_PKG_VERSION"))])?;
-        page.gauge(names::READY, u64::from(self.state == State::Ready))?;
-        let states = [State::Starting, State::Ready, State::Draining, State::Removed];
+        page.gauge(names::READY, u64::from(self.state == ReadinessState::Ready))?;
+        let states = [
+            ReadinessState::Starting,
+            ReadinessState::Ready,
+            ReadinessState::Draining,
+            ReadinessState::Removed,
+        ];
         let states = states.map(|state| (state.name(), u64::from(state == self.state)));
         page.gauges(names::STATE, "state", states)?;
         self.process.write(&mut page)?;

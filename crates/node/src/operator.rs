@@ -17,21 +17,21 @@ use crate::rest::{App, Explained};
 mod actions;
 mod bans;
 mod battles;
+mod error;
 mod history;
 mod overview;
 mod players;
 mod queue;
-mod refusal;
 mod rooms;
 
-pub use actions::{Done, Erased, Other};
-pub use bans::{WantedBan, Whom};
-pub use battles::{BattleRow, Battles};
+pub use actions::{ActionResult, EraseResult, OtherPlayer};
+pub use bans::{BanSubject, PutBanRequest};
+pub use battles::{BattleList, BattleRow};
+pub(crate) use error::OperatorError;
 pub use history::History;
-pub use players::{PlayerAbout, Players};
-pub use queue::Queue;
-pub(crate) use refusal::Refusal;
-pub use rooms::{RoomRow, Rooms};
+pub use players::{PlayerDetails, PlayerList};
+pub use queue::QueueList;
+pub use rooms::{RoomList, RoomRow};
 
 /// Maximum number of rows in a response.
 const ROWS_MAX: usize = 200;
@@ -42,60 +42,60 @@ pub(crate) struct Operator(pub(crate) Arc<str>);
 
 impl Operator {
     /// Returns the identity of control socket users, who are authorised by their access to the data directory.
-    pub(crate) fn of_folder() -> Self {
+    pub(crate) fn control_socket() -> Self {
         Self("the control socket".into())
     }
 }
 
 /// Shared state of the operator routes.
 #[derive(Clone)]
-pub struct Desk {
+pub struct OperatorState {
     /// The node's components.
     pub app: Arc<App>,
     /// Recent history, as observed by this node.
     pub history: Arc<History>,
 }
 
-type Answer<T> = Result<Json<T>, Refusal>;
+type JsonResult<T> = Result<Json<T>, OperatorError>;
 
 /// Returns the read-only routes.
-pub(crate) fn views(desk: Desk) -> Router {
+pub(crate) fn query_routes(state: OperatorState) -> Router {
     Router::new()
-        .route("/v1/overview", get(see_overview))
-        .route("/v1/history", get(see_history))
-        .route("/v1/queue", get(see_queue))
+        .route("/v1/overview", get(get_overview))
+        .route("/v1/history", get(get_history))
+        .route("/v1/queue", get(get_queue))
         .route("/v1/queue/{player}", get(explain))
-        .route("/v1/rooms", get(see_rooms))
-        .route("/v1/rooms/{id}", get(see_room))
-        .route("/v1/players", get(see_players))
-        .route("/v1/players/{id}", get(see_player))
-        .route("/v1/bans", get(see_bans))
-        .route("/v1/battles", get(see_battles))
-        .route("/v1/battles/{id}", get(see_battle))
-        .with_state(desk)
+        .route("/v1/rooms", get(list_rooms))
+        .route("/v1/rooms/{id}", get(get_room))
+        .route("/v1/players", get(list_players))
+        .route("/v1/players/{id}", get(get_player))
+        .route("/v1/bans", get(list_bans))
+        .route("/v1/battles", get(list_battles))
+        .route("/v1/battles/{id}", get(get_battle))
+        .with_state(state)
 }
 
 /// Returns the routes that perform actions. Each request must have an [`Operator`] extension.
-pub(crate) fn deeds(desk: Desk) -> Router {
+pub(crate) fn action_routes(state: OperatorState) -> Router {
     Router::new()
         .route("/v1/leader", post(transfer))
         .route("/v1/nodes/{id}/drain", post(drain))
         .route("/v1/players/{id}/kick", post(kick))
         .route("/v1/players/{id}/block", post(block))
         .route("/v1/players/{id}/unblock", post(unblock))
-        .route("/v1/players/{id}/data", get(take_data))
+        .route("/v1/players/{id}/data", get(export_data))
         .route("/v1/players/{id}/erase", post(erase))
         .route("/v1/bans/put", post(ban))
         .route("/v1/bans/lift", post(lift_ban))
         .route("/v1/rooms/{id}/close", post(close))
         .route("/v1/announce", post(announce))
-        .with_state(desk)
+        .with_state(state)
 }
 
 /// Query parameters for filtering and paging.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Wanted {
+pub(crate) struct ListQuery {
     /// Room filter, `live` or `ended`. All rooms if absent.
     pub(crate) state: Option<String>,
     /// Part of a player's name.
@@ -109,173 +109,182 @@ pub(crate) struct Wanted {
     pub(crate) limit: Option<usize>,
 }
 
-impl Wanted {
+impl ListQuery {
     fn limit(&self) -> usize {
         self.limit.unwrap_or(ROWS_MAX).clamp(1, ROWS_MAX)
     }
 }
 
-fn asked<T>(query: Result<Query<T>, QueryRejection>) -> Result<T, Refusal> {
-    query.map(|Query(wanted)| wanted).map_err(|why| invalid(why.body_text()))
+fn parse_query<T>(query: Result<Query<T>, QueryRejection>) -> Result<T, OperatorError> {
+    query.map(|Query(params)| params).map_err(|error| invalid(error.body_text()))
 }
 
-fn said<T>(body: Result<Json<T>, JsonRejection>) -> Result<T, Refusal> {
-    body.map(|Json(body)| body).map_err(|why| invalid(why.body_text()))
+fn parse_body<T>(body: Result<Json<T>, JsonRejection>) -> Result<T, OperatorError> {
+    body.map(|Json(body)| body).map_err(|error| invalid(error.body_text()))
 }
 
-fn invalid(why: String) -> Refusal {
-    Refusal::new("VALIDATION_ERROR", why).with_status(axum::http::StatusCode::BAD_REQUEST)
+fn invalid(message: String) -> OperatorError {
+    OperatorError::new("VALIDATION_ERROR", message).with_status(axum::http::StatusCode::BAD_REQUEST)
 }
 
-async fn see_overview(State(desk): State<Desk>) -> Json<overview::Overview> {
-    Json(overview::look(&desk.app).await)
+async fn get_overview(State(state): State<OperatorState>) -> Json<overview::Overview> {
+    Json(overview::build(&state.app).await)
 }
 
-async fn see_history(
-    State(desk): State<Desk>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Answer<history::Told> {
-    Ok(Json(desk.history.tell(asked(wanted)?.since)))
+async fn get_history(
+    State(state): State<OperatorState>,
+    params: Result<Query<ListQuery>, QueryRejection>,
+) -> JsonResult<history::HistoryResponse> {
+    Ok(Json(state.history.since(parse_query(params)?.since)))
 }
 
-async fn see_queue(State(desk): State<Desk>) -> Answer<Queue> {
-    Ok(Json(queue::look(&desk.app).await))
+async fn get_queue(State(state): State<OperatorState>) -> JsonResult<QueueList> {
+    Ok(Json(queue::list(&state.app).await))
 }
 
-async fn explain(State(desk): State<Desk>, Path(player): Path<String>) -> Answer<Explained> {
-    queue::explain(&desk.app, &player).await.map(Json)
+async fn explain(
+    State(state): State<OperatorState>,
+    Path(player): Path<String>,
+) -> JsonResult<Explained> {
+    queue::explain(&state.app, &player).await.map(Json)
 }
 
-async fn see_rooms(
-    State(desk): State<Desk>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Answer<Rooms> {
-    Ok(Json(rooms::list(&desk.app, &asked(wanted)?)?))
+async fn list_rooms(
+    State(state): State<OperatorState>,
+    params: Result<Query<ListQuery>, QueryRejection>,
+) -> JsonResult<RoomList> {
+    Ok(Json(rooms::list(&state.app, &parse_query(params)?)?))
 }
 
-async fn see_room(
-    State(desk): State<Desk>,
+async fn get_room(
+    State(state): State<OperatorState>,
     Path(id): Path<String>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Answer<rooms::Room> {
-    rooms::whole(&desk.app, &id, asked(wanted)?.from).await.map(Json)
+    params: Result<Query<ListQuery>, QueryRejection>,
+) -> JsonResult<rooms::RoomDetails> {
+    rooms::details(&state.app, &id, parse_query(params)?.from).await.map(Json)
 }
 
-async fn see_players(
-    State(desk): State<Desk>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Answer<Players> {
-    players::list(&desk.app, &asked(wanted)?).await.map(Json)
+async fn list_players(
+    State(state): State<OperatorState>,
+    params: Result<Query<ListQuery>, QueryRejection>,
+) -> JsonResult<PlayerList> {
+    players::list(&state.app, &parse_query(params)?).await.map(Json)
 }
 
-async fn see_player(State(desk): State<Desk>, Path(id): Path<String>) -> Answer<PlayerAbout> {
-    players::about(&desk.app, &id).await.map(Json)
+async fn get_player(
+    State(state): State<OperatorState>,
+    Path(id): Path<String>,
+) -> JsonResult<PlayerDetails> {
+    players::details(&state.app, &id).await.map(Json)
 }
 
-async fn see_bans(
-    State(desk): State<Desk>,
-    after: Result<Query<Whom>, QueryRejection>,
-) -> Answer<serverv2_gateway::auth::bans::Bans> {
-    bans::list(&desk.app, &asked(after)?).await.map(Json)
+async fn list_bans(
+    State(state): State<OperatorState>,
+    after: Result<Query<BanSubject>, QueryRejection>,
+) -> JsonResult<serverv2_gateway::auth::bans::Bans> {
+    bans::list(&state.app, &parse_query(after)?).await.map(Json)
 }
 
-async fn see_battles(
-    State(desk): State<Desk>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Answer<Battles> {
-    battles::list(&desk.app, &asked(wanted)?).await.map(Json)
+async fn list_battles(
+    State(state): State<OperatorState>,
+    params: Result<Query<ListQuery>, QueryRejection>,
+) -> JsonResult<BattleList> {
+    battles::list(&state.app, &parse_query(params)?).await.map(Json)
 }
 
-async fn see_battle(State(desk): State<Desk>, Path(id): Path<String>) -> Answer<battles::Battle> {
-    battles::whole(&desk.app, &id).await.map(Json)
+async fn get_battle(
+    State(state): State<OperatorState>,
+    Path(id): Path<String>,
+) -> JsonResult<battles::BattleDetails> {
+    battles::details(&state.app, &id).await.map(Json)
 }
 
 async fn transfer(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
     to: Result<Json<actions::NewLeader>, JsonRejection>,
-) -> Answer<Done> {
-    actions::transfer(&desk, &by, said(to)?.to).await.map(Json)
+) -> JsonResult<ActionResult> {
+    actions::transfer(&state, &by, parse_body(to)?.to).await.map(Json)
 }
 
 async fn drain(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
     Path(node): Path<u64>,
-) -> Answer<Done> {
-    actions::drain(&desk, &by, node).await.map(Json)
+) -> JsonResult<ActionResult> {
+    actions::drain(&state, &by, node).await.map(Json)
 }
 
 async fn kick(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
     Path(player): Path<String>,
-) -> Answer<Done> {
-    actions::kick(&desk, &by, &player).await.map(Json)
+) -> JsonResult<ActionResult> {
+    actions::kick(&state, &by, &player).await.map(Json)
 }
 
 async fn block(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
     Path(player): Path<String>,
-    whom: Result<Json<Other>, JsonRejection>,
-) -> Answer<Done> {
-    actions::block(&desk, &by, &player, &said(whom)?, true).await.map(Json)
+    body: Result<Json<OtherPlayer>, JsonRejection>,
+) -> JsonResult<ActionResult> {
+    actions::block(&state, &by, &player, &parse_body(body)?, true).await.map(Json)
 }
 
 async fn unblock(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
     Path(player): Path<String>,
-    whom: Result<Json<Other>, JsonRejection>,
-) -> Answer<Done> {
-    actions::block(&desk, &by, &player, &said(whom)?, false).await.map(Json)
+    body: Result<Json<OtherPlayer>, JsonRejection>,
+) -> JsonResult<ActionResult> {
+    actions::block(&state, &by, &player, &parse_body(body)?, false).await.map(Json)
 }
 
-async fn take_data(
-    State(desk): State<Desk>,
+async fn export_data(
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
     Path(player): Path<String>,
-) -> Result<Response, Refusal> {
-    actions::take_data(&desk, &by, &player).await
+) -> Result<Response, OperatorError> {
+    actions::export_data(&state, &by, &player).await
 }
 
 async fn erase(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
     Path(player): Path<String>,
-) -> Answer<actions::Erased> {
-    actions::erase(&desk, &by, &player).await.map(Json)
+) -> JsonResult<actions::EraseResult> {
+    actions::erase(&state, &by, &player).await.map(Json)
 }
 
 async fn ban(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
-    wanted: Result<Json<WantedBan>, JsonRejection>,
-) -> Answer<Done> {
-    bans::put(&desk, &by, said(wanted)?).await.map(Json)
+    params: Result<Json<PutBanRequest>, JsonRejection>,
+) -> JsonResult<ActionResult> {
+    bans::put(&state, &by, parse_body(params)?).await.map(Json)
 }
 
 async fn lift_ban(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
-    whom: Result<Json<Whom>, JsonRejection>,
-) -> Answer<Done> {
-    bans::lift(&desk, &by, &said(whom)?).await.map(Json)
+    body: Result<Json<BanSubject>, JsonRejection>,
+) -> JsonResult<ActionResult> {
+    bans::lift(&state, &by, &parse_body(body)?).await.map(Json)
 }
 
 async fn close(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
     Path(room): Path<String>,
-) -> Answer<Done> {
-    actions::close(&desk, &by, &room).await.map(Json)
+) -> JsonResult<ActionResult> {
+    actions::close(&state, &by, &room).await.map(Json)
 }
 
 async fn announce(
-    State(desk): State<Desk>,
+    State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,
-    what: Result<Json<actions::Announced>, JsonRejection>,
-) -> Answer<Done> {
-    actions::announce(&desk, &by, said(what)?).await.map(Json)
+    body: Result<Json<actions::AnnounceRequest>, JsonRejection>,
+) -> JsonResult<ActionResult> {
+    actions::announce(&state, &by, parse_body(body)?).await.map(Json)
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use serverv2_battle::engines::Engines;
-use serverv2_battle::studio;
+use serverv2_battle::scripted;
 use serverv2_machine::limits::{PACK_BYTES_MAX, PACK_PART_BYTES_MAX, PACKS_STORED_MAX};
 use serverv2_machine::{Blob, PackRef, PacksView, StorePack};
 use serverv2_raft::{Cluster, ProposeError};
@@ -13,16 +13,16 @@ use tracing::{info, warn};
 
 /// Intervals between checks that the active pack is in the Raft log: short while a new cluster starts, longer
 /// afterwards.
-const LOOK_SOON: Duration = Duration::from_millis(50);
-const LOOK_LATER: Duration = Duration::from_millis(500);
-const LOOKS_SOON: u32 = 200;
+const FAST_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const SLOW_POLL_INTERVAL: Duration = Duration::from_millis(500);
+const FAST_POLLS: u32 = 200;
 
 /// Error in storing rules in the Raft log.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum StoreError {
+pub(crate) enum StorePackError {
     /// This node has not loaded the rules.
     #[error("this node has not loaded {0}")]
-    Unknown(PackRef),
+    NotLoaded(PackRef),
     /// The rules are too large, even when deflated.
     #[error("the rules are {0} bytes after compression, but the limit is {PACK_BYTES_MAX}")]
     TooLarge(usize),
@@ -34,8 +34,8 @@ pub(crate) enum StoreError {
     Propose(#[from] ProposeError),
 }
 
-pub(crate) fn is_whole(cluster: &Cluster, pack: &PackRef) -> bool {
-    cluster.read(|_, records| PacksView::of(records).is_whole(pack)).value
+pub(crate) fn is_fully_stored(cluster: &Cluster, pack: &PackRef) -> bool {
+    cluster.read(|_, records| PacksView::new(records).is_complete(pack)).value
 }
 
 /// Stores a pack in parts, unless it is already stored. Several nodes may do so concurrently.
@@ -43,15 +43,15 @@ pub(crate) async fn store(
     cluster: &Cluster,
     engines: &Engines,
     pack: &PackRef,
-) -> Result<(), StoreError> {
-    if is_whole(cluster, pack) {
+) -> Result<(), StorePackError> {
+    if is_fully_stored(cluster, pack) {
         return Ok(());
     }
-    let bundle = engines.bundle(pack).ok_or_else(|| StoreError::Unknown(pack.clone()))?;
-    let packing = tokio::task::spawn_blocking(move || studio::pack::deflate(&bundle));
+    let bundle = engines.bundle(pack).ok_or_else(|| StorePackError::NotLoaded(pack.clone()))?;
+    let packing = tokio::task::spawn_blocking(move || scripted::pack::deflate(&bundle));
     let packed = packing.await.map_err(std::io::Error::other)??;
     if packed.len() > PACK_BYTES_MAX {
-        return Err(StoreError::TooLarge(packed.len()));
+        return Err(StorePackError::TooLarge(packed.len()));
     }
     let parts = packed.chunks(PACK_PART_BYTES_MAX);
     let count = u16::try_from(parts.len()).unwrap_or(u16::MAX);
@@ -60,7 +60,7 @@ pub(crate) async fn store(
         let command = StorePack { pack: pack.clone(), part, parts: count, bytes };
         if let Err(error) = cluster.propose(command, None).await {
             // A node with another build may have stored the same rules first, with different bytes.
-            return if is_whole(cluster, pack) { Ok(()) } else { Err(error.into()) };
+            return if is_fully_stored(cluster, pack) { Ok(()) } else { Err(error.into()) };
         }
     }
     info!(%pack, bytes = packed.len(), "stored the rules in the Raft log");
@@ -71,8 +71,9 @@ pub(crate) async fn store(
 /// for them.
 async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
     let wanted = cluster.read(|machine, records| {
-        let stored = PacksView::of(records).list();
-        let newest = stored.into_iter().rev().find(|stored| stored.whole).map(|stored| stored.pack);
+        let stored = PacksView::new(records).list();
+        let newest =
+            stored.into_iter().rev().find(|stored| stored.complete).map(|stored| stored.pack);
         let active = machine.active_pack().filter(|pack| pack.is_stored()).cloned();
         [active, newest]
     });
@@ -91,19 +92,19 @@ async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
 }
 
 /// Stores the active pack if this node has it and the Raft log does not, as happens when a new cluster starts.
-pub(crate) async fn keep(cluster: Cluster, engines: Engines) {
-    let (mut looks, mut tried) = (0, Vec::new());
+pub(crate) async fn run(cluster: Cluster, engines: Engines) {
+    let (mut polls, mut tried) = (0, Vec::new());
     loop {
         let active = cluster.read(|machine, _| machine.active_pack().cloned()).value;
         if let Some(pack) = active.filter(PackRef::is_stored)
             && engines.bundle(&pack).is_some()
             && let Err(error) = store(&cluster, &engines, &pack).await
-            && looks == LOOKS_SOON
+            && polls == FAST_POLLS
         {
             warn!(%pack, %error, "failed to store the active rules; no battles can start");
         }
         load(&cluster, &engines, &mut tried).await;
-        looks = (looks + 1).min(LOOKS_SOON + 1);
-        sleep(if looks < LOOKS_SOON { LOOK_SOON } else { LOOK_LATER }).await;
+        polls = (polls + 1).min(FAST_POLLS + 1);
+        sleep(if polls < FAST_POLLS { FAST_POLL_INTERVAL } else { SLOW_POLL_INTERVAL }).await;
     }
 }

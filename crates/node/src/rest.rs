@@ -16,7 +16,6 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
 mod announce;
-mod answers;
 mod app;
 mod assign;
 pub mod auth;
@@ -32,31 +31,32 @@ mod error;
 mod fuzz;
 mod guard;
 mod health;
-mod home;
 pub mod idempotency;
+mod landing;
 mod live;
 mod matchmaking;
 mod metrics;
+mod normalise;
 mod personal;
 mod player_row;
 pub mod rate;
 pub mod ratings;
 pub mod reports;
+mod responses;
 mod rulesets;
 mod sessions;
-mod shares;
-mod spelling;
+mod shared_limits;
 mod starting;
 mod tokens;
 
-use spelling::Spellings;
+use normalise::PathNormaliser;
 
 pub use app::App;
 pub use body::BodyBudget;
-pub use matchmaking::{Explained, Moment, Waiting, explained};
-pub use personal::{NotErased, Receipt, erase, export};
+pub use matchmaking::{ExplainContext, Explained, Waiting, explain_player};
+pub use personal::{ErasePlayerError, Receipt, erase, export};
 pub use rate::RateLimits;
-pub(crate) use sessions::admin;
+pub(crate) use sessions::admin_label;
 pub use starting::starting_router;
 
 /// Builds the router with all routes.
@@ -65,11 +65,11 @@ pub fn router(app: Arc<App>, pages: Router<Arc<App>>) -> Router {
     routes
         .merge(docs::routes(&described, app.settings.pages.clone()))
         .merge(pages)
-        .fallback(home::unknown)
-        .method_not_allowed_fallback(home::unknown)
-        .layer(from_fn_with_state(app.clone(), guard::look_again))
+        .fallback(landing::not_found)
+        .method_not_allowed_fallback(landing::not_found)
+        .layer(from_fn_with_state(app.clone(), guard::recheck_token))
         .layer(from_fn_with_state(app.clone(), guard::guard_address))
-        .layer(from_fn(shares::tell))
+        .layer(from_fn(shared_limits::add_headers))
         .layer(from_fn_with_state(app.clone(), rate::limit))
         .with_state(app)
 }
@@ -78,7 +78,7 @@ pub fn router(app: Arc<App>, pages: Router<Arc<App>>) -> Router {
 fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
     let reports =
         if app.settings.reports.enabled { reports::routes() } else { OpenApiRouter::default() };
-    OpenApiRouter::with_openapi(docs::about())
+    OpenApiRouter::with_openapi(docs::base_document())
         .routes(routes!(health::health))
         .routes(routes!(health::ready).with_state(app.readiness.clone()))
         .routes(routes!(cluster::status))
@@ -110,7 +110,7 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
 
 /// Accepts alternative spellings of each route's path. Must be the outermost layer, because routing uses the canonical
 /// path.
-pub fn in_any_spelling(service: Router, app: &App, pages: &[&str]) -> Router {
+pub fn with_path_normalisation(service: Router, app: &App, pages: &[&str]) -> Router {
     let described = described_routes(app).into_openapi();
     let routes = described
         .paths
@@ -119,12 +119,12 @@ pub fn in_any_spelling(service: Router, app: &App, pages: &[&str]) -> Router {
         .map(String::as_str)
         .chain(docs::ROUTES)
         .chain(pages.iter().copied());
-    spelled(service, Spellings::of(routes))
+    normalise_paths(service, PathNormaliser::new(routes))
 }
 
-fn spelled(service: Router, spellings: Spellings) -> Router {
+fn normalise_paths(service: Router, spellings: PathNormaliser) -> Router {
     Router::new()
-        .fallback(move |request: Request| service.clone().oneshot(spellings.correct(request)))
+        .fallback(move |request: Request| service.clone().oneshot(spellings.normalise(request)))
 }
 
 /// Records metrics for all responses of `service`, including Socket.IO.

@@ -10,4 +10,4 @@ mod tests;
 
 #[cfg(test)]
 pub(crate) use start::testing;
-pub use start::{AppError, start};
+pub use start::{ServerStartError, start};

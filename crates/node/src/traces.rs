@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 use serverv2_base::traces::{self, attribute};
 use serverv2_config::{Settings, TraceSettings};
-use serverv2_raft::Lasting;
+use serverv2_raft::OngoingCondition;
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
@@ -22,7 +22,7 @@ pub fn start(settings: &Settings) {
     let to = collector::Collector { address, headers };
     let ratio = settings.traces.ratio();
     if let Some(spans) = traces::enable(settings.node_id, &settings.cluster_name, ratio) {
-        info!(collector = to.shown(), "exporting traces");
+        info!(collector = to.redacted_url(), "exporting traces");
         tokio::spawn(send(spans, to, resource(settings, &settings.traces)));
     }
 }
@@ -42,7 +42,7 @@ fn resource(settings: &Settings, traces: &TraceSettings) -> Json {
 
 /// Sends batches of spans until the process exits.
 async fn send(mut spans: mpsc::Receiver<Json>, to: collector::Collector, resource: Json) {
-    let trouble = Lasting::new();
+    let condition = OngoingCondition::new();
     let mut batch = Vec::new();
     while spans.recv_many(&mut batch, BATCH_MAX).await > 0 {
         let full = async {
@@ -57,14 +57,14 @@ async fn send(mut spans: mpsc::Receiver<Json>, to: collector::Collector, resourc
         }]});
         match to.send(message.to_string()).await {
             Ok(()) => {
-                if trouble.over() {
+                if condition.resolve() {
                     let dropped = traces::dropped();
                     info!(dropped, "trace export recovered");
                 }
             }
             Err(error) => {
-                if trouble.met(&error).is_some() {
-                    warn!(%error, collector = to.shown(), "trace export failed; dropping spans");
+                if condition.occurred(&error).is_some() {
+                    warn!(%error, collector = to.redacted_url(), "trace export failed; dropping spans");
                 }
             }
         }

@@ -6,7 +6,7 @@ pub mod passwords;
 mod secret;
 pub mod tokens;
 
-pub use codes::{CodeKey, draw_code};
+pub use codes::{CodeKey, generate_code};
 pub use secret::{SecretError, signing_secret};
 pub use tokens::{Claims, SignedPair, TokenKeys};
-pub use tokens::{Pass, Role};
+pub use tokens::{ConsoleToken, Role};

@@ -2,8 +2,8 @@
 //!
 //! | Backend | Writes are decided by | Reads come from |
 //! |---|---|---|
-//! | [`Embedded`] (default) | the state machine, through the Raft log | this node's replica |
-//! | [`Postgres`] (`DATABASE_URL`) | database constraints and transactions | the database |
+//! | [`EmbeddedRecords`] (default) | the state machine, through the Raft log | this node's replica |
+//! | [`PostgresRecords`] (`DATABASE_URL`) | database constraints and transactions | the database |
 //!
 //! With either backend, sessions and tokens go through the Raft log. For a player stored in a database, the command
 //! carries the account data that the state machine needs. A cluster's backend is recorded once in the Raft log
@@ -21,8 +21,8 @@ use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 use serverv2_config::DatabaseSettings;
 use serverv2_machine::{
-    CodeLimits, Command, CreatePlayer, Email, Issued, Lifetimes, OpenSession, Player, PlayerId,
-    Purpose, RecordsHome, RefreshTokens, Rejection, RenamePlayer, ScopedKey, SetRecords,
+    CodeLimits, Command, CreatePlayer, Email, Issued, OpenSession, Player, PlayerId, Purpose,
+    RecordsLocation, RefreshTokens, Rejection, RenamePlayer, ScopedKey, SetRecords, TokenLifetimes,
 };
 use serverv2_raft::{Cluster, ProposeError};
 
@@ -31,12 +31,12 @@ use crate::credentials::CodeKey;
 mod embedded;
 pub mod postgres;
 
-pub use embedded::Embedded;
+pub use embedded::EmbeddedRecords;
 pub(crate) use postgres::Database;
-pub use postgres::{DatabaseError, Postgres};
+pub use postgres::{DatabaseError, PostgresRecords};
 
 /// Delay between attempts to record the account backend in the Raft log.
-const RETRY_PAUSE: Duration = Duration::from_millis(250);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// Error of a [`Records`] operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -75,7 +75,7 @@ impl From<ProposeError> for RecordsError {
 }
 
 /// Future returned by [`Records`] methods.
-pub type Answer<'a, T> = BoxFuture<'a, Result<T, RecordsError>>;
+pub type RecordsFuture<'a, T> = BoxFuture<'a, Result<T, RecordsError>>;
 
 /// A verification code to be stored.
 #[derive(Clone, Debug)]
@@ -96,7 +96,7 @@ pub struct NewCode {
 
 /// A verification code submitted by a client.
 #[derive(Clone, Debug)]
-pub struct GivenCode {
+pub struct SubmittedCode {
     /// The email address to which the code was sent.
     pub email: Email,
     /// The purpose for which the code must be valid.
@@ -107,91 +107,99 @@ pub struct GivenCode {
 
 /// A request to bind an email address, with the code that verifies it.
 #[derive(Clone, Debug)]
-pub struct Binding {
+pub struct EmailBinding {
     /// The player to bind the email address to.
     pub player: PlayerId,
     /// Whether the player presented a token. Required for a registered player.
     pub authenticated: bool,
     /// The email address and its code.
-    pub code: GivenCode,
+    pub code: SubmittedCode,
     /// Lifetimes of the first token pair.
-    pub lifetimes: Lifetimes,
+    pub lifetimes: TokenLifetimes,
 }
 
 /// Account storage. Every backend uses the state machine's rejections.
 pub trait Records: Send + Sync {
     /// Returns the current account, even if it was just created through another node.
-    fn player(&self, id: PlayerId) -> Answer<'_, Option<Player>>;
+    fn player(&self, id: PlayerId) -> RecordsFuture<'_, Option<Player>>;
 
     /// Returns the account for authenticating a connection. A guest may have just registered through another node.
-    fn player_at_door(&self, id: PlayerId) -> Answer<'_, Option<Player>>;
+    fn player_for_auth(&self, id: PlayerId) -> RecordsFuture<'_, Option<Player>>;
 
     /// Returns the account to which this email address is currently bound.
-    fn player_by_email(&self, email: Email) -> Answer<'_, Option<Player>>;
+    fn player_by_email(&self, email: Email) -> RecordsFuture<'_, Option<Player>>;
 
     /// Returns the current names of these players, omitting those without an account.
-    fn names(&self, players: Vec<PlayerId>) -> Answer<'_, HashMap<PlayerId, Arc<str>>>;
+    fn names(&self, players: Vec<PlayerId>) -> RecordsFuture<'_, HashMap<PlayerId, Arc<str>>>;
 
     /// Creates a guest, at most once per idempotency key.
-    fn create_guest(&self, guest: CreatePlayer, key: Option<ScopedKey>) -> Answer<'_, Player>;
+    fn create_guest(
+        &self,
+        guest: CreatePlayer,
+        key: Option<ScopedKey>,
+    ) -> RecordsFuture<'_, Player>;
 
     /// Creates a guest and their first token pair, at most once per idempotency key.
     fn create_guest_with_tokens(
         &self,
         guest: CreatePlayer,
-        lifetimes: Lifetimes,
+        lifetimes: TokenLifetimes,
         key: Option<ScopedKey>,
-    ) -> Answer<'_, Issued>;
+    ) -> RecordsFuture<'_, Issued>;
 
     /// Returns whether a response is stored for this idempotency key outside the Raft log, where the state machine
     /// cannot see it. Returns `false` while the database is unreachable, so that a logout does not wait for it.
-    fn has_answered<'a>(&'a self, key: &'a ScopedKey) -> BoxFuture<'a, bool>;
+    fn has_stored_response<'a>(&'a self, key: &'a ScopedKey) -> BoxFuture<'a, bool>;
 
     /// Renames a player, at most once per idempotency key.
-    fn rename(&self, rename: RenamePlayer, key: Option<ScopedKey>) -> Answer<'_, Player>;
+    fn rename(&self, rename: RenamePlayer, key: Option<ScopedKey>) -> RecordsFuture<'_, Player>;
 
     /// Issues the next token pair, at most once per idempotency key.
-    fn refresh_tokens(&self, refresh: RefreshTokens, key: Option<ScopedKey>) -> Answer<'_, Issued>;
+    fn refresh_tokens(
+        &self,
+        refresh: RefreshTokens,
+        key: Option<ScopedKey>,
+    ) -> RecordsFuture<'_, Issued>;
 
     /// Stores the code, replacing any earlier one for the same email address and purpose. Returns the player to greet
     /// by name in the email.
-    fn create_code(&self, code: NewCode) -> Answer<'_, Option<Player>>;
+    fn create_code(&self, code: NewCode) -> RecordsFuture<'_, Option<Player>>;
 
     /// Checks a code. A wrong code counts as a failed attempt.
-    fn check_code(&self, code: GivenCode) -> Answer<'_, ()>;
+    fn check_code(&self, code: SubmittedCode) -> RecordsFuture<'_, ()>;
 
     /// Binds the email address to the player, who becomes registered. Consumes the code.
-    fn bind_email(&self, binding: Binding) -> Answer<'_, Issued>;
+    fn bind_email(&self, binding: EmailBinding) -> RecordsFuture<'_, Issued>;
 
     /// Issues tokens to the owner of the email address. Consumes the code.
-    fn recover(&self, code: GivenCode, lifetimes: Lifetimes) -> Answer<'_, Issued>;
+    fn recover(&self, code: SubmittedCode, lifetimes: TokenLifetimes) -> RecordsFuture<'_, Issued>;
 
     /// Turns a registered player back into a guest.
-    fn unbind_email(&self, player: PlayerId) -> Answer<'_, ()>;
+    fn unbind_email(&self, player: PlayerId) -> RecordsFuture<'_, ()>;
 
     /// Removes all data that this backend stores about a player, including their part of battle records. Returns the
     /// number of battles affected.
-    fn erase(&self, player: PlayerId) -> Answer<'_, u64>;
+    fn erase(&self, player: PlayerId) -> RecordsFuture<'_, u64>;
 
     /// Returns the JSON metadata that the operator stores in the account's row.
-    fn metadata(&self, player: PlayerId) -> Answer<'_, Option<Box<RawValue>>>;
+    fn metadata(&self, player: PlayerId) -> RecordsFuture<'_, Option<Box<RawValue>>>;
 
     /// Builds the command that opens a session for this player.
-    fn session(&self, open: OpenSession, player: &Player) -> Command;
+    fn open_session_command(&self, open: OpenSession, player: &Player) -> Command;
 
     /// Invalidates the cached account of this player.
-    fn forget(&self, player: PlayerId);
+    fn invalidate(&self, player: PlayerId);
 
     /// Invalidates all cached accounts.
-    fn forget_all(&self);
+    fn invalidate_all(&self);
 }
 
 /// Error returned by [`open`]. The node cannot start.
 #[derive(Debug, thiserror::Error)]
-pub enum OpenError {
+pub enum OpenRecordsError {
     /// The settings name a different backend than the cluster uses.
     #[error("{0}")]
-    Elsewhere(&'static str),
+    BackendMismatch(&'static str),
     /// The database cannot be used.
     #[error(transparent)]
     Database(#[from] DatabaseError),
@@ -209,7 +217,7 @@ const OTHER_DATABASE: &str = "DATABASE_URL points to a different database than t
  other nodes";
 
 /// The result of [`open`].
-pub struct Opened {
+pub struct OpenedRecords {
     /// The account storage.
     pub accounts: Arc<dyn Records>,
     /// The database that stores the accounts, if any.
@@ -221,57 +229,67 @@ pub async fn open(
     cluster: &Cluster,
     settings: &DatabaseSettings,
     codes: Arc<CodeKey>,
-) -> Result<Opened, OpenError> {
+) -> Result<OpenedRecords, OpenRecordsError> {
     let (decided, players) =
-        cluster.read(|machine, records| (machine.records_home(), records.player_count())).value;
+        cluster.read(|machine, records| (machine.records_location(), records.player_count())).value;
     let Some(target) = &settings.target else {
-        decide(cluster, RecordsHome::Cluster).await?;
-        let accounts = Arc::new(Embedded::new(cluster.clone(), codes));
-        return Ok(Opened { accounts, database: None });
+        record_backend(cluster, RecordsLocation::Cluster).await?;
+        let accounts = Arc::new(EmbeddedRecords::new(cluster.clone(), codes));
+        return Ok(OpenedRecords { accounts, database: None });
     };
     // Check before anything is created in the database.
-    if decided == Some(RecordsHome::Cluster) || (decided.is_none() && players > 0) {
-        return Err(OpenError::Elsewhere(HAS_RECORDS));
+    if decided == Some(RecordsLocation::Cluster) || (decided.is_none() && players > 0) {
+        return Err(OpenRecordsError::BackendMismatch(HAS_RECORDS));
     }
     let expected = match decided {
-        Some(RecordsHome::Database(id)) => Some(id),
-        Some(RecordsHome::Cluster) | None => None,
+        Some(RecordsLocation::Database(id)) => Some(id),
+        Some(RecordsLocation::Cluster) | None => None,
     };
-    let database =
-        Postgres::open(cluster.clone(), target.clone(), settings.connections_max, codes, expected)
-            .await?;
+    let database = PostgresRecords::open(
+        cluster.clone(),
+        target.clone(),
+        settings.connections_max,
+        codes,
+        expected,
+    )
+    .await?;
     if let Some(id) = database.id() {
-        decide(cluster, RecordsHome::Database(id)).await?;
+        record_backend(cluster, RecordsLocation::Database(id)).await?;
     }
     let connections = Some(database.connections());
-    Ok(Opened { accounts: Arc::new(database), database: connections })
+    Ok(OpenedRecords { accounts: Arc::new(database), database: connections })
 }
 
-async fn decide(cluster: &Cluster, home: RecordsHome) -> Result<(), OpenError> {
+async fn record_backend(
+    cluster: &Cluster,
+    backend: RecordsLocation,
+) -> Result<(), OpenRecordsError> {
     loop {
-        let decided = cluster.read(|machine, _| machine.records_home()).value;
-        match (decided, home) {
-            (Some(decided), home) if decided == home => return Ok(()),
-            (Some(RecordsHome::Database(_)), RecordsHome::Cluster) => {
-                return Err(OpenError::Elsewhere(NEEDS_DATABASE));
+        let decided = cluster.read(|machine, _| machine.records_location()).value;
+        match (decided, backend) {
+            (Some(decided), backend) if decided == backend => return Ok(()),
+            (Some(RecordsLocation::Database(_)), RecordsLocation::Cluster) => {
+                return Err(OpenRecordsError::BackendMismatch(NEEDS_DATABASE));
             }
-            (Some(RecordsHome::Database(_)), RecordsHome::Database(_)) => {
-                return Err(OpenError::Elsewhere(OTHER_DATABASE));
+            (Some(RecordsLocation::Database(_)), RecordsLocation::Database(_)) => {
+                return Err(OpenRecordsError::BackendMismatch(OTHER_DATABASE));
             }
-            (Some(RecordsHome::Cluster), _) => return Err(OpenError::Elsewhere(HAS_RECORDS)),
+            (Some(RecordsLocation::Cluster), _) => {
+                return Err(OpenRecordsError::BackendMismatch(HAS_RECORDS));
+            }
             (None, _) => {}
         }
-        match cluster.propose(SetRecords { home }, None).await {
+        match cluster.propose(SetRecords { coordinator: backend }, None).await {
             Ok(_) => {}
             // Another node recorded a different backend first, or players already exist.
             Err(ProposeError::Rejected(Rejection::RecordsElsewhere)) => {
-                let decided = cluster.read(|machine, _| machine.records_home()).value;
+                let decided = cluster.read(|machine, _| machine.records_location()).value;
                 if decided.is_none() {
-                    return Err(OpenError::Elsewhere(HAS_RECORDS));
+                    return Err(OpenRecordsError::BackendMismatch(HAS_RECORDS));
                 }
             }
-            Err(ProposeError::Stopped) => return Err(OpenError::Stopped),
-            Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+            Err(ProposeError::Stopped) => return Err(OpenRecordsError::Stopped),
+            Err(_) => tokio::time::sleep(RETRY_DELAY).await,
         }
     }
 }

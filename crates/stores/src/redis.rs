@@ -12,12 +12,12 @@
 //! All key names are defined in `keys.rs`. None of this runs unless Redis is configured.
 
 pub mod blacklist;
-mod figures;
-mod keeper;
+mod connection;
+mod error_class;
 pub mod keys;
-mod link;
-mod meaning;
+mod metrics;
 pub mod mirror;
+mod reconnect;
 mod sentinel;
 pub mod subscriber;
 
@@ -27,48 +27,48 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 use redis::{Cmd, ErrorKind, FromRedisValue, Pipeline, Script, ServerErrorKind};
-use serverv2_raft::Lasting;
+use serverv2_raft::OngoingCondition;
 use tokio::sync::{Notify, Semaphore, watch};
 
-pub use self::figures::{Figures, Operation};
-pub use self::keeper::ServerInfo;
+pub use self::metrics::{Operation, RedisMetrics};
+pub use self::reconnect::RedisServerInfo;
 use serverv2_config::RedisSettings;
-use serverv2_config::addresses::redis::Address;
+use serverv2_config::addresses::redis::RedisAddress;
 
-use self::link::Link;
-use self::meaning::Meaning;
+use self::connection::RedisConnection;
+use self::error_class::RedisErrorClass;
 
 /// Maximum number of calls in flight. Further calls fail as busy.
-const WAITING_MAX: usize = 1_024;
+const IN_FLIGHT_MAX: usize = 1_024;
 
 /// The `COUNT` of each `SCAN`.
-const SCANNED: usize = 500;
+const SCAN_COUNT: usize = 500;
 
 /// How long Redis is assumed not to accept writes after it rejects one. The registry retries sooner, which renews this
 /// period.
-const BELIEVED: Duration = Duration::from_secs(2);
+const WRITE_REJECTION_TTL: Duration = Duration::from_secs(2);
 
 /// Error of a Redis call. It never fails a client's request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RedisError {
     /// Redis is known to be down. Nothing was sent.
     #[error("Redis is unreachable")]
-    Away,
+    Unreachable,
     /// Too many calls are in flight. Nothing was sent.
     #[error("too many calls are waiting for Redis")]
     Busy,
     /// The call timed out or the connection broke. The command may have run.
     #[error("Redis did not respond: {0}")]
-    Lost(String),
+    NoResponse(String),
     /// Redis returned an error. The command had no effect.
     #[error("Redis rejected the command: {0}")]
-    Refused(String),
+    Rejected(String),
 }
 
 /// State of the Redis connection. The connection number increases with every reconnect; a caller that sees it change
 /// may have missed something.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Presence {
+pub struct RedisStatus {
     /// Whether Redis is connected, so that calls are sent.
     pub up: bool,
     /// Number of connections made so far.
@@ -76,7 +76,7 @@ pub struct Presence {
 }
 
 /// Position of a scan over all keys.
-struct Page {
+struct ScanPosition {
     /// The servers left to scan. `None` stands for a standalone server.
     masters: Vec<Option<(String, u16)>>,
     cursor: u64,
@@ -84,60 +84,60 @@ struct Page {
 
 /// A shared Redis client with a circuit breaker.
 #[derive(Clone)]
-pub struct Redis(Arc<Inner>);
+pub struct Redis(Arc<RedisInner>);
 
-struct Inner {
-    address: Address,
+struct RedisInner {
+    address: RedisAddress,
     prefix: String,
     timeout: Duration,
-    first_pause: Duration,
-    link: RwLock<Option<Link>>,
-    waiting: Semaphore,
-    presence: watch::Sender<Presence>,
+    initial_backoff: Duration,
+    link: RwLock<Option<RedisConnection>>,
+    call_permits: Semaphore,
+    status: watch::Sender<RedisStatus>,
     /// Notified when a call finds that Redis is down or that another server should be used.
     failed: Notify,
     /// Whether the same address may now lead to a different primary.
     stale: AtomicBool,
     /// Whether a server has reported that it belongs to a Redis Cluster.
-    of_cluster: AtomicBool,
-    info: RwLock<Option<ServerInfo>>,
+    is_cluster: AtomicBool,
+    info: RwLock<Option<RedisServerInfo>>,
     /// Time of the last rejected write.
-    refused: Mutex<Option<Instant>>,
-    figures: Figures,
-    log: Told,
+    write_rejected_at: Mutex<Option<Instant>>,
+    metrics: RedisMetrics,
+    log: RedisLogState,
 }
 
 /// Log rate limiting for ongoing error conditions.
 #[derive(Default)]
-struct Told {
-    away: Lasting,
-    refuses_writes: Lasting,
+struct RedisLogState {
+    unreachable: OngoingCondition,
+    rejects_writes: OngoingCondition,
     /// One per operation.
-    forbidden: [Lasting; Operation::ALL.len()],
-    deaf: Lasting,
+    forbidden: [OngoingCondition; Operation::ALL.len()],
+    unsubscribed: OngoingCondition,
 }
 
 impl Redis {
     /// Starts a task that connects and reconnects in the background, and returns immediately. The task exits when the
     /// last handle is dropped.
-    pub fn start(settings: &RedisSettings, address: Address) -> Self {
-        let inner = Arc::new(Inner {
+    pub fn start(settings: &RedisSettings, address: RedisAddress) -> Self {
+        let inner = Arc::new(RedisInner {
             address,
             prefix: settings.key_prefix.clone(),
             timeout: settings.timeout,
-            first_pause: keeper::first_pause(settings.retry_delay),
+            initial_backoff: reconnect::initial_backoff(settings.retry_delay),
             link: RwLock::default(),
-            waiting: Semaphore::new(WAITING_MAX),
-            presence: watch::Sender::default(),
+            call_permits: Semaphore::new(IN_FLIGHT_MAX),
+            status: watch::Sender::default(),
             failed: Notify::default(),
             stale: AtomicBool::default(),
-            of_cluster: AtomicBool::default(),
+            is_cluster: AtomicBool::default(),
             info: RwLock::default(),
-            refused: Mutex::default(),
-            figures: Figures::default(),
-            log: Told::default(),
+            write_rejected_at: Mutex::default(),
+            metrics: RedisMetrics::default(),
+            log: RedisLogState::default(),
         });
-        tokio::spawn(keeper::keep(Arc::downgrade(&inner), inner.first_pause));
+        tokio::spawn(reconnect::maintain_connection(Arc::downgrade(&inner), inner.initial_backoff));
         Self(inner)
     }
 
@@ -147,32 +147,32 @@ impl Redis {
     }
 
     /// Returns the connection state.
-    pub fn presence(&self) -> Presence {
-        *self.0.presence.borrow()
+    pub fn status(&self) -> RedisStatus {
+        *self.0.status.borrow()
     }
 
     /// Subscribes to changes of the connection state.
-    pub fn watch(&self) -> watch::Receiver<Presence> {
-        self.0.presence.subscribe()
+    pub fn watch(&self) -> watch::Receiver<RedisStatus> {
+        self.0.status.subscribe()
     }
 
     /// Returns whether Redis is believed to accept writes. A full server still responds but rejects them.
-    pub fn takes_writes(&self) -> bool {
-        self.0.refused.lock().is_none_or(|at| at.elapsed() >= BELIEVED)
+    pub fn accepts_writes(&self) -> bool {
+        self.0.write_rejected_at.lock().is_none_or(|at| at.elapsed() >= WRITE_REJECTION_TTL)
     }
 
     /// Returns the latest server information, or `None` while Redis is down.
-    pub fn info(&self) -> Option<ServerInfo> {
+    pub fn info(&self) -> Option<RedisServerInfo> {
         self.0.info.read().clone()
     }
 
     /// Returns the call, latency and failure metrics.
-    pub fn figures(&self) -> &Figures {
-        &self.0.figures
+    pub fn metrics(&self) -> &RedisMetrics {
+        &self.0.metrics
     }
 
     /// Returns the address, which is logged without its password.
-    pub fn address(&self) -> &Address {
+    pub fn address(&self) -> &RedisAddress {
         &self.0.address
     }
 
@@ -182,25 +182,26 @@ impl Redis {
         operation: Operation,
         command: &Cmd,
     ) -> Result<T, RedisError> {
-        self.with(operation, |mut link| async move { command.query_async(&mut link).await }).await
+        self.run_measured(operation, |mut link| async move { command.query_async(&mut link).await })
+            .await
     }
 
     /// Runs an idempotent command. If the connection turns out to be dead, for example because a firewall dropped it,
     /// retries once if a new connection is made in time.
-    pub async fn question<T: FromRedisValue>(
+    pub async fn call_idempotent<T: FromRedisValue>(
         &self,
         operation: Operation,
         command: &Cmd,
     ) -> Result<T, RedisError> {
-        let mut presence = self.watch();
-        let before = presence.borrow_and_update().connection;
-        let told = self.call(operation, command).await;
-        if !matches!(told, Err(RedisError::Lost(_))) {
-            return told;
+        let mut status = self.watch();
+        let before = status.borrow_and_update().connection;
+        let result = self.call(operation, command).await;
+        if !matches!(result, Err(RedisError::NoResponse(_))) {
+            return result;
         }
-        let anew = presence.wait_for(|now| now.up && now.connection > before);
-        if tokio::time::timeout(self.0.timeout, anew).await.is_err() {
-            return told;
+        let reconnected = status.wait_for(|now| now.up && now.connection > before);
+        if tokio::time::timeout(self.0.timeout, reconnected).await.is_err() {
+            return result;
         }
         self.call(operation, command).await
     }
@@ -211,7 +212,11 @@ impl Redis {
         operation: Operation,
         pipeline: &Pipeline,
     ) -> Result<T, RedisError> {
-        self.with(operation, |mut link| async move { pipeline.query_async(&mut link).await }).await
+        self.run_measured(
+            operation,
+            |mut link| async move { pipeline.query_async(&mut link).await },
+        )
+        .await
     }
 
     /// Runs a script by its digest, falling back to its source if the server has not cached it, as can happen after the
@@ -223,18 +228,18 @@ impl Redis {
         text: &str,
         arguments: impl Fn(&mut Cmd),
     ) -> Result<T, RedisError> {
-        let saying = |how, what| {
-            let mut command = redis::cmd(how);
-            arguments(command.arg(what));
+        let build = |name, body| {
+            let mut command = redis::cmd(name);
+            arguments(command.arg(body));
             command
         };
-        let running = self.with(operation, |mut link| async move {
-            let known = saying("EVALSHA", script.get_hash());
-            match known.query_async(&mut link).await {
+        let running = self.run_measured(operation, |mut link| async move {
+            let by_digest = build("EVALSHA", script.get_hash());
+            match by_digest.query_async(&mut link).await {
                 Err(error) if error.kind() == ErrorKind::Server(ServerErrorKind::NoScript) => {
-                    saying("EVAL", text).query_async(&mut link).await
+                    build("EVAL", text).query_async(&mut link).await
                 }
-                told => told,
+                result => result,
             }
         });
         running.await
@@ -246,23 +251,24 @@ impl Redis {
         &self,
         operation: Operation,
         pattern: &str,
-        page: Option<Page>,
-    ) -> Result<(Vec<String>, Option<Page>), RedisError> {
+        page: Option<ScanPosition>,
+    ) -> Result<(Vec<String>, Option<ScanPosition>), RedisError> {
         let mut page = match page {
             Some(page) => page,
             None => {
-                let asked = self.with(operation, |mut link| async move { link.masters().await });
-                let masters = asked
+                let request =
+                    self.run_measured(operation, |mut link| async move { link.masters().await });
+                let masters = request
                     .await?
                     .map_or_else(|| vec![None], |masters| masters.into_iter().map(Some).collect());
-                Page { masters, cursor: 0 }
+                ScanPosition { masters, cursor: 0 }
             }
         };
         let Some(master) = page.masters.last().cloned() else { return Ok((Vec::new(), None)) };
         let mut scan = redis::cmd("SCAN");
-        scan.arg(page.cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(SCANNED);
-        let found = self.with(operation, |mut link| async move {
-            redis::from_redis_value(link.ask(master, scan).await?).map_err(Into::into)
+        scan.arg(page.cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(SCAN_COUNT);
+        let found = self.run_measured(operation, |mut link| async move {
+            redis::from_redis_value(link.send_to(master, scan).await?).map_err(Into::into)
         });
         let (cursor, keys): (u64, Vec<String>) = found.await?;
         page.cursor = cursor;
@@ -272,102 +278,109 @@ impl Redis {
         Ok((keys, (!page.masters.is_empty()).then_some(page)))
     }
 
-    async fn with<T, F>(
+    async fn run_measured<T, F>(
         &self,
         operation: Operation,
-        ask: impl FnOnce(Link) -> F,
+        request: impl FnOnce(RedisConnection) -> F,
     ) -> Result<T, RedisError>
     where
         F: Future<Output = Result<T, redis::RedisError>>,
     {
-        let began = Instant::now();
-        let result = self.ask(operation, ask).await;
-        self.0.figures.count(operation, began.elapsed(), result.as_ref().err());
+        let started = Instant::now();
+        let result = self.request(operation, request).await;
+        self.0.metrics.count(operation, started.elapsed(), result.as_ref().err());
         result
     }
 
-    async fn ask<T, F>(
+    async fn request<T, F>(
         &self,
         operation: Operation,
-        ask: impl FnOnce(Link) -> F,
+        request: impl FnOnce(RedisConnection) -> F,
     ) -> Result<T, RedisError>
     where
         F: Future<Output = Result<T, redis::RedisError>>,
     {
-        let Some(link) = self.0.link.read().clone() else { return Err(RedisError::Away) };
-        let Ok(_place) = self.0.waiting.try_acquire() else { return Err(RedisError::Busy) };
+        let Some(link) = self.0.link.read().clone() else { return Err(RedisError::Unreachable) };
+        let Ok(_permit) = self.0.call_permits.try_acquire() else { return Err(RedisError::Busy) };
         let number = link.number;
-        match tokio::time::timeout(self.0.timeout, ask(link)).await {
+        match tokio::time::timeout(self.0.timeout, request(link)).await {
             Ok(Ok(value)) => Ok(value),
             Ok(Err(error)) => {
-                let meaning = Meaning::of(&error);
-                if meaning.gone {
-                    return Err(self.0.lose(number, &error.to_string()));
+                let class = RedisErrorClass::classify(&error);
+                if class.connection_lost {
+                    return Err(self.0.drop_connection(number, &error.to_string()));
                 }
-                self.0.note(operation, meaning, &error);
-                Err(RedisError::Refused(error.to_string()))
+                self.0.record_error(operation, class, &error);
+                Err(RedisError::Rejected(error.to_string()))
             }
-            Err(_) => Err(self
-                .0
-                .lose(number, &format!("timed out after {} ms", self.0.timeout.as_millis()))),
+            Err(_) => Err(self.0.drop_connection(
+                number,
+                &format!("timed out after {} ms", self.0.timeout.as_millis()),
+            )),
         }
     }
 }
 
-impl Inner {
+impl RedisInner {
     /// Installs a new connection. The lock is held while the state is published; otherwise a connection that fails at
     /// once could be reported as up after its removal, and would never be replaced.
-    fn found(&self, found: Link) {
+    fn connection(&self, connection: RedisConnection) {
         let mut link = self.link.write();
-        let number = found.number;
-        *link = Some(found);
-        self.presence.send_modify(|now| *now = Presence { up: true, connection: number });
+        let number = connection.number;
+        *link = Some(connection);
+        self.status.send_modify(|now| *now = RedisStatus { up: true, connection: number });
     }
 
     /// Drops this connection, unless it has already been replaced.
-    fn lose(&self, number: u64, reason: &str) -> RedisError {
+    fn drop_connection(&self, number: u64, reason: &str) -> RedisError {
         let mut link = self.link.write();
         if link.as_ref().is_some_and(|link| link.number == number) {
             *link = None;
-            self.presence.send_modify(|presence| presence.up = false);
+            self.status.send_modify(|status| status.up = false);
             self.failed.notify_one();
-            if let Some(times) = self.log.away.met(&reason) {
+            if let Some(times) = self.log.unreachable.occurred(&reason) {
                 tracing::warn!(redis = %self.address, reason, times, "Redis is unreachable");
             }
         }
-        RedisError::Lost(reason.to_owned())
+        RedisError::NoResponse(reason.to_owned())
     }
 
     /// Records what an error reply reveals about the server and this node's permissions.
-    fn note(&self, operation: Operation, meaning: Meaning, error: &redis::RedisError) {
-        if meaning.takes_no_writes {
-            *self.refused.lock() = Some(Instant::now());
-            if let Some(times) = self.log.refuses_writes.met(&error.code().unwrap_or_default()) {
+    fn record_error(
+        &self,
+        operation: Operation,
+        class: RedisErrorClass,
+        error: &redis::RedisError,
+    ) {
+        if class.rejects_writes {
+            *self.write_rejected_at.lock() = Some(Instant::now());
+            if let Some(times) = self.log.rejects_writes.occurred(&error.code().unwrap_or_default())
+            {
                 tracing::warn!(redis = %self.address, %error, times, "Redis is rejecting writes");
             }
         }
-        if meaning.forbidden
-            && let Some(times) = self.log.forbidden[operation as usize].met(&error)
+        if class.forbidden
+            && let Some(times) = self.log.forbidden[operation as usize].occurred(&error)
         {
             tracing::warn!(
                 redis = %self.address, %error, times, operation = operation.name(),
                 "this node's Redis user lacks a required permission: see docs/redis.md"
             );
         }
-        if meaning.of_cluster {
-            self.of_cluster.store(true, Ordering::Relaxed);
+        if class.is_cluster {
+            self.is_cluster.store(true, Ordering::Relaxed);
         }
-        if meaning.elsewhere && !self.stale.swap(true, Ordering::Relaxed) {
+        if class.wrong_server && !self.stale.swap(true, Ordering::Relaxed) {
             self.failed.notify_one();
         }
     }
 
     /// Clears the record of a rejected write once it has expired.
-    fn forgive(&self) {
-        let mut refused = self.refused.lock();
-        if refused.is_some_and(|at| at.elapsed() >= BELIEVED) {
-            *refused = None;
-            if self.log.refuses_writes.over() {
+    fn expire_write_rejection(&self) {
+        let mut rejected_at = self.write_rejected_at.lock();
+        if rejected_at.is_some_and(|at| at.elapsed() >= WRITE_REJECTION_TTL) {
+            *rejected_at = None;
+            if self.log.rejects_writes.resolve() {
                 tracing::info!(redis = %self.address, "Redis is accepting writes again");
             }
         }

@@ -12,15 +12,15 @@
 //! reports are disabled.
 
 mod embedded;
-mod keeper;
 mod names;
 mod opener;
 mod postgres;
+mod proposer;
 mod queries;
 mod ratings;
 mod renderer;
 mod rendering;
-mod storing;
+mod sweeper;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -31,30 +31,30 @@ use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::Recordings;
 use serverv2_machine::limits::PENDING_REPORTS_MAX;
 use serverv2_machine::{
-    AppliedEntry, NodeId, PlayerId, ReportId, ReportMessages, ReportsView, RoomId, WhyMissing,
+    AppliedEntry, MissingReason, NodeId, PlayerId, ReportId, ReportMessages, ReportsView, RoomId,
 };
-use serverv2_raft::{Cluster, seldom};
+use serverv2_raft::{Cluster, log_limited};
 
 use crate::records::Database;
 
-pub use keeper::{SWEEP_PACE, keep, tell_whether_wanted};
 pub(crate) use names::LocalNames;
 pub use queries::{
-    End, FoundPlayer, Metadata, Page, PlayerReport, RENDER_PATIENCE, RENDER_POLL, Report, Reports,
-    Side, end_reason, rules_failed,
+    FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportEndTime,
+    ReportMetadata, ReportSide, Reports, end_reason, rules_failed,
 };
-pub use ratings::{Placed, Rated, RatingStatistics, Ratings};
-pub use rendering::{Played, ReportBody, watch};
+pub use ratings::{LeaderboardRow, RankedRating, RatingStatistics, Ratings};
+pub use rendering::{ReplaySource, ReportBody, watch};
+pub use sweeper::{SWEEP_STEP_DELAY, run, sync_reports_enabled};
 
 /// This node's report services and counters.
 pub struct LocalReports {
     cluster: Cluster,
-    orders: SyncSender<RoomId>,
+    render_queue: SyncSender<RoomId>,
     /// Queue of battles that started on this node and need a row in the database.
     openings: Option<tokio::sync::mpsc::Sender<RoomId>>,
     names: Arc<LocalNames>,
     /// The storage from which reports are read.
-    pub kept: Arc<dyn Reports>,
+    pub store: Arc<dyn Reports>,
     /// The same storage, if it is a database.
     pub database: Option<Arc<PostgresReports>>,
     /// Battles that were recorded while they were played.
@@ -91,11 +91,11 @@ impl ReportCounters {
         self.stored.fetch_add(1, Ordering::Relaxed);
     }
 
-    fn missing(&self, why: WhyMissing) {
-        let counter = match why {
-            WhyMissing::TooManyPending => &self.too_many_pending,
-            WhyMissing::TooLarge => &self.too_large,
-            WhyMissing::ReplayFailed | WhyMissing::PlayerErased => &self.replay_failed,
+    fn missing(&self, reason: MissingReason) {
+        let counter = match reason {
+            MissingReason::TooManyPending => &self.too_many_pending,
+            MissingReason::TooLarge => &self.too_large,
+            MissingReason::ReplayFailed | MissingReason::PlayerErased => &self.replay_failed,
         };
         counter.fetch_add(1, Ordering::Relaxed);
     }
@@ -111,13 +111,13 @@ impl LocalReports {
         let database =
             database.map(|database| Arc::new(PostgresReports::new(cluster.clone(), database)));
         // Reports that do not fit in the channel are found by polling.
-        let (orders, ordered) = sync_channel(PENDING_REPORTS_MAX as usize);
+        let (render_queue, render_requests) = sync_channel(PENDING_REPORTS_MAX as usize);
         let counters = Arc::<ReportCounters>::default();
         let recordings = Arc::<Recordings>::default();
         renderer::start(
             cluster,
             engines,
-            ordered,
+            render_requests,
             recordings.clone(),
             counters.clone(),
             database.clone(),
@@ -125,22 +125,22 @@ impl LocalReports {
         let names = Arc::new(LocalNames::new(cluster.clone()));
         let embedded =
             || embedded::EmbeddedReports { cluster: cluster.clone(), names: names.clone() };
-        let kept: Arc<dyn Reports> = match &database {
+        let store: Arc<dyn Reports> = match &database {
             Some(database) => database.clone(),
             None => Arc::new(embedded()),
         };
         let openings = database.clone().map(|database| opener::start(cluster, database));
         if let Some(database) = &database {
-            tokio::spawn(ratings::keeper::keep(cluster.clone(), database.clone()));
+            tokio::spawn(ratings::writer::run(cluster.clone(), database.clone()));
         }
         let ratings = Ratings::new(cluster.clone(), database.clone());
         let cluster = cluster.clone();
         Ok(Arc::new(Self {
             cluster,
-            orders,
+            render_queue,
             openings,
             names,
-            kept,
+            store,
             database,
             recordings,
             counters,
@@ -158,31 +158,31 @@ impl LocalReports {
     /// Handles a newly paired battle that this node coordinates. Counts it if there was no capacity for its report.
     pub fn paired(&self, room: RoomId) {
         self.opened(room);
-        let without = self.cluster.read(|machine, records| {
+        let lacks_report = self.cluster.read(|machine, records| {
             // The battle may already have ended and its report been written.
-            let runs = machine.room(room).is_some_and(|room| room.is_live());
-            let report = || ReportsView::of(records).find(ReportId::of(room));
-            runs && machine.reports_enabled() && report().is_none()
+            let is_live = machine.room(room).is_some_and(|room| room.is_live());
+            let report = || ReportsView::new(records).find(ReportId::for_room(room));
+            is_live && machine.reports_enabled() && report().is_none()
         });
-        if without.value {
+        if lacks_report.value {
             self.counters.no_report.fetch_add(1, Ordering::Relaxed);
-            seldom!(warn, ""; room.id = %room, "too many reports are stored or pending; this battle gets no report");
+            log_limited!(warn, ""; room.id = %room, "too many reports are stored or pending; this battle gets no report");
         }
     }
 
     /// Handles a closed report. Called in log order.
-    pub fn closed(&self, me: NodeId, room: RoomId, home: NodeId, messages: ReportMessages) {
+    pub fn closed(&self, me: NodeId, room: RoomId, coordinator: NodeId, messages: ReportMessages) {
         self.names.counted(room);
-        if home != me {
+        if coordinator != me {
             return;
         }
         match messages {
-            ReportMessages::Missing(why) => {
-                self.counters.missing(why);
-                seldom!(warn, why; room.id = %room, %why, "a report will have no messages");
+            ReportMessages::Missing(reason) => {
+                self.counters.missing(reason);
+                log_limited!(warn, reason; room.id = %room, why = %reason, "a report will have no messages");
             }
             // If the queue is full, the report is found by polling.
-            ReportMessages::Pending => drop(self.orders.try_send(room)),
+            ReportMessages::Pending => drop(self.render_queue.try_send(room)),
             ReportMessages::None | ReportMessages::Stored(_) => {}
         }
     }

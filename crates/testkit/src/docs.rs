@@ -5,7 +5,8 @@ use std::fs;
 use std::path::Path;
 
 /// Command that regenerates all pages. It selects tests by the suffix of their names.
-const RENEW: &str = "UPDATE_GOLDENFILES=1 cargo test --locked --workspace -- on_its_page";
+const UPDATE_COMMAND: &str =
+    "UPDATE_GOLDENFILES=1 cargo test --locked --workspace -- is_up_to_date";
 
 /// Reads a page in `docs/`.
 fn read(page: &str) -> String {
@@ -16,27 +17,30 @@ fn read(page: &str) -> String {
 /// writes them instead.
 pub fn check(page: &str, parts: &[(&str, String)]) {
     let found = read(page);
-    let right = parts.iter().fold(found.clone(), |text, (name, part)| {
+    let expected = parts.iter().fold(found.clone(), |text, (name, part)| {
         let (begin, end) = (format!("<!-- made of the code: {name} -->"), "<!-- until here -->");
-        let (head, rest) = text.split_once(&begin).expect("the page has the section's start marker");
+        let (head, rest) =
+            text.split_once(&begin).expect("the page has the section's start marker");
         let (_, tail) = rest.split_once(end).expect("the page has the section's end marker");
         format!("{head}{begin}\n\n{}\n\n{end}{tail}", part.trim_end())
     });
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        fs::write(path(page), right).expect("the page can be written");
+        fs::write(path(page), expected).expect("the page can be written");
     } else {
-        assert!(found == right, "docs/{page} is stale. Regenerate it with: {RENEW}");
+        assert!(found == expected, "docs/{page} is stale. Regenerate it with: {UPDATE_COMMAND}");
     }
 }
 
 /// Asserts that a page equals this JSON document. With `UPDATE_GOLDENFILES`, writes it instead.
 pub fn check_document(page: &str, document: &[u8]) {
-    let right: serde_json::Value = serde_json::from_slice(document).expect("the document is valid JSON");
+    let expected: serde_json::Value =
+        serde_json::from_slice(document).expect("the document is valid JSON");
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        fs::write(path(page), format!("{right:#}\n")).expect("the page can be written");
+        fs::write(path(page), format!("{expected:#}\n")).expect("the page can be written");
     } else {
-        let found: serde_json::Value = serde_json::from_str(&read(page)).expect("the page is valid JSON");
-        assert!(found == right, "docs/{page} is stale. Regenerate it with: {RENEW}");
+        let found: serde_json::Value =
+            serde_json::from_str(&read(page)).expect("the page is valid JSON");
+        assert!(found == expected, "docs/{page} is stale. Regenerate it with: {UPDATE_COMMAND}");
     }
 }
 

@@ -6,7 +6,7 @@ use proptest::sample::Index;
 use serde_json::{Map, Number, Value, json};
 
 /// Generates strings that match a regex. A bare pattern used as a strategy would be compiled again for every string.
-fn like(pattern: &str) -> impl Strategy<Value = String> + use<> {
+fn matching(pattern: &str) -> impl Strategy<Value = String> + use<> {
     proptest::string::string_regex(pattern).unwrap()
 }
 
@@ -48,7 +48,7 @@ fn key() -> impl Strategy<Value = String> {
         "maxHp",
         "__proto__",
     ];
-    prop_oneof![3 => prop::sample::select(KEYS).prop_map(str::to_owned), 1 => like(".{0,12}")]
+    prop_oneof![3 => prop::sample::select(KEYS).prop_map(str::to_owned), 1 => matching(".{0,12}")]
 }
 
 /// Generates a leaf value: boundary numbers, all kinds of strings and empty containers.
@@ -61,9 +61,9 @@ pub fn leaf() -> impl Strategy<Value = Value> {
         (-2..300i64).prop_map(|number| json!(number)),
         any::<f64>().prop_map(|number| Number::from_f64(number).map_or(Value::Null, Value::Number)),
         prop::sample::select(vec![json!(1e308), json!(-0.0), json!(5e-324), json!(0.5)]),
-        like(".{0,30}").prop_map(Value::String),
-        like("[a-z_]{0,12}").prop_map(Value::String),
-        like("[A-Za-z0-9_-]{21}").prop_map(Value::String),
+        matching(".{0,30}").prop_map(Value::String),
+        matching("[a-z_]{0,12}").prop_map(Value::String),
+        matching("[A-Za-z0-9_-]{21}").prop_map(Value::String),
         (0..20_000usize).prop_map(|length| Value::String("x".repeat(length))),
         prop::sample::select(vec![json!([]), json!({}), json!("use-skill"), json!("surrender")]),
     ]
@@ -71,7 +71,7 @@ pub fn leaf() -> impl Strategy<Value = Value> {
 
 /// A mutation of a JSON value, applied at one of its nodes.
 #[derive(Clone, Debug)]
-pub enum Change {
+pub enum JsonMutation {
     /// Replaces the node with another value.
     Replace(Index, Value),
     /// Removes the node.
@@ -83,31 +83,31 @@ pub enum Change {
 }
 
 /// Generates a few JSON mutations.
-pub fn changes() -> impl Strategy<Value = Vec<Change>> {
-    let place = any::<Index>;
-    let change = prop_oneof![
-        5 => (place(), leaf()).prop_map(|(at, value)| Change::Replace(at, value)),
-        1 => (place(), any_json()).prop_map(|(at, value)| Change::Replace(at, value)),
-        2 => place().prop_map(Change::Remove),
-        1 => (place(), 0..40usize).prop_map(|(at, times)| Change::Repeat(at, times)),
-        1 => (place(), key(), leaf()).prop_map(|(at, key, value)| Change::Add(at, key, value)),
+pub fn json_mutations() -> impl Strategy<Value = Vec<JsonMutation>> {
+    let position = any::<Index>;
+    let mutation = prop_oneof![
+        5 => (position(), leaf()).prop_map(|(at, value)| JsonMutation::Replace(at, value)),
+        1 => (position(), any_json()).prop_map(|(at, value)| JsonMutation::Replace(at, value)),
+        2 => position().prop_map(JsonMutation::Remove),
+        1 => (position(), 0..40usize).prop_map(|(at, times)| JsonMutation::Repeat(at, times)),
+        1 => (position(), key(), leaf()).prop_map(|(at, key, value)| JsonMutation::Add(at, key, value)),
     ];
-    vec(change, 1..4)
+    vec(mutation, 1..4)
 }
 
 /// Applies the mutations to the value.
-pub fn changed(mut value: Value, changes: &[Change]) -> Value {
-    for change in changes {
-        let mut places = Vec::new();
-        find_places(&value, String::new(), &mut places);
-        let at = |index: &Index| index.get(&places).clone();
-        match change {
-            Change::Replace(index, new) => {
+pub fn mutate_json(mut value: Value, json_mutations: &[JsonMutation]) -> Value {
+    for mutation in json_mutations {
+        let mut pointers = Vec::new();
+        collect_pointers(&value, String::new(), &mut pointers);
+        let at = |index: &Index| index.get(&pointers).clone();
+        match mutation {
+            JsonMutation::Replace(index, new) => {
                 let at = at(index);
                 value.pointer_mut(&at).into_iter().for_each(|old| *old = new.clone());
             }
-            Change::Remove(index) => remove(&mut value, &at(index)),
-            Change::Repeat(index, times) => {
+            JsonMutation::Remove(index) => remove(&mut value, &at(index)),
+            JsonMutation::Repeat(index, times) => {
                 let at = at(index);
                 if let Some(old) = value.pointer_mut(&at) {
                     *old = match old.take() {
@@ -118,7 +118,7 @@ pub fn changed(mut value: Value, changes: &[Change]) -> Value {
                     };
                 }
             }
-            Change::Add(index, key, new) => {
+            JsonMutation::Add(index, key, new) => {
                 let at = at(index);
                 if let Some(Value::Object(object)) = value.pointer_mut(&at) {
                     object.insert(key.clone(), new.clone());
@@ -144,70 +144,71 @@ fn remove(value: &mut Value, at: &str) {
 }
 
 /// Collects the JSON pointers of a value and all its descendants.
-fn find_places(value: &Value, at: String, places: &mut Vec<String>) {
+fn collect_pointers(value: &Value, at: String, pointers: &mut Vec<String>) {
     match value {
         Value::Object(object) => {
             for (key, value) in object {
                 let key = key.replace('~', "~0").replace('/', "~1");
-                find_places(value, format!("{at}/{key}"), places);
+                collect_pointers(value, format!("{at}/{key}"), pointers);
             }
         }
         Value::Array(items) => {
             for (index, value) in items.iter().enumerate() {
-                find_places(value, format!("{at}/{index}"), places);
+                collect_pointers(value, format!("{at}/{index}"), pointers);
             }
         }
         _ => {}
     }
-    places.push(at);
+    pointers.push(at);
 }
 
 /// A mutation of a string, at a position counted in characters.
 #[derive(Clone, Debug)]
-pub enum Slip {
+pub enum TextMutation {
     /// Truncates the string.
-    Cut(Index),
+    Truncate(Index),
     /// Deletes characters.
-    Lose(Index, usize),
+    Delete(Index, usize),
     /// Inserts text.
     Insert(Index, String),
     /// Duplicates a range of characters.
-    Double(Index, usize),
+    Duplicate(Index, usize),
 }
 
-/// Generates a few text mutations. Inserted text is either one of `bits` or random.
-pub fn slips(bits: &'static [&'static str]) -> impl Strategy<Value = Vec<Slip>> {
-    let place = any::<Index>;
-    let more =
-        prop_oneof![3 => prop::sample::select(bits).prop_map(str::to_owned), 1 => like(".{1,5}")];
-    let slip = prop_oneof![
-        1 => place().prop_map(Slip::Cut),
-        3 => (place(), 1..20usize).prop_map(|(at, count)| Slip::Lose(at, count)),
-        5 => (place(), more).prop_map(|(at, more)| Slip::Insert(at, more)),
-        1 => (place(), 1..200usize).prop_map(|(at, count)| Slip::Double(at, count)),
+/// Generates a few text mutations. Inserted text is either one of `fragments` or random.
+pub fn text_mutations(
+    fragments: &'static [&'static str],
+) -> impl Strategy<Value = Vec<TextMutation>> {
+    let position = any::<Index>;
+    let inserted = prop_oneof![3 => prop::sample::select(fragments).prop_map(str::to_owned), 1 => matching(".{1,5}")];
+    let mutation = prop_oneof![
+        1 => position().prop_map(TextMutation::Truncate),
+        3 => (position(), 1..20usize).prop_map(|(at, count)| TextMutation::Delete(at, count)),
+        5 => (position(), inserted).prop_map(|(at, inserted)| TextMutation::Insert(at, inserted)),
+        1 => (position(), 1..200usize).prop_map(|(at, count)| TextMutation::Duplicate(at, count)),
     ];
-    vec(slip, 1..4)
+    vec(mutation, 1..4)
 }
 
 /// Applies the mutations to the text.
-pub fn slipped(text: &str, slips: &[Slip]) -> String {
+pub fn mutate_text(text: &str, text_mutations: &[TextMutation]) -> String {
     let mut chars: Vec<char> = text.chars().collect();
-    for slip in slips {
-        let place = |index: &Index, chars: &[char]| index.index(chars.len() + 1);
-        match slip {
-            Slip::Cut(at) => chars.truncate(place(at, &chars)),
-            Slip::Lose(at, count) => {
-                let from = place(at, &chars);
+    for mutation in text_mutations {
+        let position = |index: &Index, chars: &[char]| index.index(chars.len() + 1);
+        match mutation {
+            TextMutation::Truncate(at) => chars.truncate(position(at, &chars)),
+            TextMutation::Delete(at, count) => {
+                let from = position(at, &chars);
                 chars.drain(from..(from + count).min(chars.len()));
             }
-            Slip::Insert(at, more) => {
-                let at = place(at, &chars);
-                chars.splice(at..at, more.chars());
+            TextMutation::Insert(at, inserted) => {
+                let at = position(at, &chars);
+                chars.splice(at..at, inserted.chars());
             }
-            Slip::Double(at, count) => {
-                let from = place(at, &chars);
-                let again = chars[from..(from + count).min(chars.len())].to_vec();
-                chars.splice(from..from, again);
+            TextMutation::Duplicate(at, count) => {
+                let from = position(at, &chars);
+                let copy = chars[from..(from + count).min(chars.len())].to_vec();
+                chars.splice(from..from, copy);
             }
         }
     }

@@ -6,28 +6,32 @@
 //! queue of ten. The benchmark only prints results, and enforces no thresholds.
 
 #![expect(clippy::unwrap_used, reason = "benchmarks may panic on failure")]
-#![expect(clippy::disallowed_methods, reason = "the state machine must not read a clock, but its benchmark does")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the state machine must not read a clock, but its benchmark does"
+)]
 
 use std::time::{Duration, Instant};
 
 use serverv2_machine::{
-    ActivatePack, Applied, Clocks, Command, CreatePlayer, Digest, Effect, EndBattle, EndReason,
-    Entry, Floor, Found, Incarnation, JoinQueue, LATEST_LEVEL, LogTime, Machine, May,
-    MemoryRecords, NanoId, NodeId, NodeUp, OpenSession, Outcome, PackRef, Pairing, PlayerId,
-    Proposal, RaiseLevel, RequestId, SessionKey, Waiter, Waiting, WallTime, Window,
+    ActivatePack, Applied, Candidate, CandidatePool, Clocks, Command, CreatePlayer, DedupFloor,
+    Digest, Effect, Eligibility, EndBattle, EndReason, Entry, Incarnation, JoinQueue, LATEST_LEVEL,
+    LogTime, Machine, MemoryRecords, NanoId, NodeId, NodeUp, OpenSession, Outcome, PackRef,
+    Pairing, PlayerId, Proposal, RaiseLevel, RatingWindow, RequestId, SearchResult, SessionKey,
+    WallTime,
 };
 
 /// Number of matches to time, one after another.
 const MATCHES: u32 = 2_000;
 
 #[derive(Default)]
-struct World {
+struct Fixture {
     machine: Machine,
     records: MemoryRecords,
     index: u64,
 }
 
-impl World {
+impl Fixture {
     fn apply(&mut self, command: impl Into<Command>) -> Applied {
         self.index += 1;
         let (node, incarnation, sequence) = (NodeId(1), Incarnation(1), self.index);
@@ -39,7 +43,7 @@ impl World {
             seed: [1; 16],
             command: command.into(),
         };
-        let floors = vec![Floor { node, incarnation, lowest_open: sequence }];
+        let floors = vec![DedupFloor { node, incarnation, lowest_open: sequence }];
         let entry = Entry { floors, proposals: vec![proposal] };
         let applied = self.machine.apply_entry(&mut self.records, self.index, &entry).remove(0);
         assert!(applied.outcome.is_ok(), "{applied}");
@@ -76,60 +80,63 @@ fn player(number: u32) -> PlayerId {
 
 /// Number of distinct unmatchable players in a first-come queue. Blocks can keep apart only about twice as many players
 /// as one player may block, so larger queues use several sessions per player.
-const APART: u32 = 200;
+const BLOCKED_PLAYERS: u32 = 200;
 
 /// Measures the time to find an opponent in a queue that holds `waiting` unmatched tickets. In a rated queue their
 /// ratings are out of range, and in a first-come queue they are blocked.
-fn match_beside(waiting: u32, pairing: Pairing) -> Duration {
+fn time_match(waiting: u32, pairing: Pairing) -> Duration {
     let (is_rated, now) = (pairing != Pairing::FirstCome, LogTime(1));
-    let mut line = Waiting::default();
+    let mut queue = CandidatePool::default();
     for place in 0..waiting {
-        let player = player(if is_rated { place } else { place % APART });
+        let player = player(if is_rated { place } else { place % BLOCKED_PLAYERS });
         let (rating, since) = (2_000 + place % 1_000, LogTime(0));
-        line.add(place.into(), Waiter { player, rating, since });
+        queue.add(place.into(), Candidate { player, rating, since });
     }
-    let may = |one: &Waiter, other: &Waiter| {
-        if is_rated || one.rating == other.rating { May::Now } else { May::Never }
+    let eligibility = |one: &Candidate, other: &Candidate| {
+        if is_rated || one.rating == other.rating { Eligibility::Now } else { Eligibility::Never }
     };
-    let come = |line: &mut Waiting, place: u32| {
-        let waiter = Waiter { player: player(place), rating: 1_200, since: now };
-        line.add(place.into(), waiter);
-        line.partner_of(place.into(), pairing, now, may)
+    let enqueue = |queue: &mut CandidatePool, place: u32| {
+        let waiter = Candidate { player: player(place), rating: 1_200, since: now };
+        queue.add(place.into(), waiter);
+        queue.find_opponent(place.into(), pairing, now, eligibility)
     };
-    let began = Instant::now();
+    let started = Instant::now();
     for first in (waiting..).step_by(2).take(MATCHES as usize) {
-        assert!(!matches!(come(&mut line, first), Found::Partner(_)));
-        assert_eq!(come(&mut line, first + 1), Found::Partner(first.into()));
+        assert!(!matches!(enqueue(&mut queue, first), SearchResult::Opponent(_)));
+        assert_eq!(enqueue(&mut queue, first + 1), SearchResult::Opponent(first.into()));
         for place in [first, first + 1] {
-            line.remove(place.into());
+            queue.remove(place.into());
         }
     }
-    began.elapsed() / MATCHES
+    started.elapsed() / MATCHES
 }
 
 fn main() {
-    beside_battles();
-    beside_others();
+    bench_battles();
+    bench_queue_length();
 }
 
-fn beside_others() {
+fn bench_queue_length() {
     println!("\n{:>8} {:>10} {:>6} {:>10} {:>6}", "waiting", "by rating", "", "first come", "");
-    let window = Window { initial: 100, per_second: 15, max: 400, patience_s: 180 };
-    let mut fewest = None;
+    let window = RatingWindow { initial: 100, per_second: 15, max: 400, timeout_s: 180 };
+    let mut baseline = None;
     for waiting in [10, 1_000, 100_000, 1_000_000] {
         let costs = [Pairing::ByRating(window), Pairing::FirstCome]
-            .map(|pairing| match_beside(waiting, pairing));
+            .map(|pairing| time_match(waiting, pairing));
         let [rated, first] = costs;
-        let least: [Duration; 2] = *fewest.get_or_insert(costs);
-        let [more, most] = [0, 1].map(|at| costs[at].as_secs_f64() / least[at].as_secs_f64());
-        println!("{waiting:>8} {rated:>10.1?} {more:>5.1}x {first:>10.1?} {most:>5.1}x");
+        let baseline_costs: [Duration; 2] = *baseline.get_or_insert(costs);
+        let [rated_ratio, first_come_ratio] =
+            [0, 1].map(|at| costs[at].as_secs_f64() / baseline_costs[at].as_secs_f64());
+        println!(
+            "{waiting:>8} {rated:>10.1?} {rated_ratio:>5.1}x {first:>10.1?} {first_come_ratio:>5.1}x"
+        );
     }
 }
 
-fn beside_battles() {
+fn bench_battles() {
     println!("{:>8} {:>8} {:>10}", "battles", "waiting", "per match");
     for battles in [10, 100, 1_000, 10_000, 45_000] {
-        let mut world = World::default();
+        let mut world = Fixture::default();
         let pack = PackRef { engine: "builtin/test".into(), digest: Digest([7; 32]) };
         world.apply(NodeUp { packs: vec![pack.clone()], level: LATEST_LEVEL, grace_ms: 0 });
         world.apply(RaiseLevel { level: LATEST_LEVEL });
@@ -141,7 +148,7 @@ fn beside_battles() {
         let waiting = world.machine.counts().tickets;
         let others: Vec<_> =
             (0..2 * MATCHES).map(|number| world.connect(2 * battles + number)).collect();
-        let began = Instant::now();
+        let started = Instant::now();
         for pair in others.chunks(2) {
             world.join(&pair[0]);
             let matched = world.join(&pair[1]);
@@ -157,6 +164,6 @@ fn beside_battles() {
                 digest: Digest([3; 32]),
             });
         }
-        println!("{battles:>8} {waiting:>8} {:>10.1?}", began.elapsed() / MATCHES);
+        println!("{battles:>8} {waiting:>8} {:>10.1?}", started.elapsed() / MATCHES);
     }
 }

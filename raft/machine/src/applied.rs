@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::effect::Effect;
-use crate::ids::{PartyCode, RequestId, RoomId, Seat, TokenId};
-use crate::parties::PartyRefusal;
+use crate::ids::{PrivateRoomCode, RequestId, RoomId, Seat, TokenId};
+use crate::private_rooms::PrivateRoomRejection;
 use crate::records::Player;
 
 /// The result of one proposal, which is the same on every node.
@@ -25,7 +25,7 @@ impl fmt::Display for Applied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.outcome {
             Ok(reply) => write!(f, "{} → {reply}", self.request)?,
-            Err(refusal) => write!(f, "{} → refused {}", self.request, refusal.code())?,
+            Err(rejection) => write!(f, "{} → refused {}", self.request, rejection.code())?,
         }
         self.effects.iter().try_for_each(|effect| write!(f, "\n  {effect}"))
     }
@@ -53,7 +53,7 @@ pub enum Reply {
     /// The result of a sweep.
     Swept(Swept),
     /// The private room, and its battle.
-    InParty(InParty),
+    InPrivateRoom(InPrivateRoom),
 }
 
 impl fmt::Display for Reply {
@@ -76,8 +76,10 @@ impl fmt::Display for Reply {
                 write!(f, "swept {reports}, go on at {next}")
             }
             Self::Issued(Issued { player, pair }) => write!(f, "issued {pair} to {}", player.id),
-            Self::InParty(InParty { code, battle: None }) => write!(f, "in party {code}"),
-            Self::InParty(InParty { code, battle: Some(room) }) => {
+            Self::InPrivateRoom(InPrivateRoom { code, battle: None }) => {
+                write!(f, "in party {code}")
+            }
+            Self::InPrivateRoom(InPrivateRoom { code, battle: Some(room) }) => {
                 write!(f, "in party {code}, fights in {room}")
             }
         }
@@ -171,9 +173,9 @@ pub struct Swept {
 
 /// Reply to opening, joining or starting a private room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct InParty {
+pub struct InPrivateRoom {
     /// The private room's code.
-    pub code: PartyCode,
+    pub code: PrivateRoomCode,
     /// The battle that has just started, if the server runs it.
     pub battle: Option<RoomId>,
 }
@@ -292,7 +294,7 @@ pub enum Rejection {
     PacksFull,
     /// The action is not allowed in this private room, or not for this session.
     #[error("{0}")]
-    Party(PartyRefusal),
+    PrivateRoom(PrivateRoomRejection),
     /// The player has reached the limit on blocked players.
     #[error("too many players are blocked")]
     BlocksFull,
@@ -304,9 +306,9 @@ pub enum Rejection {
     BansFull,
 }
 
-impl From<PartyRefusal> for Rejection {
-    fn from(refusal: PartyRefusal) -> Self {
-        Self::Party(refusal)
+impl From<PrivateRoomRejection> for Rejection {
+    fn from(rejection: PrivateRoomRejection) -> Self {
+        Self::PrivateRoom(rejection)
     }
 }
 
@@ -349,7 +351,7 @@ impl Rejection {
             Self::RecordsElsewhere => "RECORDS_ELSEWHERE",
             Self::ReportUnknown => "REPORT_NOT_FOUND",
             Self::PacksFull => "PACKS_FULL",
-            Self::Party(refusal) => refusal.code(),
+            Self::PrivateRoom(rejection) => rejection.code(),
             Self::BlocksFull => "BLOCKS_FULL",
             Self::Banned => "BANNED",
             Self::BansFull => "BANS_FULL",
@@ -361,7 +363,7 @@ impl Rejection {
 /// request id, which is a bug.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the reply belongs to another command: {0:?}")]
-pub struct Unexpected(pub Box<Reply>);
+pub struct UnexpectedReply(pub Box<Reply>);
 
 macro_rules! replies {
     ($($reply:ident,)*) => {$(
@@ -372,12 +374,12 @@ macro_rules! replies {
         }
 
         impl TryFrom<Reply> for $reply {
-            type Error = Unexpected;
+            type Error = UnexpectedReply;
 
-            fn try_from(reply: Reply) -> Result<Self, Unexpected> {
+            fn try_from(reply: Reply) -> Result<Self, UnexpectedReply> {
                 match reply {
                     Reply::$reply(reply) => Ok(reply),
-                    other => Err(Unexpected(Box::new(other))),
+                    other => Err(UnexpectedReply(Box::new(other))),
                 }
             }
         }
@@ -394,7 +396,7 @@ replies! {
     Issued,
     Ended,
     Swept,
-    InParty,
+    InPrivateRoom,
 }
 
 /// An applied entry, as delivered to subscribers of the effect feed.

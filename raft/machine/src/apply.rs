@@ -14,7 +14,7 @@ use crate::applied::Applied;
 use crate::commands::Command;
 use crate::entry::{Entry, Proposal};
 use crate::records::Records;
-use crate::state::{Machine, Position, Turn};
+use crate::state::{ApplyContext, Machine, Position};
 
 impl Machine {
     /// Applies an entry: first its floors, then its proposals in order. Returns one result per proposal.
@@ -25,7 +25,7 @@ impl Machine {
         entry: &Entry,
     ) -> Vec<Applied> {
         for floor in &entry.floors {
-            self.windows.forget_below(*floor);
+            self.windows.advance_floor(*floor);
         }
         (0..)
             .zip(&entry.proposals)
@@ -42,23 +42,23 @@ impl Machine {
     ) -> Applied {
         self.now = self.now.max(proposal.at);
         let request = proposal.request;
-        let quiet = |outcome| Applied { request, outcome, effects: Vec::new() };
+        let without_effects = |outcome| Applied { request, outcome, effects: Vec::new() };
 
-        let starts = matches!(proposal.command, Command::NodeUp(_));
-        if let Some(outcome) = self.windows.answer(request) {
-            return quiet(outcome);
+        let is_node_up = matches!(proposal.command, Command::NodeUp(_));
+        if let Some(outcome) = self.windows.deduplicate(request) {
+            return without_effects(outcome);
         }
-        if let Err(refusal) = self.nodes.admit(request, starts) {
-            return quiet(Err(refusal));
+        if let Err(rejection) = self.nodes.admit(request, is_node_up) {
+            return without_effects(Err(rejection));
         }
         if let Some(key) = &proposal.client_key
-            && let Some(outcome) = self.keys.answer(key, proposal.command.kind(), self.now)
+            && let Some(outcome) = self.keys.deduplicate(key, proposal.command.kind(), self.now)
         {
-            self.windows.remember(request, &outcome);
-            return quiet(outcome);
+            self.windows.insert(request, &outcome);
+            return without_effects(outcome);
         }
 
-        let mut turn = Turn {
+        let mut ctx = ApplyContext {
             records,
             request,
             client_key: proposal.client_key.as_ref(),
@@ -66,17 +66,17 @@ impl Machine {
             wall: proposal.wall,
             seed: proposal.seed,
             position,
-            pairs: 0,
+            rooms_opened: 0,
             effects: Vec::new(),
         };
-        self.happen_due(&mut turn);
-        let outcome = proposal.command.apply(self, &mut turn);
-        self.pair(&mut turn);
+        self.run_due(&mut ctx);
+        let outcome = proposal.command.apply(self, &mut ctx);
+        self.pair(&mut ctx);
 
-        self.windows.remember(request, &outcome);
+        self.windows.insert(request, &outcome);
         if let (Some(key), Ok(reply)) = (&proposal.client_key, &outcome) {
-            self.keys.remember(key, proposal.command.kind(), self.now, reply);
+            self.keys.insert(key, proposal.command.kind(), self.now, reply);
         }
-        Applied { request, outcome, effects: turn.effects }
+        Applied { request, outcome, effects: ctx.effects }
     }
 }

@@ -13,22 +13,22 @@ use crate::clock::WallTime;
 use crate::codec;
 use crate::ids::PlayerId;
 use crate::limits::{BANS_MAX, BANS_SWEPT_MAX};
-use crate::networks::{MAPPED_BITS, Network, bits_of, is_mapped};
-use crate::records::{BAN_KEY, Counter, Kind, Order, Records, counter_key, number, read_number};
+use crate::networks::{MAPPED_BITS, Network, is_mapped, to_ipv6_bits};
+use crate::records::{BAN_KEY, Counter, KeyKind, Order, Records, counter_key, number, read_number};
 
 /// Format version of a stored ban.
 const BAN_FORMAT: u8 = 1;
 
 /// The target of a ban.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Banned {
+pub enum BanTarget {
     /// A player, from any IP address.
     Player(PlayerId),
     /// All clients in a network.
     Network(Network),
 }
 
-impl std::fmt::Display for Banned {
+impl std::fmt::Display for BanTarget {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Player(player) => player.fmt(f),
@@ -51,20 +51,20 @@ pub struct Ban {
 }
 
 impl Ban {
-    fn holds(&self, now: WallTime) -> bool {
+    fn is_active(&self, now: WallTime) -> bool {
         self.until.is_none_or(|until| now < until)
     }
 }
 
 /// Key prefix of network bans. No player id starts with it, so networks sort before all players.
-const OF_NETWORK: u8 = 0;
+const NETWORK_PREFIX: u8 = 0;
 
-fn subject(banned: Banned) -> [u8; BAN_KEY] {
+fn subject(banned: BanTarget) -> [u8; BAN_KEY] {
     let mut key = [0; BAN_KEY];
     match banned {
-        Banned::Player(player) => key.copy_from_slice(player.as_str().as_bytes()),
-        Banned::Network(network) => {
-            key[0] = OF_NETWORK;
+        BanTarget::Player(player) => key.copy_from_slice(player.as_str().as_bytes()),
+        BanTarget::Network(network) => {
+            key[0] = NETWORK_PREFIX;
             key[1..17].copy_from_slice(&network.base().to_be_bytes());
             key[17] = network.bits();
         }
@@ -72,20 +72,20 @@ fn subject(banned: Banned) -> [u8; BAN_KEY] {
     key
 }
 
-fn banned(subject: &[u8]) -> Option<Banned> {
-    if subject.first() != Some(&OF_NETWORK) {
-        return Some(Banned::Player(std::str::from_utf8(subject).ok()?.parse().ok()?));
+fn state_with_bans(subject: &[u8]) -> Option<BanTarget> {
+    if subject.first() != Some(&NETWORK_PREFIX) {
+        return Some(BanTarget::Player(std::str::from_utf8(subject).ok()?.parse().ok()?));
     }
     let base = subject.get(1..17)?.try_into().ok().map(u128::from_be_bytes)?;
-    Some(Banned::Network(Network::new(base, *subject.get(17)?)))
+    Some(BanTarget::Network(Network::new(base, *subject.get(17)?)))
 }
 
-fn key(of: Banned) -> Vec<u8> {
-    Kind::BAN.key(&[&subject(of)])
+fn key(target: BanTarget) -> Vec<u8> {
+    KeyKind::BAN.key(&[&subject(target)])
 }
 
-fn end_key(until: WallTime, of: Banned) -> Vec<u8> {
-    Kind::BAN_END.key(&[&until.0.to_be_bytes(), &subject(of)])
+fn expiry_key(until: WallTime, target: BanTarget) -> Vec<u8> {
+    KeyKind::BAN_END.key(&[&until.0.to_be_bytes(), &subject(target)])
 }
 
 fn read(records: &dyn Records, value: &[u8]) -> Ban {
@@ -98,7 +98,7 @@ pub struct BansView<'a>(&'a dyn Records);
 
 impl<'a> BansView<'a> {
     /// Creates a view of these records.
-    pub fn of(records: &'a dyn Records) -> Self {
+    pub fn new(records: &'a dyn Records) -> Self {
         Self(records)
     }
 
@@ -108,23 +108,25 @@ impl<'a> BansView<'a> {
     }
 
     /// Returns the active ban of exactly this player or network, if any.
-    pub fn get(self, of: Banned, now: WallTime) -> Option<Ban> {
-        let value = self.0.get(&key(of))?;
-        Some(read(self.0, &value)).filter(|ban| ban.holds(now))
+    pub fn get(self, target: BanTarget, now: WallTime) -> Option<Ban> {
+        let value = self.0.get(&key(target))?;
+        Some(read(self.0, &value)).filter(|ban| ban.is_active(now))
     }
 
     /// Returns the active ban of the smallest network that contains this IP address.
-    pub fn of_address(self, address: IpAddr, now: WallTime) -> Option<(Network, Ban)> {
-        let address = bits_of(address);
-        let (first, _) = Kind::BAN.span(&[&[OF_NETWORK]]);
+    pub fn for_address(self, address: IpAddr, now: WallTime) -> Option<(Network, Ban)> {
+        let address = to_ipv6_bits(address);
+        let (first, _) = KeyKind::BAN.span(&[&[NETWORK_PREFIX]]);
         let mut probe = Network::new(address, 128);
         loop {
-            let last = key(Banned::Network(probe));
-            let (found, value) = self.0.range(&first, &last, Order::Down).next()?;
-            let Some(Banned::Network(network)) = banned(&found[1..]) else { return None };
-            let longest = if network.has(address) {
+            let last = key(BanTarget::Network(probe));
+            let (found, value) = self.0.range(&first, &last, Order::Descending).next()?;
+            let Some(BanTarget::Network(network)) = state_with_bans(&found[1..]) else {
+                return None;
+            };
+            let longest = if network.contains_bits(address) {
                 let ban = read(self.0, &value);
-                if ban.holds(now) {
+                if ban.is_active(now) {
                     return Some((network, ban));
                 }
                 network.bits().checked_sub(1)?
@@ -141,17 +143,22 @@ impl<'a> BansView<'a> {
 
     /// Returns the active ban of the player or, failing that, of their IP address.
     pub fn find(self, player: PlayerId, address: Option<IpAddr>, now: WallTime) -> Option<Ban> {
-        let of_address = || Some(self.of_address(address?, now)?.1);
-        self.get(Banned::Player(player), now).or_else(of_address)
+        let for_address = || Some(self.for_address(address?, now)?.1);
+        self.get(BanTarget::Player(player), now).or_else(for_address)
     }
 
     /// Returns up to `limit` active bans after the given one, networks first.
-    pub fn after(self, after: Option<Banned>, limit: usize, now: WallTime) -> Vec<(Banned, Ban)> {
-        let (first, last) = Kind::BAN.span(&[]);
+    pub fn after(
+        self,
+        after: Option<BanTarget>,
+        limit: usize,
+        now: WallTime,
+    ) -> Vec<(BanTarget, Ban)> {
+        let (first, last) = KeyKind::BAN.span(&[]);
         let from = after.map_or(first, key);
-        let found = self.0.range(&from, &last, Order::Up).filter_map(|(key, value)| {
-            let of = banned(&key[1..]).filter(|of| Some(*of) != after)?;
-            Some((of, read(self.0, &value))).filter(|(_, ban)| ban.holds(now))
+        let found = self.0.range(&from, &last, Order::Ascending).filter_map(|(key, value)| {
+            let of = state_with_bans(&key[1..]).filter(|of| Some(*of) != after)?;
+            Some((of, read(self.0, &value))).filter(|(_, ban)| ban.is_active(now))
         });
         found.take(limit).collect()
     }
@@ -159,41 +166,46 @@ impl<'a> BansView<'a> {
 
 /// Stores a ban, replacing any earlier one, or lifts it with `None`. Returns false if the limit on bans has been
 /// reached.
-pub(crate) fn set(records: &mut dyn Records, of: Banned, ban: Option<&Ban>, now: WallTime) -> bool {
+pub(crate) fn set(
+    records: &mut dyn Records,
+    target: BanTarget,
+    ban: Option<&Ban>,
+    now: WallTime,
+) -> bool {
     sweep(records, now);
-    let before = records.get(&key(of)).map(|value| read(records, &value));
-    let count = BansView::of(records).count();
+    let before = records.get(&key(target)).map(|value| read(records, &value));
+    let count = BansView::new(records).count();
     if ban.is_some() && before.is_none() && count >= BANS_MAX {
         return false;
     }
     if let Some(until) = before.as_ref().and_then(|before| before.until) {
-        records.set(end_key(until, of), None);
+        records.set(expiry_key(until, target), None);
     }
     if let Some(until) = ban.and_then(|ban| ban.until) {
-        records.set(end_key(until, of), Some([1][..].into()));
+        records.set(expiry_key(until, target), Some([1][..].into()));
     }
-    records.set(key(of), ban.map(|ban| codec::encode(BAN_FORMAT, ban).into()));
-    recount(records, i64::from(ban.is_some()) - i64::from(before.is_some()));
+    records.set(key(target), ban.map(|ban| codec::encode(BAN_FORMAT, ban).into()));
+    adjust_count(records, i64::from(ban.is_some()) - i64::from(before.is_some()));
     true
 }
 
-fn recount(records: &mut dyn Records, by: i64) {
+fn adjust_count(records: &mut dyn Records, by: i64) {
     if by != 0 {
-        let count = BansView::of(records).count().saturating_add_signed(by);
+        let count = BansView::new(records).count().saturating_add_signed(by);
         records.set(counter_key(Counter::Bans), (count > 0).then(|| number(count)));
     }
 }
 
 /// Removes a batch of expired bans.
 fn sweep(records: &mut dyn Records, now: WallTime) {
-    let (first, _) = Kind::BAN_END.span(&[]);
-    let (_, last) = Kind::BAN_END.span(&[&now.0.to_be_bytes()]);
-    let over = records.range(&first, &last, Order::Up).take(BANS_SWEPT_MAX);
-    let over: Vec<Vec<u8>> = over.map(|(key, _)| key).collect();
-    for end in over {
-        records.set(Kind::BAN.key(&[&end[9..]]), None);
+    let (first, _) = KeyKind::BAN_END.span(&[]);
+    let (_, last) = KeyKind::BAN_END.span(&[&now.0.to_be_bytes()]);
+    let expired = records.range(&first, &last, Order::Ascending).take(BANS_SWEPT_MAX);
+    let expired: Vec<Vec<u8>> = expired.map(|(key, _)| key).collect();
+    for end in expired {
+        records.set(KeyKind::BAN.key(&[&end[9..]]), None);
         records.set(end, None);
-        recount(records, -1);
+        adjust_count(records, -1);
     }
 }
 
@@ -208,8 +220,8 @@ mod tests {
         Ban { since: WallTime(0), until: until.map(WallTime), reason: "".into(), by: "".into() }
     }
 
-    fn player(number: usize) -> Banned {
-        Banned::Player(format!("p{number:-<20}").parse().unwrap())
+    fn player(number: usize) -> BanTarget {
+        BanTarget::Player(format!("p{number:-<20}").parse().unwrap())
     }
 
     fn network() -> impl Strategy<Value = Network> {
@@ -220,57 +232,60 @@ mod tests {
 
     proptest! {
         #[test]
-        fn an_address_is_banned_exactly_if_a_banned_network_has_it(
+        fn address_is_banned_exactly_if_in_banned_network(
             networks in prop::collection::vec((network(), any::<bool>()), 0..12),
             of in network(),
         ) {
             let mut records = MemoryRecords::default();
-            for (network, is_over) in &networks {
-                let ban = ban(is_over.then_some(5));
-                prop_assert!(set(&mut records, Banned::Network(*network), Some(&ban), WallTime(0)));
+            for (network, is_expired) in &networks {
+                let ban = ban(is_expired.then_some(5));
+                prop_assert!(set(&mut records, BanTarget::Network(*network), Some(&ban), WallTime(0)));
             }
             let address = core::net::Ipv6Addr::from_bits(of.base()).into();
-            let found = BansView::of(&records).of_address(address, WallTime(9)).map(|(it, _)| it);
+            let found = BansView::new(&records).for_address(address, WallTime(9)).map(|(it, _)| it);
             // The last ban of each network decides whether it has expired.
             let mut held = std::collections::BTreeMap::<Network, bool>::new();
             held.extend(networks.iter().copied());
-            let having = held.iter().filter(|(it, is_over)| !**is_over && it.contains(address));
-            prop_assert_eq!(found, having.map(|(it, _)| *it).max_by_key(Network::bits));
+            let containing = held.iter().filter(|(it, is_expired)| !**is_expired && it.contains(address));
+            prop_assert_eq!(found, containing.map(|(it, _)| *it).max_by_key(Network::bits));
         }
     }
 
     #[test]
-    fn a_wide_network_of_the_sixth_version_bans_nobody_of_the_fourth() {
+    fn wide_ipv6_ban_does_not_cover_ipv4() {
         let mut records = MemoryRecords::default();
-        let network = Banned::Network("::/16".parse().unwrap());
+        let network = BanTarget::Network("::/16".parse().unwrap());
         set(&mut records, network, Some(&ban(None)), WallTime(0));
         let found = |address: &str| {
-            BansView::of(&records).of_address(address.parse().unwrap(), WallTime(0)).is_some()
+            BansView::new(&records).for_address(address.parse().unwrap(), WallTime(0)).is_some()
         };
         assert!(found("::1") && !found("192.0.2.1") && !found("2001:db8::1"));
     }
 
     #[test]
-    fn another_ban_than_the_last_that_fits_is_refused() {
+    fn ban_over_the_limit_is_rejected() {
         let mut records = MemoryRecords::default();
         assert!(set(&mut records, player(1), Some(&ban(None)), WallTime(0)));
         records.set(counter_key(Counter::Bans), Some(number(BANS_MAX)));
         assert!(!set(&mut records, player(2), Some(&ban(None)), WallTime(0)));
-        assert!(set(&mut records, player(1), Some(&ban(Some(9))), WallTime(0)), "replacing a ban needs no new slot");
+        assert!(
+            set(&mut records, player(1), Some(&ban(Some(9))), WallTime(0)),
+            "replacing a ban needs no new slot"
+        );
         assert!(set(&mut records, player(1), None, WallTime(0)));
         assert!(set(&mut records, player(2), Some(&ban(None)), WallTime(0)));
     }
 
     #[test]
-    fn a_ban_that_is_over_makes_room_for_another() {
+    fn expired_bans_are_swept() {
         let mut records = MemoryRecords::default();
         for number in 0..40 {
             set(&mut records, player(number), Some(&ban(Some(10 + number as u64))), WallTime(0));
         }
-        assert_eq!(BansView::of(&records).count(), 40);
-        assert_eq!(BansView::of(&records).after(None, 99, WallTime(29)).len(), 20);
+        assert_eq!(BansView::new(&records).count(), 40);
+        assert_eq!(BansView::new(&records).after(None, 99, WallTime(29)).len(), 20);
         set(&mut records, player(99), Some(&ban(None)), WallTime(29));
-        assert_eq!(BansView::of(&records).count(), 41 - BANS_SWEPT_MAX as u64);
+        assert_eq!(BansView::new(&records).count(), 41 - BANS_SWEPT_MAX as u64);
         set(&mut records, player(99), None, WallTime(29));
         set(&mut records, player(99), None, WallTime(99));
         set(&mut records, player(99), None, WallTime(99));
@@ -278,14 +293,14 @@ mod tests {
     }
 
     #[test]
-    fn another_ban_takes_the_place_of_the_first() {
+    fn new_ban_replaces_previous_one() {
         let mut records = MemoryRecords::default();
         set(&mut records, player(1), Some(&ban(Some(5))), WallTime(0));
         set(&mut records, player(1), Some(&ban(Some(50))), WallTime(0));
         // The first ban's expiry must not lift the second.
         set(&mut records, player(2), None, WallTime(9));
-        assert!(BansView::of(&records).get(player(1), WallTime(9)).is_some());
-        assert!(BansView::of(&records).get(player(1), WallTime(50)).is_none());
-        assert_eq!(BansView::of(&records).count(), 1);
+        assert!(BansView::new(&records).get(player(1), WallTime(9)).is_some());
+        assert!(BansView::new(&records).get(player(1), WallTime(50)).is_none());
+        assert_eq!(BansView::new(&records).count(), 1);
     }
 }

@@ -6,7 +6,7 @@
 
 use crate::ids::RoomId;
 use crate::limits::{CHECKPOINTS_BYTES_MAX, RECORD_BYTES_MAX};
-use crate::records::{Counter, Kind, Order, Records, counter_key, number, read_number};
+use crate::records::{Counter, KeyKind, Order, Records, counter_key, number, read_number};
 
 /// A room's newest checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,10 +19,10 @@ pub struct Checkpoint {
 
 impl Checkpoint {
     /// Reads the checkpoint of a room, if it has one.
-    pub fn of(records: &dyn Records, room: RoomId) -> Option<Self> {
+    pub fn load(records: &dyn Records, room: RoomId) -> Option<Self> {
         let (from, to) = span(room);
-        let mut pieces = records.range(&from, &to, Order::Up).peekable();
-        let after = after_in(&pieces.peek()?.0);
+        let mut pieces = records.range(&from, &to, Order::Ascending).peekable();
+        let after = input_number(&pieces.peek()?.0);
         let mut bytes = Vec::new();
         pieces.for_each(|(_, piece)| bytes.extend_from_slice(&piece));
         Some(Self { after, bytes })
@@ -34,12 +34,12 @@ impl Checkpoint {
 pub(crate) fn put(records: &mut dyn Records, room: RoomId, after: u32, bytes: &[u8]) {
     let (keys, freed) = stored(records, room);
     let total = total(records).saturating_sub(freed).saturating_add(bytes.len() as u64);
-    if keys.first().is_some_and(|key| after_in(key) >= after) || total > CHECKPOINTS_BYTES_MAX {
+    if keys.first().is_some_and(|key| input_number(key) >= after) || total > CHECKPOINTS_BYTES_MAX {
         return;
     }
     keys.into_iter().for_each(|key| records.set(key, None));
     for (at, piece) in (0..=u8::MAX).zip(bytes.chunks(RECORD_BYTES_MAX)) {
-        let key = Kind::CHECKPOINT.key(&[room.as_str().as_bytes(), &after.to_be_bytes(), &[at]]);
+        let key = KeyKind::CHECKPOINT.key(&[room.as_str().as_bytes(), &after.to_be_bytes(), &[at]]);
         records.set(key, Some(piece.into()));
     }
     set_total(records, total);
@@ -59,18 +59,18 @@ pub(crate) fn remove(records: &mut dyn Records, room: RoomId) {
 fn stored(records: &dyn Records, room: RoomId) -> (Vec<Vec<u8>>, u64) {
     let (from, to) = span(room);
     let mut bytes = 0;
-    let pieces = records.range(&from, &to, Order::Up);
+    let pieces = records.range(&from, &to, Order::Ascending);
     let keys =
         pieces.inspect(|(_, piece)| bytes += piece.len() as u64).map(|(key, _)| key).collect();
     (keys, bytes)
 }
 
 fn span(room: RoomId) -> (Vec<u8>, Vec<u8>) {
-    Kind::CHECKPOINT.span(&[room.as_str().as_bytes()])
+    KeyKind::CHECKPOINT.span(&[room.as_str().as_bytes()])
 }
 
 /// Extracts the input number from a key, which ends with the input number and the piece number.
-fn after_in(key: &[u8]) -> u32 {
+fn input_number(key: &[u8]) -> u32 {
     key.last_chunk().map_or(0, |&[a, b, c, d, _piece]| u32::from_be_bytes([a, b, c, d]))
 }
 
@@ -88,15 +88,15 @@ mod tests {
     use crate::records::MemoryRecords;
 
     #[test]
-    fn a_checkpoint_beyond_the_total_limit_is_dropped_and_the_older_one_stays() {
+    fn checkpoint_over_total_limit_is_dropped_and_older_one_is_kept() {
         let room = "r".repeat(21).parse().unwrap();
         let mut records = MemoryRecords::default();
         put(&mut records, room, 3, b"old");
         set_total(&mut records, CHECKPOINTS_BYTES_MAX);
         put(&mut records, room, 4, b"long");
-        assert_eq!(Checkpoint::of(&records, room).unwrap().after, 3);
+        assert_eq!(Checkpoint::load(&records, room).unwrap().after, 3);
         put(&mut records, room, 5, b"new");
         let expected = Checkpoint { after: 5, bytes: b"new".into() };
-        assert_eq!(Checkpoint::of(&records, room), Some(expected));
+        assert_eq!(Checkpoint::load(&records, room), Some(expected));
     }
 }

@@ -47,14 +47,14 @@ pub enum CodecError {
 
 /// Encodes a value, prefixed with its format byte.
 pub(crate) fn encode(format: u8, value: &impl Serialize) -> Vec<u8> {
-    let mut bytes = Bytes(vec![format]);
+    let mut bytes = VecWriter(vec![format]);
     write(value, &mut bytes);
     bytes.0
 }
 
 /// Returns a value's encoded size, without the format byte.
 pub(crate) fn encoded_len(value: &impl Serialize) -> usize {
-    let mut len = Length(0);
+    let mut len = CountingWriter(0);
     write(value, &mut len);
     len.0
 }
@@ -116,18 +116,18 @@ pub(crate) fn check_len(len: usize, max: usize) -> Result<(), CodecError> {
     if len > max { Err(CodecError::TooLarge { len, max }) } else { Ok(()) }
 }
 
-struct Bytes(Vec<u8>);
+struct VecWriter(Vec<u8>);
 
-impl Writer for Bytes {
+impl Writer for VecWriter {
     fn write(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
         self.0.extend_from_slice(bytes);
         Ok(())
     }
 }
 
-struct Length(usize);
+struct CountingWriter(usize);
 
-impl Writer for Length {
+impl Writer for CountingWriter {
     fn write(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
         self.0 += bytes.len();
         Ok(())

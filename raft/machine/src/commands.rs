@@ -1,7 +1,7 @@
 //! All commands of the state machine.
 //!
 //! Each family of commands has its own file. It holds everything about a command: the struct, its `Display` form for
-//! transcripts, and its [`Rule`] implementation, with its numeric ids, feature level and behaviour. The table below
+//! transcripts, and its [`CommandHandler`] implementation, with its numeric ids, feature level and behaviour. The table below
 //! lists all commands with their replies. [`Command`], and all code that must cover every command, is generated from
 //! it.
 //!
@@ -11,22 +11,22 @@
 use std::fmt;
 
 use crate::applied::{
-    Abandoned, Done, Ended, InParty, Issued, Numbered, Opened, Queued, Rejection, Reply, Swept,
-    Unexpected,
+    Abandoned, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Queued, Rejection, Reply,
+    Swept, UnexpectedReply,
 };
 use crate::records::Player;
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 mod bans;
 mod battles;
 mod checks;
 mod codes;
 mod erase;
+mod external_accounts;
 mod nodes;
-mod outside;
 mod packs;
-mod parties;
 mod players;
+mod private_rooms;
 mod queue;
 mod ratings;
 mod reports;
@@ -41,11 +41,11 @@ pub use battles::*;
 pub use checks::*;
 pub use codes::*;
 pub use erase::*;
+pub use external_accounts::*;
 pub use nodes::*;
-pub use outside::*;
 pub use packs::*;
-pub use parties::*;
 pub use players::*;
+pub use private_rooms::*;
 pub use queue::*;
 pub use ratings::*;
 pub use reports::*;
@@ -98,10 +98,10 @@ table::commands! {
         JoinLine => Queued,
         BlockPlayer => Done,
         KeepRatings => Done,
-        OpenParty => InParty,
-        JoinParty => InParty,
-        ChangeParty => Done,
-        StartParty => InParty,
+        OpenPrivateRoom => InPrivateRoom,
+        JoinPrivateRoom => InPrivateRoom,
+        ChangePrivateRoom => Done,
+        StartPrivateRoom => InPrivateRoom,
         PutBan => Ended,
         LiftBan => Done,
         ErasePlayer => Swept,
@@ -110,18 +110,18 @@ table::commands! {
         PauseClocks => Done,
         JoinChecked => Queued,
         RecheckTicket => Done,
-        StartCheckedParty => InParty,
+        StartCheckedPrivateRoom => InPrivateRoom,
     }
 }
 
 /// A command with its own reply type, so that callers need no match with unreachable arms.
 pub trait Request: Into<Command> + fmt::Display {
     /// The reply on success.
-    type Reply: TryFrom<Reply, Error = Unexpected>;
+    type Reply: TryFrom<Reply, Error = UnexpectedReply>;
 }
 
 /// The definition of a command, implemented in the file of its family.
-pub(crate) trait Rule: Request {
+pub(crate) trait CommandHandler: Request {
     /// The command's row in the table, starting at 0. Identifies it in Raft log entries.
     const POSITION: u32;
 
@@ -132,29 +132,33 @@ pub(crate) trait Rule: Request {
     const LEVEL: u32;
 
     /// Returns the feature level that this instance needs. Override it if a field value is newer than the command.
-    fn since_level(&self) -> u32 {
+    fn required_level(&self) -> u32 {
         Self::LEVEL
     }
 
     /// The account storage that the command requires.
-    const ACCOUNTS: Accounts = Accounts::Anywhere;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Any;
 
     /// Whether the command may be as large as [`crate::limits::REPORT_BYTES_MAX`], and so needs its own entry.
     const IS_LARGE: bool = false;
 
     /// Applies the command.
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Self::Reply, Rejection>;
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Self::Reply, Rejection>;
 }
 
 /// The account storage that a command requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Accounts {
+pub(crate) enum AccountRequirement {
     /// The command does not use accounts.
-    Anywhere,
+    Any,
     /// The command reads or writes accounts in the cluster's records.
-    Here,
+    Internal,
     /// The command carries account data from an external database.
-    Outside,
+    External,
 }
 
 impl Command {
@@ -162,20 +166,20 @@ impl Command {
     pub(crate) fn apply(
         &self,
         machine: &mut Machine,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
     ) -> Result<Reply, Rejection> {
         // Proposers check the feature level first. Checking it again here keeps the result the same on every node.
         if self.since_level() > machine.level {
             return Err(Rejection::NotEverywhere);
         }
-        let elsewhere = match self.accounts() {
-            Accounts::Anywhere => false,
-            Accounts::Here => machine.keeps_records_outside(),
-            Accounts::Outside => !machine.keeps_records_outside(),
+        let is_wrong_storage = match self.accounts() {
+            AccountRequirement::Any => false,
+            AccountRequirement::Internal => machine.uses_external_database(),
+            AccountRequirement::External => !machine.uses_external_database(),
         };
-        if elsewhere {
+        if is_wrong_storage {
             return Err(Rejection::RecordsElsewhere);
         }
-        self.dispatch(machine, turn)
+        self.dispatch(machine, ctx)
     }
 }

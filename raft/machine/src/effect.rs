@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::ids::{NodeId, PlayerId, RoomId, Seat, SessionKey, SocketId, TokenId};
 use crate::input::{BattleSetup, Digest, NumberedInput, Outcome};
-use crate::parties::PartyChanged;
+use crate::private_rooms::PrivateRoomChanged;
 use crate::reports::ReportMessages;
 
 /// One consequence of a proposal. Effects are emitted in the order in which they happen.
@@ -47,7 +47,7 @@ pub enum Effect {
         /// The ticket's session.
         session: SessionKey,
         /// The reason why the ticket was removed, for the player. `None` if it stays, possibly in another queue.
-        refusal: Option<Arc<str>>,
+        rejection: Option<Arc<str>>,
     },
     /// A room was created.
     RoomOpened {
@@ -56,7 +56,7 @@ pub enum Effect {
         /// The battle's initial setup.
         setup: Arc<BattleSetup>,
         /// The coordinator: the node with primary responsibility for proposing the battle's ticks and its end.
-        home: NodeId,
+        coordinator: NodeId,
     },
     /// A session was matched and must be sent `matchSuccess`. Seat A's effect comes first.
     MatchFound {
@@ -94,7 +94,7 @@ pub enum Effect {
         grace_ms: u64,
     },
     /// A seat's session has reconnected.
-    SeatBack {
+    SeatReconnected {
         /// The room.
         room: RoomId,
         /// The seat.
@@ -112,7 +112,7 @@ pub enum Effect {
         input: NumberedInput,
     },
     /// A replica has reported its digest of a battle up to an input. A replica with a different digest has diverged.
-    DigestStated {
+    DigestReported {
         /// The room.
         room: RoomId,
         /// The node of the reporting replica.
@@ -135,25 +135,25 @@ pub enum Effect {
         /// The sessions in the room, A then B.
         sessions: [SessionKey; 2],
         /// The resulting change to the battle's private room, if any. It is delivered before `roomClosed`.
-        party: Option<PartyChanged>,
+        private_room: Option<PrivateRoomChanged>,
     },
     /// A private room has changed.
-    PartyChanged(PartyChanged),
+    PrivateRoomChanged(PrivateRoomChanged),
     /// A battle's report was closed.
     ReportClosed {
         /// The battle's room.
         room: RoomId,
         /// The node with primary responsibility for rendering the report's messages.
-        home: NodeId,
+        coordinator: NodeId,
         /// `Pending`, unless the report will have no messages.
         messages: ReportMessages,
     },
     /// A room's coordinator has changed.
-    HomeMoved {
+    CoordinatorMoved {
         /// The room.
         room: RoomId,
         /// The new coordinator.
-        home: NodeId,
+        coordinator: NodeId,
     },
     /// An ended room was removed and can no longer be queried.
     RoomRemoved {
@@ -161,7 +161,7 @@ pub enum Effect {
         room: RoomId,
     },
     /// A node's process was marked dead. If that process is still running, it must start a new incarnation.
-    NodeCountedOut {
+    NodeMarkedDead {
         /// The node.
         node: NodeId,
         /// The incarnation that was marked dead.
@@ -183,7 +183,7 @@ pub enum Effect {
     },
     /// A player stored in the external database has just verified their identity and may now be registered. Cached data
     /// about the player is stale.
-    PlayerProved {
+    PlayerVerified {
         /// The player.
         player: PlayerId,
     },
@@ -205,12 +205,12 @@ impl fmt::Display for Effect {
             }
             Self::TicketAdded { session } => write!(f, "ticket-added {session}"),
             Self::TicketRemoved { session } => write!(f, "ticket-removed {session}"),
-            Self::TicketRechecked { session, refusal } => {
-                write!(f, "ticket-rechecked {session} kept={}", refusal.is_none())
+            Self::TicketRechecked { session, rejection } => {
+                write!(f, "ticket-rechecked {session} kept={}", rejection.is_none())
             }
-            Self::RoomOpened { room, setup, home } => write!(
+            Self::RoomOpened { room, setup, coordinator } => write!(
                 f,
-                "room-opened {room} A={} B={} home={home}",
+                "room-opened {room} A={} B={} home={coordinator}",
                 setup.players[0].player, setup.players[1].player
             ),
             Self::MatchFound { session, room, seat, opponent, .. } => {
@@ -220,32 +220,34 @@ impl fmt::Display for Effect {
                 write!(f, "seat-bound {room} {seat} to {session}")
             }
             Self::SeatLost { room, seat, .. } => write!(f, "seat-lost {room} {seat}"),
-            Self::SeatBack { room, seat, .. } => write!(f, "seat-back {room} {seat}"),
+            Self::SeatReconnected { room, seat, .. } => write!(f, "seat-back {room} {seat}"),
             Self::InputAppended { room, input } => {
                 write!(f, "input {room} #{} {}", input.number, input.input)
             }
-            Self::DigestStated { room, by, number, rebuilt, .. } => {
+            Self::DigestReported { room, by, number, rebuilt, .. } => {
                 write!(f, "digest-stated {room} #{number} by {by} rebuilt={rebuilt}")
             }
-            Self::BattleEnded { room, outcome, party, .. } => {
+            Self::BattleEnded { room, outcome, private_room, .. } => {
                 match outcome {
                     Some(outcome) => write!(f, "battle-ended {room} {outcome}")?,
                     None => write!(f, "battle-aborted {room}")?,
                 }
-                party.iter().try_for_each(|changed| write!(f, ", {changed}"))
+                private_room.iter().try_for_each(|changed| write!(f, ", {changed}"))
             }
-            Self::PartyChanged(changed) => write!(f, "{changed}"),
-            Self::ReportClosed { room, home, messages } => {
-                write!(f, "report-closed {room} home={home} messages {messages}")
+            Self::PrivateRoomChanged(changed) => write!(f, "{changed}"),
+            Self::ReportClosed { room, coordinator, messages } => {
+                write!(f, "report-closed {room} home={coordinator} messages {messages}")
             }
-            Self::HomeMoved { room, home } => write!(f, "home-moved {room} to {home}"),
+            Self::CoordinatorMoved { room, coordinator } => {
+                write!(f, "home-moved {room} to {coordinator}")
+            }
             Self::RoomRemoved { room } => write!(f, "room-removed {room}"),
-            Self::NodeCountedOut { node, incarnation } => {
+            Self::NodeMarkedDead { node, incarnation } => {
                 write!(f, "node-counted-out {node}.{}", incarnation.0)
             }
             Self::SessionEnded { session, socket } => write!(f, "session-ended {session} {socket}"),
             Self::TokensRevoked { token, .. } => write!(f, "tokens-revoked {token}"),
-            Self::PlayerProved { player } => write!(f, "player-proved {player}"),
+            Self::PlayerVerified { player } => write!(f, "player-proved {player}"),
             Self::PlayerErased { player } => write!(f, "player-erased {player}"),
         }
     }

@@ -7,7 +7,7 @@ use crate::codec::{self, CodecError};
 use crate::commands::Command;
 use crate::ids::RequestId;
 use crate::limits::ENTRY_BYTES_MAX;
-use crate::state::dedup::{Floor, ScopedKey};
+use crate::state::dedup::{DedupFloor, ScopedKey};
 
 /// Format tag of entries: bincode 2 with the standard configuration.
 const ENTRY_FORMAT: u8 = 1;
@@ -16,7 +16,7 @@ const ENTRY_FORMAT: u8 = 1;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// Per-node watermarks below which stored replies may be discarded.
-    pub floors: Vec<Floor>,
+    pub floors: Vec<DedupFloor>,
     /// The proposals, at most [`crate::limits::ENTRY_PROPOSALS_MAX`].
     pub proposals: Vec<Proposal>,
 }

@@ -21,7 +21,7 @@ const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 /// Error returned when a string is not a valid id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a valid id")]
-pub struct BadId;
+pub struct InvalidId;
 
 /// An id of 21 characters from `A-Z a-z 0-9 _ -`, used for players, pets, rooms, tokens and animations (contract 0.2).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -44,11 +44,11 @@ impl NanoId {
 }
 
 impl FromStr for NanoId {
-    type Err = BadId;
+    type Err = InvalidId;
 
-    fn from_str(text: &str) -> Result<Self, BadId> {
-        let bytes: [u8; NANO_ID_LEN] = text.as_bytes().try_into().map_err(|_| BadId)?;
-        if is_nano(&bytes) { Ok(Self(bytes)) } else { Err(BadId) }
+    fn from_str(text: &str) -> Result<Self, InvalidId> {
+        let bytes: [u8; NANO_ID_LEN] = text.as_bytes().try_into().map_err(|_| InvalidId)?;
+        if is_nano(&bytes) { Ok(Self(bytes)) } else { Err(InvalidId) }
     }
 }
 
@@ -96,9 +96,9 @@ macro_rules! nano_newtype {
         }
 
         impl FromStr for $name {
-            type Err = BadId;
+            type Err = InvalidId;
 
-            fn from_str(text: &str) -> Result<Self, BadId> {
+            fn from_str(text: &str) -> Result<Self, InvalidId> {
                 text.parse().map(Self)
             }
         }
@@ -174,12 +174,12 @@ macro_rules! text_newtype {
         }
 
         impl FromStr for $name {
-            type Err = BadId;
+            type Err = InvalidId;
 
-            fn from_str(text: &str) -> Result<Self, BadId> {
+            fn from_str(text: &str) -> Result<Self, InvalidId> {
                 let allowed: fn(char) -> bool = $allowed;
                 if text.is_empty() || text.len() > $max || !text.chars().all(allowed) {
-                    return Err(BadId);
+                    return Err(InvalidId);
                 }
                 Ok(Self(text.into()))
             }
@@ -222,7 +222,7 @@ text_newtype!(
 
 text_newtype!(
     /// The code that players type to join a private room: six upper-case letters and digits.
-    PartyCode, PARTY_CODE_LEN, |c| c.is_ascii_uppercase() || c.is_ascii_digit()
+    PrivateRoomCode, PRIVATE_ROOM_CODE_LEN, |c| c.is_ascii_uppercase() || c.is_ascii_digit()
 );
 
 text_newtype!(
@@ -230,19 +230,19 @@ text_newtype!(
     RuleSetId, RULE_SET_ID_LEN_MAX, |c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
 );
 
-const PARTY_CODE_LEN: usize = 6;
+const PRIVATE_ROOM_CODE_LEN: usize = 6;
 
 /// Letters and digits that are not easily confused with each other.
-const CLEAR_LETTERS: &[u8; 30] = b"23456789ABCDEFGHJKMNPQRSTVWXYZ";
+const UNAMBIGUOUS_ALPHABET: &[u8; 30] = b"23456789ABCDEFGHJKMNPQRSTVWXYZ";
 
-impl PartyCode {
+impl PrivateRoomCode {
     /// Creates a code from random or hashed bytes.
     pub(crate) fn from_entropy(bytes: &[u8; 32]) -> Self {
         let letter = |pair: &[u8]| {
             let number = u16::from_be_bytes([pair[0], pair[1]]);
-            char::from(CLEAR_LETTERS[usize::from(number) % CLEAR_LETTERS.len()])
+            char::from(UNAMBIGUOUS_ALPHABET[usize::from(number) % UNAMBIGUOUS_ALPHABET.len()])
         };
-        Self(bytes.chunks(2).take(PARTY_CODE_LEN).map(letter).collect::<String>().into())
+        Self(bytes.chunks(2).take(PRIVATE_ROOM_CODE_LEN).map(letter).collect::<String>().into())
     }
 }
 
@@ -257,7 +257,7 @@ pub struct FamilyId([u8; FAMILY_ID_LEN]);
 impl<'de> Deserialize<'de> for FamilyId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let bytes = <[u8; FAMILY_ID_LEN]>::deserialize(deserializer)?;
-        if is_nano(&bytes) { Ok(Self(bytes)) } else { Err(D::Error::custom(BadId)) }
+        if is_nano(&bytes) { Ok(Self(bytes)) } else { Err(D::Error::custom(InvalidId)) }
     }
 }
 
@@ -278,7 +278,7 @@ pub struct SessionKey {
 
 impl SessionKey {
     /// Returns a key that sorts before all session keys of the player.
-    pub(crate) fn before_all_of(player: PlayerId) -> Self {
+    pub(crate) fn lower_bound(player: PlayerId) -> Self {
         Self { player, session: SessionId("".into()) }
     }
 }

@@ -162,7 +162,7 @@ pub struct CodeHash(pub [u8; 32]);
 
 impl CodeHash {
     /// Compares two hashes in constant time.
-    pub(crate) fn is(&self, other: &Self) -> bool {
+    pub(crate) fn constant_time_eq(&self, other: &Self) -> bool {
         self.0.iter().zip(other.0).fold(0, |differing, (a, b)| differing | (a ^ b)) == 0
     }
 }

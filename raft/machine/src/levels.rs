@@ -19,14 +19,14 @@
 //! | 4 | 0.1.0 | [`FailBattle`](crate::FailBattle): the report of an aborted battle includes the cause |
 //! | 4 | 0.1.0 | [`EndBattle`](crate::EndBattle) with [`EndReason::Rules`](crate::EndReason::Rules) |
 //! | 4 | 0.1.0 | a larger backlog of pending reports ([`BACKLOG_LEVEL`]) |
-//! | 5 | 0.1.0 | one queue per rule set, and rated battles ([`LINES_LEVEL`]) |
-//! | 5 | 0.1.0 | [`OpenParty`](crate::OpenParty) and the other private room commands |
+//! | 5 | 0.1.0 | one queue per rule set, and rated battles ([`QUEUES_LEVEL`]) |
+//! | 5 | 0.1.0 | [`OpenPrivateRoom`](crate::OpenPrivateRoom) and the other private room commands |
 //! | 5 | 0.1.0 | [`BlockPlayer`](crate::BlockPlayer): prevents two players from being paired |
 //! | 6 | 0.1.0 | [`PutBan`](crate::PutBan): bans |
 //! | 6 | 0.1.0 | [`ErasePlayer`](crate::ErasePlayer): erases a player's data |
 //! | 7 | 0.1.0 | [`SaveCheckpoint`](crate::SaveCheckpoint), [`PauseClocks`](crate::PauseClocks): scripted battles are rebuilt quickly and without using up clock time |
 //! | 7 | 0.1.0 | [`EndBattleBecause`](crate::EndBattleBecause), and reports store their [`ReportDetails`](crate::ReportDetails) |
-//! | 7 | 0.1.0 | [`JoinChecked`](crate::JoinChecked), [`RecheckTicket`](crate::RecheckTicket), [`StartCheckedParty`](crate::StartCheckedParty); activating a pack puts all tickets on hold ([`CHECKS_LEVEL`]) |
+//! | 7 | 0.1.0 | [`JoinChecked`](crate::JoinChecked), [`RecheckTicket`](crate::RecheckTicket), [`StartCheckedPrivateRoom`](crate::StartCheckedPrivateRoom); activating a pack puts all tickets on hold ([`CHECKS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -49,13 +49,13 @@ pub(crate) const BACKLOG_LEVEL: u32 = 4;
 pub(crate) const PACKS_LEVEL: u32 = 4;
 
 /// From this level on, each rule set has its own queue, and ratings, blocks and private rooms are available.
-pub(crate) const LINES_LEVEL: u32 = 5;
+pub(crate) const QUEUES_LEVEL: u32 = 5;
 
 /// From this level on, players and networks can be banned.
 pub(crate) const BANS_LEVEL: u32 = 6;
 
 /// From this level on, players can be erased.
-pub(crate) const ERASING_LEVEL: u32 = 6;
+pub(crate) const ERASURE_LEVEL: u32 = 6;
 
 /// From this level on, scripted battles have checkpoints and clock pauses, and reports store the actual end reason.
 pub const SCRIPTED_LEVEL: u32 = 7;

@@ -43,13 +43,13 @@
 //!
 //! # Module layering
 //!
-//! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `lines`,
-//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `parties`, `effect`, `applied`,
+//! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `queues`,
+//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `private_rooms`, `effect`, `applied`,
 //! `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
-//! 1. Add its struct with `Display` and `Rule` implementations to the relevant file in `commands/`. The `Rule` defines
+//! 1. Add its struct with `Display` and `CommandHandler` implementations to the relevant file in `commands/`. The `CommandHandler` defines
 //!    the command's behaviour and its constants: the next `POSITION`, a unique `KIND`, and the `LEVEL` that proposers
 //!    must wait for (a new one if older builds may run in the same cluster; see `levels.rs`).
 //! 2. Add a row with its reply type at the **end** of the table in `commands.rs`. Add a new kind of reply at the end of
@@ -72,10 +72,10 @@ mod ids;
 mod input;
 mod levels;
 pub mod limits;
-mod lines;
 mod networks;
 mod packs;
-mod parties;
+mod private_rooms;
+mod queues;
 mod ratings;
 mod records;
 mod reports;
@@ -84,10 +84,10 @@ mod state;
 mod view;
 
 pub use applied::{
-    Abandoned, Applied, AppliedEntry, Done, Ended, InParty, Issued, Numbered, Opened, Queued,
-    Rejection, Reply, Swept, TokenPair, Unexpected,
+    Abandoned, Applied, AppliedEntry, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Queued,
+    Rejection, Reply, Swept, TokenPair, UnexpectedReply,
 };
-pub use bans::{Ban, Banned, BansView};
+pub use bans::{Ban, BanTarget, BansView};
 pub use blocks::BlocksView;
 pub use checkpoints::Checkpoint;
 pub use clock::{LogTime, WallTime};
@@ -96,37 +96,40 @@ pub use commands::*;
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
 pub use ids::{
-    BadId, ClientKey, Email, FamilyId, Incarnation, NanoId, NodeId, PartyCode, PlayerId, RequestId,
-    RoomId, RuleSetId, Seat, SessionId, SessionKey, SocketId, TokenId,
+    ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,
+    RequestId, RoomId, RuleSetId, Seat, SessionId, SessionKey, SocketId, TokenId,
 };
 pub use input::{
     BattleSetup, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason, NumberedInput, Outcome,
     PackRef, SetupSeat,
 };
 pub use levels::{FIRST_LEVEL, LATEST_LEVEL, SCRIPTED_LEVEL};
-pub use lines::{
-    Found, Line, May, Pairing, RatingSystem, RuleSetChoice, Terms, Waiter, Waiting, Window,
-};
-pub use networks::{BadNetwork, Network};
+pub use networks::{InvalidNetwork, Network};
 pub use packs::{PacksView, StoredPack};
-pub use parties::{
-    Member, PARTY_PLAYERS, Party, PartyChanged, PartyConfig, PartyNews, PartyRefusal, PartyResult,
-    PartyStage, Password,
+pub use private_rooms::{
+    HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged,
+    PrivateRoomConfig, PrivateRoomNotice, PrivateRoomRejection, PrivateRoomResult,
+    PrivateRoomStage,
+};
+pub use queues::{
+    BattleTerms, Candidate, CandidatePool, Eligibility, Pairing, QueueConfig, RatingSystem,
+    RatingWindow, RuleSetChoice, SearchResult,
 };
 pub use ratings::{
-    RATING_MAX, RATING_MIN, RATING_START, RatedGame, Rating, RatingsView, Score, Spread,
+    GlickoState, RATING_MAX, RATING_MIN, RATING_START, RatedGame, Rating, RatingsView, Score,
 };
-pub use records::{KeyValue, Kind, MemoryRecords, Order, Player, RecordIter, Records, Value};
+pub use records::{KeyKind, KeyValue, MemoryRecords, Order, Player, RecordIter, Records, Value};
 pub use reports::{
-    ERASED_NAME, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId, ReportMessages,
-    ReportResult, ReportRow, ReportStatistics, ReportsView, WhyMissing,
+    ERASED_NAME, MissingReason, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId,
+    ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
 pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4};
-pub use state::accounts::RecordsHome;
+pub use state::accounts::RecordsLocation;
 pub use state::codes::{CodeLimits, Purpose};
-pub use state::dedup::{Floor, KeyScope, ScopedKey};
-pub use state::tokens::{Lifetimes, Login};
+pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};
+pub use state::tokens::{Login, TokenLifetimes};
 pub use state::{Machine, Position};
 pub use view::{
-    Counts, EndView, NodeView, RoomView, SeatView, SessionView, TicketView, Wait, WhyWaits,
+    ClusterCounts, EndView, NodeView, RoomView, SeatView, SessionView, TicketView, WaitReason,
+    WaitStatus,
 };

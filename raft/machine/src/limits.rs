@@ -16,7 +16,7 @@ pub const SNAPSHOT_BYTES_MAX: usize = 8 << 30;
 /// Maximum size of a normalized team as JSON text. A join with a larger team is rejected.
 pub const TEAM_BYTES_MAX: usize = 16 * 1024;
 /// Maximum size of the message that explains why a queued team was rejected. The proposer truncates a longer one.
-pub const REFUSAL_BYTES_MAX: usize = 2_000;
+pub const REJECTION_BYTES_MAX: usize = 2_000;
 /// Maximum size of a selection as JSON text. A larger one is rejected.
 pub const SELECTION_BYTES_MAX: usize = 1024;
 /// Maximum length in bytes of an animation's source (a pet or skill id). An input with a longer one is rejected.
@@ -103,10 +103,10 @@ pub const PACK_PARTS_MAX: u16 = PACK_BYTES_MAX.div_ceil(PACK_PART_BYTES_MAX) as 
 /// Log time without a new part after which the upload of an incomplete pack may be restarted with different bytes.
 pub const PACK_RESTART_MS: u64 = 600_000;
 /// Maximum number of replies cached for one node's requests. Further in-flight requests are rejected (`WINDOW_FULL`).
-pub const ANSWERS_PER_NODE_MAX: usize = 16_384;
+pub const REPLIES_PER_NODE_MAX: usize = 16_384;
 
 /// Lifetime of a verification code in log time (contract 9).
-pub const CODE_LIFE_MS: u64 = 600_000;
+pub const CODE_TTL_MS: u64 = 600_000;
 /// Minimum interval between codes for the same email address and purpose (contract 9). An earlier request is rejected.
 pub const CODE_RESEND_MS: u64 = 60_000;
 /// Number of failed attempts that invalidate a code.
@@ -120,9 +120,9 @@ pub const CODES_MAX: usize = 100_000;
 pub const CODE_WINDOWS_MAX: usize = 400_000;
 
 /// Number of battles kept in the rating history per player and rule set. The oldest is evicted.
-pub const RATED_GAMES_KEPT: u32 = 100;
+pub const RATING_HISTORY_MAX: u32 = 100;
 /// Maximum number of ratings that one command marks as written to the database.
-pub const RATINGS_KEPT_MAX: usize = 200;
+pub const RATINGS_SYNCED_MAX: usize = 200;
 /// Maximum number of players that one player can block. Another block is rejected (`BLOCKS_FULL`).
 pub const BLOCKS_MAX: usize = 100;
 /// Maximum number of bans. Another is rejected (`BANS_FULL`).
@@ -132,25 +132,25 @@ pub const BANS_SWEPT_MAX: usize = 16;
 /// Maximum size of a ban's reason, and of its author. A ban with a longer one is rejected.
 pub const BAN_TEXT_BYTES_MAX: usize = 1_000;
 /// Maximum number of players whose last opponent is tracked. The oldest entry is evicted.
-pub const MET_MAX: usize = 200_000;
+pub const LAST_OPPONENTS_MAX: usize = 200_000;
 /// Time for which the last opponent is tracked, in log time.
-pub const MET_MS: u64 = 300_000;
+pub const LAST_OPPONENT_TTL_MS: u64 = 300_000;
 /// Log time that both players must wait for an immediate rematch while other players are queued.
 pub const REMATCH_MS: u64 = 10_000;
 
 /// Maximum number of private rooms. Another is rejected (`PARTIES_FULL`).
-pub const PARTIES_MAX: usize = 50_000;
+pub const PRIVATE_ROOMS_MAX: usize = 50_000;
 /// Maximum number of private rooms in which a player has sessions, including disconnected ones. Another is rejected
 /// (`PARTIES_FULL`).
-pub const PARTIES_PER_PLAYER_MAX: usize = 64;
+pub const PRIVATE_ROOMS_PER_PLAYER_MAX: usize = 64;
 /// Maximum number of spectators per private room. Another is rejected.
-pub const PARTY_SPECTATORS_MAX: usize = 100;
+pub const PRIVATE_ROOM_SPECTATORS_MAX: usize = 100;
 /// Time for which an idle private room is kept, in log time.
-pub const PARTY_LIFE_MS: u64 = 24 * 3_600_000;
+pub const PRIVATE_ROOM_TTL_MS: u64 = 24 * 3_600_000;
 /// Maximum size of a private room's pack lock, and of its asset lock, as JSON. A larger one is rejected.
-pub const PARTY_LOCK_BYTES_MAX: usize = 4 * 1024;
+pub const PRIVATE_ROOM_LOCK_BYTES_MAX: usize = 4 * 1024;
 /// Maximum length in bytes of a private room's peer-to-peer transport name. A longer one is rejected.
-pub const PARTY_TRANSPORT_LEN_MAX: usize = 16;
+pub const PRIVATE_ROOM_TRANSPORT_LEN_MAX: usize = 16;
 
 /// Maximum number of reports. A new one evicts the oldest, or is not written if that report's battle is still running.
 pub const REPORTS_MAX: u64 = 10_000_000;
@@ -171,7 +171,7 @@ pub const PENDING_BYTES_WIDE_MAX: u64 = 512 * 1024 * 1024;
 /// Maximum size of one pending battle's set-up and inputs. Above it, the report has no messages.
 pub const PENDING_REPORT_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum size of the error message of a failed battle. A longer one is truncated.
-pub const FAULT_BYTES_MAX: usize = 2_000;
+pub const FAILURE_BYTES_MAX: usize = 2_000;
 /// Maximum number of reports that one command deletes or examines.
 pub const REPORTS_SWEPT_MAX: u32 = 100;
 
@@ -181,11 +181,11 @@ const _: () = assert!(CHECKPOINT_BYTES_MAX / RECORD_BYTES_MAX < u8::MAX as usize
 const _: () = assert!(PROPOSAL_BYTES_MAX < ENTRY_BYTES_MAX);
 const _: () = assert!(PACK_PART_BYTES_MAX + 4096 <= PROPOSAL_BYTES_MAX);
 const _: () = assert!(TEAM_BYTES_MAX < PROPOSAL_BYTES_MAX);
-const _: () = assert!(CODE_RESEND_MS < CODE_LIFE_MS && CODE_LIFE_MS < CODE_WINDOW_MS);
+const _: () = assert!(CODE_RESEND_MS < CODE_TTL_MS && CODE_TTL_MS < CODE_WINDOW_MS);
 const _: () = assert!(LEFT_ROOM_LINGER_MS <= ENDED_ROOM_LINGER_MS);
 const _: () = assert!(NODE_LOSS_GRACE_MIN_MS <= GRACE_MAX_MS);
 
 /// Truncates `text` to at most `max` bytes, at a character boundary.
-pub(crate) fn clipped(text: &Arc<str>, max: usize) -> Arc<str> {
+pub(crate) fn truncated(text: &Arc<str>, max: usize) -> Arc<str> {
     if text.len() <= max { Arc::clone(text) } else { text[..text.floor_char_boundary(max)].into() }
 }

@@ -20,10 +20,8 @@ pub struct Network {
 
 /// Error returned when parsing an invalid [`Network`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "not an IP address or a CIDR range such as 192.0.2.0/24 or 2001:db8::/48"
-)]
-pub struct BadNetwork;
+#[error("not an IP address or a CIDR range such as 192.0.2.0/24 or 2001:db8::/48")]
+pub struct InvalidNetwork;
 
 impl Network {
     /// Creates a network from the first `bits` of a 128-bit address, ignoring the rest.
@@ -33,19 +31,19 @@ impl Network {
     }
 
     /// Creates a network that contains only this address.
-    pub fn of(address: IpAddr) -> Self {
-        Self::new(bits_of(address), 128)
+    pub fn from_address(address: IpAddr) -> Self {
+        Self::new(to_ipv6_bits(address), 128)
     }
 
     /// Returns whether the network contains this address.
     pub fn contains(&self, address: IpAddr) -> bool {
-        self.has(bits_of(address))
+        self.contains_bits(to_ipv6_bits(address))
     }
 
     /// Like `contains`, for a 128-bit address. An IPv6 network never contains IPv4 addresses, however short its prefix.
-    pub(crate) fn has(&self, address: u128) -> bool {
-        let is_of_kind = self.bits >= MAPPED_BITS || !is_mapped(address);
-        is_of_kind && (self.base ^ address) & mask(self.bits) == 0
+    pub(crate) fn contains_bits(&self, address: u128) -> bool {
+        let is_same_family = self.bits >= MAPPED_BITS || !is_mapped(address);
+        is_same_family && (self.base ^ address) & mask(self.bits) == 0
     }
 
     pub(crate) fn base(&self) -> u128 {
@@ -57,9 +55,9 @@ impl Network {
     }
 
     /// Returns whether this is an IPv4 network, and its prefix length within its address family.
-    pub fn width(&self) -> (bool, u8) {
-        let is_old = self.bits >= MAPPED_BITS && self.first().is_ipv4();
-        (is_old, if is_old { self.bits - MAPPED_BITS } else { self.bits })
+    pub fn family_and_prefix(&self) -> (bool, u8) {
+        let is_ipv4 = self.bits >= MAPPED_BITS && self.first().is_ipv4();
+        (is_ipv4, if is_ipv4 { self.bits - MAPPED_BITS } else { self.bits })
     }
 
     fn first(&self) -> IpAddr {
@@ -68,7 +66,7 @@ impl Network {
 }
 
 /// Converts an address to 128 bits, mapping IPv4 to IPv6.
-pub(crate) fn bits_of(address: IpAddr) -> u128 {
+pub(crate) fn to_ipv6_bits(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
         IpAddr::V6(address) => address.to_bits(),
@@ -85,32 +83,34 @@ fn mask(bits: u8) -> u128 {
 }
 
 impl FromStr for Network {
-    type Err = BadNetwork;
+    type Err = InvalidNetwork;
 
-    fn from_str(text: &str) -> Result<Self, BadNetwork> {
+    fn from_str(text: &str) -> Result<Self, InvalidNetwork> {
         let (address, bits) = match text.trim().split_once('/') {
-            Some((address, bits)) => (address, Some(bits.parse::<u8>().map_err(|_| BadNetwork)?)),
+            Some((address, bits)) => {
+                (address, Some(bits.parse::<u8>().map_err(|_| InvalidNetwork)?))
+            }
             None => (text.trim(), None),
         };
         if let Ok(address) = address.parse::<Ipv4Addr>() {
             let bits = bits.unwrap_or(32);
-            let address = bits_of(address.into());
+            let address = to_ipv6_bits(address.into());
             return if bits <= 32 {
                 Ok(Self::new(address, MAPPED_BITS + bits))
             } else {
-                Err(BadNetwork)
+                Err(InvalidNetwork)
             };
         }
-        let address: Ipv6Addr = address.parse().map_err(|_| BadNetwork)?;
+        let address: Ipv6Addr = address.parse().map_err(|_| InvalidNetwork)?;
         let bits = bits.unwrap_or(128);
-        if bits <= 128 { Ok(Self::new(address.to_bits(), bits)) } else { Err(BadNetwork) }
+        if bits <= 128 { Ok(Self::new(address.to_bits(), bits)) } else { Err(InvalidNetwork) }
     }
 }
 
 impl fmt::Display for Network {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (is_old, bits) = self.width();
-        let first = if is_old { self.first() } else { Ipv6Addr::from_bits(self.base).into() };
+        let (is_ipv4, bits) = self.family_and_prefix();
+        let first = if is_ipv4 { self.first() } else { Ipv6Addr::from_bits(self.base).into() };
         first.fmt(f)?;
         if self.bits < 128 { write!(f, "/{bits}") } else { Ok(()) }
     }
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_reads_back_and_forgets_what_does_not_count() {
+    fn network_round_trips_and_clears_host_bits() {
         for (text, same) in [
             ("192.0.2.7", "192.0.2.7"),
             ("192.0.2.7/32", "192.0.2.7"),
@@ -145,12 +145,12 @@ mod tests {
             "1/8",
             "10.0.0.0/-1",
         ] {
-            assert_eq!(text.parse::<Network>(), Err(BadNetwork), "{text}");
+            assert_eq!(text.parse::<Network>(), Err(InvalidNetwork), "{text}");
         }
     }
 
     #[test]
-    fn an_address_is_in_a_network_whose_bits_it_shares() {
+    fn network_contains_addresses_with_its_prefix() {
         let has = |network: &str, address: &str| {
             network.parse::<Network>().unwrap().contains(address.parse().unwrap())
         };

@@ -7,13 +7,13 @@
 //! The leaderboard is an index in rank order. The number of players with each rating is stored alongside it, so a rank
 //! or a large offset is found without scanning the index.
 
-mod board;
-mod reckon;
+mod calculation;
+mod leaderboard;
 mod rows;
 mod view;
 
-pub use reckon::{RATING_MAX, RATING_MIN, RATING_START};
-pub use rows::{RatedGame, Rating, Score, Spread};
+pub use calculation::{RATING_MAX, RATING_MIN, RATING_START};
+pub use rows::{GlickoState, RatedGame, Rating, Score};
 pub use view::RatingsView;
 
-pub(crate) use rows::{Ended, Writer};
+pub(crate) use rows::{EndedBattle, RatingsWriter};

@@ -1,7 +1,7 @@
 //! Records: the data that outlives sessions. The state machine accesses them through a trait that the caller provides,
 //! so they can be in memory or on disk. Reads are deterministic either way.
 //!
-//! Records form one ordered key space. The first byte of a key is its *kind* ([`Kind`]). All keys of a kind have the
+//! Records form one ordered key space. The first byte of a key is its *kind* ([`KeyKind`]). All keys of a kind have the
 //! same length, so a range within a kind has the same order in memory and in every storage engine. Each kind is
 //! interpreted by the module for its subject. This module defines the key space, its counters, and the keys of *blobs*:
 //! values too large for one record, which are split into chunks.
@@ -31,12 +31,12 @@ pub type RecordIter<'a> = Box<dyn Iterator<Item = KeyValue> + 'a>;
 
 /// A kind of key: its first byte and the number of bytes that follow. Append-only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Kind {
+pub struct KeyKind {
     tag: u8,
-    rest: usize,
+    suffix_len: usize,
 }
 
-impl Kind {
+impl KeyKind {
     /// Accounts, by id.
     pub(crate) const PLAYER: Self = Self::new(b'p', PLAYER_KEY);
     /// The owner of an email address. Keyed by the address's hash, because keys have a fixed length.
@@ -48,11 +48,11 @@ impl Kind {
     /// Report numbers, by public id.
     pub(crate) const REPORT_ID: Self = Self::new(b'i', 16);
     /// A report's messages, as a blob.
-    pub(crate) const REPORT_PIECE: Self = Self::new(b'a', BLOB_KEY);
+    pub(crate) const REPORT_CHUNK: Self = Self::new(b'a', BLOB_KEY);
     /// Report numbers, by player and per-player sequence number.
     pub(crate) const PLAYER_REPORT: Self = Self::new(b'b', PLAYER_KEY + NUMBER_KEY);
     /// Each player's report index and statistics, by player id.
-    pub(crate) const OF_PLAYER: Self = Self::new(b's', PLAYER_KEY);
+    pub(crate) const PLAYER_REPORT_INDEX: Self = Self::new(b's', PLAYER_KEY);
     /// Number of ended battles, by the day on which they started.
     pub(crate) const REPORT_DAY: Self = Self::new(b'd', 4);
     /// Numbers of the reports whose battles have not ended.
@@ -60,26 +60,26 @@ impl Kind {
     /// Reports whose messages have yet to be rendered, by number.
     pub(crate) const PENDING_REPORT: Self = Self::new(b'q', NUMBER_KEY);
     /// The set-up and inputs of a pending report, as a blob.
-    pub(crate) const PENDING_PIECE: Self = Self::new(b'w', BLOB_KEY);
+    pub(crate) const PENDING_CHUNK: Self = Self::new(b'w', BLOB_KEY);
     /// Stored packs, by the hash of their reference.
     pub(crate) const PACK: Self = Self::new(b'k', PACK_KEY);
     /// A pack's bytes, as a blob in which each part starts a new chunk.
-    pub(crate) const PACK_PIECE: Self = Self::new(b'l', BLOB_KEY);
+    pub(crate) const PACK_CHUNK: Self = Self::new(b'l', BLOB_KEY);
     /// Error messages of failed battles, by report number.
-    pub(crate) const REPORT_FAULT: Self = Self::new(b'f', NUMBER_KEY);
+    pub(crate) const REPORT_FAILURE: Self = Self::new(b'f', NUMBER_KEY);
 
     /// Ratings, by player and the hash of the rule set's id.
-    pub(crate) const RATING: Self = Self::new(b'g', PLAYER_KEY + SET_KEY);
+    pub(crate) const RATING: Self = Self::new(b'g', PLAYER_KEY + RULE_SET_KEY);
     /// The leaderboard index: by rule set, rating, games played and player.
-    pub(crate) const RATING_PLACE: Self = Self::new(b'h', SET_KEY + 2 + 4 + PLAYER_KEY);
+    pub(crate) const RATING_RANK: Self = Self::new(b'h', RULE_SET_KEY + 2 + 4 + PLAYER_KEY);
     /// Number of players with a rating or in a block of ratings, by rule set.
-    pub(crate) const RATING_COUNT: Self = Self::new(b'j', SET_KEY + 1 + 2);
+    pub(crate) const RATING_COUNT: Self = Self::new(b'j', RULE_SET_KEY + 1 + 2);
     /// Rating history, by player, rule set and per-player sequence number.
-    pub(crate) const RATED_GAME: Self = Self::new(b'm', PLAYER_KEY + SET_KEY + 4);
+    pub(crate) const RATED_GAME: Self = Self::new(b'm', PLAYER_KEY + RULE_SET_KEY + 4);
     /// Blocks between players, by both player ids.
     pub(crate) const BLOCK: Self = Self::new(b'n', 2 * PLAYER_KEY);
     /// Ratings that have not been written to the external database yet.
-    pub(crate) const UNKEPT_RATING: Self = Self::new(b't', PLAYER_KEY + SET_KEY);
+    pub(crate) const UNSYNCED_RATING: Self = Self::new(b't', PLAYER_KEY + RULE_SET_KEY);
     /// Bans, by player or network.
     pub(crate) const BAN: Self = Self::new(b'u', BAN_KEY);
     /// Ban expiry index, by expiry time and player or network.
@@ -91,41 +91,45 @@ impl Kind {
 
     /// All kinds, ordered by their first byte.
     pub(crate) const ALL: [Self; 25] = [
-        Self::REPORT_PIECE,
+        Self::REPORT_CHUNK,
         Self::PLAYER_REPORT,
         Self::COUNTER,
         Self::REPORT_DAY,
         Self::EMAIL,
-        Self::REPORT_FAULT,
+        Self::REPORT_FAILURE,
         Self::RATING,
-        Self::RATING_PLACE,
+        Self::RATING_RANK,
         Self::REPORT_ID,
         Self::RATING_COUNT,
         Self::PACK,
-        Self::PACK_PIECE,
+        Self::PACK_CHUNK,
         Self::RATED_GAME,
         Self::BLOCK,
         Self::OPEN_REPORT,
         Self::PLAYER,
         Self::PENDING_REPORT,
         Self::REPORT,
-        Self::OF_PLAYER,
-        Self::UNKEPT_RATING,
+        Self::PLAYER_REPORT_INDEX,
+        Self::UNSYNCED_RATING,
         Self::BAN,
         Self::BAN_END,
-        Self::PENDING_PIECE,
+        Self::PENDING_CHUNK,
         Self::REPORT_DETAILS,
         Self::CHECKPOINT,
     ];
 
-    pub(crate) const fn new(tag: u8, rest: usize) -> Self {
-        Self { tag, rest }
+    pub(crate) const fn new(tag: u8, suffix_len: usize) -> Self {
+        Self { tag, suffix_len }
     }
 
     /// Builds a key by concatenating these parts.
     pub(crate) fn key(self, parts: &[&[u8]]) -> Vec<u8> {
         let key = [&[&[self.tag][..]], parts].concat().concat();
-        debug_assert_eq!(key.len(), 1 + self.rest, "all keys of a kind must have the same length");
+        debug_assert_eq!(
+            key.len(),
+            1 + self.suffix_len,
+            "all keys of a kind must have the same length"
+        );
         key
     }
 
@@ -133,8 +137,8 @@ impl Kind {
     pub(crate) fn span(self, parts: &[&[u8]]) -> (Vec<u8>, Vec<u8>) {
         let mut first = [&[&[self.tag][..]], parts].concat().concat();
         let mut last = first.clone();
-        first.resize(1 + self.rest, 0);
-        last.resize(1 + self.rest, u8::MAX);
+        first.resize(1 + self.suffix_len, 0);
+        last.resize(1 + self.suffix_len, u8::MAX);
         (first, last)
     }
 }
@@ -144,7 +148,7 @@ const EMAIL_KEY: usize = 32;
 /// Length of a pack reference's hash in a key.
 const PACK_KEY: usize = 32;
 /// Length of a rule set id's hash in a key.
-const SET_KEY: usize = 8;
+const RULE_SET_KEY: usize = 8;
 /// Length of a number in a key.
 const NUMBER_KEY: usize = 8;
 /// Length of a chunk's id in a key: the blob's number followed by the chunk's.
@@ -186,9 +190,9 @@ pub(crate) enum Counter {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
     /// Smallest key first.
-    Up,
+    Ascending,
     /// Largest key first.
-    Down,
+    Descending,
 }
 
 /// Storage for records. On every node, reads return the state at exactly the position being applied.
@@ -205,13 +209,13 @@ pub trait Records {
     fn range(&self, from: &[u8], to: &[u8], order: Order) -> RecordIter<'_>;
 
     /// Handles a stored value that no version of this program wrote. This is fatal.
-    fn unreadable(&self, why: &CodecError) -> !;
+    fn unreadable(&self, error: &CodecError) -> !;
 
     /// Iterates over all records. This is a full scan, meant for digests and other callers that can afford it.
     fn all(&self) -> RecordIter<'_> {
-        Box::new(Kind::ALL.into_iter().flat_map(|kind| {
+        Box::new(KeyKind::ALL.into_iter().flat_map(|kind| {
             let (from, to) = kind.span(&[]);
-            self.range(&from, &to, Order::Up)
+            self.range(&from, &to, Order::Ascending)
         }))
     }
 
@@ -267,11 +271,11 @@ pub trait Records {
 
     /// Iterates over all accounts in id order. This is a full scan.
     fn players(&self) -> Box<dyn Iterator<Item = Player> + '_> {
-        let (from, to) = Kind::PLAYER.span(&[]);
+        let (from, to) = KeyKind::PLAYER.span(&[]);
         let decode = |(_, value): KeyValue| {
             Player::decode(&value).unwrap_or_else(|error| self.unreadable(&error))
         };
-        Box::new(self.range(&from, &to, Order::Up).map(decode))
+        Box::new(self.range(&from, &to, Order::Ascending).map(decode))
     }
 }
 
@@ -310,15 +314,15 @@ impl Player {
 }
 
 fn player_key(id: PlayerId) -> Vec<u8> {
-    Kind::PLAYER.key(&[id.as_str().as_bytes()])
+    KeyKind::PLAYER.key(&[id.as_str().as_bytes()])
 }
 
 fn email_key(email: &str) -> Vec<u8> {
-    Kind::EMAIL.key(&[&Sha256::digest(email)])
+    KeyKind::EMAIL.key(&[&Sha256::digest(email)])
 }
 
 pub(crate) fn counter_key(counter: Counter) -> Vec<u8> {
-    Kind::COUNTER.key(&[&[counter as u8]])
+    KeyKind::COUNTER.key(&[&[counter as u8]])
 }
 
 pub(crate) fn number(number: u64) -> Value {
@@ -351,12 +355,12 @@ impl Records for MemoryRecords {
         let found = self.0.range(from.to_vec()..=to.to_vec());
         let found = found.map(|(key, value)| (key.clone(), Arc::clone(value)));
         match order {
-            Order::Up => Box::new(found),
-            Order::Down => Box::new(found.rev()),
+            Order::Ascending => Box::new(found),
+            Order::Descending => Box::new(found.rev()),
         }
     }
 
-    fn unreadable(&self, why: &CodecError) -> ! {
-        panic!("cannot decode a record: {why}")
+    fn unreadable(&self, error: &CodecError) -> ! {
+        panic!("cannot decode a record: {error}")
     }
 }

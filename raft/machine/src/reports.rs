@@ -22,8 +22,8 @@ mod store;
 mod view;
 
 pub use rows::{
-    ERASED_NAME, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId, ReportMessages,
-    ReportResult, ReportRow, WhyMissing,
+    ERASED_NAME, MissingReason, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId,
+    ReportMessages, ReportResult, ReportRow,
 };
-pub(crate) use store::{Oldest, Store, Writer};
+pub(crate) use store::{DeleteOutcome, ReportReader, ReportsWriter};
 pub use view::{ReportStatistics, ReportsView};

@@ -18,13 +18,13 @@ use crate::codec::{self, CodecError};
 use crate::ids::RoomId;
 use crate::input::Digest;
 use crate::levels::LATEST_LEVEL;
-use crate::lines::Terms;
+use crate::queues::BattleTerms;
 use crate::records::{KeyValue, Records};
 use crate::state::Machine;
-use crate::state::checks::Checks;
-use crate::state::lines::Lines;
-use crate::state::met::Met;
-use crate::state::parties::Parties;
+use crate::state::checks::TicketChecks;
+use crate::state::last_opponents::LastOpponents;
+use crate::state::lines::RuleSetQueues;
+use crate::state::private_rooms::PrivateRooms;
 use crate::state::sockets::OlderSockets;
 
 const VERSION_1: u8 = 1;
@@ -65,38 +65,38 @@ pub struct SnapshotV2 {
 pub struct SnapshotV3 {
     first: SnapshotV1,
     older_sockets: OlderSockets,
-    company: Company,
+    company: MatchmakingState,
 }
 
 /// Version 4.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SnapshotV4 {
     third: SnapshotV3,
-    checks: Checks,
+    checks: TicketChecks,
 }
 
 /// The state added by feature level 5.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Company {
-    lines: Lines,
-    terms: BTreeMap<RoomId, Terms>,
-    met: Met,
-    parties: Parties,
+struct MatchmakingState {
+    lines: RuleSetQueues,
+    terms: BTreeMap<RoomId, BattleTerms>,
+    met: LastOpponents,
+    private_rooms: PrivateRooms,
 }
 
-impl Company {
-    fn of(machine: &Machine) -> Self {
+impl MatchmakingState {
+    fn from_machine(machine: &Machine) -> Self {
         Self {
             lines: machine.queue.lines.clone(),
             terms: machine.rooms.terms.clone(),
             met: machine.met.clone(),
-            parties: machine.parties.clone(),
+            private_rooms: machine.private_rooms.clone(),
         }
     }
 
     fn is_empty(&self) -> bool {
-        let Self { lines, terms, met, parties } = self;
-        lines.is_empty() && terms.is_empty() && met.is_empty() && parties.is_empty()
+        let Self { lines, terms, met, private_rooms } = self;
+        lines.is_empty() && terms.is_empty() && met.is_empty() && private_rooms.is_empty()
     }
 }
 
@@ -104,18 +104,18 @@ impl Snapshot {
     /// Takes a snapshot of the current state. Cheap except for the records (see [`Machine`]).
     pub fn take(machine: &Machine, records: &dyn Records) -> Self {
         let records = records.all().map(|(key, value)| (key, value.to_vec())).collect();
-        Self::with(machine, records)
+        Self::build(machine, records)
     }
 
     /// Takes a snapshot without the records, for callers that store the records of this position separately.
     pub fn without_records(machine: &Machine) -> Self {
-        Self::with(machine, Vec::new())
+        Self::build(machine, Vec::new())
     }
 
-    fn with(machine: &Machine, records: Vec<(Vec<u8>, Vec<u8>)>) -> Self {
+    fn build(machine: &Machine, records: Vec<(Vec<u8>, Vec<u8>)>) -> Self {
         let first = SnapshotV1 { machine: machine.clone(), records };
         let older_sockets = machine.sessions.older.clone();
-        let company = Company::of(machine);
+        let company = MatchmakingState::from_machine(machine);
         if !machine.queue.checks.is_empty() {
             let third = SnapshotV3 { first, older_sockets, company };
             Self::V4(SnapshotV4 { third, checks: machine.queue.checks.clone() })
@@ -146,14 +146,14 @@ impl Snapshot {
             Some(&VERSION_4) => Self::V4(codec::decode_snapshot(VERSION_4, bytes)?),
             _ => Self::V1(codec::decode_snapshot(VERSION_1, bytes)?),
         };
-        let level = snapshot.first().machine.level;
+        let level = snapshot.v1().machine.level;
         if level > LATEST_LEVEL {
             return Err(CodecError::UnknownLevel { level, known: LATEST_LEVEL });
         }
         Ok(snapshot)
     }
 
-    fn first(&self) -> &SnapshotV1 {
+    fn v1(&self) -> &SnapshotV1 {
         match self {
             Self::V1(first)
             | Self::V2(SnapshotV2 { first, .. })
@@ -164,11 +164,11 @@ impl Snapshot {
 
     /// Returns the state machine, ready to apply the next entry, and the snapshot's records.
     pub fn restore(self) -> (Machine, Vec<KeyValue>) {
-        let mut checks = Checks::default();
+        let mut checks = TicketChecks::default();
         let (first, older_sockets, company) = match self {
-            Self::V1(first) => (first, OlderSockets::default(), Company::default()),
+            Self::V1(first) => (first, OlderSockets::default(), MatchmakingState::default()),
             Self::V2(SnapshotV2 { first, older_sockets }) => {
-                (first, older_sockets, Company::default())
+                (first, older_sockets, MatchmakingState::default())
             }
             Self::V3(SnapshotV3 { first, older_sockets, company }) => {
                 (first, older_sockets, company)
@@ -180,9 +180,9 @@ impl Snapshot {
         };
         let SnapshotV1 { mut machine, records } = first;
         machine.sessions.older = older_sockets;
-        let Company { lines, terms, met, parties } = company;
+        let MatchmakingState { lines, terms, met, private_rooms } = company;
         (machine.queue.lines, machine.rooms.terms) = (lines, terms);
-        (machine.met, machine.parties) = (met, parties);
+        (machine.met, machine.private_rooms) = (met, private_rooms);
         machine.queue.checks = checks;
         machine.keys.reindex();
         machine.sessions.reindex();
@@ -191,8 +191,8 @@ impl Snapshot {
         machine.tokens.reindex();
         machine.codes.reindex();
         machine.met.reindex();
-        machine.parties.reindex();
-        machine.place_all_tickets();
+        machine.private_rooms.reindex();
+        machine.index_all_tickets();
         machine.rebuild_due();
         (machine, records.into_iter().map(|(key, value)| (key, value.into())).collect())
     }
@@ -207,7 +207,7 @@ impl Machine {
         if !self.sessions.older.is_empty() {
             codec::write(&self.sessions.older, &mut hasher);
         }
-        let company = Company::of(self);
+        let company = MatchmakingState::from_machine(self);
         if !company.is_empty() {
             codec::write(&company, &mut hasher);
         }

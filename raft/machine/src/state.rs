@@ -23,11 +23,11 @@ pub(crate) mod checks;
 pub(crate) mod codes;
 pub(crate) mod dedup;
 pub(crate) mod due;
+pub(crate) mod last_opponents;
 pub(crate) mod lines;
-pub(crate) mod met;
 pub(crate) mod nodes;
 pub(crate) mod packs;
-pub(crate) mod parties;
+pub(crate) mod private_rooms;
 pub(crate) mod queue;
 pub(crate) mod reports;
 pub(crate) mod rooms;
@@ -36,13 +36,13 @@ pub(crate) mod sessions;
 pub(crate) mod sockets;
 pub(crate) mod tokens;
 
-use accounts::RecordsHome;
+use accounts::RecordsLocation;
 use codes::Codes;
-use dedup::{ClientKeys, ScopedKey, Windows};
+use dedup::{ClientKeys, DedupWindows, ScopedKey};
 use due::DueSet;
-use met::Met;
+use last_opponents::LastOpponents;
 use nodes::Nodes;
-use parties::Parties;
+use private_rooms::PrivateRooms;
 use queue::Queue;
 use reports::Reports;
 use rooms::Rooms;
@@ -58,7 +58,7 @@ pub struct Machine {
     /// The active feature level; see `levels.rs`.
     pub(crate) level: u32,
     pub(crate) nodes: Nodes,
-    pub(crate) windows: Windows,
+    pub(crate) windows: DedupWindows,
     pub(crate) keys: ClientKeys,
     pub(crate) sessions: Sessions,
     pub(crate) queue: Queue,
@@ -66,13 +66,13 @@ pub struct Machine {
     pub(crate) tokens: Tokens,
     pub(crate) codes: Codes,
     /// Storage location of accounts, once decided; see `state/accounts.rs`.
-    pub(crate) records_home: Option<RecordsHome>,
+    pub(crate) records_coordinator: Option<RecordsLocation>,
     pub(crate) reports: Reports,
     /// Last opponents and private rooms. Both exist from feature level 5 on and are serialized separately in snapshots.
     #[serde(skip)]
-    pub(crate) met: Met,
+    pub(crate) met: LastOpponents,
     #[serde(skip)]
-    pub(crate) parties: Parties,
+    pub(crate) private_rooms: PrivateRooms,
     /// Scheduled actions and their deadlines, derived from the rest of the state.
     #[serde(skip)]
     pub(crate) due: DueSet,
@@ -88,7 +88,7 @@ pub struct Position {
 }
 
 /// Context for applying one proposal: the records, the proposal's metadata, and the effects emitted so far.
-pub(crate) struct Turn<'a> {
+pub(crate) struct ApplyContext<'a> {
     pub(crate) records: &'a mut dyn Records,
     pub(crate) request: RequestId,
     pub(crate) client_key: Option<&'a ScopedKey>,
@@ -97,23 +97,23 @@ pub(crate) struct Turn<'a> {
     pub(crate) seed: [u8; 16],
     pub(crate) position: Position,
     /// Number of rooms opened by this proposal so far, which makes their ids distinct.
-    pub(crate) pairs: u32,
+    pub(crate) rooms_opened: u32,
     pub(crate) effects: Vec<Effect>,
 }
 
-impl Turn<'_> {
+impl ApplyContext<'_> {
     pub(crate) fn emit(&mut self, effect: Effect) {
         self.effects.push(effect);
     }
 
     /// Derives unique pseudo-random bytes. The tag distinguishes uses within one proposal.
-    pub(crate) fn draw(&self, tag: &[u8]) -> [u8; 32] {
+    pub(crate) fn derive_bytes(&self, tag: &[u8]) -> [u8; 32] {
         Sha256::new()
             .chain_update(tag)
             .chain_update(self.seed)
             .chain_update(self.position.index.to_be_bytes())
             .chain_update(self.position.offset.to_be_bytes())
-            .chain_update(self.pairs.to_be_bytes())
+            .chain_update(self.rooms_opened.to_be_bytes())
             .finalize()
             .into()
     }
@@ -126,25 +126,25 @@ impl Machine {
             now: LogTime::default(),
             level: FIRST_LEVEL,
             nodes: Nodes::default(),
-            windows: Windows::default(),
+            windows: DedupWindows::default(),
             keys: ClientKeys::default(),
             sessions: Sessions::default(),
             queue: Queue::default(),
             rooms: Rooms::default(),
             tokens: Tokens::default(),
             codes: Codes::default(),
-            records_home: None,
+            records_coordinator: None,
             reports: Reports::default(),
-            met: Met::default(),
-            parties: Parties::default(),
+            met: LastOpponents::default(),
+            private_rooms: PrivateRooms::default(),
             due: DueSet::default(),
         }
     }
 
     /// Returns the time of the next scheduled action, at which the leader proposes a [`Tick`](crate::Tick).
     pub fn next_deadline(&self) -> Option<LogTime> {
-        let look = self.queue.lines.next_look(self.now);
-        self.due.first().into_iter().chain(look).min()
+        let search = self.queue.lines.next_search(self.now);
+        self.due.first().into_iter().chain(search).min()
     }
 
     /// Returns the latest log time seen. A new leader's log time continues from it.

@@ -1,21 +1,21 @@
 //! Read-only views of the state machine for the rest of the server. Each view borrows the state at one Raft log
 //! position.
 
-mod company;
+mod matchmaking;
 
 use std::sync::Arc;
 
-pub use self::company::{Wait, WhyWaits};
+pub use self::matchmaking::{WaitReason, WaitStatus};
 use crate::applied::{Rejection, Reply};
 use crate::clock::{LogTime, WallTime};
 use crate::ids::{
     Incarnation, NodeId, PlayerId, RequestId, RoomId, Seat, SessionKey, SocketId, TokenId,
 };
 use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef};
-use crate::lines::{Line, Terms};
+use crate::queues::{BattleTerms, QueueConfig};
 use crate::state::Machine;
 use crate::state::dedup::ScopedKey;
-use crate::state::nodes::{Node, Standing};
+use crate::state::nodes::{Node, ProcessStatus};
 use crate::state::queue::Ticket;
 use crate::state::rooms::Room;
 use crate::state::seats::Presence;
@@ -38,7 +38,7 @@ pub struct SessionView<'a> {
     /// Wall time at which the first socket connected, for display.
     pub opened: WallTime,
     /// Number of older sockets besides the current one.
-    pub older: usize,
+    pub older_sockets: usize,
 }
 
 /// A room, live or ended.
@@ -51,13 +51,13 @@ pub struct RoomView<'a> {
     /// All inputs so far. Number `n` is at index `n - 1`.
     pub inputs: &'a [NumberedInput],
     /// The coordinator, which is first to propose ticks and the end.
-    pub home: NodeId,
+    pub coordinator: NodeId,
     /// Seat A, then seat B.
     pub seats: [SeatView<'a>; 2],
     /// `None` while the room is live.
     pub end: Option<EndView>,
     /// The battle's terms; `None` if it started below feature level 5.
-    pub terms: Option<&'a Terms>,
+    pub terms: Option<&'a BattleTerms>,
 }
 
 impl<'a> RoomView<'a> {
@@ -108,7 +108,7 @@ pub struct TicketView<'a> {
     /// The session that owns the ticket.
     pub session: &'a SessionKey,
     /// Position in join order.
-    pub place: u64,
+    pub position: u64,
     /// Log time of the join.
     pub at: LogTime,
     /// Wall time of the join, for display.
@@ -120,7 +120,7 @@ pub struct TicketView<'a> {
     /// Whether the ticket is suspended until its session rejoins.
     pub suspended: bool,
     /// The ticket's queue configuration and the player's rating in that rule set, from feature level 5 on.
-    pub line: Option<(&'a Line, u32)>,
+    pub line: Option<(&'a QueueConfig, u32)>,
 }
 
 /// A node that has announced itself.
@@ -142,7 +142,7 @@ pub struct NodeView<'a> {
 
 /// Cluster-wide counts (contract 3.5.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counts {
+pub struct ClusterCounts {
     /// Players with at least one connected session.
     pub online_players: usize,
     /// Tickets, including suspended ones.
@@ -187,14 +187,14 @@ impl Machine {
     }
 
     /// Returns the cached reply to a request, for a caller whose entry was skipped by installing a snapshot.
-    pub fn answered(&self, request: RequestId) -> Option<&Result<Reply, Rejection>> {
-        self.windows.answered(request)
+    pub fn cached_reply(&self, request: RequestId) -> Option<&Result<Reply, Rejection>> {
+        self.windows.cached_reply(request)
     }
 
     /// Returns the cached reply for a client-chosen request id. This lets a caller detect a retry before validating
     /// state that may have changed since the first attempt.
-    pub fn answered_key(&self, key: &ScopedKey) -> Option<&Reply> {
-        self.keys.answered(key, self.now)
+    pub fn cached_reply_for_key(&self, key: &ScopedKey) -> Option<&Reply> {
+        self.keys.cached_reply(key, self.now)
     }
 
     /// Returns a session's seat in its live room, or else in its newest ended room.
@@ -236,7 +236,10 @@ impl Machine {
 
     /// Returns the tickets that await validation against the active pack, oldest first.
     pub fn held_tickets(&self) -> impl Iterator<Item = TicketView<'_>> {
-        self.queue.checks.held().filter_map(|place| self.ticket(self.queue.at_place(place)?))
+        self.queue
+            .checks
+            .held()
+            .filter_map(|position| self.ticket(self.queue.at_position(position)?))
     }
 
     /// Returns the players with a session in id order, starting after this one. Used for pagination.
@@ -321,8 +324,8 @@ impl Machine {
     }
 
     /// Returns cluster-wide counts.
-    pub fn counts(&self) -> Counts {
-        Counts {
+    pub fn counts(&self) -> ClusterCounts {
+        ClusterCounts {
             online_players: self.sessions.players(),
             tickets: self.queue.len(),
             rooms: self.rooms.len(),
@@ -335,7 +338,7 @@ impl Machine {
             id,
             setup: &room.setup,
             inputs: &room.inputs,
-            home: room.home,
+            coordinator: room.coordinator,
             seats: room.seats.each_ref().map(|seat| SeatView {
                 session: &seat.session,
                 bound: seat.bound,
@@ -355,16 +358,16 @@ impl Machine {
         &'a self,
         (session, ticket): (&'a SessionKey, &'a Ticket),
     ) -> TicketView<'a> {
-        let stand = self.queue.lines.get(session);
+        let entry = self.queue.lines.get(session);
         TicketView {
             session,
-            place: ticket.place,
+            position: ticket.position,
             at: ticket.at,
             wall: ticket.wall,
             team: &ticket.team,
             clocks: ticket.clocks,
             suspended: ticket.suspended.is_some(),
-            line: stand.map(|stand| (&stand.line, stand.rating)),
+            line: entry.map(|entry| (&entry.config, entry.rating)),
         }
     }
 
@@ -376,7 +379,7 @@ impl Machine {
             chosen: session.chosen,
             authenticated: session.authenticated,
             opened: session.opened,
-            older: self.sessions.older.of(key).len(),
+            older_sockets: self.sessions.older.of_session(key).len(),
         }
     }
 }
@@ -386,7 +389,7 @@ fn node_view((id, node): (NodeId, &Node)) -> NodeView<'_> {
         id,
         incarnation: node.incarnation,
         live: node.is_live(),
-        draining: node.standing == Standing::Draining,
+        draining: node.standing == ProcessStatus::Draining,
         packs: &node.packs,
         level: node.level,
     }

@@ -8,13 +8,13 @@ use rand::rngs::StdRng;
 use serverv2_raft_simulated::simulation::Crash;
 
 /// Initial period without faults, so that the cluster can form, in milliseconds.
-pub(crate) const CALM_MS: u64 = 1_500;
+pub(crate) const WARM_UP_MS: u64 = 1_500;
 /// Time after which no faults occur, in milliseconds.
 pub(crate) const HEALED_MS: u64 = 11_000;
 
 /// Interval between faults, in milliseconds. Faults often last longer, so they overlap.
-const PAUSE_MS: Range<u64> = 100..1_400;
-const CUT_MS: Range<u64> = 100..2_500;
+const FAULT_INTERVAL_MS: Range<u64> = 100..1_400;
+const PARTITION_MS: Range<u64> = 100..2_500;
 const HELD_MS: Range<u64> = 50..1_200;
 const DOWN_MS: Range<u64> = 50..2_500;
 const SLOW_MS: Range<u64> = 500..3_000;
@@ -29,7 +29,7 @@ const LATENCY_MS: Range<u64> = 1..60;
 
 /// An event that injects or heals a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub(crate) enum FaultEvent {
     Crash(u64, Crash),
     Start(u64),
     /// On the node's next vote, its host loses power before the vote is synced and stays down for `down_ms`.
@@ -38,23 +38,23 @@ pub(crate) enum Change {
         down_ms: u64,
     },
     Disarm(u64),
-    Cut {
+    Partition {
         from: u64,
         to: u64,
     },
-    Mend {
+    Heal {
         from: u64,
         to: u64,
     },
     Hold(u64, u64),
     Release(u64, u64),
     /// Sets a node's maximum sync duration, in milliseconds.
-    Slow(u64, u64),
-    Quick(u64),
+    SlowDisk(u64, u64),
+    NormalDisk(u64),
     Latency(u64),
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for FaultEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Crash(node, Crash::Kill) => write!(f, "kill n{node}"),
@@ -62,73 +62,73 @@ impl fmt::Display for Change {
             Self::Start(node) => write!(f, "start n{node}"),
             Self::Arm { node, .. } => write!(f, "arm a power cut on the next vote of n{node}"),
             Self::Disarm(node) => write!(f, "disarm the power cut of n{node}"),
-            Self::Cut { from, to } => write!(f, "partition n{from} → n{to}"),
-            Self::Mend { from, to } => write!(f, "heal n{from} → n{to}"),
+            Self::Partition { from, to } => write!(f, "partition n{from} → n{to}"),
+            Self::Heal { from, to } => write!(f, "heal n{from} → n{to}"),
             Self::Hold(a, b) => write!(f, "hold n{a} – n{b}"),
             Self::Release(a, b) => write!(f, "release n{a} – n{b}"),
-            Self::Slow(node, ms) => write!(f, "n{node} syncs in up to {ms} ms"),
-            Self::Quick(node) => write!(f, "n{node} syncs at normal speed"),
+            Self::SlowDisk(node, ms) => write!(f, "n{node} syncs in up to {ms} ms"),
+            Self::NormalDisk(node) => write!(f, "n{node} syncs at normal speed"),
             Self::Latency(ms) => write!(f, "messages take up to {ms} ms"),
         }
     }
 }
 
 /// Returns all fault events of a run with their times in milliseconds, in time order.
-pub(crate) fn plan(rng: &mut StdRng, nodes: u64) -> Vec<(u64, Change)> {
+pub(crate) fn plan(rng: &mut StdRng, nodes: u64) -> Vec<(u64, FaultEvent)> {
     let mut plan = Vec::new();
-    let mut at = CALM_MS;
+    let mut at = WARM_UP_MS;
     while at < HEALED_MS {
-        fault(rng, nodes, at, &mut plan);
-        at += rng.random_range(PAUSE_MS);
+        plan_fault(rng, nodes, at, &mut plan);
+        at += rng.random_range(FAULT_INTERVAL_MS);
     }
     plan.retain(|(at, _)| *at < HEALED_MS);
     plan.sort_by_key(|(at, _)| *at);
     plan
 }
 
-fn fault(rng: &mut StdRng, nodes: u64, at: u64, plan: &mut Vec<(u64, Change)>) {
-    let one = rng.random_range(1..=nodes);
-    let other = (one + rng.random_range(0..nodes - 1)) % nodes + 1;
-    let others = (1..=nodes).filter(|node| *node != one);
-    let mut down = |node: u64, how: Crash, rng: &mut StdRng| {
-        plan.push((at, Change::Crash(node, how)));
-        plan.push((at + rng.random_range(DOWN_MS), Change::Start(node)));
+fn plan_fault(rng: &mut StdRng, nodes: u64, at: u64, plan: &mut Vec<(u64, FaultEvent)>) {
+    let target = rng.random_range(1..=nodes);
+    let other = (target + rng.random_range(0..nodes - 1)) % nodes + 1;
+    let others = (1..=nodes).filter(|node| *node != target);
+    let mut down = |node: u64, crash: Crash, rng: &mut StdRng| {
+        plan.push((at, FaultEvent::Crash(node, crash)));
+        plan.push((at + rng.random_range(DOWN_MS), FaultEvent::Start(node)));
     };
     match rng.random_range(0..22) {
-        0..3 => down(one, Crash::Kill, rng),
-        3..6 => down(one, Crash::PowerCut, rng),
-        6 => [one, other].into_iter().for_each(|node| down(node, Crash::PowerCut, rng)),
+        0..3 => down(target, Crash::Kill, rng),
+        3..6 => down(target, Crash::PowerCut, rng),
+        6 => [target, other].into_iter().for_each(|node| down(node, Crash::PowerCut, rng)),
         7 => (1..=nodes).for_each(|node| down(node, Crash::Kill, rng)),
         8 | 9 => (1..=nodes).for_each(|node| down(node, Crash::PowerCut, rng)),
         kind @ 10..16 => {
-            let cut: Vec<(u64, u64)> = match kind {
-                10 => vec![(one, other)],
-                11 => vec![(one, other), (other, one)],
-                12 => others.map(|other| (one, other)).collect(),
-                13 => others.map(|other| (other, one)).collect(),
-                _ => others.flat_map(|other| [(one, other), (other, one)]).collect(),
+            let links: Vec<(u64, u64)> = match kind {
+                10 => vec![(target, other)],
+                11 => vec![(target, other), (other, target)],
+                12 => others.map(|other| (target, other)).collect(),
+                13 => others.map(|other| (other, target)).collect(),
+                _ => others.flat_map(|other| [(target, other), (other, target)]).collect(),
             };
-            let until = at + rng.random_range(CUT_MS);
-            for (from, to) in cut {
-                plan.push((at, Change::Cut { from, to }));
-                plan.push((until, Change::Mend { from, to }));
+            let until = at + rng.random_range(PARTITION_MS);
+            for (from, to) in links {
+                plan.push((at, FaultEvent::Partition { from, to }));
+                plan.push((until, FaultEvent::Heal { from, to }));
             }
         }
         16 | 17 => {
-            plan.push((at, Change::Hold(one, other)));
-            plan.push((at + rng.random_range(HELD_MS), Change::Release(one, other)));
+            plan.push((at, FaultEvent::Hold(target, other)));
+            plan.push((at + rng.random_range(HELD_MS), FaultEvent::Release(target, other)));
         }
         18 => {
-            plan.push((at, Change::Slow(one, rng.random_range(SLOW_SYNC_MS))));
-            plan.push((at + rng.random_range(SLOW_MS), Change::Quick(one)));
+            plan.push((at, FaultEvent::SlowDisk(target, rng.random_range(SLOW_SYNC_MS))));
+            plan.push((at + rng.random_range(SLOW_MS), FaultEvent::NormalDisk(target)));
         }
         19 | 20 => {
             let until = at + rng.random_range(ARMED_MS);
-            plan.push((at, Change::Slow(one, ARMED_SYNC_MS)));
-            plan.push((at, Change::Arm { node: one, down_ms: rng.random_range(DOWN_MS) }));
-            plan.push((until, Change::Disarm(one)));
-            plan.push((until, Change::Quick(one)));
+            plan.push((at, FaultEvent::SlowDisk(target, ARMED_SYNC_MS)));
+            plan.push((at, FaultEvent::Arm { node: target, down_ms: rng.random_range(DOWN_MS) }));
+            plan.push((until, FaultEvent::Disarm(target)));
+            plan.push((until, FaultEvent::NormalDisk(target)));
         }
-        _ => plan.push((at, Change::Latency(rng.random_range(LATENCY_MS)))),
+        _ => plan.push((at, FaultEvent::Latency(rng.random_range(LATENCY_MS)))),
     }
 }

@@ -14,17 +14,17 @@ const SOURCE: &str = include_str!("entropy.c");
 pub(crate) fn library() -> io::Result<PathBuf> {
     let library = env::current_exe()?.with_file_name("sim-entropy.so");
     // Build under a temporary name, because another process may be using or building the library.
-    let made = library.with_extension(format!("{}.so", std::process::id()));
-    let source = made.with_extension("c");
+    let temporary = library.with_extension(format!("{}.so", std::process::id()));
+    let source = temporary.with_extension("c");
     fs::write(&source, SOURCE)?;
     let mut compiler = Command::new("cc");
-    compiler.args(["-shared", "-fPIC", "-O1", "-Wall", "-o"]).arg(&made).arg(&source);
+    compiler.args(["-shared", "-fPIC", "-O1", "-Wall", "-o"]).arg(&temporary).arg(&source);
     let status = compiler.status();
     fs::remove_file(&source)?;
     if !status?.success() {
         return Err(io::Error::other("cc failed to compile entropy.c"));
     }
-    fs::rename(made, &library)?;
+    fs::rename(temporary, &library)?;
     Ok(library)
 }
 
@@ -37,6 +37,6 @@ pub(crate) fn process(library: &Path, seed: u64) -> io::Result<Command> {
 }
 
 /// Returns whether this process runs with seeded entropy.
-pub(crate) fn is_without_chance() -> bool {
+pub(crate) fn is_seeded() -> bool {
     env::var_os("ENTROPY").is_some()
 }

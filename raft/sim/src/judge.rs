@@ -20,31 +20,31 @@ use serverv2_machine::{
     Applied, Command, Digest, Effect, Entry, Input, NodeId, Proposal, Rejection, Reply, RoomId,
     ScopedKey, SessionKey, encode_entry,
 };
-use serverv2_raft_simulated::simulation::Seen;
-use serverv2_raft_simulated::{Answer, SavedVote};
+use serverv2_raft_simulated::simulation::ObservedEntry;
+use serverv2_raft_simulated::{CommandOutcome, SavedVote};
 
 use crate::trace::{note, note_change};
 
 /// Number of entries between state digests. A digest covers the whole state, and states that have diverged stay
 /// different, so sampling is enough.
-const STATE_EVERY: u64 = 8;
+const DIGEST_INTERVAL: u64 = 8;
 
 /// Tracks the Raft log and the acknowledged replies, and checks invariants against them.
 #[derive(Default)]
-pub(crate) struct Judge {
-    log: BTreeMap<u64, Fact>,
-    keys: BTreeMap<ScopedKey, Vec<Given>>,
+pub(crate) struct Checker {
+    log: BTreeMap<u64, FirstApplied>,
+    keys: BTreeMap<ScopedKey, Vec<LoggedReply>>,
     texts: BTreeMap<String, (RoomId, u32)>,
     numbers: BTreeMap<RoomId, u32>,
     /// Index of the last entry that closed each session.
     closed: BTreeMap<SessionKey, u64>,
     votes: BTreeMap<NodeId, SavedVote>,
-    acked: Vec<(ScopedKey, Answer)>,
+    acked: Vec<(ScopedKey, CommandOutcome)>,
     violation: Option<String>,
 }
 
 /// An entry as it was first applied.
-struct Fact {
+struct FirstApplied {
     term: u64,
     leader: NodeId,
     bytes: u64,
@@ -54,22 +54,22 @@ struct Fact {
 }
 
 /// A reply produced by an entry in the Raft log.
-struct Given {
+struct LoggedReply {
     index: u64,
     outcome: Result<Reply, Rejection>,
     join_of: Option<SessionKey>,
 }
 
-impl Judge {
+impl Checker {
     /// Returns the first violation.
     pub(crate) fn violation(&self) -> Option<&str> {
         self.violation.as_deref()
     }
 
     /// Reports a violation.
-    pub(crate) fn violated(&mut self, what: String) {
-        note_change!("VIOLATION: {what}");
-        self.violation.get_or_insert(what);
+    pub(crate) fn report_violation(&mut self, message: String) {
+        note_change!("VIOLATION: {message}");
+        self.violation.get_or_insert(message);
     }
 
     /// Returns the highest index that any node has applied.
@@ -78,52 +78,58 @@ impl Judge {
     }
 
     /// Returns the numbers of entries, acknowledged replies, battle inputs and rooms.
-    pub(crate) fn figures(&self) -> [usize; 4] {
+    pub(crate) fn counts(&self) -> [usize; 4] {
         [self.log.len(), self.acked.len(), self.texts.len(), self.numbers.len()]
     }
 
     /// Checks an entry that a node has applied.
-    pub(crate) fn applied(&mut self, seen: &Seen<'_>) {
+    pub(crate) fn applied(&mut self, seen: &ObservedEntry<'_>) {
         let (index, node) = (seen.index, seen.node);
-        let state = index.is_multiple_of(STATE_EVERY).then(|| seen.machine.digest(seen.records));
+        let state =
+            index.is_multiple_of(DIGEST_INTERVAL).then(|| seen.machine.digest(seen.records));
         let bytes = seen.entry.map_or(0, fingerprint);
         note!("{node} applies {index} of {}.{}", seen.term, seen.leader);
         if let Some(state) = state {
             note!("{node} has state digest {state}");
         }
-        if let Some(fact) = self.log.get(&index) {
-            let by = fact.by;
-            if (fact.term, fact.leader, fact.bytes) != (seen.term, seen.leader, bytes) {
-                let (term, leader) = (fact.term, fact.leader);
-                self.violated(format!(
+        if let Some(expected) = self.log.get(&index) {
+            let by = expected.by;
+            if (expected.term, expected.leader, expected.bytes) != (seen.term, seen.leader, bytes) {
+                let (term, leader) = (expected.term, expected.leader);
+                self.report_violation(format!(
                     "{node} applied a different entry at {index} ({}.{}) from {by} ({term}.{leader})",
                     seen.term, seen.leader
                 ));
-            } else if fact.state != state {
-                self.violated(format!("{node} and {by} have different states at {index}"));
+            } else if expected.state != state {
+                self.report_violation(format!("{node} and {by} have different states at {index}"));
             }
             return;
         }
-        if let Some((last, fact)) = self.log.last_key_value() {
-            let (last, newest) = (*last, (fact.term, fact.leader));
+        if let Some((last, expected)) = self.log.last_key_value() {
+            let (last, newest) = (*last, (expected.term, expected.leader));
             if index != last + 1 {
-                self.violated(format!("{node} applied {index}, but the last index was {last}"));
+                self.report_violation(format!(
+                    "{node} applied {index}, but the last index was {last}"
+                ));
             }
             if (seen.term, seen.leader) < newest {
-                self.violated(format!("entry {index} is from an earlier leader than entry {last}"));
+                self.report_violation(format!(
+                    "entry {index} is from an earlier leader than entry {last}"
+                ));
             }
         }
-        let fact = Fact { term: seen.term, leader: seen.leader, bytes, state, by: node };
-        self.log.insert(index, fact);
+        let expected =
+            FirstApplied { term: seen.term, leader: seen.leader, bytes, state, by: node };
+        self.log.insert(index, expected);
         if let Some(entry) = seen.entry {
             for (proposal, applied) in entry.proposals.iter().zip(seen.applied) {
-                self.decided(index, proposal, applied);
+                self.check_proposal(index, proposal, applied);
             }
         }
         self.check_rooms(seen);
     }
 
-    fn decided(&mut self, index: u64, proposal: &Proposal, applied: &Applied) {
+    fn check_proposal(&mut self, index: u64, proposal: &Proposal, applied: &Applied) {
         for effect in &applied.effects {
             match effect {
                 Effect::InputAppended { room, input } => {
@@ -132,12 +138,16 @@ impl Judge {
                     *last = input.number;
                     if input.number != expected {
                         let number = input.number;
-                        self.violated(format!("{room} got input {number} instead of {expected}"));
+                        self.report_violation(format!(
+                            "{room} got input {number} instead of {expected}"
+                        ));
                     }
                     if let Input::Select(_, text) = &input.input {
                         let place = (*room, input.number);
                         if let Some(before) = self.texts.insert(text.to_string(), place) {
-                            self.violated(format!("{text} was appended twice: at {before:?} and at {place:?}"));
+                            self.report_violation(format!(
+                                "{text} was appended twice: at {before:?} and at {place:?}"
+                            ));
                         }
                     }
                 }
@@ -152,10 +162,10 @@ impl Judge {
             Command::JoinQueue(join) => Some(join.session.clone()),
             _ => None,
         };
-        let given = self.keys.entry(key.clone()).or_default();
-        let first = given.iter().find(|given| given.outcome.is_ok());
+        let logged = self.keys.entry(key.clone()).or_default();
+        let first = logged.iter().find(|logged| logged.outcome.is_ok());
         // A join that was undone by a disconnect may be applied again.
-        let undone = |first: &Given| {
+        let undone = |first: &LoggedReply| {
             let closed = first.join_of.as_ref().and_then(|session| self.closed.get(session));
             closed.is_some_and(|closed| *closed >= first.index)
         };
@@ -163,50 +173,54 @@ impl Judge {
         if let Some(first) = first.filter(|first| !undone(first)) {
             let same = first.outcome == applied.outcome && applied.effects.is_empty();
             // Rejected before deduplication by client key.
-            let refused = matches!(
+            let rejected = matches!(
                 applied.outcome,
                 Err(Rejection::StaleRequest
                     | Rejection::StaleIncarnation
                     | Rejection::NodeUnknown
                     | Rejection::WindowFull)
             );
-            if !same && !refused {
+            if !same && !rejected {
                 twice = Some(format!(
                     "{} was applied at {} and again at {index}: {applied}",
                     proposal.command, first.index
                 ));
             }
         }
-        given.push(Given { index, outcome: applied.outcome.clone(), join_of });
+        logged.push(LoggedReply { index, outcome: applied.outcome.clone(), join_of });
         if let Some(twice) = twice {
-            self.violated(twice);
+            self.report_violation(twice);
         }
     }
 
-    fn check_rooms(&mut self, seen: &Seen<'_>) {
+    fn check_rooms(&mut self, seen: &ObservedEntry<'_>) {
         let mut seated = BTreeSet::new();
         for room in seen.machine.rooms().filter(|room| room.is_live()) {
             let seats = room.seats.iter().filter(|seat| !seat.gone);
             let twice = seats.filter(|seat| !seated.insert(seat.session)).count();
             if twice > 0 {
-                self.violated(format!("a session of {} is also in another live room", room.id));
+                self.report_violation(format!(
+                    "a session of {} is also in another live room",
+                    room.id
+                ));
             }
         }
     }
 
     /// Checks a reply that a player has received.
-    pub(crate) fn acknowledged(&mut self, key: &ScopedKey, answer: &Answer) {
+    pub(crate) fn acknowledged(&mut self, key: &ScopedKey, answer: &CommandOutcome) {
         self.acked.push((key.clone(), answer.clone()));
-        if let Err(why) = self.check(key, answer) {
-            self.violated(why);
+        if let Err(message) = self.check(key, answer) {
+            self.report_violation(message);
         }
     }
 
-    fn check(&self, key: &ScopedKey, answer: &Answer) -> Result<(), String> {
-        let given = self.keys.get(key).map(Vec::as_slice).unwrap_or_default();
-        let stands = |given: &Given| given.index <= answer.index && given.outcome == answer.outcome;
-        if answer.index > self.last_index() || !given.iter().any(stands) {
-            let Answer { index, outcome } = answer;
+    fn check(&self, key: &ScopedKey, answer: &CommandOutcome) -> Result<(), String> {
+        let logged = self.keys.get(key).map(Vec::as_slice).unwrap_or_default();
+        let matches =
+            |logged: &LoggedReply| logged.index <= answer.index && logged.outcome == answer.outcome;
+        if answer.index > self.last_index() || !logged.iter().any(matches) {
+            let CommandOutcome { index, outcome } = answer;
             return Err(format!(
                 "{key:?} got the reply {outcome:?} at {index}, which is not in the Raft log"
             ));
@@ -218,7 +232,9 @@ impl Judge {
     pub(crate) fn votes(&mut self, node: NodeId, vote: SavedVote) {
         match self.votes.insert(node, vote) {
             Some(before) if before > vote => {
-                self.violated(format!("the vote of {node} went back from {before:?} to {vote:?}"));
+                self.report_violation(format!(
+                    "the vote of {node} went back from {before:?} to {vote:?}"
+                ));
             }
             Some(before) if before == vote => {}
             _ => note!("{node} votes {}.{}", vote.term, vote.node),
@@ -226,27 +242,30 @@ impl Judge {
     }
 
     /// Checks the vote on the disk of a node that has stopped.
-    pub(crate) fn kept(&mut self, node: NodeId, vote: Option<SavedVote>) {
-        let told = self.votes.get(&node).copied();
-        if told > vote {
-            self.violated(format!(
-                "{node} reported vote {told:?}, but its disk has {vote:?}"
+    pub(crate) fn check_stored_vote(&mut self, node: NodeId, vote: Option<SavedVote>) {
+        let reported = self.votes.get(&node).copied();
+        if reported > vote {
+            self.report_violation(format!(
+                "{node} reported vote {reported:?}, but its disk has {vote:?}"
             ));
         }
     }
 
     /// Runs the final checks once all nodes have applied the Raft log up to this index: their states must be equal, and
     /// every acknowledged reply must be in the log.
-    pub(crate) fn conclude(&mut self, index: u64, states: &BTreeSet<Digest>) {
+    pub(crate) fn check_final(&mut self, index: u64, states: &BTreeSet<Digest>) {
         if states.len() != 1 {
-            self.violated(format!("the nodes have different states at the final index {index}"));
+            self.report_violation(format!(
+                "the nodes have different states at the final index {index}"
+            ));
         }
         let late = self.acked.iter().find(|(_, answer)| answer.index > index);
-        let lost = late.map(|(key, answer)| format!("{key:?} was acknowledged at {}", answer.index));
+        let lost =
+            late.map(|(key, answer)| format!("{key:?} was acknowledged at {}", answer.index));
         let lost = lost
             .or_else(|| self.acked.iter().find_map(|(key, answer)| self.check(key, answer).err()));
         if let Some(lost) = lost {
-            self.violated(format!("the Raft log ends at {index}, but {lost}"));
+            self.report_violation(format!("the Raft log ends at {index}, but {lost}"));
         }
     }
 }

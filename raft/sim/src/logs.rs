@@ -12,14 +12,14 @@ use crate::trace;
 /// Starts writing the server crates' log lines to standard error, down to debug level.
 pub(crate) fn show() {
     // Cannot fail: this process has no other subscriber.
-    let _ = tracing::subscriber::set_global_default(Lines);
+    let _ = tracing::subscriber::set_global_default(LogSubscriber);
 }
 
-struct Lines;
+struct LogSubscriber;
 
-struct Text(String);
+struct LineBuffer(String);
 
-impl Visit for Text {
+impl Visit for LineBuffer {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         let written = match field.name() {
             "message" => write!(self.0, " {value:?}"),
@@ -30,7 +30,7 @@ impl Visit for Text {
     }
 }
 
-impl Subscriber for Lines {
+impl Subscriber for LogSubscriber {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         let target = metadata.target();
         let level = if target.starts_with("serverv2") { Level::DEBUG } else { Level::WARN };
@@ -39,9 +39,9 @@ impl Subscriber for Lines {
 
     fn event(&self, event: &Event<'_>) {
         let metadata = event.metadata();
-        let mut text = Text(format!("{} {}:", metadata.level(), metadata.target()));
+        let mut text = LineBuffer(format!("{} {}:", metadata.level(), metadata.target()));
         event.record(&mut text);
-        trace::aside(&text.0);
+        trace::print_untraced(&text.0);
     }
 
     fn new_span(&self, _: &Attributes<'_>) -> Id {

@@ -36,9 +36,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
-use serverv2_raft_simulated::simulation::Planted;
+use serverv2_raft_simulated::simulation::PlantedDefect;
 
-use crate::trace::Shown;
+use crate::trace::Verbosity;
 
 /// Exit code if the simulation could not run.
 const FAILED: u8 = 2;
@@ -48,7 +48,7 @@ const FAILED: u8 = 2;
 #[command(name = "sim")]
 struct Arguments {
     /// Seeds to run: A..B (excluding B), or a number N for seeds 1 to N.
-    #[arg(long, value_name = "A..B", default_value = "100", value_parser = range)]
+    #[arg(long, value_name = "A..B", default_value = "100", value_parser = parse_seeds)]
     seeds: Range<u64>,
     /// Run a single seed and print each injected fault.
     #[arg(long, value_name = "N")]
@@ -82,10 +82,10 @@ enum Defect {
 
 impl Defect {
     /// Returns the corresponding disk defect, if there is one.
-    fn of_disks(self) -> Option<Planted> {
+    fn disk_defect(self) -> Option<PlantedDefect> {
         match self {
-            Self::AppendUnsynced => Some(Planted::AppendUnsynced),
-            Self::VoteUnsynced => Some(Planted::VoteUnsynced),
+            Self::AppendUnsynced => Some(PlantedDefect::AppendUnsynced),
+            Self::VoteUnsynced => Some(PlantedDefect::VoteUnsynced),
             Self::RepeatedAsNew => None,
         }
     }
@@ -95,7 +95,7 @@ impl Defect {
     }
 }
 
-fn range(text: &str) -> Result<Range<u64>, String> {
+fn parse_seeds(text: &str) -> Result<Range<u64>, String> {
     let number = |text: &str| text.parse::<u64>().map_err(|_| format!("{text:?} is not a number"));
     let seeds = match text.split_once("..") {
         Some((from, to)) => number(from)?..number(to)?,
@@ -119,11 +119,11 @@ fn time(text: &str) -> Result<Duration, String> {
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let ran = match arguments.seed {
-        Some(seed) if arguments.here && entropy::is_without_chance() => run(seed, &arguments),
+    let result = match arguments.seed {
+        Some(seed) if arguments.here && entropy::is_seeded() => run(seed, &arguments),
         _ => seeds::run(&arguments),
     };
-    match ran {
+    match result {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
@@ -135,8 +135,8 @@ fn main() -> ExitCode {
 
 /// Runs one seed in this process. Returns `true` if no invariant was violated.
 fn run(seed: u64, arguments: &Arguments) -> io::Result<bool> {
-    let shown = if arguments.show { Shown::Everything } else { Shown::Changes };
-    let run = world::Run { seed, planted: arguments.planted, shown };
+    let verbosity = if arguments.show { Verbosity::Everything } else { Verbosity::Changes };
+    let run = world::RunConfig { seed, planted: arguments.planted, verbosity };
     // Use a new thread, so that the run does not depend on this thread's earlier state.
     let running = std::thread::Builder::new().name("simulation".into());
     let report = running.spawn(move || world::run(run))?.join();

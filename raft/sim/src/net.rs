@@ -33,27 +33,27 @@ fn number(name: &str) -> u64 {
 
 /// The directed links that are partitioned. Shared with the fault injector.
 #[derive(Clone, Default)]
-pub(crate) struct Cuts(Arc<Mutex<BTreeSet<(u64, u64)>>>);
+pub(crate) struct Partitions(Arc<Mutex<BTreeSet<(u64, u64)>>>);
 
-impl Cuts {
+impl Partitions {
     /// Replaces the set of partitioned links.
-    pub(crate) fn set(&self, cuts: BTreeSet<(u64, u64)>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = cuts;
+    pub(crate) fn set(&self, partitions: BTreeSet<(u64, u64)>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = partitions;
     }
 
     fn between(&self, a: u64, b: u64) -> bool {
-        let cuts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        cuts.contains(&(a, b)) || cuts.contains(&(b, a))
+        let partitions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        partitions.contains(&(a, b)) || partitions.contains(&(b, a))
     }
 }
 
 /// Opens one node's outgoing connections.
-pub(crate) struct Ways {
+pub(crate) struct SimNet {
     pub(crate) node: u64,
-    pub(crate) cuts: Cuts,
+    pub(crate) partitions: Partitions,
 }
 
-impl Net for Ways {
+impl Net for SimNet {
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
         Box::pin(async move {
             let (from, to) = (self.node, number(address));
@@ -63,7 +63,7 @@ impl Net for Ways {
                     Ok(Box::new(Traced { stream, from, to }) as Stream)
                 }
                 // turmoil also returns an error for a partitioned link. On a real network, the attempt would hang.
-                Err(_) if self.cuts.between(from, to) => std::future::pending().await,
+                Err(_) if self.partitions.between(from, to) => std::future::pending().await,
                 Err(error) => Err(error),
             }
         })
@@ -71,20 +71,20 @@ impl Net for Ways {
 }
 
 /// A node's listener.
-pub(crate) struct Door {
+pub(crate) struct SimListener {
     node: u64,
     listener: TcpListener,
 }
 
-impl Door {
+impl SimListener {
     /// Listens on the currently running simulated host.
-    pub(crate) async fn open(node: u64) -> io::Result<Box<dyn Listener>> {
+    pub(crate) async fn bind(node: u64) -> io::Result<Box<dyn Listener>> {
         let listener = TcpListener::bind(("0.0.0.0", PORT)).await?;
         Ok(Box::new(Self { node, listener }))
     }
 }
 
-impl Listener for Door {
+impl Listener for SimListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Stream>> {
         Box::pin(async move {
             let (stream, from) = self.listener.accept().await?;

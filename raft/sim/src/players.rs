@@ -7,18 +7,18 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serverv2_machine::{
     AppendInput, Clocks, CloseSession, Command, CreateGuestWithTokens, CreatePlayer, Digest,
-    EndBattle, EndReason, EndSessions, Input, Issued, JoinQueue, KeyScope, LeaveQueue, Lifetimes,
-    Machine, NanoId, OpenSession, Outcome, PlayerId, RefreshTokens, Rejection, Reply, RevokeToken,
-    RoomId, ScopedKey, Seat, SessionKey, TokenId,
+    EndBattle, EndReason, EndSessions, Input, Issued, JoinQueue, KeyScope, LeaveQueue, Machine,
+    NanoId, OpenSession, Outcome, PlayerId, RefreshTokens, Rejection, Reply, RevokeToken, RoomId,
+    ScopedKey, Seat, SessionKey, TokenId, TokenLifetimes,
 };
-use serverv2_raft_simulated::{Answer, ProposeError};
+use serverv2_raft_simulated::{CommandOutcome, ProposeError};
 use tokio::time::{sleep, timeout};
 
 use crate::shared::Shared;
 use crate::trace::note;
 
 /// A simulated player with one IP address.
-pub(crate) struct Player {
+pub(crate) struct SimPlayer {
     number: u64,
     nodes: u64,
     rng: StdRng,
@@ -30,9 +30,9 @@ pub(crate) struct Player {
 /// Maximum number of attempts for a request that gets no reply.
 const TRIES_MAX: u32 = 8;
 /// Number of times a player polls for a match before giving up.
-const LOOKS_MAX: u32 = 25;
+const MATCH_POLLS_MAX: u32 = 25;
 /// Timeout for a linearizable read.
-const READ_PATIENCE: Duration = Duration::from_secs(3);
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
 const HOUR_MS: u64 = 3_600_000;
 
 /// A player's id and tokens.
@@ -48,7 +48,7 @@ struct Connection {
     node: u64,
 }
 
-impl Player {
+impl SimPlayer {
     pub(crate) fn new(seed: u64, number: u64, nodes: u64, shared: Shared) -> Self {
         // Spread out the RNG seeds of consecutive run seeds.
         let rng = StdRng::seed_from_u64(seed.wrapping_mul(1_000_003).wrapping_add(number));
@@ -60,7 +60,7 @@ impl Player {
         while !self.shared.is_over() {
             let Some(mut login) = self.log_in().await else { continue };
             for _ in 0..self.rng.random_range(1..4) {
-                self.visit(&login).await;
+                self.play_session(&login).await;
                 if self.rng.random_bool(0.3) {
                     self.refresh(&mut login).await;
                 }
@@ -73,12 +73,12 @@ impl Player {
     }
 
     async fn log_in(&mut self) -> Option<Login> {
-        let player = PlayerId(self.nano());
+        let player = PlayerId(self.random_id());
         let name = format!("player {}", self.number).into();
         let guest = CreatePlayer { player, name };
         let command = CreateGuestWithTokens { guest, lifetimes: lifetimes() };
         let scope = KeyScope::Address(format!("10.0.0.{}", self.number).into());
-        match self.insist(scope, command.into()).await?.outcome {
+        match self.submit_with_retry(scope, command.into()).await?.outcome {
             Ok(Reply::Issued(Issued { pair, .. })) => {
                 Some(Login { player, access: pair.access, refresh: pair.refresh })
             }
@@ -94,8 +94,9 @@ impl Player {
             lifetimes: lifetimes(),
         };
         let scope = KeyScope::Player(login.player);
-        let answer = self.insist(scope, command.into()).await;
-        if let Some(Answer { outcome: Ok(Reply::Issued(Issued { pair, .. })), .. }) = answer {
+        let answer = self.submit_with_retry(scope, command.into()).await;
+        if let Some(CommandOutcome { outcome: Ok(Reply::Issued(Issued { pair, .. })), .. }) = answer
+        {
             (login.access, login.refresh) = (pair.access, pair.refresh);
         }
     }
@@ -104,31 +105,32 @@ impl Player {
     async fn log_out(&mut self, login: &Login) {
         let scope = KeyScope::Player(login.player);
         let end = EndSessions { player: login.player, session: None, grace_ms: 0 };
-        self.insist(scope.clone(), end.into()).await;
+        self.submit_with_retry(scope.clone(), end.into()).await;
         let revoke = RevokeToken { token: login.access, remaining_ms: HOUR_MS };
-        let revoked = self.insist(scope, revoke.into()).await;
+        let revoked = self.submit_with_retry(scope, revoke.into()).await;
         if revoked.is_none_or(|answer| answer.outcome.is_err()) {
             return;
         }
         let token = login.access;
         for node in 1..=self.nodes {
-            let counts = self.shared.on(node, move |cluster| async move {
+            let check = self.shared.run_on(node, move |cluster| async move {
                 let read = cluster.read_linearizable(|machine, _| machine.is_revoked(token));
-                timeout(READ_PATIENCE, read).await
+                timeout(READ_TIMEOUT, read).await
             });
-            if let Some(Ok(Ok(read))) = counts.await
+            if let Some(Ok(Ok(read))) = check.await
                 && !read.value
             {
                 let at = read.index;
-                self.shared.judge(|judge| {
-                    judge.violated(format!("n{node} accepts revoked token {token} at {at}"));
+                self.shared.checker(|checker| {
+                    checker
+                        .report_violation(format!("n{node} accepts revoked token {token} at {at}"));
                 });
             }
         }
     }
 
     /// Connects, queues, battles if an opponent is found, and disconnects.
-    async fn visit(&mut self, login: &Login) {
+    async fn play_session(&mut self, login: &Login) {
         let session = format!("s{}", self.rng.random_range(0..2));
         let session = session.parse().map(|session| SessionKey { player: login.player, session });
         let Ok(session) = session else { return };
@@ -137,15 +139,15 @@ impl Player {
             return;
         }
         self.queue(&connection).await;
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..MATCH_POLLS_MAX {
             self.think(40).await;
             if let Some((room, seat)) = self.seat(&connection).await {
-                self.fight(&mut connection, room, seat).await;
+                self.play_battle(&mut connection, room, seat).await;
                 break;
             }
             if self.rng.random_bool(0.03) {
                 let leave = LeaveQueue { session: connection.session.clone() };
-                self.insist_as(&connection, leave.into()).await;
+                self.submit_as(&connection, leave.into()).await;
                 break;
             }
             // The node may have lost the session.
@@ -157,7 +159,7 @@ impl Player {
             && let Ok(socket) = socket(&connection)
         {
             let (session, grace_ms) = (connection.session.clone(), 500);
-            self.insist_as(&connection, CloseSession { session, socket, grace_ms }.into()).await;
+            self.submit_as(&connection, CloseSession { session, socket, grace_ms }.into()).await;
         }
     }
 
@@ -174,7 +176,7 @@ impl Player {
             let scope = KeyScope::Player(connection.session.player);
             let key = self.key(scope);
             // The proposing node holds the socket, so this request is not retried through another node.
-            let answer = self.ask(connection.node, &key, &open.into()).await;
+            let answer = self.submit(connection.node, &key, &open.into()).await;
             if let Some(Ok(answer)) = answer
                 && answer.outcome.is_ok()
             {
@@ -210,31 +212,31 @@ impl Player {
             let second = if self.rng.random_bool(0.5) { first.clone() } else { self.key(scope) };
             let (one, other) = (connection.node, self.any_node());
             futures::join!(
-                ask(&self.shared, one, &first, &command),
-                ask(&self.shared, other, &second, &command),
+                submit(&self.shared, one, &first, &command),
+                submit(&self.shared, other, &second, &command),
             );
         }
-        self.insist_as(connection, command).await;
+        self.submit_as(connection, command).await;
     }
 
     async fn seat(&self, connection: &Connection) -> Option<(RoomId, Seat)> {
         let session = connection.session.clone();
-        self.look(connection.node, move |machine| machine.live_seat_of(&session)).await?
+        self.read(connection.node, move |machine| machine.live_seat_of(&session)).await?
     }
 
-    async fn look<T: 'static>(
+    async fn read<T: 'static>(
         &self,
         node: u64,
-        look: impl FnOnce(&Machine) -> T + 'static,
+        read: impl FnOnce(&Machine) -> T + 'static,
     ) -> Option<T> {
-        let look = move |cluster: serverv2_raft_simulated::Cluster| async move {
-            cluster.read(|machine, _| look(machine)).value
+        let read = move |cluster: serverv2_raft_simulated::Cluster| async move {
+            cluster.read(|machine, _| read(machine)).value
         };
-        self.shared.on(node, look).await
+        self.shared.run_on(node, read).await
     }
 
     /// Sends ready and a few selections, then usually ends the battle.
-    async fn fight(&mut self, connection: &mut Connection, room: RoomId, seat: Seat) {
+    async fn play_battle(&mut self, connection: &mut Connection, room: RoomId, seat: Seat) {
         let session = connection.session.clone();
         let mut inputs = vec![Input::Ready(seat)];
         for _ in 0..self.rng.random_range(1..6) {
@@ -244,7 +246,7 @@ impl Player {
         }
         for input in inputs {
             let append = AppendInput { session: session.clone(), room, input };
-            let answer = self.insist_as(connection, append.into()).await;
+            let answer = self.submit_as(connection, append.into()).await;
             match answer.map(|answer| answer.outcome) {
                 Some(Ok(_)) => {}
                 Some(Err(Rejection::SessionGone)) if !self.shared.is_over() => {
@@ -258,28 +260,36 @@ impl Player {
         }
         if self.rng.random_bool(0.7) {
             let after = move |machine: &Machine| machine.room(room).map(|room| room.last_number());
-            if let Some(Some(after)) = self.look(connection.node, after).await {
+            if let Some(Some(after)) = self.read(connection.node, after).await {
                 let outcome = Outcome { winner: Some(seat), reason: EndReason::Surrender };
                 let end = EndBattle { room, after, outcome, digest: Digest([7; 32]) };
-                self.insist_as(connection, end.into()).await;
+                self.submit_as(connection, end.into()).await;
             }
         }
     }
 
-    async fn insist_as(&mut self, connection: &Connection, command: Command) -> Option<Answer> {
-        self.insist(KeyScope::Player(connection.session.player), command).await
+    async fn submit_as(
+        &mut self,
+        connection: &Connection,
+        command: Command,
+    ) -> Option<CommandOutcome> {
+        self.submit_with_retry(KeyScope::Player(connection.session.player), command).await
     }
 
     /// Retries a command with the same request id through random nodes until it gets a reply.
-    async fn insist(&mut self, scope: KeyScope, command: Command) -> Option<Answer> {
+    async fn submit_with_retry(
+        &mut self,
+        scope: KeyScope,
+        command: Command,
+    ) -> Option<CommandOutcome> {
         let key = self.key(scope);
         for _ in 0..TRIES_MAX {
             let node = self.any_node();
-            if let Some(Ok(answer)) = self.ask(node, &key, &command).await {
+            if let Some(Ok(answer)) = self.submit(node, &key, &command).await {
                 if answer.outcome.is_ok() && self.rng.random_bool(0.15) {
                     // Retry anyway, like a client whose reply was lost.
                     let node = self.any_node();
-                    self.ask(node, &key, &command).await;
+                    self.submit(node, &key, &command).await;
                 }
                 return Some(answer);
             }
@@ -288,13 +298,13 @@ impl Player {
         None
     }
 
-    async fn ask(
+    async fn submit(
         &self,
         node: u64,
         key: &ScopedKey,
         command: &Command,
-    ) -> Option<Result<Answer, ProposeError>> {
-        ask(&self.shared, node, key, command).await
+    ) -> Option<Result<CommandOutcome, ProposeError>> {
+        submit(&self.shared, node, key, command).await
     }
 
     async fn think(&mut self, up_to_ms: u64) {
@@ -306,7 +316,7 @@ impl Player {
         self.rng.random_range(1..=self.nodes)
     }
 
-    fn nano(&mut self) -> NanoId {
+    fn random_id(&mut self) -> NanoId {
         NanoId::from_entropy(&self.rng.random())
     }
 
@@ -318,47 +328,49 @@ impl Player {
 }
 
 /// Submits a command through one node. If the outcome is unknown, the node resubmits the same request once.
-async fn ask(
+async fn submit(
     shared: &Shared,
     node: u64,
     key: &ScopedKey,
     command: &Command,
-) -> Option<Result<Answer, ProposeError>> {
+) -> Option<Result<CommandOutcome, ProposeError>> {
     note!("{} is sent to n{node}: {command}", key.key.as_str());
-    let (to_ask, under) = (command.clone(), key.clone());
+    let (to_submit, client_key) = (command.clone(), key.clone());
     let as_new = shared.repeats_as_new();
-    let asked = shared.on(node, move |cluster| async move {
-        let under = (!as_new).then_some(under);
+    let submitted = shared.run_on(node, move |cluster| async move {
+        let client_key = (!as_new).then_some(client_key);
         let request = cluster.next_request();
-        match cluster.submit(request, to_ask.clone(), under.clone()).await {
-            Err(ProposeError::Unknown) => cluster.submit(request, to_ask, under).await,
-            told => told,
+        match cluster.submit(request, to_submit.clone(), client_key.clone()).await {
+            Err(ProposeError::Unknown) => cluster.submit(request, to_submit, client_key).await,
+            result => result,
         }
     });
-    let told = asked.await;
-    match &told {
+    let result = submitted.await;
+    match &result {
         None => note!("{} got no reply: n{node} is down", key.key.as_str()),
         Some(Err(error)) => note!("{} got no reply: {error}", key.key.as_str()),
         Some(Ok(answer)) => {
             match &answer.outcome {
                 Ok(reply) => note!("{} got a reply at {}: {reply}", key.key.as_str(), answer.index),
-                Err(refusal) => {
-                    note!("{} is rejected at {}: {refusal}", key.key.as_str(), answer.index);
+                Err(rejection) => {
+                    note!("{} is rejected at {}: {rejection}", key.key.as_str(), answer.index);
                 }
             }
             // Without its client key, the request cannot be found in the Raft log.
             if !as_new {
-                shared.judge(|judge| judge.acknowledged(key, answer));
+                shared.checker(|checker| checker.acknowledged(key, answer));
             }
         }
     }
-    told
+    result
 }
 
-fn lifetimes() -> Lifetimes {
-    Lifetimes { access_ms: HOUR_MS, refresh_ms: 24 * HOUR_MS }
+fn lifetimes() -> TokenLifetimes {
+    TokenLifetimes { access_ms: HOUR_MS, refresh_ms: 24 * HOUR_MS }
 }
 
-fn socket(connection: &Connection) -> Result<serverv2_machine::SocketId, serverv2_machine::BadId> {
+fn socket(
+    connection: &Connection,
+) -> Result<serverv2_machine::SocketId, serverv2_machine::InvalidId> {
     format!("k{}-{}", connection.node, connection.session.session).parse()
 }

@@ -10,15 +10,15 @@ use std::time::{Duration, Instant};
 use crate::{Arguments, FAILED, entropy};
 
 /// Interval for polling the running processes.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// A seed that takes longer than this is considered hung.
-const SEED_PATIENCE: Duration = Duration::from_secs(600);
+const SEED_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Runs all requested seeds. Returns `true` if the result is as expected: no violation, or detection of the planted
 /// defect.
 pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
     let library = entropy::library()?;
-    let began = Instant::now();
+    let started = Instant::now();
     let mut waiting = match arguments.seed {
         Some(seed) => seed..seed.saturating_add(1),
         None if arguments.time.is_some() => arguments.seeds.start..u64::MAX,
@@ -31,10 +31,10 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
     let (mut ran, mut violated) = (0_u64, Vec::new());
     loop {
         let is_found = arguments.planted.is_some() && !violated.is_empty();
-        let is_over = arguments.time.is_some_and(|time| began.elapsed() >= time);
+        let is_over = arguments.time.is_some_and(|time| started.elapsed() >= time);
         while running.len() < jobs.max(1) && !is_found && !is_over {
             let Some(seed) = waiting.next() else { break };
-            running.insert(seed, (begin(&library, seed, arguments)?, Instant::now()));
+            running.insert(seed, (spawn_seed(&library, seed, arguments)?, Instant::now()));
         }
         if running.is_empty() {
             break;
@@ -43,7 +43,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
         for (seed, (child, since)) in &mut running {
             if child.try_wait()?.is_some() {
                 ended.push(*seed);
-            } else if since.elapsed() > SEED_PATIENCE {
+            } else if since.elapsed() > SEED_TIMEOUT {
                 println!("seed {seed}: VIOLATION: timed out");
                 child.kill()?;
             }
@@ -62,13 +62,13 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
                 let seconds = since.elapsed().as_secs_f64();
                 println!(
                     "seed {seed}: failed after {seconds:.1} s; to reproduce: {}",
-                    again(seed, arguments)
+                    repro_command(seed, arguments)
                 );
             }
         }
-        sleep(LOOK);
+        sleep(POLL_INTERVAL);
     }
-    let seconds = began.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     println!("{ran} seeds from {from} in {seconds:.1} s, {} failed", violated.len());
     if !violated.is_empty() {
         println!("failed seeds: {violated:?}");
@@ -86,7 +86,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
     }
 }
 
-fn begin(library: &Path, seed: u64, arguments: &Arguments) -> io::Result<Child> {
+fn spawn_seed(library: &Path, seed: u64, arguments: &Arguments) -> io::Result<Child> {
     let mut process = entropy::process(library, seed)?;
     if let Some(defect) = arguments.planted {
         process.args(["--planted", &defect.name()]);
@@ -95,13 +95,13 @@ fn begin(library: &Path, seed: u64, arguments: &Arguments) -> io::Result<Child> 
         process.arg("--show");
     }
     // Show the details on standard error when running a single seed.
-    let told = if arguments.seed.is_some() { Stdio::inherit() } else { Stdio::null() };
-    let told = if arguments.show { Stdio::inherit() } else { told };
-    process.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(told).spawn()
+    let stderr = if arguments.seed.is_some() { Stdio::inherit() } else { Stdio::null() };
+    let stderr = if arguments.show { Stdio::inherit() } else { stderr };
+    process.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(stderr).spawn()
 }
 
 /// Returns the command that reproduces a seed with its details.
-fn again(seed: u64, arguments: &Arguments) -> String {
+fn repro_command(seed: u64, arguments: &Arguments) -> String {
     let planted =
         arguments.planted.map(|defect| format!(" PLANTED={}", defect.name())).unwrap_or_default();
     format!("make sim SEED={seed}{planted}")

@@ -8,10 +8,10 @@ use futures::future::LocalBoxFuture;
 use serverv2_raft_simulated::Cluster;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::judge::Judge;
+use crate::judge::Checker;
 
 /// A task to run on a node.
-pub(crate) type Errand = Box<dyn FnOnce(Cluster) -> LocalBoxFuture<'static, ()>>;
+pub(crate) type NodeTask = Box<dyn FnOnce(Cluster) -> LocalBoxFuture<'static, ()>>;
 
 /// Handle to the state shared by all parts of a run.
 #[derive(Clone)]
@@ -19,9 +19,9 @@ pub(crate) struct Shared(Rc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    judge: RefCell<Judge>,
+    checker: RefCell<Checker>,
     /// Task channels of the running nodes.
-    doors: RefCell<BTreeMap<u64, mpsc::UnboundedSender<Errand>>>,
+    senders: RefCell<BTreeMap<u64, mpsc::UnboundedSender<NodeTask>>>,
     is_over: Cell<bool>,
     is_settled: Cell<bool>,
     /// Planted defect: requests carry no client key, so retries count as new requests.
@@ -38,41 +38,41 @@ impl Shared {
     }
 
     /// Runs a closure with access to the checker.
-    pub(crate) fn judge<T>(&self, ask: impl FnOnce(&mut Judge) -> T) -> T {
-        ask(&mut self.0.judge.borrow_mut())
+    pub(crate) fn checker<T>(&self, f: impl FnOnce(&mut Checker) -> T) -> T {
+        f(&mut self.0.checker.borrow_mut())
     }
 
     /// Registers a running node and returns its task receiver.
-    pub(crate) fn open(&self, node: u64) -> mpsc::UnboundedReceiver<Errand> {
-        let (door, errands) = mpsc::unbounded_channel();
-        self.0.doors.borrow_mut().insert(node, door);
-        errands
+    pub(crate) fn register(&self, node: u64) -> mpsc::UnboundedReceiver<NodeTask> {
+        let (sender, tasks) = mpsc::unbounded_channel();
+        self.0.senders.borrow_mut().insert(node, sender);
+        tasks
     }
 
     /// Unregisters a node.
-    pub(crate) fn close(&self, node: u64) {
-        self.0.doors.borrow_mut().remove(&node);
+    pub(crate) fn unregister(&self, node: u64) {
+        self.0.senders.borrow_mut().remove(&node);
     }
 
     /// Runs a task on a node. Returns `None` if the node is not running or dies meanwhile.
-    pub(crate) async fn on<T, F>(
+    pub(crate) async fn run_on<T, F>(
         &self,
         node: u64,
-        what: impl FnOnce(Cluster) -> F + 'static,
+        f: impl FnOnce(Cluster) -> F + 'static,
     ) -> Option<T>
     where
         T: 'static,
         F: Future<Output = T> + 'static,
     {
-        let (told, done) = oneshot::channel();
-        let errand: Errand = Box::new(move |cluster| {
+        let (result_sender, done) = oneshot::channel();
+        let task: NodeTask = Box::new(move |cluster| {
             Box::pin(async move {
                 // The caller may have been dropped.
-                let _ = told.send(what(cluster).await);
+                let _ = result_sender.send(f(cluster).await);
             })
         });
-        let door = self.0.doors.borrow().get(&node).cloned();
-        door?.send(errand).ok()?;
+        let sender = self.0.senders.borrow().get(&node).cloned();
+        sender?.send(task).ok()?;
         done.await.ok()
     }
 

@@ -12,7 +12,7 @@ thread_local! {
 
 /// Selects the lines that are written to standard error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Shown {
+pub(crate) enum Verbosity {
     #[default]
     Nothing,
     /// Fault events, and the event that ends the run.
@@ -26,22 +26,22 @@ struct Trace {
     hasher: DefaultHasher,
     lines: u64,
     now_ms: u128,
-    shown: Shown,
+    verbosity: Verbosity,
 }
 
 /// Sets which lines are written to standard error from now on.
-pub(crate) fn show(shown: Shown) {
-    TRACE.with_borrow_mut(|trace| trace.shown = shown);
+pub(crate) fn set_verbosity(verbosity: Verbosity) {
+    TRACE.with_borrow_mut(|trace| trace.verbosity = verbosity);
 }
 
 /// Writes a line that is not part of the trace, if everything is shown.
-pub(crate) fn aside(what: &str) {
+pub(crate) fn print_untraced(message: &str) {
     // Skip the line if the trace is already borrowed to write another.
     TRACE.with(|trace| {
         if let Ok(trace) = trace.try_borrow()
-            && trace.shown == Shown::Everything
+            && trace.verbosity == Verbosity::Everything
         {
-            eprintln!("{:>6}    {what}", trace.now_ms);
+            eprintln!("{:>6}    {message}", trace.now_ms);
         }
     });
 }
@@ -57,10 +57,10 @@ pub(crate) fn now_ms() -> u128 {
 }
 
 /// Adds a line to the trace, and prints it if the verbosity is at least the given level.
-pub(crate) fn line(from: Shown, what: fmt::Arguments<'_>) {
+pub(crate) fn line(level: Verbosity, message: fmt::Arguments<'_>) {
     TRACE.with_borrow_mut(|trace| {
-        let line = format!("{:>6} {what}", trace.now_ms);
-        if trace.shown >= from {
+        let line = format!("{:>6} {message}", trace.now_ms);
+        if trace.verbosity >= level {
             eprintln!("{line}");
         }
         trace.hasher.write(line.as_bytes());
@@ -85,7 +85,7 @@ pub(crate) fn digest() -> (u64, u64) {
 /// Adds a line, formatted like `println!`.
 macro_rules! note {
     ($($what:tt)*) => {
-        $crate::trace::line($crate::trace::Shown::Everything, format_args!($($what)*))
+        $crate::trace::line($crate::trace::Verbosity::Everything, format_args!($($what)*))
     };
 }
 pub(crate) use note;
@@ -93,7 +93,7 @@ pub(crate) use note;
 /// Like `note!`, for fault events and other major events.
 macro_rules! note_change {
     ($($what:tt)*) => {
-        $crate::trace::line($crate::trace::Shown::Changes, format_args!($($what)*))
+        $crate::trace::line($crate::trace::Verbosity::Changes, format_args!($($what)*))
     };
 }
 pub(crate) use note_change;

@@ -14,17 +14,17 @@ use serverv2_raft_simulated::{ClusterSecret, NodeConfig};
 use turmoil::Sim;
 
 use crate::Defect;
-use crate::chaos::{self, Change, HEALED_MS};
+use crate::chaos::{self, FaultEvent, HEALED_MS};
 use crate::logs;
-use crate::net::{self, Cuts};
-use crate::node::{Node, come_together};
-use crate::players::Player;
+use crate::net::{self, Partitions};
+use crate::node::{SimNode, converge};
+use crate::players::SimPlayer;
 use crate::shared::Shared;
-use crate::trace::{self, Shown, note_change};
+use crate::trace::{self, Verbosity, note_change};
 
 const PLAYERS: RangeInclusive<u64> = 4..=8;
 /// Probability that a run has five nodes instead of three.
-const FIVE_NODES: f64 = 0.2;
+const FIVE_NODES_PROBABILITY: f64 = 0.2;
 /// Time allowed for the nodes to converge after all faults are healed, in milliseconds.
 const SETTLE_MS: u64 = 30_000;
 /// Delay between a vote and the armed power cut, in milliseconds. Long enough for a node to send the unsynced vote to
@@ -51,14 +51,14 @@ const PROPOSE_DEADLINE: Duration = Duration::from_secs(2);
 
 /// Configuration of a run.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Run {
+pub(crate) struct RunConfig {
     pub(crate) seed: u64,
     pub(crate) planted: Option<Defect>,
-    pub(crate) shown: Shown,
+    pub(crate) verbosity: Verbosity,
 }
 
 /// Result of a run.
-pub(crate) struct Report {
+pub(crate) struct RunReport {
     pub(crate) digest: u64,
     pub(crate) lines: u64,
     /// Summary of the run's statistics.
@@ -72,47 +72,47 @@ struct World<'a> {
     nodes: u64,
     disks: BTreeMap<u64, Disk>,
     shared: Shared,
-    cuts: Cuts,
+    partitions: Partitions,
     down: BTreeMap<u64, Crash>,
     /// Hosts that lose power when their node votes.
-    armed: BTreeMap<u64, Armed>,
+    armed: BTreeMap<u64, ArmedPowerCut>,
     /// Number of active partitions per directed link, and of active holds per pair of nodes.
-    cut: BTreeMap<(u64, u64), u32>,
+    partition_counts: BTreeMap<(u64, u64), u32>,
     held: BTreeMap<(u64, u64), u32>,
     is_held: BTreeSet<(u64, u64)>,
     /// Sync duration of a healthy disk.
     sync_ms: Range<u64>,
-    counts: Counts,
+    counts: FaultCounts,
 }
 
 /// A power cut that is armed to trigger on a vote.
-struct Armed {
+struct ArmedPowerCut {
     down_ms: u64,
     /// Time at which the unsynced vote was first seen, in milliseconds.
     voted_at: Option<u64>,
 }
 
 #[derive(Default)]
-struct Counts {
+struct FaultCounts {
     kills: u32,
     power_cuts: u32,
     lost_writes: usize,
-    cuts: u32,
+    partitions: u32,
 }
 
 static PANICS: AtomicUsize = AtomicUsize::new(0);
 
 /// Runs one seed to completion.
-pub(crate) fn run(run: Run) -> Report {
-    trace::show(run.shown);
-    if run.shown == Shown::Everything {
+pub(crate) fn run(run: RunConfig) -> RunReport {
+    trace::set_verbosity(run.verbosity);
+    if run.verbosity == Verbosity::Everything {
         logs::show();
     }
     std::panic::set_hook(Box::new(|panic| {
         PANICS.fetch_add(1, Ordering::Relaxed);
         eprintln!("{panic}");
     }));
-    if let Some(defect) = run.planted.and_then(Defect::of_disks) {
+    if let Some(defect) = run.planted.and_then(Defect::disk_defect) {
         simulation::plant(defect);
     }
     simulation::set_wall(|| {
@@ -120,16 +120,16 @@ pub(crate) fn run(run: Run) -> Report {
         WallTime(EPOCH_MS + u64::try_from(passed.as_millis()).unwrap_or(u64::MAX))
     });
     let mut rng = StdRng::seed_from_u64(run.seed);
-    let nodes = if rng.random_bool(FIVE_NODES) { 5 } else { 3 };
+    let nodes = if rng.random_bool(FIVE_NODES_PROBABILITY) { 5 } else { 3 };
     let shared = Shared::new(run.planted == Some(Defect::RepeatedAsNew));
-    let judging = shared.clone();
-    simulation::observe(move |seen| judging.judge(|judge| judge.applied(seen)));
+    let observer = shared.clone();
+    simulation::observe(move |seen| observer.checker(|checker| checker.applied(seen)));
     let mut world = World::new(run.seed, nodes, shared, &mut rng);
     let players = rng.random_range(PLAYERS);
     note_change!("seed {}: {nodes} nodes, {players} players", run.seed);
-    world.let_in(run.seed, players);
+    world.spawn_players(run.seed, players);
     let plan = chaos::plan(&mut rng, nodes);
-    world.pass(&plan);
+    world.run_schedule(&plan);
     world.report()
 }
 
@@ -147,7 +147,7 @@ impl World<'_> {
         let snapshot_entries = rng.random_range(SNAPSHOT_ENTRIES);
         let keep_entries = rng.random_range(KEEP_ENTRIES);
         let sync_ms = 1..rng.random_range(SYNC_MS);
-        let cuts = Cuts::default();
+        let partitions = Partitions::default();
         let mut disks = BTreeMap::new();
         for node in 1..=nodes {
             let disk = Disk::new(rng.random());
@@ -165,30 +165,44 @@ impl World<'_> {
                 node_gone_after_ms: NODE_GONE_AFTER_MS,
                 ..NodeConfig::new(NodeId(node), "nowhere".into())
             };
-            let node = Node { config, disk, cuts: cuts.clone(), shared: shared.clone() };
+            let node =
+                SimNode { config, disk, partitions: partitions.clone(), shared: shared.clone() };
             let node = Rc::new(node);
-            sim.host(net::name(node.config.node.0), move || node.clone().live());
+            sim.host(net::name(node.config.node.0), move || node.clone().run());
         }
-        let (down, cut, held) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (armed, is_held, counts) = (BTreeMap::new(), BTreeSet::new(), Counts::default());
-        Self { sim, nodes, disks, shared, cuts, down, armed, cut, held, is_held, sync_ms, counts }
+        let (down, partition_counts, held) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (armed, is_held, counts) = (BTreeMap::new(), BTreeSet::new(), FaultCounts::default());
+        Self {
+            sim,
+            nodes,
+            disks,
+            shared,
+            partitions,
+            down,
+            armed,
+            partition_counts,
+            held,
+            is_held,
+            sync_ms,
+            counts,
+        }
     }
 
     /// Starts the players and the task that waits for convergence.
-    fn let_in(&mut self, seed: u64, players: u64) {
+    fn spawn_players(&mut self, seed: u64, players: u64) {
         let (shared, nodes) = (self.shared.clone(), self.nodes);
         self.sim.client("players", async move {
             for number in 1..=players {
-                let player = Player::new(seed, number, nodes, shared.clone());
+                let player = SimPlayer::new(seed, number, nodes, shared.clone());
                 tokio::task::spawn_local(player.play());
             }
-            come_together(&shared, nodes).await;
+            converge(&shared, nodes).await;
             Ok(())
         });
     }
 
     /// Steps the simulation and applies the fault schedule until the run ends.
-    fn pass(&mut self, plan: &[(u64, Change)]) {
+    fn run_schedule(&mut self, plan: &[(u64, FaultEvent)]) {
         let mut plan = plan.iter().peekable();
         let mut starts: BTreeMap<u64, u64> = BTreeMap::new();
         let mut is_healed = false;
@@ -198,11 +212,11 @@ impl World<'_> {
             while let Some((_, change)) = plan.next_if(|(at, _)| *at <= now) {
                 self.change(*change);
             }
-            starts.extend(self.cut_at_votes(now));
+            starts.extend(self.trigger_armed_power_cuts(now));
             starts.retain(|node, due| {
                 let is_due = *due <= now;
                 if is_due && self.down.contains_key(node) {
-                    self.change(Change::Start(*node));
+                    self.change(FaultEvent::Start(*node));
                 }
                 !is_due
             });
@@ -210,57 +224,63 @@ impl World<'_> {
                 is_healed = true;
                 self.heal();
             }
-            let over = self.shared.is_settled() || self.shared.judge(|j| j.violation().is_some());
+            let over = self.shared.is_settled() || self.shared.checker(|j| j.violation().is_some());
             if over {
                 return;
             }
             if PANICS.load(Ordering::Relaxed) > 0 {
-                return self.shared.judge(|judge| judge.violated("a task panicked".into()));
+                return self
+                    .shared
+                    .checker(|checker| checker.report_violation("a task panicked".into()));
             }
             if now > HEALED_MS + SETTLE_MS {
-                let what = "the nodes did not converge after all faults were healed";
-                return self.shared.judge(|judge| judge.violated(what.into()));
+                let message = "the nodes did not converge after all faults were healed";
+                return self.shared.checker(|checker| checker.report_violation(message.into()));
             }
             if let Err(error) = self.sim.step() {
-                return self.shared.judge(|judge| judge.violated(format!("a node stopped: {error}")));
+                return self.shared.checker(|checker| {
+                    checker.report_violation(format!("a node stopped: {error}"))
+                });
             }
         }
     }
 
-    fn change(&mut self, change: Change) {
-        let count = |counts: &mut BTreeMap<_, u32>, way, more: bool| {
-            let count = counts.entry(way).or_default();
-            *count = if more { *count + 1 } else { count.saturating_sub(1) };
+    fn change(&mut self, change: FaultEvent) {
+        let count = |counts: &mut BTreeMap<_, u32>, link, increment: bool| {
+            let count = counts.entry(link).or_default();
+            *count = if increment { *count + 1 } else { count.saturating_sub(1) };
         };
         let ordered = |a: u64, b: u64| (a.min(b), a.max(b));
         match change {
-            Change::Crash(node, how) if !self.down.contains_key(&node) => self.crash(node, how),
-            Change::Start(node) if self.down.contains_key(&node) => self.start(node),
-            Change::Crash(..) | Change::Start(_) => return,
-            Change::Arm { node, down_ms } => {
-                self.armed.insert(node, Armed { down_ms, voted_at: None });
+            FaultEvent::Crash(node, crash) if !self.down.contains_key(&node) => {
+                self.crash(node, crash)
             }
-            Change::Disarm(node) => drop(self.armed.remove(&node)),
-            Change::Cut { from, to } => {
-                self.counts.cuts += 1;
-                count(&mut self.cut, (from, to), true);
+            FaultEvent::Start(node) if self.down.contains_key(&node) => self.start(node),
+            FaultEvent::Crash(..) | FaultEvent::Start(_) => return,
+            FaultEvent::Arm { node, down_ms } => {
+                self.armed.insert(node, ArmedPowerCut { down_ms, voted_at: None });
             }
-            Change::Mend { from, to } => count(&mut self.cut, (from, to), false),
-            Change::Hold(a, b) => count(&mut self.held, ordered(a, b), true),
-            Change::Release(a, b) => count(&mut self.held, ordered(a, b), false),
-            Change::Slow(node, ms) => self.disks[&node].set_sync_ms(ms / 2..ms + 1),
-            Change::Quick(node) => self.disks[&node].set_sync_ms(self.sync_ms.clone()),
-            Change::Latency(ms) => {
+            FaultEvent::Disarm(node) => drop(self.armed.remove(&node)),
+            FaultEvent::Partition { from, to } => {
+                self.counts.partitions += 1;
+                count(&mut self.partition_counts, (from, to), true);
+            }
+            FaultEvent::Heal { from, to } => count(&mut self.partition_counts, (from, to), false),
+            FaultEvent::Hold(a, b) => count(&mut self.held, ordered(a, b), true),
+            FaultEvent::Release(a, b) => count(&mut self.held, ordered(a, b), false),
+            FaultEvent::SlowDisk(node, ms) => self.disks[&node].set_sync_ms(ms / 2..ms + 1),
+            FaultEvent::NormalDisk(node) => self.disks[&node].set_sync_ms(self.sync_ms.clone()),
+            FaultEvent::Latency(ms) => {
                 self.sim.set_max_message_latency(Duration::from_millis(ms));
             }
         }
         note_change!("{change}");
-        self.arrange_ways();
+        self.update_links();
     }
 
     /// Triggers the armed power cuts of nodes that have voted. Returns those nodes with their restart times.
-    fn cut_at_votes(&mut self, now: u64) -> Vec<(u64, u64)> {
-        let (disks, mut struck) = (&self.disks, Vec::new());
+    fn trigger_armed_power_cuts(&mut self, now: u64) -> Vec<(u64, u64)> {
+        let (disks, mut triggered) = (&self.disks, Vec::new());
         self.armed.retain(|node, armed| {
             if !disks[node].has_unsynced_vote() {
                 armed.voted_at = None;
@@ -270,25 +290,25 @@ impl World<'_> {
             if now < voted_at + VOTED_MS {
                 return true;
             }
-            struck.push((*node, now + armed.down_ms));
+            triggered.push((*node, now + armed.down_ms));
             false
         });
-        for (node, _) in &struck {
-            self.change(Change::Crash(*node, Crash::PowerCut));
+        for (node, _) in &triggered {
+            self.change(FaultEvent::Crash(*node, Crash::PowerCut));
         }
-        struck
+        triggered
     }
 
     /// Crashes a node. The kernel closes a killed process's sockets, whereas a host without power sends nothing.
-    fn crash(&mut self, node: u64, how: Crash) {
-        self.down.insert(node, how);
-        self.arrange_ways();
-        self.shared.close(node);
+    fn crash(&mut self, node: u64, crash: Crash) {
+        self.down.insert(node, crash);
+        self.update_links();
+        self.shared.unregister(node);
         self.sim.crash(net::name(node));
         let disk = &self.disks[&node];
-        let lost = disk.crash(how);
-        self.shared.judge(|judge| judge.kept(NodeId(node), disk.vote()));
-        match how {
+        let lost = disk.crash(crash);
+        self.shared.checker(|checker| checker.check_stored_vote(NodeId(node), disk.vote()));
+        match crash {
             Crash::Kill => self.counts.kills += 1,
             Crash::PowerCut => self.counts.power_cuts += 1,
         }
@@ -298,13 +318,13 @@ impl World<'_> {
 
     fn start(&mut self, node: u64) {
         self.down.remove(&node);
-        self.arrange_ways();
+        self.update_links();
         self.sim.bounce(net::name(node));
     }
 
     fn heal(&mut self) {
         note_change!("all faults are healed");
-        self.cut.clear();
+        self.partition_counts.clear();
         self.held.clear();
         self.armed.clear();
         for node in 1..=self.nodes {
@@ -314,14 +334,14 @@ impl World<'_> {
             }
         }
         self.sim.set_max_message_latency(HEALED_LATENCY);
-        self.arrange_ways();
+        self.update_links();
         self.shared.end();
     }
 
     /// Updates the simulated network to match the current partitions, holds and power cuts.
-    fn arrange_ways(&mut self) {
+    fn update_links(&mut self) {
         let without_power = |node: u64| self.down.get(&node) == Some(&Crash::PowerCut);
-        let mut cuts = BTreeSet::new();
+        let mut partitions = BTreeSet::new();
         for a in 1..=self.nodes {
             for b in a + 1..=self.nodes {
                 let (one, other) = (net::name(a), net::name(b));
@@ -329,16 +349,17 @@ impl World<'_> {
                     if self.is_held.insert((a, b)) {
                         self.sim.hold(one, other);
                     }
-                    cuts.extend([(a, b), (b, a)]);
+                    partitions.extend([(a, b), (b, a)]);
                     continue;
                 }
                 if self.is_held.remove(&(a, b)) {
                     self.sim.release(one, other);
                 }
                 for (from, to) in [(a, b), (b, a)] {
-                    let is_cut = self.cut.get(&(from, to)).is_some_and(|count| *count > 0);
-                    if is_cut || without_power(from) || without_power(to) {
-                        cuts.insert((from, to));
+                    let is_partitioned =
+                        self.partition_counts.get(&(from, to)).is_some_and(|count| *count > 0);
+                    if is_partitioned || without_power(from) || without_power(to) {
+                        partitions.insert((from, to));
                         self.sim.partition_oneway(net::name(from), net::name(to));
                     } else {
                         self.sim.repair_oneway(net::name(from), net::name(to));
@@ -346,20 +367,21 @@ impl World<'_> {
                 }
             }
         }
-        self.cuts.set(cuts);
+        self.partitions.set(partitions);
     }
 
-    fn report(self) -> Report {
+    fn report(self) -> RunReport {
         let (digest, lines) = trace::digest();
-        let [entries, acknowledged, inputs, rooms] = self.shared.judge(|judge| judge.figures());
-        let Counts { kills, power_cuts, lost_writes, cuts } = self.counts;
+        let [entries, acknowledged, inputs, rooms] =
+            self.shared.checker(|checker| checker.counts());
+        let FaultCounts { kills, power_cuts, lost_writes, partitions } = self.counts;
         let summary = format!(
             "{} nodes, {entries} entries, {acknowledged} replies, {rooms} rooms, {inputs} selections; {kills} \
-             kills, {power_cuts} power cuts, {lost_writes} lost writes, {cuts} partitions; {} ms",
+             kills, {power_cuts} power cuts, {lost_writes} lost writes, {partitions} partitions; {} ms",
             self.nodes,
             trace::now_ms(),
         );
-        let violation = self.shared.judge(|judge| judge.violation().map(str::to_owned));
-        Report { digest, lines, summary, violation }
+        let violation = self.shared.checker(|checker| checker.violation().map(str::to_owned));
+        RunReport { digest, lines, summary, violation }
     }
 }

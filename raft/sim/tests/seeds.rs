@@ -18,7 +18,7 @@ fn runs(output: &Output) -> Vec<String> {
 }
 
 #[test]
-fn a_seed_gives_the_same_run_in_another_process_while_nodes_die_and_are_cut_off() {
+fn same_seed_gives_same_run_despite_crashes_and_partitions() {
     let [one, other] = [(); 2].map(|()| simulate(&["--seeds", "20..24"]));
     let is_valid = [&one, &other].iter().all(|output| output.status.success());
     let (one, other) = (runs(&one), runs(&other));
@@ -34,31 +34,35 @@ fn a_seed_gives_the_same_run_in_another_process_while_nodes_die_and_are_cut_off(
 }
 
 #[test]
-fn seeds_that_are_none_are_refused_and_no_verdict() {
+fn invalid_seed_ranges_exit_with_code_2() {
     for seeds in ["5..5", "all", "3..x"] {
         assert_eq!(simulate(&["--seeds", seeds]).status.code(), Some(2), "{seeds}");
     }
 }
 
-fn is_found(defect: &str) {
+fn assert_defect_is_found(defect: &str) {
     let output = simulate(&["--planted", defect, "--seeds", "100"]);
     assert!(output.status.success(), "{:#?}", runs(&output));
-    let how_to = format!(" PLANTED={defect}");
-    let is_told = |line: &String| line.contains("make sim SEED=") && line.ends_with(&how_to);
-    assert!(runs(&output).iter().any(is_told), "the output must include the command to reproduce the failure");
+    let repro_suffix = format!(" PLANTED={defect}");
+    let has_repro_command =
+        |line: &String| line.contains("make sim SEED=") && line.ends_with(&repro_suffix);
+    assert!(
+        runs(&output).iter().any(has_repro_command),
+        "the output must include the command to reproduce the failure"
+    );
 }
 
 #[test]
-fn entries_that_count_before_they_are_synced_are_noticed() {
-    is_found("append-unsynced");
+fn unsynced_append_defect_is_detected() {
+    assert_defect_is_found("append-unsynced");
 }
 
 #[test]
-fn a_vote_that_counts_before_it_is_synced_is_noticed() {
-    is_found("vote-unsynced");
+fn unsynced_vote_defect_is_detected() {
+    assert_defect_is_found("vote-unsynced");
 }
 
 #[test]
-fn commands_that_are_done_twice_are_noticed() {
-    is_found("repeated-as-new");
+fn duplicate_command_defect_is_detected() {
+    assert_defect_is_found("repeated-as-new");
 }

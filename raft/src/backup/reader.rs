@@ -4,27 +4,28 @@ use std::io::{self, Read};
 
 use serverv2_machine::{LATEST_LEVEL, Snapshot};
 
-use super::{ABOUT_BYTES_MAX, BackupAbout, FORMAT, MAGIC, PIECE_BYTES_MAX};
+use super::{BackupMetadata, CHUNK_BYTES_MAX, FORMAT, MAGIC, METADATA_BYTES_MAX};
 use crate::disk::checkpoint::{self, MACHINE_BYTES_MAX};
-use crate::disk::pieces::Part;
+use crate::disk::transfer::SnapshotPart;
 use crate::types::codec;
 
 /// Reads a backup file chunk by chunk.
-pub(crate) struct Reader<R> {
+pub(crate) struct BackupReader<R> {
     file: R,
     /// The backup's metadata.
-    pub(crate) about: BackupAbout,
+    pub(crate) metadata: BackupMetadata,
     ended: bool,
 }
 
-impl<R: Read> Reader<R> {
+impl<R: Read> BackupReader<R> {
     /// Reads the header. Returns an error if the file is not a backup that this build can restore.
     pub(crate) fn open(mut file: R) -> Result<Self, String> {
-        let magic: [u8; 8] = take(&mut file).map_err(|_| "the file is not a backup of this server")?;
+        let magic: [u8; 8] =
+            read_array(&mut file).map_err(|_| "the file is not a backup of this server")?;
         if &magic != MAGIC {
             return Err("the file is not a backup of this server".to_owned());
         }
-        let format = u32::from_be_bytes(take(&mut file)?);
+        let format = u32::from_be_bytes(read_array(&mut file)?);
         if format > FORMAT {
             return Err(format!(
                 "the file has format {format}, but this version only reads formats up to {FORMAT}: use the \
@@ -32,53 +33,54 @@ impl<R: Read> Reader<R> {
             ));
         }
         if format != FORMAT {
-            return Err(damaged("invalid format version"));
+            return Err(corrupt("invalid format version"));
         }
-        let length = u32::from_be_bytes(take(&mut file)?);
-        let about = checked(&mut file, length, ABOUT_BYTES_MAX)?;
-        let about: BackupAbout = codec::decode(&about)?;
-        if about.level > LATEST_LEVEL {
+        let length = u32::from_be_bytes(read_array(&mut file)?);
+        let metadata = read_chunk(&mut file, length, METADATA_BYTES_MAX)?;
+        let metadata: BackupMetadata = codec::decode(&metadata)?;
+        if metadata.level > LATEST_LEVEL {
             return Err(format!(
                 "the file requires feature level {} (build {}), but this version only supports level \
                  {LATEST_LEVEL}: use a newer version",
-                about.level, about.build
+                metadata.level, metadata.build
             ));
         }
-        if about.machine_bytes > MACHINE_BYTES_MAX || about.index == 0 {
-            return Err(damaged("invalid metadata"));
+        if metadata.machine_bytes > MACHINE_BYTES_MAX || metadata.index == 0 {
+            return Err(corrupt("invalid metadata"));
         }
-        Ok(Self { file, about, ended: false })
+        Ok(Self { file, metadata, ended: false })
     }
 
     /// Returns the next part as a peer would send it, or `None` after the end. Data after the trailer is an error.
-    pub(crate) fn next(&mut self) -> Result<Option<Part>, String> {
+    pub(crate) fn next(&mut self) -> Result<Option<SnapshotPart>, String> {
         if self.ended {
             return Ok(None);
         }
-        let length = u32::from_be_bytes(take(&mut self.file)?);
+        let length = u32::from_be_bytes(read_array(&mut self.file)?);
         if length > 0 {
-            return checked(&mut self.file, length, PIECE_BYTES_MAX)
-                .map(|bytes| Some(Part::Piece(bytes)));
+            return read_chunk(&mut self.file, length, CHUNK_BYTES_MAX)
+                .map(|bytes| Some(SnapshotPart::Chunk(bytes)));
         }
-        let crc = u32::from_be_bytes(take(&mut self.file)?);
-        let records = u64::from_be_bytes(take(&mut self.file)?);
+        let crc = u32::from_be_bytes(read_array(&mut self.file)?);
+        let records = u64::from_be_bytes(read_array(&mut self.file)?);
         match self.file.read(&mut [0]) {
             Ok(0) => {}
-            Ok(_) => return Err(damaged("unexpected data after the end")),
+            Ok(_) => return Err(corrupt("unexpected data after the end")),
             Err(error) => return Err(error.to_string()),
         }
         self.ended = true;
-        Ok(Some(Part::End { crc, records }))
+        Ok(Some(SnapshotPart::End { crc, records }))
     }
 
     /// Verifies the whole file. Only the state machine's snapshot is buffered, in order to decode it.
-    pub(crate) fn check(mut self) -> Result<BackupAbout, String> {
+    pub(crate) fn check(mut self) -> Result<BackupMetadata, String> {
         let (mut hash, mut count) = (crc32fast::Hasher::new(), 0);
         let mut machine = Vec::new();
-        let wanted = usize::try_from(self.about.machine_bytes).map_err(|_| damaged("invalid length"))?;
+        let wanted =
+            usize::try_from(self.metadata.machine_bytes).map_err(|_| corrupt("invalid length"))?;
         while let Some(part) = self.next()? {
             match part {
-                Part::Piece(bytes) => {
+                SnapshotPart::Chunk(bytes) => {
                     hash.update(&bytes);
                     // The snapshot ends on a chunk boundary.
                     if machine.len() < wanted {
@@ -90,47 +92,47 @@ impl<R: Read> Reader<R> {
                         checkpoint::read_record(&mut bytes).map_err(|error| error.to_string())?
                     {
                         if !(1..=serverv2_storage::RECORD_KEY_MAX).contains(&key.len()) {
-                            return Err(damaged("invalid record key"));
+                            return Err(corrupt("invalid record key"));
                         }
                         count += 1;
                     }
                 }
-                Part::End { crc, records } => {
+                SnapshotPart::End { crc, records } => {
                     if crc != hash.clone().finalize() || records != count {
-                        return Err(damaged("the overall checksum or record count does not match"));
+                        return Err(corrupt("the overall checksum or record count does not match"));
                     }
                 }
             }
         }
         if machine.len() != wanted {
-            return Err(damaged("the state machine snapshot has the wrong size"));
+            return Err(corrupt("the state machine snapshot has the wrong size"));
         }
         Snapshot::decode(&machine).map_err(|error| error.to_string())?;
-        Ok(self.about)
+        Ok(self.metadata)
     }
 }
 
-fn take<const N: usize>(file: &mut impl Read) -> Result<[u8; N], String> {
+fn read_array<const N: usize>(file: &mut impl Read) -> Result<[u8; N], String> {
     let mut bytes = [0; N];
-    file.read_exact(&mut bytes).map_err(|error| cut(&error))?;
+    file.read_exact(&mut bytes).map_err(|error| read_error(&error))?;
     Ok(bytes)
 }
 
 /// Reads the checksum and the data that follow a length, and verifies them.
-fn checked(file: &mut impl Read, length: u32, max: u32) -> Result<Vec<u8>, String> {
-    let crc = u32::from_be_bytes(take(file)?);
+fn read_chunk(file: &mut impl Read, length: u32, max: u32) -> Result<Vec<u8>, String> {
+    let crc = u32::from_be_bytes(read_array(file)?);
     if length > max {
-        return Err(damaged("invalid length"));
+        return Err(corrupt("invalid length"));
     }
     let mut bytes = Vec::new();
     file.take(u64::from(length)).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
     if bytes.len() != length as usize {
-        return Err(cut(&io::ErrorKind::UnexpectedEof.into()));
+        return Err(read_error(&io::ErrorKind::UnexpectedEof.into()));
     }
-    if crc32fast::hash(&bytes) == crc { Ok(bytes) } else { Err(damaged("checksum mismatch")) }
+    if crc32fast::hash(&bytes) == crc { Ok(bytes) } else { Err(corrupt("checksum mismatch")) }
 }
 
-fn cut(error: &io::Error) -> String {
+fn read_error(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::UnexpectedEof {
         "unexpected end of file: the backup is truncated or was never finished".to_owned()
     } else {
@@ -138,6 +140,6 @@ fn cut(error: &io::Error) -> String {
     }
 }
 
-fn damaged(what: &str) -> String {
-    format!("the file is corrupt: {what}")
+fn corrupt(detail: &str) -> String {
+    format!("the file is corrupt: {detail}")
 }

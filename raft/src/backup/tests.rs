@@ -7,9 +7,9 @@ use serverv2_machine::{Machine, Snapshot};
 use super::*;
 
 /// Builds a backup of an empty state machine and a few records, in chunks of this size.
-fn file(about: impl FnOnce(&mut BackupAbout), piece_bytes: usize) -> Vec<u8> {
+fn file(edit_metadata: impl FnOnce(&mut BackupMetadata), chunk_bytes: usize) -> Vec<u8> {
     let machine = Snapshot::without_records(&Machine::new()).encode();
-    let mut said = BackupAbout {
+    let mut metadata = BackupMetadata {
         cluster_name: "serverv2".to_owned(),
         cluster: [1; 16],
         node: 2,
@@ -21,47 +21,47 @@ fn file(about: impl FnOnce(&mut BackupAbout), piece_bytes: usize) -> Vec<u8> {
         build: "0.1.0".to_owned(),
         machine_bytes: machine.len() as u64,
     };
-    about(&mut said);
-    let mut bytes = head(&said);
+    edit_metadata(&mut metadata);
+    let mut bytes = head(&metadata);
     let mut hash = crc32fast::Hasher::new();
     let mut add = |content: &[u8]| {
         hash.update(content);
-        bytes.extend_from_slice(&piece(content));
+        bytes.extend_from_slice(&encode_chunk(content));
     };
-    machine.chunks(piece_bytes).for_each(&mut add);
+    machine.chunks(chunk_bytes).for_each(&mut add);
     for number in 0..3u8 {
         let mut record = Vec::new();
         crate::disk::checkpoint::push_record(&mut record, &[b'p', number], &[number; 9]);
         add(&record);
     }
-    bytes.extend_from_slice(&end(hash.finalize(), 3));
+    bytes.extend_from_slice(&encode_trailer(hash.finalize(), 3));
     bytes
 }
 
-fn check(bytes: &[u8]) -> Result<BackupAbout, String> {
-    Reader::open(bytes)?.check()
+fn check(bytes: &[u8]) -> Result<BackupMetadata, String> {
+    BackupReader::open(bytes)?.check()
 }
 
 #[test]
-fn a_whole_file_says_whose_it_is() {
-    for piece_bytes in [7, 1 << 20] {
-        let about = check(&file(|_| (), piece_bytes)).unwrap();
+fn intact_file_returns_its_metadata() {
+    for chunk_bytes in [7, 1 << 20] {
+        let about = check(&file(|_| (), chunk_bytes)).unwrap();
         assert_eq!((about.node, about.index, about.level), (2, 70_000, 1));
     }
 }
 
 #[test]
-fn a_file_that_is_cut_anywhere_or_continued_is_refused() {
+fn truncated_or_extended_file_is_rejected() {
     let whole = file(|_| (), 16);
     for length in 0..whole.len() {
         check(&whole[..length]).expect_err("cut");
     }
-    let why = check(&[&whole[..], &[0]].concat()).unwrap_err();
-    assert!(why.contains("after the end"), "{why}");
+    let error = check(&[&whole[..], &[0]].concat()).unwrap_err();
+    assert!(error.contains("after the end"), "{error}");
 }
 
 #[test]
-fn a_file_with_any_flipped_bit_is_refused() {
+fn file_with_any_flipped_bit_is_rejected() {
     let whole = file(|_| (), 64);
     for at in 0..whole.len() {
         for bit in 0..8 {
@@ -73,30 +73,30 @@ fn a_file_with_any_flipped_bit_is_refused() {
 }
 
 #[test]
-fn pieces_that_are_missing_doubled_or_exchanged_are_refused() {
+fn missing_duplicated_or_swapped_chunks_are_rejected() {
     let whole = file(|_| (), 1 << 20);
     let records: Vec<usize> = (1..=3).map(|back| whole.len() - 16 - back * 24).collect();
     let (end, record) = (whole.len() - 16, 24);
     assert!(check(&[&whole[..records[0]], &whole[end..]].concat()).is_err(), "a chunk is missing");
     let doubled = [&whole[..end], &whole[end - record..]].concat();
     assert!(check(&doubled).is_err(), "a chunk is duplicated");
-    let exchanged = [
+    let swapped = [
         &whole[..records[1]],
         &whole[records[0]..end],
         &whole[records[1]..records[0]],
         &whole[end..],
     ];
-    assert!(check(&exchanged.concat()).is_err(), "two chunks are swapped");
+    assert!(check(&swapped.concat()).is_err(), "two chunks are swapped");
 }
 
 #[test]
-fn newer_formats_and_levels_and_other_files_are_refused_by_name() {
+fn newer_format_newer_level_and_foreign_file_get_specific_errors() {
     let mut newer = file(|_| (), 64);
     newer[11] = 2;
-    let why = check(&newer).unwrap_err();
-    assert!(why.contains("format 2") && why.contains("a newer one"), "{why}");
-    let why = check(&file(|about| about.level = 99, 64)).unwrap_err();
-    assert!(why.contains("feature level 99"), "{why}");
+    let error = check(&newer).unwrap_err();
+    assert!(error.contains("format 2") && error.contains("a newer one"), "{error}");
+    let error = check(&file(|about| about.level = 99, 64)).unwrap_err();
+    assert!(error.contains("feature level 99"), "{error}");
     for foreign in [&b"SV2SNAP1 and so on"[..], b"", b"x"] {
         assert_eq!(check(foreign).unwrap_err(), "the file is not a backup of this server");
     }
@@ -106,7 +106,7 @@ fn newer_formats_and_levels_and_other_files_are_refused_by_name() {
 }
 
 #[test]
-fn the_first_bytes_of_the_format_stay_as_they_are() {
+fn header_encoding_is_stable() {
     let bytes = file(|_| (), 1 << 20);
     let stored = concat!(
         "5356324241434b50",
@@ -130,7 +130,7 @@ fn the_first_bytes_of_the_format_stay_as_they_are() {
 
 proptest! {
     #[test]
-    fn no_bytes_bring_the_reader_down(
+    fn reader_never_panics_on_arbitrary_bytes(
         bytes in vec(any::<u8>(), 0..400),
         at in any::<prop::sample::Index>(),
         whole in any::<bool>(),

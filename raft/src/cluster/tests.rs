@@ -28,7 +28,7 @@ fn digest(replica: &Replica) -> Digest {
 }
 
 #[tokio::test]
-async fn a_restart_from_a_snapshot_and_a_purged_log_gives_an_equal_digest() {
+async fn restart_from_snapshot_and_purged_log_gives_equal_digest() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = Cluster::start(config(dir.path())).await.unwrap();
     for number in 0..100 {
@@ -44,7 +44,7 @@ async fn a_restart_from_a_snapshot_and_a_purged_log_gives_an_equal_digest() {
     let before = cluster.read(|machine, records| machine.digest(records)).value;
     cluster.shutdown().await;
 
-    let (node, _gate) = Node::start(&config(dir.path())).await.unwrap();
+    let (node, _gate) = SimNode::start(&config(dir.path())).await.unwrap();
     assert_eq!(digest(&node.replica), before);
     let metrics = node.raft.metrics();
     let (snapshot, purged) = {
@@ -56,12 +56,12 @@ async fn a_restart_from_a_snapshot_and_a_purged_log_gives_an_equal_digest() {
 }
 
 #[tokio::test]
-async fn a_restart_from_the_log_alone_gives_an_equal_digest() {
+async fn restart_from_log_alone_gives_equal_digest() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = Cluster::start(config(dir.path())).await.unwrap();
     cluster.propose(Tick, None).await.unwrap();
     let before = cluster.read(|machine, records| machine.digest(records)).value;
     cluster.shutdown().await;
-    let (node, _gate) = Node::start(&config(dir.path())).await.unwrap();
+    let (node, _gate) = SimNode::start(&config(dir.path())).await.unwrap();
     assert_eq!(digest(&node.replica), before);
 }

@@ -1,6 +1,6 @@
 //! Group commit: batches many proposals into one entry.
 //!
-//! Proposals wait in a bounded queue. Up to [`UNDER_WAY_MAX`] entries are in flight at a time. When one is applied, the
+//! Proposals wait in a bounded queue. Up to [`IN_FLIGHT_MAX`] entries are in flight at a time. When one is applied, the
 //! waiting proposals become the next entry, up to the state machine's entry limits. A single proposal is sent
 //! immediately unless it is part of a burst of session commands (`convoy.rs`), and under load the entries grow
 //! automatically. Entries are sent in proposal order, but a retried entry may be committed after later ones.
@@ -25,19 +25,19 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use super::Raft;
-use super::convoy::{self, Convoys};
-use super::forward::{Fate, Forwarder, leader, leader_changes};
+use super::forward::{ForwardOutcome, Forwarder, leader, leader_changes};
 use super::stamp::stamp;
+use super::throttle::{self, BatchThrottle};
 use crate::state::Replica;
 use crate::state::log_clock::LogClock;
-use crate::state::requests::{Hold, Requests};
+use crate::state::requests::{RequestGuard, RequestTracker};
 use crate::types::error::{ProposeError, StopReason};
 
 /// Space reserved for an entry's overhead: the format version, lengths and one floor.
-const ENTRY_HEAD_BYTES: usize = 256;
+const ENTRY_OVERHEAD_BYTES: usize = 256;
 /// Maximum number of entries in flight: enough that proposals do not wait under light load, and few enough that entries
 /// are large under heavy load.
-const UNDER_WAY_MAX: usize = 4;
+const IN_FLIGHT_MAX: usize = 4;
 const RETRY_FIRST: Duration = Duration::from_millis(2);
 const RETRY_MAX: Duration = Duration::from_millis(100);
 
@@ -47,56 +47,56 @@ const CANCELLED: u8 = 2;
 
 /// Tracks whether a proposal may have been sent. Shared by the caller and the batcher.
 #[derive(Default)]
-pub(crate) struct Phase(AtomicU8);
+pub(crate) struct ProposalPhase(AtomicU8);
 
-impl Phase {
+impl ProposalPhase {
     /// Cancels the proposal. Returns `true` if it was never sent and never will be.
     pub(crate) fn cancel(&self) -> bool {
-        self.change(WAITING, CANCELLED) || self.0.load(Ordering::SeqCst) == CANCELLED
+        self.transition(WAITING, CANCELLED) || self.0.load(Ordering::SeqCst) == CANCELLED
     }
 
     /// Marks the proposal as sent, possibly not for the first time. Returns `false` if it was cancelled.
-    fn leave(&self) -> bool {
-        self.change(WAITING, PROPOSED) || self.0.load(Ordering::SeqCst) == PROPOSED
+    fn mark_sent(&self) -> bool {
+        self.transition(WAITING, PROPOSED) || self.0.load(Ordering::SeqCst) == PROPOSED
     }
 
     /// Marks the proposal as waiting again, after it was rejected before being appended.
-    fn come_back(&self) {
-        self.change(PROPOSED, WAITING);
+    fn mark_unsent(&self) {
+        self.transition(PROPOSED, WAITING);
     }
 
-    fn change(&self, from: u8, to: u8) -> bool {
+    fn transition(&self, from: u8, to: u8) -> bool {
         self.0.compare_exchange(from, to, Ordering::SeqCst, Ordering::SeqCst).is_ok()
     }
 }
 
 /// A queued or in-flight proposal.
-pub(crate) struct Pending {
+pub(crate) struct PendingProposal {
     proposal: Proposal,
     bytes: usize,
     /// Whether the proposal needs an entry of its own.
-    alone: bool,
+    needs_own_entry: bool,
     deadline: Instant,
-    phase: Arc<Phase>,
-    refused: oneshot::Sender<ProposeError>,
+    phase: Arc<ProposalPhase>,
+    rejected: oneshot::Sender<ProposeError>,
     /// Keeps the request open while the proposal exists.
-    _hold: Hold,
+    _hold: RequestGuard,
 }
 
 /// The caller's handle to a pending proposal.
-pub(crate) struct Ticket {
-    pub(crate) phase: Arc<Phase>,
-    pub(crate) refused: oneshot::Receiver<ProposeError>,
+pub(crate) struct ProposalHandle {
+    pub(crate) phase: Arc<ProposalPhase>,
+    pub(crate) rejected: oneshot::Receiver<ProposeError>,
 }
 
-impl Pending {
+impl PendingProposal {
     /// Wraps a command, or rejects it if it is too large.
     pub(crate) fn new(
-        hold: Hold,
+        hold: RequestGuard,
         command: Command,
         client_key: Option<ScopedKey>,
         deadline: Instant,
-    ) -> Result<(Self, Ticket), ProposeError> {
+    ) -> Result<(Self, ProposalHandle), ProposeError> {
         // Measure the size with the largest possible timestamps.
         let proposal = Proposal {
             request: hold.request(),
@@ -109,27 +109,30 @@ impl Pending {
         let bytes = encoded_len(&proposal);
         let may_be_large = proposal.command.is_large();
         let max =
-            if may_be_large { ENTRY_BYTES_MAX - ENTRY_HEAD_BYTES } else { PROPOSAL_BYTES_MAX };
+            if may_be_large { ENTRY_BYTES_MAX - ENTRY_OVERHEAD_BYTES } else { PROPOSAL_BYTES_MAX };
         if bytes > max {
             return Err(ProposeError::TooLarge);
         }
-        let alone = bytes > PROPOSAL_BYTES_MAX;
-        let phase = Arc::<Phase>::default();
-        let (refused, is_refused) = oneshot::channel();
-        let ticket = Ticket { phase: Arc::clone(&phase), refused: is_refused };
-        Ok((Self { proposal, bytes, alone, deadline, phase, refused, _hold: hold }, ticket))
+        let needs_own_entry = bytes > PROPOSAL_BYTES_MAX;
+        let phase = Arc::<ProposalPhase>::default();
+        let (rejected, receiver) = oneshot::channel();
+        let handle = ProposalHandle { phase: Arc::clone(&phase), rejected: receiver };
+        Ok((
+            Self { proposal, bytes, needs_own_entry, deadline, phase, rejected, _hold: hold },
+            handle,
+        ))
     }
 
-    fn refuse(self, error: ProposeError) {
+    fn reject(self, error: ProposeError) {
         // The caller may have dropped its receiver.
-        let _ = self.refused.send(error);
+        let _ = self.rejected.send(error);
     }
 }
 
 /// The task that turns proposals into entries.
 pub(crate) struct Batcher {
     pub(crate) raft: Raft,
-    pub(crate) requests: Arc<Requests>,
+    pub(crate) requests: Arc<RequestTracker>,
     pub(crate) clock: Arc<LogClock>,
     pub(crate) stop: watch::Receiver<Option<StopReason>>,
     pub(crate) forwarder: Forwarder,
@@ -138,14 +141,14 @@ pub(crate) struct Batcher {
 
 impl Batcher {
     /// Runs until all senders of the queue are dropped or consensus stops.
-    pub(crate) async fn run(self, queue: mpsc::Receiver<Pending>) {
-        let (mut under_way, mut waiting) = (FuturesUnordered::new(), Waiting::new(queue));
+    pub(crate) async fn run(self, queue: mpsc::Receiver<PendingProposal>) {
+        let (mut in_flight, mut waiting) = (FuturesUnordered::new(), ProposalQueue::new(queue));
         loop {
-            let has_room = under_way.len() < UNDER_WAY_MAX;
+            let has_room = in_flight.len() < IN_FLIGHT_MAX;
             let batch = tokio::select! {
                 biased;
-                Some(goes_on) = under_way.next() => {
-                    if goes_on { continue } else { break }
+                Some(is_running) = in_flight.next() => {
+                    if is_running { continue } else { break }
                 }
                 batch = waiting.next(), if has_room => match batch {
                     Some(batch) => batch,
@@ -157,35 +160,35 @@ impl Batcher {
             match poll!(&mut committing) {
                 Poll::Ready(true) => {}
                 Poll::Ready(false) => break,
-                Poll::Pending => under_way.push(committing),
+                Poll::Pending => in_flight.push(committing),
             }
         }
-        let Waiting { mut queue, taken, .. } = waiting;
+        let ProposalQueue { mut queue, buffered, .. } = waiting;
         queue.close();
-        refuse_stopped(taken);
+        reject_stopped(buffered);
         // Each in-flight batch detects the shutdown by itself.
-        while under_way.next().await.is_some() {}
+        while in_flight.next().await.is_some() {}
         while let Some(pending) = queue.recv().await {
-            refuse_stopped([pending]);
+            reject_stopped([pending]);
         }
     }
 
     /// Proposes a batch until it is applied or no proposal is left in it. Returns `false` if consensus has stopped.
-    async fn commit(&self, mut batch: Vec<Pending>) -> bool {
+    async fn commit(&self, mut batch: Vec<PendingProposal>) -> bool {
         let mut pause = RETRY_FIRST;
         loop {
             if self.stop.borrow().is_some() {
-                refuse_stopped(batch);
+                reject_stopped(batch);
                 return false;
             }
-            batch = still_wanted(batch);
+            batch = retain_live(batch);
             if batch.is_empty() {
                 return true;
             }
-            let led_by = leader(&self.raft);
+            let previous_leader = leader(&self.raft);
             if let Some(leader) = self.forwarder.other_leader(&self.raft) {
                 match self.forwarder.forward(&self.raft, leader, self.entry(&batch)).await {
-                    Fate::Committed(index) => {
+                    ForwardOutcome::Committed(index) => {
                         // Keep the requests open until this node has applied the entry, which is what the callers wait
                         // for.
                         let replica = self.replica.clone();
@@ -196,10 +199,12 @@ impl Batcher {
                         return true;
                     }
                     // The entry may still be committed. The request ids make a duplicate harmless.
-                    Fate::Unknown => {}
-                    Fate::Refused => batch.iter().for_each(|pending| pending.phase.come_back()),
+                    ForwardOutcome::Unknown => {}
+                    ForwardOutcome::Rejected => {
+                        batch.iter().for_each(|pending| pending.phase.mark_unsent())
+                    }
                 }
-                self.rest(&mut pause, led_by).await;
+                self.backoff(&mut pause, previous_leader).await;
                 continue;
             }
             match self.raft.client_write(stamp(self.entry(&batch), &self.clock)).await {
@@ -207,28 +212,28 @@ impl Batcher {
                 Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_))) => {
                     // Another leader may still commit the entry. The request ids make a duplicate harmless.
                 }
-                Err(RaftError::APIError(refused)) => {
-                    tracing::debug!(%refused, "an entry was rejected before it was appended");
-                    batch.iter().for_each(|pending| pending.phase.come_back());
+                Err(RaftError::APIError(rejected)) => {
+                    tracing::debug!(refused = %rejected, "an entry was rejected before it was appended");
+                    batch.iter().for_each(|pending| pending.phase.mark_unsent());
                 }
                 Err(RaftError::Fatal(fatal)) => {
                     tracing::debug!(%fatal, "consensus has stopped");
-                    batch.into_iter().for_each(|pending| pending.refuse(ProposeError::Unknown));
+                    batch.into_iter().for_each(|pending| pending.reject(ProposeError::Unknown));
                     return false;
                 }
             }
-            self.rest(&mut pause, led_by).await;
+            self.backoff(&mut pause, previous_leader).await;
         }
     }
 
     /// Waits before the next attempt with exponential backoff, and returns early if the leader changes.
-    async fn rest(&self, pause: &mut Duration, led_by: Option<u64>) {
+    async fn backoff(&self, pause: &mut Duration, previous_leader: Option<u64>) {
         // Retry on either a timeout or a leader change.
-        let _ = tokio::time::timeout(*pause, leader_changes(&self.raft, led_by)).await;
+        let _ = tokio::time::timeout(*pause, leader_changes(&self.raft, previous_leader)).await;
         *pause = (*pause * 2).min(RETRY_MAX);
     }
 
-    fn entry(&self, batch: &[Pending]) -> Entry {
+    fn entry(&self, batch: &[PendingProposal]) -> Entry {
         Entry {
             floors: vec![self.requests.floor()],
             proposals: batch.iter().map(|pending| pending.proposal.clone()).collect(),
@@ -237,69 +242,69 @@ impl Batcher {
 }
 
 /// Proposals that are not in an entry yet.
-struct Waiting {
-    queue: mpsc::Receiver<Pending>,
+struct ProposalQueue {
+    queue: mpsc::Receiver<PendingProposal>,
     /// The oldest proposals, at most one entry's worth.
-    taken: VecDeque<Pending>,
-    convoys: Convoys,
+    buffered: VecDeque<PendingProposal>,
+    throttle: BatchThrottle,
 }
 
-impl Waiting {
-    fn new(queue: mpsc::Receiver<Pending>) -> Self {
-        Self { queue, taken: VecDeque::new(), convoys: Convoys::new() }
+impl ProposalQueue {
+    fn new(queue: mpsc::Receiver<PendingProposal>) -> Self {
+        Self { queue, buffered: VecDeque::new(), throttle: BatchThrottle::new() }
     }
 
     /// Returns the proposals for the next entry, or `None` once the queue is closed. Cancel safe.
-    async fn next(&mut self) -> Option<Vec<Pending>> {
-        if self.taken.is_empty() {
-            self.taken.push_back(self.queue.recv().await?);
+    async fn next(&mut self) -> Option<Vec<PendingProposal>> {
+        if self.buffered.is_empty() {
+            self.buffered.push_back(self.queue.recv().await?);
         }
-        while self.taken.len() < ENTRY_PROPOSALS_MAX {
+        while self.buffered.len() < ENTRY_PROPOSALS_MAX {
             if let Ok(pending) = self.queue.try_recv() {
-                self.taken.push_back(pending);
+                self.buffered.push_back(pending);
                 continue;
             }
-            if !self.taken.iter().all(|it| convoy::can_wait(&it.proposal.command)) {
+            if !self.buffered.iter().all(|it| throttle::can_wait(&it.proposal.command)) {
                 break;
             }
-            let Err(early) = self.convoys.leave() else { break };
-            match tokio::time::timeout(early, self.queue.recv()).await {
-                Ok(Some(pending)) => self.taken.push_back(pending),
+            let Err(delay) = self.throttle.try_acquire() else { break };
+            match tokio::time::timeout(delay, self.queue.recv()).await {
+                Ok(Some(pending)) => self.buffered.push_back(pending),
                 Ok(None) => break,
                 Err(_) => {}
             }
         }
-        let mut bytes = ENTRY_HEAD_BYTES;
-        let together = self.taken.iter().take_while(|pending| {
+        let mut bytes = ENTRY_OVERHEAD_BYTES;
+        let together = self.buffered.iter().take_while(|pending| {
             bytes += pending.bytes;
-            !pending.alone && bytes <= ENTRY_BYTES_MAX
+            !pending.needs_own_entry && bytes <= ENTRY_BYTES_MAX
         });
         let count = together.count().max(1);
-        Some(self.taken.drain(..count).collect())
+        Some(self.buffered.drain(..count).collect())
     }
 }
 
 /// Fails proposals after consensus has stopped. Those that were not sent never will be.
-fn refuse_stopped(batch: impl IntoIterator<Item = Pending>) {
+fn reject_stopped(batch: impl IntoIterator<Item = PendingProposal>) {
     for pending in batch {
-        let never_left = pending.phase.cancel();
-        pending.refuse(if never_left { ProposeError::Stopped } else { ProposeError::Unknown });
+        let never_sent = pending.phase.cancel();
+        pending.reject(if never_sent { ProposeError::Stopped } else { ProposeError::Unknown });
     }
 }
 
 /// Removes proposals that were cancelled or whose deadline has passed, and marks the rest as sent.
-fn still_wanted(batch: Vec<Pending>) -> Vec<Pending> {
+fn retain_live(batch: Vec<PendingProposal>) -> Vec<PendingProposal> {
     let now = Instant::now();
-    let mut wanted = Vec::with_capacity(batch.len());
+    let mut live = Vec::with_capacity(batch.len());
     for pending in batch {
-        if pending.deadline > now && pending.phase.leave() {
-            wanted.push(pending);
+        if pending.deadline > now && pending.phase.mark_sent() {
+            live.push(pending);
         } else {
-            let never_left = pending.phase.cancel();
-            pending.refuse(if never_left { ProposeError::Busy } else { ProposeError::Unknown });
+            let never_sent = pending.phase.cancel();
+            pending.reject(if never_sent { ProposeError::Busy } else { ProposeError::Unknown });
         }
     }
-    wanted
+    live
 }
 
 #[cfg(test)]

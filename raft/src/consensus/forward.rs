@@ -12,22 +12,22 @@ use parking_lot::Mutex;
 use serverv2_machine::Entry;
 
 use super::Raft;
-use crate::transport::link::Link;
-use crate::transport::message::{Request, Response};
+use crate::transport::link::PeerLink;
+use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::peers::Peers;
 
 /// Timeout for the leader's reply, after which the batch is sent again.
-const FORWARD_PATIENCE: Duration = Duration::from_secs(2);
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for the leader's reply to a read index request.
-const READ_PATIENCE: Duration = Duration::from_secs(2);
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Outcome of forwarding a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum ForwardOutcome {
     /// The batch was committed at this index.
     Committed(u64),
     /// The batch was not accepted.
-    Refused,
+    Rejected,
     /// The batch may have been accepted.
     Unknown,
 }
@@ -37,7 +37,7 @@ pub(crate) struct Forwarder {
     peers: Option<Peers>,
     node: u64,
     /// Idle connections. Each carries one request at a time.
-    idle: Mutex<Vec<Link>>,
+    idle: Mutex<Vec<PeerLink>>,
 }
 
 impl Forwarder {
@@ -53,33 +53,38 @@ impl Forwarder {
     }
 
     /// Sends a batch to the leader.
-    pub(crate) async fn forward(&self, raft: &Raft, leader: u64, entry: Entry) -> Fate {
-        let sending = self.ask(leader, Request::Forward(entry), FORWARD_PATIENCE);
+    pub(crate) async fn forward(&self, raft: &Raft, leader: u64, entry: Entry) -> ForwardOutcome {
+        let sending = self.call(leader, PeerRequest::Forward(entry), FORWARD_TIMEOUT);
         tokio::select! {
-            answer = sending => match answer {
-                Some(Response::Forward(Some(index))) => Fate::Committed(index),
-                Some(Response::Forward(None)) => Fate::Refused,
-                Some(_) | None => Fate::Unknown,
+            reply = sending => match reply {
+                Some(PeerResponse::Forward(Some(index))) => ForwardOutcome::Committed(index),
+                Some(PeerResponse::Forward(None)) => ForwardOutcome::Rejected,
+                Some(_) | None => ForwardOutcome::Unknown,
             },
             // The old leader's reply is no longer useful.
-            () = leader_changes(raft, Some(leader)) => Fate::Unknown,
+            () = leader_changes(raft, Some(leader)) => ForwardOutcome::Unknown,
         }
     }
 
     /// Requests from the leader the index that a linearizable read must wait for.
     pub(crate) async fn read_index(&self, leader: u64) -> Option<u64> {
-        match self.ask(leader, Request::ReadIndex, READ_PATIENCE).await {
-            Some(Response::ReadIndex(index)) => index,
+        match self.call(leader, PeerRequest::ReadIndex, READ_TIMEOUT).await {
+            Some(PeerResponse::ReadIndex(index)) => index,
             Some(_) | None => None,
         }
     }
 
-    async fn ask(&self, leader: u64, request: Request, patience: Duration) -> Option<Response> {
+    async fn call(
+        &self,
+        leader: u64,
+        request: PeerRequest,
+        timeout: Duration,
+    ) -> Option<PeerResponse> {
         let mut link = self.link(leader)?;
-        let answered = link.call(&request, patience).await;
+        let result = link.call(&request, timeout).await;
         // The link reconnects if necessary.
         self.idle.lock().push(link);
-        match answered {
+        match result {
             Ok(response) => Some(response),
             Err(error) => {
                 tracing::debug!(%error, "no reply from the leader");
@@ -89,7 +94,7 @@ impl Forwarder {
     }
 
     /// Returns a connection to this leader and closes those to previous leaders.
-    fn link(&self, leader: u64) -> Option<Link> {
+    fn link(&self, leader: u64) -> Option<PeerLink> {
         let mut idle = self.idle.lock();
         idle.retain(|link| link.peer() == leader);
         idle.pop().or_else(|| self.peers.as_ref()?.link(leader))

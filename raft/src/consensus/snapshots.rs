@@ -14,47 +14,47 @@ use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
 use super::Raft;
-use crate::ground;
+use crate::environment;
 use crate::types::LogId;
 use crate::types::error::StopReason;
 
 /// Minimum interval between checks for a due snapshot.
-const LOOK_PERIOD: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Maximum time for which a snapshot is postponed while a node is receiving one.
 const SENDING_MAX: Duration = Duration::from_secs(600);
 /// Maximum additional time for that node to catch up with the Raft log.
 const CATCHING_UP_MAX: Duration = Duration::from_secs(60);
 /// Once the Raft log has grown by this multiple of the snapshot interval, memory is at risk and snapshots are no longer
 /// postponed.
-const PATIENCE_FACTOR: u64 = 100;
+const POSTPONE_FACTOR_MAX: u64 = 100;
 
 /// The nodes that are receiving a snapshot from this node, or are catching up after one.
 #[derive(Default)]
-pub(crate) struct Receivers(Mutex<BTreeMap<u64, Instant>>);
+pub(crate) struct SnapshotReceivers(Mutex<BTreeMap<u64, Instant>>);
 
-impl Receivers {
+impl SnapshotReceivers {
     /// Records that a transfer to this node has started.
-    pub(crate) fn begins(&self, node: u64) {
-        self.0.lock().insert(node, ground::now() + SENDING_MAX);
+    pub(crate) fn on_started(&self, node: u64) {
+        self.0.lock().insert(node, environment::now() + SENDING_MAX);
     }
 
     /// Records that the node has received the snapshot.
-    pub(crate) fn got_it(&self, node: u64) {
-        self.0.lock().insert(node, ground::now() + CATCHING_UP_MAX);
+    pub(crate) fn on_received(&self, node: u64) {
+        self.0.lock().insert(node, environment::now() + CATCHING_UP_MAX);
     }
 
     /// Records that the transfer failed.
-    pub(crate) fn lost(&self, node: u64) {
+    pub(crate) fn on_failed(&self, node: u64) {
         self.0.lock().remove(&node);
     }
 
     /// Returns whether any receiver still needs entries that a purge would remove. `progress` is each node's
     /// replication progress, or `None` if this node is not the leader.
-    fn need_the_log(
+    fn need_log(
         &self,
         progress: Option<&BTreeMap<u64, Option<LogId>>>,
         last: u64,
-        near: u64,
+        max_lag: u64,
         now: Instant,
     ) -> bool {
         let mut receivers = self.0.lock();
@@ -64,65 +64,65 @@ impl Receivers {
         };
         receivers.retain(|node, until| {
             let known = progress.get(node).copied().flatten().map_or(0, |known| known.index);
-            now < *until && known.saturating_add(near) < last
+            now < *until && known.saturating_add(max_lag) < last
         });
         !receivers.is_empty()
     }
 }
 
 /// The task that triggers snapshots.
-pub(crate) struct Schedule {
+pub(crate) struct SnapshotScheduler {
     pub(crate) raft: Raft,
     /// Number of entries between snapshots.
     pub(crate) entries: u64,
     /// Number of entries kept behind a snapshot.
     pub(crate) keep: u64,
-    pub(crate) receivers: Arc<Receivers>,
+    pub(crate) receivers: Arc<SnapshotReceivers>,
     /// Notified when the records use too much memory.
-    pub(crate) asked: Arc<Notify>,
+    pub(crate) requested: Arc<Notify>,
 }
 
-impl Schedule {
+impl SnapshotScheduler {
     /// Triggers snapshots until the node stops.
     pub(crate) async fn keep(self, mut stop: watch::Receiver<Option<StopReason>>) {
         let mut metrics = self.raft.metrics();
         // Index of the newest snapshot at the time of the last trigger.
-        let mut asked_at = None;
+        let mut requested_at = None;
         loop {
             let due = {
                 let metrics = metrics.borrow_watched();
                 let newest = metrics.snapshot.map(|at| at.index);
                 let applied = metrics.last_applied.map_or(0, |at| at.index);
                 let grown = applied.saturating_sub(newest.unwrap_or(0));
-                let is_asked = asked_at.is_some_and(|at| at == newest);
-                let waits = || {
-                    let (last, near) = (metrics.last_log_index.unwrap_or(0), self.keep / 2);
+                let is_requested = requested_at.is_some_and(|at| at == newest);
+                let is_postponed = || {
+                    let (last, max_lag) = (metrics.last_log_index.unwrap_or(0), self.keep / 2);
                     let progress = metrics.replication.as_ref();
-                    grown < self.entries.saturating_mul(PATIENCE_FACTOR)
-                        && self.receivers.need_the_log(progress, last, near, ground::now())
+                    grown < self.entries.saturating_mul(POSTPONE_FACTOR_MAX)
+                        && self.receivers.need_log(progress, last, max_lag, environment::now())
                 };
-                (grown >= self.entries && !is_asked && !waits()).then_some(newest)
+                (grown >= self.entries && !is_requested && !is_postponed()).then_some(newest)
             };
             if let Some(newest) = due {
-                asked_at = Some(newest);
+                requested_at = Some(newest);
                 if self.raft.trigger().snapshot().await.is_err() {
                     return;
                 }
             }
             // Rate-limit the checks: the metrics change with every entry, and snapshots are thousands of entries apart.
             let changed = async {
-                sleep(LOOK_PERIOD).await;
+                sleep(CHECK_INTERVAL).await;
                 metrics.changed().await
             };
-            let is_asked = tokio::select! {
+            let is_requested = tokio::select! {
                 changed = changed => match changed {
                     Ok(()) => false,
                     Err(_) => return,
                 },
-                () = self.asked.notified() => true,
+                () = self.requested.notified() => true,
                 _ = stop.wait_for(Option::is_some) => return,
             };
-            if is_asked && self.raft.trigger().snapshot().await.is_err() {
+            if is_requested && self.raft.trigger().snapshot().await.is_err() {
                 return;
             }
         }
@@ -140,26 +140,26 @@ mod tests {
     }
 
     #[test]
-    fn the_log_is_needed_until_the_receiver_is_near_its_end_and_not_for_ever() {
-        let receivers = Receivers::default();
+    fn log_is_needed_until_receiver_catches_up_or_times_out() {
+        let receivers = SnapshotReceivers::default();
         let now = Instant::now();
         let need = |known, now| {
             let progress = BTreeMap::from([(2, at(known)), (3, at(100))]);
-            receivers.need_the_log(Some(&progress), 100, 10, now)
+            receivers.need_log(Some(&progress), 100, 10, now)
         };
         assert!(!need(50, now), "no node is receiving a snapshot");
-        receivers.begins(2);
+        receivers.on_started(2);
         assert!(need(50, now));
-        receivers.got_it(2);
+        receivers.on_received(2);
         assert!(need(80, now));
         assert!(!need(95, now), "the receiver has nearly caught up");
         assert!(!need(50, now), "the receiver is no longer tracked");
-        receivers.begins(2);
+        receivers.on_started(2);
         assert!(!need(50, now + SENDING_MAX + SENDING_MAX));
-        receivers.begins(2);
-        receivers.lost(2);
+        receivers.on_started(2);
+        receivers.on_failed(2);
         assert!(!need(50, now));
-        receivers.begins(2);
-        assert!(!receivers.need_the_log(None, 100, 10, now), "a follower sends no snapshots");
+        receivers.on_started(2);
+        assert!(!receivers.need_log(None, 100, 10, now), "a follower sends no snapshots");
     }
 }

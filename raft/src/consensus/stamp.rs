@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use serverv2_machine::{Entry, Proposal};
 
-use crate::ground;
+use crate::environment;
 use crate::state::log_clock::LogClock;
 use crate::types::Batch;
 
 /// Stamps all proposals of an entry with the current time.
 pub(crate) fn stamp(mut entry: Entry, clock: &LogClock) -> Batch {
-    let (at, wall) = (clock.read(ground::now()), ground::wall());
+    let (at, wall) = (clock.read(environment::now()), environment::wall());
     for proposal in &mut entry.proposals {
         *proposal = Proposal { at, wall, seed: rand::random(), ..proposal.clone() };
     }

@@ -17,14 +17,14 @@ use std::io::{self, Read};
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::Snapshot;
-use serverv2_storage::{Base, KeyValue, SnapshotFile, SnapshotReader, StorageError};
+use serverv2_storage::{KeyValue, RecordBase, SnapshotFile, SnapshotReader, StorageError};
 
-use crate::state::records::{self, Written};
+use crate::state::records::{self, RecordWrite};
 use crate::types::codec;
 
 const MAGIC: &[u8; 8] = b"SV2CKPT1";
 /// Maximum size of the header, which holds only a few numbers.
-const HEAD_BYTES_MAX: u32 = 1024;
+const HEADER_BYTES_MAX: u32 = 1024;
 /// Maximum size of the state machine's snapshot. Every node holds it in memory.
 pub(crate) const MACHINE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// Maximum size of an encoded record's value.
@@ -34,7 +34,7 @@ const REMOVED: u32 = u32::MAX;
 
 /// Header of a checkpoint file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Head {
+pub(crate) struct CheckpointHeader {
     /// The generation of records that belongs to the checkpoint.
     pub(crate) generation: u64,
     /// The position to which the changes apply, or the checkpoint's own if there are none.
@@ -45,7 +45,7 @@ pub(crate) struct Head {
     pub(crate) changes: u64,
 }
 
-impl Head {
+impl CheckpointHeader {
     /// Encodes the magic and the header.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let head = codec::encode(self);
@@ -55,8 +55,13 @@ impl Head {
 }
 
 /// Encodes the body of a checkpoint file.
-pub(crate) fn encode(generation: u64, from: u64, machine: &[u8], changes: &[Written]) -> Vec<u8> {
-    let head = Head {
+pub(crate) fn encode(
+    generation: u64,
+    from: u64,
+    machine: &[u8],
+    changes: &[RecordWrite],
+) -> Vec<u8> {
+    let head = CheckpointHeader {
         generation,
         from,
         machine_bytes: machine.len() as u64,
@@ -117,22 +122,26 @@ fn read_change(from: &mut impl Read) -> io::Result<Option<(Vec<u8>, Option<Vec<u
     }
     let mut value = Vec::new();
     from.take(u64::from(length)).read_to_end(&mut value)?;
-    if value.len() == length as usize { Ok(Some((key, Some(value)))) } else { Err(cut()) }
+    if value.len() == length as usize {
+        Ok(Some((key, Some(value))))
+    } else {
+        Err(unexpected_eof())
+    }
 }
 
-fn cut() -> io::Error {
+fn unexpected_eof() -> io::Error {
     io::ErrorKind::UnexpectedEof.into()
 }
 
 /// A checkpoint file whose header has been read.
-pub(crate) struct Opened {
-    pub(crate) head: Head,
+pub(crate) struct CheckpointReader {
+    pub(crate) head: CheckpointHeader,
     body: SnapshotReader,
 }
 
-impl Opened {
+impl CheckpointReader {
     /// Opens a checkpoint and reads its header.
-    pub(crate) fn of(file: &SnapshotFile) -> io::Result<Self> {
+    pub(crate) fn open(file: &SnapshotFile) -> io::Result<Self> {
         let mut body = file.reader();
         let mut magic = [0; MAGIC.len()];
         body.read_exact(&mut magic)?;
@@ -142,12 +151,12 @@ impl Opened {
         let mut length = [0; 4];
         body.read_exact(&mut length)?;
         let length = u32::from_be_bytes(length);
-        if length > HEAD_BYTES_MAX {
+        if length > HEADER_BYTES_MAX {
             return Err(io::Error::other("the header is too long"));
         }
         let mut head = vec![0; length as usize];
         body.read_exact(&mut head)?;
-        let head: Head = codec::decode(&head).map_err(io::Error::other)?;
+        let head: CheckpointHeader = codec::decode(&head).map_err(io::Error::other)?;
         if head.machine_bytes > MACHINE_BYTES_MAX {
             return Err(io::Error::other("the state machine snapshot is too large"));
         }
@@ -158,12 +167,12 @@ impl Opened {
     pub(crate) fn check(file: &SnapshotFile) -> Result<Self, StorageError> {
         let read = || {
             io::copy(&mut file.reader(), &mut io::sink())?;
-            Self::of(file)
+            Self::open(file)
         };
-        let damaged = |error| {
+        let corrupt = |error| {
             StorageError::Corrupt(format!("cannot read the snapshot {}: {error}", file.name()))
         };
-        read().map_err(damaged)
+        read().map_err(corrupt)
     }
 
     /// Returns a reader for the state machine's snapshot.
@@ -172,11 +181,11 @@ impl Opened {
     }
 
     /// Reads and verifies the rest of the file.
-    pub(crate) fn read(mut self) -> io::Result<(Head, Snapshot, Vec<Written>)> {
+    pub(crate) fn read(mut self) -> io::Result<(CheckpointHeader, Snapshot, Vec<RecordWrite>)> {
         let mut machine = Vec::new();
         self.machine().read_to_end(&mut machine)?;
         if machine.len() as u64 != self.head.machine_bytes {
-            return Err(cut());
+            return Err(unexpected_eof());
         }
         let snapshot = Snapshot::decode(&machine).map_err(io::Error::other)?;
         drop(machine);
@@ -193,16 +202,17 @@ impl Opened {
 
 /// Advances the base records to a checkpoint's position, if a crash interrupted that step.
 pub(crate) fn catch_up(
-    base: &Base,
+    base: &RecordBase,
     file: &SnapshotFile,
     position: u64,
 ) -> Result<(), StorageError> {
     if base.position() == position {
         return Ok(());
     }
-    let damaged =
+    let corrupt =
         |error: io::Error| StorageError::Corrupt(format!("cannot read the snapshot: {error}"));
-    let (head, _, changes) = Opened::of(file).and_then(Opened::read).map_err(damaged)?;
+    let (head, _, changes) =
+        CheckpointReader::open(file).and_then(CheckpointReader::read).map_err(corrupt)?;
     if base.position() != head.from {
         return Err(StorageError::Corrupt(format!(
             "the records are at position {}, but the snapshot requires position {} or {position}",
@@ -210,6 +220,10 @@ pub(crate) fn catch_up(
             head.from
         )));
     }
-    tracing::info!(raft.index = position, changes = changes.len(), "completing an interrupted checkpoint");
+    tracing::info!(
+        raft.index = position,
+        changes = changes.len(),
+        "completing an interrupted checkpoint"
+    );
     base.redo(position, records::changes(&changes))
 }

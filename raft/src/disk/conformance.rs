@@ -22,12 +22,12 @@ use crate::state::applier::Applier;
 use crate::state::feed::FeedSender;
 use crate::state::log_clock::LogClock;
 use crate::state::records::OverlayRecords;
-use crate::state::requests::Requests;
+use crate::state::requests::RequestTracker;
 use crate::types::{LogEntry, LogId, TypeConfig};
 
-struct Folders;
+struct TempDirBuilder;
 
-impl StoreBuilder<TypeConfig, LogAdapter, StateMachine, TempDir> for Folders {
+impl StoreBuilder<TypeConfig, LogAdapter, StateMachine, TempDir> for TempDirBuilder {
     async fn build(&self) -> Result<(TempDir, LogAdapter, StateMachine), StorageError<TypeConfig>> {
         let dir = tempfile::tempdir().unwrap();
         let (log, machine) = stores(&dir);
@@ -39,24 +39,24 @@ fn stores(dir: &TempDir) -> (LogAdapter, StateMachine) {
     let (stores, _, state_machine) = open(dir);
     // The suite purges entries that were never applied, so mark everything as applied.
     let all = Replica::default();
-    all.tell_applied(Some(at(u64::MAX)));
+    all.publish_applied(Some(at(u64::MAX)));
     (LogAdapter::new(stores, all), state_machine)
 }
 
 pub(crate) fn open(dir: &TempDir) -> (Arc<Stores>, Replica, StateMachine) {
     let (stores, _) = Stores::open(dir.path(), 1).unwrap();
-    let records = OverlayRecords::on(stores.records.valid(), Arc::default());
-    let replica = Replica::on(records);
+    let records = OverlayRecords::with_base(stores.records.active(), Arc::default());
+    let replica = Replica::with_records(records);
     let applier = Applier {
         replica: replica.clone(),
         feed: FeedSender::default(),
-        requests: Arc::new(Requests::new(NodeId(1), Incarnation(1))),
+        requests: Arc::new(RequestTracker::new(NodeId(1), Incarnation(1))),
         clock: Arc::<LogClock>::default(),
-        counted_out: Arc::default(),
+        marked_dead: Arc::default(),
         checkpoint: Arc::default(),
         counters: Arc::default(),
     };
-    let disk = Disk::Folder(Arc::clone(&stores));
+    let disk = Disk::Dir(Arc::clone(&stores));
     let state_machine = StateMachine::new(replica.clone(), applier.start().unwrap(), disk);
     (stores, replica, state_machine)
 }
@@ -66,12 +66,12 @@ pub(crate) fn at(index: u64) -> LogId {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_suite_of_openraft_passes() {
-    Suite::test_all(Folders).await.unwrap();
+async fn openraft_storage_suite_passes() {
+    Suite::test_all(TempDirBuilder).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_waits_to_be_applied_is_not_purged_whatever_openraft_asks() {
+async fn unapplied_entries_are_never_purged() {
     let dir = tempfile::tempdir().unwrap();
     let (stores, replica, mut machine) = open(&dir);
     let mut log = LogAdapter::new(Arc::clone(&stores), replica.clone());
@@ -107,7 +107,7 @@ async fn what_waits_to_be_applied_is_not_purged_whatever_openraft_asks() {
 }
 
 #[tokio::test]
-async fn the_newest_snapshot_is_current_after_reopening() {
+async fn newest_snapshot_is_current_after_reopening() {
     let dir = tempfile::tempdir().unwrap();
     let (log, mut machine) = stores(&dir);
     let built = machine.get_snapshot_builder().await.build_snapshot().await.unwrap();

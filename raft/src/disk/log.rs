@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
-use serverv2_storage::{Purged, StorageError};
+use serverv2_storage::{PurgedPosition, StorageError};
 use tokio::sync::oneshot;
 
 use super::stores::Stores;
@@ -42,14 +42,17 @@ impl LogAdapter {
     }
 
     fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, io::Error> {
-        let records =
-            self.stores.log.read(range, bytes_max).map_err(|error| self.stores.note(error))?;
+        let records = self
+            .stores
+            .log
+            .read(range, bytes_max)
+            .map_err(|error| self.stores.record_error(error))?;
         Ok(records.into_iter().map(|record| record.0).collect())
     }
 
     fn last_purged(&self) -> Result<Option<LogId>, io::Error> {
         let purged = self.stores.log.purged();
-        purged.map(|purged| codec::decode_log_id(&purged.about).map_err(damaged)).transpose()
+        purged.map(|purged| codec::decode_log_id(&purged.meta).map_err(corrupt)).transpose()
     }
 }
 
@@ -80,7 +83,7 @@ impl RaftLogReader<TypeConfig> for LogAdapter {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        self.stores.log.vote().map(|bytes| codec::decode_vote(&bytes).map_err(damaged)).transpose()
+        self.stores.log.vote().map(|bytes| codec::decode_vote(&bytes).map_err(corrupt)).transpose()
     }
 }
 
@@ -102,10 +105,10 @@ impl RaftLogStorage<TypeConfig> for LogAdapter {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        let (told, durable) = oneshot::channel();
+        let (sender, durable) = oneshot::channel();
         let done = Box::new(move |result| {
             // The receiver is dropped when the node is stopping.
-            let _ = told.send(result);
+            let _ = sender.send(result);
         });
         self.stores.log.save_vote(codec::encode_vote(vote), done)?;
         durable.await.map_err(|_| io::Error::other("the log writer has stopped"))??;
@@ -121,7 +124,7 @@ impl RaftLogStorage<TypeConfig> for LogAdapter {
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         let committed = self.stores.log.committed();
-        committed.map(|bytes| codec::decode_log_id(&bytes).map_err(damaged)).transpose()
+        committed.map(|bytes| codec::decode_log_id(&bytes).map_err(corrupt)).transpose()
     }
 
     async fn append<I>(
@@ -155,13 +158,13 @@ impl RaftLogStorage<TypeConfig> for LogAdapter {
         // gap and is rejected: the node then stops rather than lose an entry, and recovers all entries on restart.
         let Some(applied) = self.replica.applied_up_to(upto) else { return Ok(()) };
         if applied.index < upto.index {
-            crate::seldom!(warn, ""; raft.index = upto.index, raft.applied = applied.index, "not purging Raft log entries that are not applied yet");
+            crate::log_limited!(warn, ""; raft.index = upto.index, raft.applied = applied.index, "not purging Raft log entries that are not applied yet");
         }
-        let about = codec::encode_log_id(applied);
-        Ok(self.stores.log.purge(Purged { index: applied.index, about })?)
+        let metadata = codec::encode_log_id(applied);
+        Ok(self.stores.log.purge(PurgedPosition { index: applied.index, meta: metadata })?)
     }
 }
 
-fn damaged(why: String) -> io::Error {
-    StorageError::Corrupt(why).into()
+fn corrupt(reason: String) -> io::Error {
+    StorageError::Corrupt(reason).into()
 }

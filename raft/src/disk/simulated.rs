@@ -19,23 +19,23 @@ use serverv2_machine::{Records as _, Snapshot};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::sleep;
 
-pub use self::log::{Planted, plant};
-use super::Shot;
-use super::checkpoint::{self, Head};
-use super::pieces::{Outgoing, Part};
-use super::state_machine::{BuiltSnapshot, Copy};
-use crate::state::State;
-use crate::state::applier::{Applier, WORK_MAX, Work};
+pub use self::log::{PlantedDefect, plant};
+use super::DiskSnapshot;
+use super::checkpoint::{self, CheckpointHeader};
+use super::state_machine::{BuiltSnapshot, StateCopy};
+use super::transfer::{OutgoingSnapshot, SnapshotPart};
+use crate::state::ReplicatedState;
+use crate::state::applier::{Applier, ApplierWork, WORK_QUEUE_CAPACITY};
 use crate::state::records::OverlayRecords;
 use crate::types::codec;
 use crate::types::status::SavedVote;
-use crate::types::versions::own_level;
+use crate::types::versions::max_supported_level;
 use crate::types::{LogId, SnapshotMeta, Vote};
 
 /// Size of a snapshot chunk. Small, so that a snapshot has several.
-const PIECE_BYTES: usize = 4 * 1024;
+const CHUNK_BYTES: usize = 4 * 1024;
 /// Maximum number of chunks buffered between disk and network.
-const PIECES_WAITING_MAX: usize = 4;
+const CHUNKS_BUFFERED_MAX: usize = 4;
 /// Default sync duration in milliseconds.
 const SYNC_MS: Range<u64> = 1..4;
 
@@ -62,15 +62,15 @@ struct Content {
     boots: u64,
     sync_ms: Range<u64>,
     /// The contents as the node sees them.
-    seen: Files,
+    visible: Files,
     /// The contents that are guaranteed to survive a power cut.
-    safe: Files,
+    durable: Files,
     /// Writes that are visible but not yet durable.
-    unsynced: VecDeque<(Write, Done)>,
+    unsynced: VecDeque<(Write, OnDurable)>,
 }
 
 /// Callback to run once a write is durable.
-type Done = Option<Box<dyn FnOnce() + Send>>;
+type OnDurable = Option<Box<dyn FnOnce() + Send>>;
 
 #[derive(Clone, Default)]
 struct Files {
@@ -93,16 +93,16 @@ enum Write {
 
 /// A snapshot including all records.
 #[derive(Clone)]
-pub(crate) struct Image(Arc<Whole>);
+pub(crate) struct Image(Arc<ImageData>);
 
-struct Whole {
+struct ImageData {
     meta: SnapshotMeta,
     machine: Vec<u8>,
     records: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
 impl Files {
-    fn take(&mut self, write: &Write) {
+    fn apply(&mut self, write: &Write) {
         match write {
             Write::Entries(entries) => self.entries.extend(entries.iter().cloned()),
             Write::TruncateFrom(index) => drop(self.entries.split_off(index)),
@@ -123,8 +123,8 @@ impl Disk {
         let content = Content {
             boots: 0,
             sync_ms: SYNC_MS,
-            seen: Files::default(),
-            safe: Files::default(),
+            visible: Files::default(),
+            durable: Files::default(),
             unsynced: VecDeque::new(),
         };
         Self(Arc::new(Shared { id, state: Mutex::new(content), written: Notify::new() }))
@@ -143,21 +143,21 @@ impl Disk {
 
     /// Returns the vote that a node would find on startup.
     pub fn vote(&self) -> Option<SavedVote> {
-        self.0.state.lock().seen.vote.as_ref().map(SavedVote::of)
+        self.0.state.lock().visible.vote.as_ref().map(SavedVote::from_vote)
     }
 
     /// Simulates a crash after the node and all its tasks have stopped. Returns the number of lost writes.
-    pub fn crash(&self, how: Crash) -> usize {
+    pub fn crash(&self, kind: Crash) -> usize {
         let mut content = self.0.state.lock();
         let unsynced = std::mem::take(&mut content.unsynced);
-        let kept = match how {
+        let kept = match kind {
             Crash::Kill => unsynced.len(),
             Crash::PowerCut => rand::rng().random_range(0..=unsynced.len()),
         };
         for (write, _) in unsynced.iter().take(kept) {
-            content.safe.take(write);
+            content.durable.apply(write);
         }
-        content.seen = content.safe.clone();
+        content.visible = content.durable.clone();
         unsynced.len() - kept
     }
 
@@ -182,7 +182,7 @@ impl Disk {
             for _ in 0..count {
                 let mut content = self.0.state.lock();
                 let Some((write, done)) = content.unsynced.pop_front() else { break };
-                content.safe.take(&write);
+                content.durable.apply(&write);
                 drop(content);
                 if let Some(done) = done {
                     done();
@@ -191,26 +191,26 @@ impl Disk {
         }
     }
 
-    fn write(&self, write: Write, done: Done) {
+    fn write(&self, write: Write, done: OnDurable) {
         let mut content = self.0.state.lock();
-        content.seen.take(&write);
+        content.visible.apply(&write);
         content.unsynced.push_back((write, done));
         drop(content);
         self.0.written.notify_one();
     }
 
     async fn write_durably(&self, write: Write) -> io::Result<()> {
-        let (told, durable) = oneshot::channel();
+        let (sender, durable) = oneshot::channel();
         let done = Box::new(move || {
             // The receiver is dropped when the node is stopping.
-            let _ = told.send(());
+            let _ = sender.send(());
         });
         self.write(write, Some(done));
         durable.await.map_err(|_| io::Error::other("the disk has stopped"))
     }
 
     fn read<T>(&self, read: impl FnOnce(&Files) -> T) -> T {
-        read(&self.0.state.lock().seen)
+        read(&self.0.state.lock().visible)
     }
 
     pub(crate) fn boots(&self) -> u64 {
@@ -221,38 +221,38 @@ impl Disk {
         self.0.id
     }
 
-    pub(crate) fn start_applier(&self, applier: Applier) -> mpsc::Sender<Work> {
-        let (sender, work) = mpsc::channel(WORK_MAX);
-        tokio::spawn(applier.run_beside(work));
+    pub(crate) fn start_applier(&self, applier: Applier) -> mpsc::Sender<ApplierWork> {
+        let (sender, work) = mpsc::channel(WORK_QUEUE_CAPACITY);
+        tokio::spawn(applier.run_async(work));
         sender
     }
 
     pub(crate) fn current_snapshot(&self) -> Option<BuiltSnapshot> {
-        self.read(|files| files.snapshot.clone()).map(Image::describe)
+        self.read(|files| files.snapshot.clone()).map(Image::into_built_snapshot)
     }
 
     /// Saves a copy of the state as the newest snapshot.
-    pub(crate) async fn save(&self, copy: Copy) -> io::Result<BuiltSnapshot> {
-        let Copy { meta, machine, layer } = copy;
+    pub(crate) async fn save(&self, copy: StateCopy) -> io::Result<BuiltSnapshot> {
+        let StateCopy { meta, machine, layer } = copy;
         // The layer holds all records, because a simulated disk has no base below it.
-        let records = layer.written().into_iter();
+        let records = layer.writes().into_iter();
         let records = records.filter_map(|(key, value)| Some((key, value?.to_vec()))).collect();
-        let image = Image(Arc::new(Whole { meta, machine: machine.encode(), records }));
+        let image = Image(Arc::new(ImageData { meta, machine: machine.encode(), records }));
         self.write_durably(Write::Snapshot(image.clone())).await?;
-        Ok(image.describe())
+        Ok(image.into_built_snapshot())
     }
 
     /// Loads the state from a snapshot and makes it this disk's current snapshot. Also returns whether it already was.
-    pub(crate) async fn take_over(
+    pub(crate) async fn load_snapshot(
         &self,
         meta: &SnapshotMeta,
-        snapshot: Shot,
-    ) -> io::Result<(State, bool)> {
-        let Shot::Simulated(image) = snapshot else {
+        snapshot: DiskSnapshot,
+    ) -> io::Result<(ReplicatedState, bool)> {
+        let DiskSnapshot::Simulated(image) = snapshot else {
             return Err(io::Error::other("the snapshot belongs to a different kind of disk"));
         };
         let (machine, _) = Snapshot::decode(&image.0.machine).map_err(io::Error::other)?.restore();
-        if machine.level() > own_level() {
+        if machine.level() > max_supported_level() {
             return Err(io::Error::other("the snapshot has a newer feature level"));
         }
         let current = self.read(|files| files.snapshot.clone());
@@ -265,22 +265,22 @@ impl Disk {
             records.set(key.clone(), Some(value[..].into()));
         }
         let members = meta.last_membership.clone();
-        Ok((State { machine, records, applied: meta.last_log_id, members }, is_own))
+        Ok((ReplicatedState { machine, records, applied: meta.last_log_id, members }, is_own))
     }
 
     /// Reassembles a snapshot that a peer sends.
     pub(crate) async fn receive(
         self,
         meta: Vec<u8>,
-        head: Head,
-        mut parts: mpsc::Receiver<Part>,
-    ) -> Result<Shot, String> {
+        head: CheckpointHeader,
+        mut parts: mpsc::Receiver<SnapshotPart>,
+    ) -> Result<DiskSnapshot, String> {
         let meta = codec::decode_snapshot_meta(&meta)?;
         let (mut machine, mut records) = (Vec::new(), Vec::new());
         let mut hash = crc32fast::Hasher::new();
         loop {
             match parts.recv().await {
-                Some(Part::Piece(bytes)) => {
+                Some(SnapshotPart::Chunk(bytes)) => {
                     hash.update(&bytes);
                     if (machine.len() as u64) < head.machine_bytes {
                         machine.extend_from_slice(&bytes);
@@ -292,11 +292,11 @@ impl Disk {
                         records.push(record);
                     }
                 }
-                Some(Part::End { crc, records: count }) => {
-                    let whole = crc == hash.finalize() && count == records.len() as u64;
-                    let image = Image(Arc::new(Whole { meta, machine, records }));
-                    return if whole {
-                        Ok(Shot::Simulated(image))
+                Some(SnapshotPart::End { crc, records: count }) => {
+                    let is_intact = crc == hash.finalize() && count == records.len() as u64;
+                    let image = Image(Arc::new(ImageData { meta, machine, records }));
+                    return if is_intact {
+                        Ok(DiskSnapshot::Simulated(image))
                     } else {
                         Err("the snapshot's checksum or record count does not match".to_owned())
                     };
@@ -308,34 +308,34 @@ impl Disk {
 }
 
 impl Image {
-    fn describe(self) -> BuiltSnapshot {
-        OpenraftSnapshot { meta: self.0.meta.clone(), snapshot: Shot::Simulated(self) }
+    fn into_built_snapshot(self) -> BuiltSnapshot {
+        OpenraftSnapshot { meta: self.0.meta.clone(), snapshot: DiskSnapshot::Simulated(self) }
     }
 
     /// Starts streaming the snapshot for a peer.
-    pub(crate) fn outgoing(&self) -> Outgoing {
-        let Whole { meta, machine, records } = &*self.0;
-        let head = Head {
+    pub(crate) fn outgoing(&self) -> OutgoingSnapshot {
+        let ImageData { meta, machine, records } = &*self.0;
+        let head = CheckpointHeader {
             generation: 0,
             from: meta.last_log_id.map_or(0, |last| last.index),
             machine_bytes: machine.len() as u64,
             changes: 0,
         };
-        let mut pieces: Vec<Vec<u8>> = machine.chunks(PIECE_BYTES).map(<[u8]>::to_vec).collect();
-        pieces.extend(records.chunks(PIECES_WAITING_MAX).map(push_all));
+        let mut chunks: Vec<Vec<u8>> = machine.chunks(CHUNK_BYTES).map(<[u8]>::to_vec).collect();
+        chunks.extend(records.chunks(CHUNKS_BUFFERED_MAX).map(push_all));
         let mut hash = crc32fast::Hasher::new();
-        pieces.iter().for_each(|piece| hash.update(piece));
-        let end = Part::End { crc: hash.finalize(), records: records.len() as u64 };
-        let (to, parts) = mpsc::channel(PIECES_WAITING_MAX);
+        chunks.iter().for_each(|chunk| hash.update(chunk));
+        let end = SnapshotPart::End { crc: hash.finalize(), records: records.len() as u64 };
+        let (to, parts) = mpsc::channel(CHUNKS_BUFFERED_MAX);
         tokio::spawn(async move {
-            for part in pieces.into_iter().map(Part::Piece).chain([end]) {
+            for part in chunks.into_iter().map(SnapshotPart::Chunk).chain([end]) {
                 // Stop if the receiver was dropped.
                 if to.send(Ok(part)).await.is_err() {
                     return;
                 }
             }
         });
-        Outgoing { head, parts }
+        OutgoingSnapshot { head, parts }
     }
 }
 

@@ -17,68 +17,71 @@ use futures::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot as OpenraftSnapshot};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
 use serverv2_machine::Snapshot;
-use serverv2_storage::{Base, SnapshotFile, StorageError};
+use serverv2_storage::{RecordBase, SnapshotFile, StorageError};
 use tokio::sync::{mpsc, oneshot};
 
-use super::checkpoint::{self, Head, Opened};
+use super::checkpoint::{self, CheckpointHeader, CheckpointReader};
 use super::stores::Stores;
-use super::{Disk, Shot};
-use crate::state::applier::{Applicable, Work};
-use crate::state::records::{self, Broken, Layer, OverlayRecords, Written};
-use crate::state::{Replica, State};
+use super::{Disk, DiskSnapshot};
+use crate::state::applier::{ApplierWork, EntryToApply};
+use crate::state::records::{self, Layer, OverlayRecords, ReadFailure, RecordWrite};
+use crate::state::{Replica, ReplicatedState};
 use crate::types::codec;
-use crate::types::versions::own_level;
+use crate::types::versions::max_supported_level;
 use crate::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// Maximum number of entries sent to the applier at once.
 const APPLY_ENTRIES_MAX: usize = 256;
 
-pub(crate) type BuiltSnapshot = openraft::alias::SnapshotOf<TypeConfig, Shot>;
+pub(crate) type BuiltSnapshot = openraft::alias::SnapshotOf<TypeConfig, DiskSnapshot>;
 
 /// The state machine that openraft owns.
 pub(crate) struct StateMachine {
     replica: Replica,
-    applier: mpsc::Sender<Work>,
+    applier: mpsc::Sender<ApplierWork>,
     disk: Disk,
 }
 
 /// Builds one snapshot from a copy of the state.
 pub(crate) struct SnapshotBuilder {
-    copy: Option<Copy>,
+    copy: Option<StateCopy>,
     replica: Replica,
-    onto: Onto,
+    target: SnapshotTarget,
 }
 
 /// The storage to which a snapshot is written.
-enum Onto {
+enum SnapshotTarget {
     /// A data directory, with the base records at the time of the copy.
-    Folder(Arc<Stores>, Base),
+    Dir(Arc<Stores>, RecordBase),
     #[cfg(feature = "simulation")]
     Simulated(super::simulated::Disk),
 }
 
 /// The state at one position, with the record changes that are not on disk yet.
-pub(crate) struct Copy {
+pub(crate) struct StateCopy {
     pub(crate) meta: SnapshotMeta,
     pub(crate) machine: Snapshot,
     pub(crate) layer: Arc<Layer>,
 }
 
 impl StateMachine {
-    pub(crate) fn new(replica: Replica, applier: mpsc::Sender<Work>, disk: Disk) -> Self {
+    pub(crate) fn new(replica: Replica, applier: mpsc::Sender<ApplierWork>, disk: Disk) -> Self {
         Self { replica, applier, disk }
     }
 
-    async fn ask(&self, work: impl FnOnce(oneshot::Sender<()>) -> Work) -> Result<(), io::Error> {
-        let gone = || io::Error::other("the applier has stopped");
+    async fn send_to_applier(
+        &self,
+        work: impl FnOnce(oneshot::Sender<()>) -> ApplierWork,
+    ) -> Result<(), io::Error> {
+        let stopped = || io::Error::other("the applier has stopped");
         let (done, is_done) = oneshot::channel();
-        self.applier.send(work(done)).await.map_err(|_| gone())?;
-        is_done.await.map_err(|_| gone())
+        self.applier.send(work(done)).await.map_err(|_| stopped())?;
+        is_done.await.map_err(|_| stopped())
     }
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {
-    type SnapshotData = Shot;
+    type SnapshotData = DiskSnapshot;
     type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
@@ -91,7 +94,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
         loop {
-            let mut chunk: Vec<Applicable> = Vec::new();
+            let mut chunk: Vec<EntryToApply> = Vec::new();
             while chunk.len() < APPLY_ENTRIES_MAX {
                 match entries.try_next().await? {
                     Some(entry) => chunk.push(entry),
@@ -101,13 +104,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             if chunk.is_empty() {
                 return Ok(());
             }
-            self.ask(|done| Work::Apply { entries: chunk, done }).await?;
+            self.send_to_applier(|done| ApplierWork::Apply { entries: chunk, done }).await?;
         }
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         let mut state = self.replica.write();
-        let copy = Copy {
+        let copy = StateCopy {
             meta: SnapshotMeta {
                 last_log_id: state.applied,
                 last_membership: state.members.clone(),
@@ -115,39 +118,39 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             machine: Snapshot::without_records(&state.machine),
             layer: state.records.freeze(),
         };
-        let onto = match &self.disk {
-            Disk::Folder(stores) => Onto::Folder(Arc::clone(stores), stores.records.valid()),
+        let target = match &self.disk {
+            Disk::Dir(stores) => SnapshotTarget::Dir(Arc::clone(stores), stores.records.active()),
             #[cfg(feature = "simulation")]
-            Disk::Simulated(disk) => Onto::Simulated(disk.clone()),
+            Disk::Simulated(disk) => SnapshotTarget::Simulated(disk.clone()),
         };
         drop(state);
-        SnapshotBuilder { copy: Some(copy), replica: self.replica.clone(), onto }
+        SnapshotBuilder { copy: Some(copy), replica: self.replica.clone(), target }
     }
 
     async fn install_snapshot(
         &mut self,
         meta: &SnapshotMeta,
-        snapshot: Shot,
+        snapshot: DiskSnapshot,
     ) -> Result<(), io::Error> {
-        let broken = self.replica.read().records.broken();
+        let broken = self.replica.read().records.read_failure();
         // Validate everything before replacing anything.
         let (state, is_own) = match &self.disk {
-            Disk::Folder(stores) => {
+            Disk::Dir(stores) => {
                 let file = snapshot.into_file()?;
-                take_over(stores, meta.clone(), file, broken).await?
+                load_snapshot(stores, meta.clone(), file, broken).await?
             }
             #[cfg(feature = "simulation")]
-            Disk::Simulated(disk) => disk.take_over(meta, snapshot).await?,
+            Disk::Simulated(disk) => disk.load_snapshot(meta, snapshot).await?,
         };
-        self.ask(|done| Work::Install { state: Box::new(state), done }).await?;
+        self.send_to_applier(|done| ApplierWork::Install { state: Box::new(state), done }).await?;
         if !is_own {
             tracing::info!(raft.index = position(meta), "installed a snapshot from a peer");
         }
         match &self.disk {
-            Disk::Folder(stores) => {
-                let theirs = Arc::clone(stores);
+            Disk::Dir(stores) => {
+                let task_stores = Arc::clone(stores);
                 // The old generations of records have no readers any more.
-                blocking(stores, move || Ok(theirs.records.drop_others()?)).await
+                blocking(stores, move || Ok(task_stores.records.drop_inactive()?)).await
             }
             #[cfg(feature = "simulation")]
             Disk::Simulated(_) => Ok(()),
@@ -156,7 +159,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn get_current_snapshot(&mut self) -> Result<Option<BuiltSnapshot>, io::Error> {
         match &self.disk {
-            Disk::Folder(stores) => stores.snapshots.current().map(describe).transpose(),
+            Disk::Dir(stores) => stores.snapshots.current().map(built_snapshot).transpose(),
             #[cfg(feature = "simulation")]
             Disk::Simulated(disk) => Ok(disk.current_snapshot()),
         }
@@ -164,17 +167,19 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
-    type SnapshotData = Shot;
+    type SnapshotData = DiskSnapshot;
 
     async fn build_snapshot(&mut self) -> Result<BuiltSnapshot, io::Error> {
-        let copy =
-            self.copy.take().ok_or_else(|| io::Error::other("this builder has already built its snapshot"))?;
-        match &self.onto {
-            Onto::Folder(stores, base) => {
+        let copy = self
+            .copy
+            .take()
+            .ok_or_else(|| io::Error::other("this builder has already built its snapshot"))?;
+        match &self.target {
+            SnapshotTarget::Dir(stores, base) => {
                 save(stores, base.clone(), self.replica.clone(), copy).await
             }
             #[cfg(feature = "simulation")]
-            Onto::Simulated(disk) => disk.save(copy).await,
+            SnapshotTarget::Simulated(disk) => disk.save(copy).await,
         }
     }
 }
@@ -182,54 +187,58 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
 /// Writes a checkpoint, then advances the base records to it.
 async fn save(
     stores: &Arc<Stores>,
-    base: Base,
+    base: RecordBase,
     replica: Replica,
-    copy: Copy,
+    copy: StateCopy,
 ) -> Result<BuiltSnapshot, io::Error> {
-    let to = Arc::clone(stores);
+    let task_stores = Arc::clone(stores);
     blocking(stores, move || {
-        let began = Instant::now();
-        let Copy { meta, machine, layer } = copy;
+        let started = Instant::now();
+        let StateCopy { meta, machine, layer } = copy;
         let position = position(&meta);
-        let changes = layer.written();
+        let changes = layer.writes();
         let body =
             checkpoint::encode(base.generation(), base.position(), &machine.encode(), &changes);
         drop(machine);
         let bytes = body.len();
-        let about = codec::encode_snapshot_meta(&meta);
-        let file = to.snapshots.save(position, &about, &body[..])?;
+        let encoded_meta = codec::encode_snapshot_meta(&meta);
+        let file = task_stores.snapshots.save(position, &encoded_meta, &body[..])?;
         drop(body);
         // This has no effect if a peer's snapshot was installed first, because that brought its own records.
         base.redo(position, records::changes(&changes))?;
-        replica.write().records.forget(&layer);
-        let (changes, ms) = (changes.len(), began.elapsed().as_millis());
+        replica.write().records.drop_frozen(&layer);
+        let (changes, ms) = (changes.len(), started.elapsed().as_millis());
         tracing::info!(raft.index = position, bytes, changes, ms, "saved a snapshot");
-        describe(file)
+        built_snapshot(file)
     })
     .await
 }
 
 /// Loads a checkpoint and its records, and makes it this node's current snapshot. Also returns whether it already was.
-async fn take_over(
+async fn load_snapshot(
     stores: &Arc<Stores>,
     meta: SnapshotMeta,
     file: SnapshotFile,
-    broken: Arc<Broken>,
-) -> Result<(State, bool), io::Error> {
-    let own = Arc::clone(stores);
+    broken: Arc<ReadFailure>,
+) -> Result<(ReplicatedState, bool), io::Error> {
+    let task_stores = Arc::clone(stores);
     blocking(stores, move || {
-        let (head, machine, changes) =
-            Opened::of(&file).and_then(Opened::read).map_err(|error| damaged(&error))?;
+        let (head, machine, changes) = CheckpointReader::open(&file)
+            .and_then(CheckpointReader::read)
+            .map_err(|error| corrupt(&error))?;
         let (machine, _) = machine.restore();
-        if machine.level() > own_level() {
-            return Err(damaged(&"it has a newer feature level"));
+        if machine.level() > max_supported_level() {
+            return Err(corrupt(&"it has a newer feature level"));
         }
-        let is_own = own.snapshots.current().is_some_and(|current| current.is_same(&file));
-        let base =
-            if is_own { own.records.valid() } else { adopt(&own, &meta, &file, &head, &changes)? };
-        let records = OverlayRecords::on(base, broken);
+        let is_own = task_stores.snapshots.current().is_some_and(|current| current.is_same(&file));
+        let base = if is_own {
+            task_stores.records.active()
+        } else {
+            adopt(&task_stores, &meta, &file, &head, &changes)?
+        };
+        let records = OverlayRecords::with_base(base, broken);
         let members = meta.last_membership.clone();
-        Ok((State { machine, records, applied: meta.last_log_id, members }, is_own))
+        Ok((ReplicatedState { machine, records, applied: meta.last_log_id, members }, is_own))
     })
     .await
 }
@@ -239,18 +248,20 @@ fn adopt(
     stores: &Stores,
     meta: &SnapshotMeta,
     file: &SnapshotFile,
-    head: &Head,
-    changes: &[Written],
-) -> Result<Base, io::Error> {
+    head: &CheckpointHeader,
+    changes: &[RecordWrite],
+) -> Result<RecordBase, io::Error> {
     if stores.snapshots.is_prepared(file) {
         stores.snapshots.publish(file, position(meta))?;
         return Ok(stores.records.switch_to(head.generation)?);
     }
     // This file was not received from a peer, so it must contain all of its records.
-    let mut filling =
-        stores.records.begin()?.ok_or_else(|| damaged(&"another snapshot is being received"))?;
+    let mut filling = stores
+        .records
+        .begin_generation()?
+        .ok_or_else(|| corrupt(&"another snapshot is being received"))?;
     if head.from != 0 {
-        return Err(damaged(&"its records are missing"));
+        return Err(corrupt(&"its records are missing"));
     }
     for (key, value) in changes {
         if let Some(value) = value {
@@ -260,10 +271,10 @@ fn adopt(
     let generation = filling.generation();
     filling.finish(position(meta))?;
     let mut machine = Vec::new();
-    Opened::of(file)?.machine().read_to_end(&mut machine)?;
+    CheckpointReader::open(file)?.machine().read_to_end(&mut machine)?;
     let body = checkpoint::encode(generation, position(meta), &machine, &[]);
-    let about = codec::encode_snapshot_meta(meta);
-    stores.snapshots.save(position(meta), &about, &body[..])?;
+    let encoded_meta = codec::encode_snapshot_meta(meta);
+    stores.snapshots.save(position(meta), &encoded_meta, &body[..])?;
     Ok(stores.records.switch_to(generation)?)
 }
 
@@ -272,13 +283,13 @@ pub(crate) fn position(meta: &SnapshotMeta) -> u64 {
     meta.last_log_id.map_or(0, |last| last.index)
 }
 
-fn describe(file: SnapshotFile) -> Result<BuiltSnapshot, io::Error> {
-    let meta = codec::decode_snapshot_meta(file.meta()).map_err(|error| damaged(&error))?;
-    Ok(OpenraftSnapshot { meta, snapshot: Shot::File(file) })
+fn built_snapshot(file: SnapshotFile) -> Result<BuiltSnapshot, io::Error> {
+    let meta = codec::decode_snapshot_meta(file.meta()).map_err(|error| corrupt(&error))?;
+    Ok(OpenraftSnapshot { meta, snapshot: DiskSnapshot::File(file) })
 }
 
-fn damaged(why: &dyn std::fmt::Display) -> io::Error {
-    StorageError::Corrupt(format!("cannot read the snapshot: {why}")).into()
+fn corrupt(reason: &dyn std::fmt::Display) -> io::Error {
+    StorageError::Corrupt(format!("cannot read the snapshot: {reason}")).into()
 }
 
 /// Runs a closure on the blocking pool. A storage error is also recorded in its original form.
@@ -288,7 +299,7 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, io::Error> {
     let done = tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?;
     done.map_err(|error| match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-        Some(error) => stores.note(StorageError::clone(error)),
+        Some(error) => stores.record_error(StorageError::clone(error)),
         None => error,
     })
 }

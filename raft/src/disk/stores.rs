@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-use serverv2_storage::{Folder, FolderId, LogStore, RecordStore, SnapshotStore, StorageError};
+use serverv2_storage::{DataDir, DataDirId, LogStore, RecordStore, SnapshotStore, StorageError};
 use tokio::sync::oneshot;
 
 use super::checkpoint;
@@ -15,7 +15,7 @@ pub(crate) struct Stores {
     pub(crate) log: LogStore<LogRecord>,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) records: RecordStore,
-    pub(crate) folder: Folder,
+    pub(crate) dir: DataDir,
     /// The first error returned to openraft, in its original form.
     failed: OnceLock<StorageError>,
     /// Dropped last, to signal that the directory can be reopened.
@@ -29,23 +29,23 @@ impl Stores {
         path: &std::path::Path,
         node: u64,
     ) -> Result<(Arc<Self>, oneshot::Receiver<()>), StorageError> {
-        Self::of(Folder::open(path, node)?, 0)
+        Self::from_dir(DataDir::open(path, node)?, 0)
     }
 
     /// Opens the stores of an already open directory. `boots` is the boot count of the directory that it replaces.
-    pub(crate) fn of(
-        mut folder: Folder,
+    pub(crate) fn from_dir(
+        mut dir: DataDir,
         boots: u64,
     ) -> Result<(Arc<Self>, oneshot::Receiver<()>), StorageError> {
-        let log = LogStore::open_after(&mut folder, boots)?;
-        let (snapshots, records) = open_state(&folder, &log)?;
+        let log = LogStore::open_after(&mut dir, boots)?;
+        let (snapshots, records) = open_state(&dir, &log)?;
         let (closed, wait_closed) = oneshot::channel();
         Ok((
             Arc::new(Self {
                 log,
                 snapshots,
                 records,
-                folder,
+                dir,
                 failed: OnceLock::new(),
                 _closed: closed,
             }),
@@ -54,9 +54,9 @@ impl Stores {
     }
 
     /// Logs the state from which the node starts.
-    pub(crate) fn announce(&self) {
+    pub(crate) fn log_startup_state(&self) {
         let vote = self.log.vote().and_then(|bytes| codec::decode_vote(&bytes).ok());
-        let vote = vote.as_ref().map(SavedVote::of);
+        let vote = vote.as_ref().map(SavedVote::from_vote);
         let range = self.log.range();
         tracing::info!(
             raft.vote_term = vote.map(|vote| vote.term),
@@ -74,7 +74,7 @@ impl Stores {
     }
 
     /// Records an error and converts it for openraft.
-    pub(crate) fn note(&self, error: StorageError) -> io::Error {
+    pub(crate) fn record_error(&self, error: StorageError) -> io::Error {
         let _ = self.failed.set(error.clone());
         error.into()
     }
@@ -83,58 +83,58 @@ impl Stores {
         self.log.boots()
     }
 
-    pub(crate) fn folder_id(&self) -> FolderId {
-        self.folder.id()
+    pub(crate) fn dir_id(&self) -> DataDirId {
+        self.dir.id()
     }
 }
 
 /// Opens the newest checkpoint and its records. Corrupt state is rebuilt if the Raft log is complete.
 fn open_state(
-    folder: &Folder,
+    dir: &DataDir,
     log: &LogStore<LogRecord>,
 ) -> Result<(SnapshotStore, RecordStore), StorageError> {
-    let is_whole = log.purged().is_none() && log.range().start == 0;
-    match check_state(folder, log) {
-        Err(StorageError::Corrupt(why)) if is_whole => {
+    let is_log_complete = log.purged().is_none() && log.range().start == 0;
+    match check_state(dir, log) {
+        Err(StorageError::Corrupt(reason)) if is_log_complete => {
             tracing::warn!(
-                why,
+                why = reason,
                 "the stored state is corrupt; rebuilding it from the complete Raft log"
             );
-            folder.discard_state()?;
-            check_state(folder, log)
+            dir.discard_state()?;
+            check_state(dir, log)
         }
         checked => checked,
     }
 }
 
 fn check_state(
-    folder: &Folder,
+    dir: &DataDir,
     log: &LogStore<LogRecord>,
 ) -> Result<(SnapshotStore, RecordStore), StorageError> {
-    let snapshots = SnapshotStore::open(folder)?;
+    let snapshots = SnapshotStore::open(dir)?;
     let purged = log.purged().map_or(0, |purged| purged.index);
     if snapshots.position() < purged {
         return Err(StorageError::Corrupt(format!(
             "the Raft log is purged up to {purged}, but the snapshot that covers those entries is missing"
         )));
     }
-    let records = open_records(folder, &snapshots)?;
+    let records = open_records(dir, &snapshots)?;
     Ok((snapshots, records))
 }
 
 /// Opens the records of the newest checkpoint, at its position.
-fn open_records(folder: &Folder, snapshots: &SnapshotStore) -> Result<RecordStore, StorageError> {
+fn open_records(dir: &DataDir, snapshots: &SnapshotStore) -> Result<RecordStore, StorageError> {
     let Some(file) = snapshots.current() else {
-        let records = RecordStore::open(folder, 0)?;
-        return match records.valid().position() {
+        let records = RecordStore::open(dir, 0)?;
+        return match records.active().position() {
             0 => Ok(records),
             position => Err(StorageError::Corrupt(format!(
                 "the records are at position {position}, but the matching snapshot is missing"
             ))),
         };
     };
-    let opened = checkpoint::Opened::check(&file)?;
-    let records = RecordStore::open(folder, opened.head.generation)?;
-    checkpoint::catch_up(&records.valid(), &file, snapshots.position())?;
+    let opened = checkpoint::CheckpointReader::check(&file)?;
+    let records = RecordStore::open(dir, opened.head.generation)?;
+    checkpoint::catch_up(&records.active(), &file, snapshots.position())?;
     Ok(records)
 }

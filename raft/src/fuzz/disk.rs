@@ -7,11 +7,11 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{Machine, MemoryRecords, Snapshot};
-use serverv2_storage::{Folder, Record as _, SnapshotStore};
+use serverv2_storage::{DataDir, Record as _, SnapshotStore};
 
 use super::{damaged, damages, log_entry, log_id, membership, vote};
-use crate::disk::checkpoint::{self, Head, Opened};
-use crate::state::records::Written;
+use crate::disk::checkpoint::{self, CheckpointHeader, CheckpointReader};
+use crate::state::records::RecordWrite;
 use crate::types::codec::{self, LogRecord};
 use crate::types::{SnapshotMeta, StoredMembership};
 
@@ -24,7 +24,7 @@ fn snapshot_meta() -> impl Strategy<Value = SnapshotMeta> {
 }
 
 /// Checks that bytes are either rejected or decode to a value that round-trips.
-fn is_refused_or_stable<T>(
+fn is_rejected_or_stable<T>(
     bytes: &[u8],
     decode: impl Fn(&[u8]) -> Result<T, String>,
     encode: impl Fn(&T) -> Vec<u8>,
@@ -36,16 +36,16 @@ fn is_refused_or_stable<T>(
     Ok(())
 }
 
-fn all_are_refused_or_stable(bytes: &[u8]) -> Result<(), TestCaseError> {
-    is_refused_or_stable(bytes, LogRecord::decode, |record| record.encode().unwrap())?;
-    is_refused_or_stable(bytes, codec::decode_vote, codec::encode_vote)?;
-    is_refused_or_stable(bytes, codec::decode_log_id, |id| codec::encode_log_id(*id))?;
-    is_refused_or_stable(bytes, codec::decode_snapshot_meta, codec::encode_snapshot_meta)
+fn all_are_rejected_or_stable(bytes: &[u8]) -> Result<(), TestCaseError> {
+    is_rejected_or_stable(bytes, LogRecord::decode, |record| record.encode().unwrap())?;
+    is_rejected_or_stable(bytes, codec::decode_vote, codec::encode_vote)?;
+    is_rejected_or_stable(bytes, codec::decode_log_id, |id| codec::encode_log_id(*id))?;
+    is_rejected_or_stable(bytes, codec::decode_snapshot_meta, codec::encode_snapshot_meta)
 }
 
 proptest! {
     #[test]
-    fn what_is_stored_comes_back(
+    fn stored_values_round_trip(
         entry in log_entry(),
         vote in vote(),
         id in log_id(),
@@ -60,7 +60,7 @@ proptest! {
     }
 
     #[test]
-    fn damaged_records_are_refused_or_other_records(
+    fn corrupt_records_are_rejected_or_stable(
         entry in log_entry(),
         vote in vote(),
         meta in snapshot_meta(),
@@ -69,20 +69,20 @@ proptest! {
         let bytes = LogRecord(entry).encode().unwrap();
         let (vote, meta) = (codec::encode_vote(&vote), codec::encode_snapshot_meta(&meta));
         for bytes in [bytes, vote, meta] {
-            all_are_refused_or_stable(&damaged(bytes, &damages))?;
+            all_are_rejected_or_stable(&damaged(bytes, &damages))?;
         }
     }
 
     #[test]
-    fn noise_is_refused_or_stable(mut bytes in vec(any::<u8>(), 1..400), format in any::<bool>()) {
+    fn random_bytes_are_rejected_or_stable(mut bytes in vec(any::<u8>(), 1..400), format in any::<bool>()) {
         if format {
             bytes[0] = 1;
         }
-        all_are_refused_or_stable(&bytes)?;
+        all_are_rejected_or_stable(&bytes)?;
     }
 
     #[test]
-    fn records_on_their_way_are_read_whole_or_refused(
+    fn streamed_records_are_read_completely_or_rejected(
         records in vec((vec(any::<u8>(), 0..30), vec(any::<u8>(), 0..100)), 0..6),
         damages in damages(),
     ) {
@@ -105,16 +105,16 @@ proptest! {
 }
 
 #[test]
-fn a_checkpoint_whose_machine_is_shorter_than_it_says_is_refused() {
+fn checkpoint_with_truncated_state_machine_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
-    let store = SnapshotStore::open(&Folder::open(dir.path(), 1).unwrap()).unwrap();
+    let store = SnapshotStore::open(&DataDir::open(dir.path(), 1).unwrap()).unwrap();
     let machine = Snapshot::without_records(&Machine::new()).encode();
     for (position, more) in [(1, 0), (2, 1), (3, 1_000_000)] {
         let machine_bytes = machine.len() as u64 + more;
-        let head = Head { generation: 1, from: 0, machine_bytes, changes: 0 };
+        let head = CheckpointHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
         let body = [head.encode(), machine.clone()].concat();
         let file = store.save(position, b"", &body[..]).unwrap();
-        let read = Opened::of(&file).and_then(Opened::read);
+        let read = CheckpointReader::open(&file).and_then(CheckpointReader::read);
         assert_eq!(read.is_ok(), more == 0, "{more} bytes are missing");
     }
 }
@@ -124,24 +124,24 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_damaged_checkpoint_is_refused_or_another_one(
+    fn corrupt_checkpoint_is_rejected_or_consistent(
         changes in vec((vec(any::<u8>(), 0..30), prop::option::of(vec(any::<u8>(), 0..100))), 0..6),
         damages in damages(),
     ) {
         let dir = tempfile::tempdir().unwrap();
-        let store = SnapshotStore::open(&Folder::open(dir.path(), 1).unwrap()).unwrap();
+        let store = SnapshotStore::open(&DataDir::open(dir.path(), 1).unwrap()).unwrap();
         let machine = Snapshot::take(&Machine::new(), &MemoryRecords::default()).encode();
-        let changes: Vec<Written> =
+        let changes: Vec<RecordWrite> =
             changes.into_iter().map(|(key, value)| (key, value.map(Into::into))).collect();
         let body = checkpoint::encode(1, 0, &machine, &changes);
         let file = store.save(1, b"", &body[..]).unwrap();
-        let (head, _, read) = Opened::of(&file).and_then(Opened::read).unwrap();
+        let (head, _, read) = CheckpointReader::open(&file).and_then(CheckpointReader::read).unwrap();
         prop_assert_eq!((head.machine_bytes as usize, &read), (machine.len(), &changes));
 
         // Write the corrupt body with a valid checksum, as a bug in the writer would.
         let body = damaged(body, &damages);
         let file = store.save(2, b"", &body[..]).unwrap();
-        if let Ok((head, machine, changes)) = Opened::of(&file).and_then(Opened::read) {
+        if let Ok((head, machine, changes)) = CheckpointReader::open(&file).and_then(CheckpointReader::read) {
             prop_assert_eq!(head.changes, changes.len() as u64);
             prop_assert!(head.machine_bytes <= body.len() as u64);
             machine.restore();

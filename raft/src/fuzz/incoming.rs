@@ -5,19 +5,19 @@ use std::sync::Arc;
 use serverv2_machine::{Machine, NanoId, Player, PlayerId, Snapshot, WallTime};
 
 use crate::disk::Disk;
-use crate::disk::checkpoint::{self, Head, Opened};
-use crate::disk::pieces::{Incoming, Part};
+use crate::disk::checkpoint::{self, CheckpointHeader, CheckpointReader};
 use crate::disk::stores::Stores;
+use crate::disk::transfer::{IncomingSnapshot, SnapshotPart};
 use crate::types::SnapshotMeta;
 use crate::types::codec;
 
 /// Contents from which the test builds snapshot chunks.
-struct Sent {
+struct SnapshotContents {
     machine: Vec<u8>,
     records: Vec<u8>,
 }
 
-impl Sent {
+impl SnapshotContents {
     fn new() -> Self {
         let player = Player {
             id: PlayerId(NanoId::from_entropy(&[7; 32])),
@@ -33,27 +33,28 @@ impl Sent {
     }
 
     /// Receives these chunks after a header that declares `machine_bytes` bytes of state machine data.
-    async fn received(
+    async fn receive(
         &self,
         stores: &Arc<Stores>,
         machine_bytes: u64,
-        pieces: &[&[u8]],
+        chunks: &[&[u8]],
     ) -> Result<(), String> {
-        let head = Head { generation: 1, from: 0, machine_bytes, changes: 0 };
+        let head = CheckpointHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
         let meta = codec::encode_snapshot_meta(&SnapshotMeta::default());
-        let incoming = Incoming::begin(Disk::Folder(Arc::clone(stores)), meta, 5, head);
+        let incoming = IncomingSnapshot::start(Disk::Dir(Arc::clone(stores)), meta, 5, head);
         let mut hash = crc32fast::Hasher::new();
-        for piece in pieces {
-            hash.update(piece);
-            if !incoming.add(Part::Piece(piece.to_vec())).await {
+        for chunk in chunks {
+            hash.update(chunk);
+            if !incoming.add(SnapshotPart::Chunk(chunk.to_vec())).await {
                 break;
             }
         }
-        let records = u64::from(pieces.iter().any(|piece| piece.ends_with(&self.records)));
-        incoming.add(Part::End { crc: hash.finalize(), records }).await;
-        let file = incoming.end().await?.into_file().unwrap();
-        let (head, machine, _) =
-            Opened::of(&file).and_then(Opened::read).expect("an accepted snapshot can be installed");
+        let records = u64::from(chunks.iter().any(|chunk| chunk.ends_with(&self.records)));
+        incoming.add(SnapshotPart::End { crc: hash.finalize(), records }).await;
+        let file = incoming.finish().await?.into_file().unwrap();
+        let (head, machine, _) = CheckpointReader::open(&file)
+            .and_then(CheckpointReader::read)
+            .expect("an accepted snapshot can be installed");
         assert_eq!(head.machine_bytes, self.machine.len() as u64);
         assert_eq!(machine.encode(), self.machine);
         Ok(())
@@ -61,11 +62,11 @@ impl Sent {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_whole_machine_is_taken_however_it_is_cut() {
+async fn only_complete_snapshot_is_accepted_however_it_is_chunked() {
     let dir = tempfile::tempdir().unwrap();
     let (stores, _) = Stores::open(dir.path(), 1).unwrap();
-    let sent = Sent::new();
-    let (machine, records) = (&sent.machine[..], &sent.records[..]);
+    let contents = SnapshotContents::new();
+    let (machine, records) = (&contents.machine[..], &contents.records[..]);
     let whole = machine.len() as u64;
     let (front, back) = machine.split_at(machine.len() / 2);
     let good: &[&[&[u8]]] = &[
@@ -74,8 +75,11 @@ async fn only_a_whole_machine_is_taken_however_it_is_cut() {
         &[&[], machine, records],
         &[front, &[], &[], back, &[], records],
     ];
-    for (case, pieces) in good.iter().enumerate() {
-        sent.received(&stores, whole, pieces).await.unwrap_or_else(|why| panic!("{case}: {why}"));
+    for (case, chunks) in good.iter().enumerate() {
+        contents
+            .receive(&stores, whole, chunks)
+            .await
+            .unwrap_or_else(|error| panic!("{case}: {error}"));
     }
     let joined = [machine, records].concat();
     let bad: &[(u64, &[&[u8]])] = &[
@@ -94,9 +98,12 @@ async fn only_a_whole_machine_is_taken_however_it_is_cut() {
         (u64::MAX, &[machine, records]),
         (u64::MAX, &[&[]]),
     ];
-    for (case, (promised, pieces)) in bad.iter().enumerate() {
-        let received = sent.received(&stores, *promised, pieces).await;
-        assert!(received.is_err(), "{case}: the header declared {promised} bytes");
+    for (case, (declared, chunks)) in bad.iter().enumerate() {
+        let received = contents.receive(&stores, *declared, chunks).await;
+        assert!(received.is_err(), "{case}: the header declared {declared} bytes");
     }
-    sent.received(&stores, whole, &[machine, records]).await.expect("a valid snapshot is still accepted");
+    contents
+        .receive(&stores, whole, &[machine, records])
+        .await
+        .expect("a valid snapshot is still accepted");
 }

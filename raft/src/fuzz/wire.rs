@@ -11,57 +11,60 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 
 use super::{batch, damaged, damages, log_entry, log_id, number, vote};
-use crate::disk::checkpoint::Head;
-use crate::transport::frame::{self, FRAME_BYTES_MAX, HANDSHAKE_BYTES_MAX, Kind};
-use crate::transport::message::{Request, Response};
-use crate::types::members::{Change, Changed, MemberView, MembersView, Unchanged, Verdict};
+use crate::disk::checkpoint::CheckpointHeader;
+use crate::transport::frame::{self, FRAME_BYTES_MAX, FrameKind, HANDSHAKE_BYTES_MAX};
+use crate::transport::message::{PeerRequest, PeerResponse};
+use crate::types::members::{
+    ChangeApplied, ChangeError, ChangeResponse, MemberView, MembersView, MembershipChange,
+};
 
-fn request() -> impl Strategy<Value = Request> {
+fn request() -> impl Strategy<Value = PeerRequest> {
     let maybe = || prop::option::of(log_id());
     prop_oneof![
         4 => (vote(), maybe(), maybe(), vec(log_entry(), 0..6)).prop_map(|(vote, prev, commit, entries)| {
-            Request::Append(AppendEntriesRequest {
+            PeerRequest::Append(AppendEntriesRequest {
                 vote,
                 prev_log_id: prev,
                 entries,
                 leader_commit: commit,
             })
         }),
-        1 => (any::<bool>(), vote(), maybe(), any::<bool>()).prop_map(|(trial, vote, last, transfer)| {
+        1 => (any::<bool>(), vote(), maybe(), any::<bool>()).prop_map(|(pre_vote, vote, last, transfer)| {
             let mut request = VoteRequest::new(vote, last);
             request.leadership_transfer = transfer;
-            Request::Vote { trial, request }
+            PeerRequest::Vote { pre_vote, request }
         }),
-        2 => batch().prop_map(Request::Forward),
-        1 => Just(()).prop_map(|()| Request::ReadIndex),
-        1 => number().prop_map(Request::AwaitApplied),
-        1 => Just(()).prop_map(|()| Request::Members),
+        2 => batch().prop_map(PeerRequest::Forward),
+        1 => Just(()).prop_map(|()| PeerRequest::ReadIndex),
+        1 => number().prop_map(PeerRequest::AwaitApplied),
+        1 => Just(()).prop_map(|()| PeerRequest::Members),
         1 => (change(), number())
-            .prop_map(|(change, patience_ms)| Request::Change { change, patience_ms }),
-        1 => vec(any::<u8>(), 0..200).prop_map(Request::Notice),
+            .prop_map(|(change, timeout_ms)| PeerRequest::Change { change, timeout_ms }),
+        1 => vec(any::<u8>(), 0..200).prop_map(PeerRequest::Notice),
         1 => (vote(), vec(any::<u8>(), 0..200), head())
-            .prop_map(|(vote, meta, head)| Request::Snapshot { vote, meta, head }),
+            .prop_map(|(vote, meta, head)| PeerRequest::Snapshot { vote, meta, head }),
     ]
 }
 
-fn change() -> impl Strategy<Value = Change> {
+fn change() -> impl Strategy<Value = MembershipChange> {
     prop_oneof![
-        (number(), ".{0,40}").prop_map(|(node, address)| Change::Add { node, address }),
-        number().prop_map(Change::Promote),
-        number().prop_map(Change::Demote),
-        number().prop_map(Change::Remove),
-        prop::option::of(number()).prop_map(Change::TransferLead),
+        (number(), ".{0,40}").prop_map(|(node, address)| MembershipChange::Add { node, address }),
+        number().prop_map(MembershipChange::Promote),
+        number().prop_map(MembershipChange::Demote),
+        number().prop_map(MembershipChange::Remove),
+        prop::option::of(number()).prop_map(MembershipChange::TransferLead),
     ]
 }
 
-fn verdict() -> impl Strategy<Value = Verdict> {
+fn verdict() -> impl Strategy<Value = ChangeResponse> {
     prop_oneof![
-        (any::<bool>(), ".{0,40}")
-            .prop_map(|(already, message)| Verdict::Done(Changed { already, message })),
+        (any::<bool>(), ".{0,40}").prop_map(|(already, message)| ChangeResponse::Done(
+            ChangeApplied { already, message }
+        )),
         ("[A-Z_]{1,20}", ".{0,40}", any::<bool>()).prop_map(|(code, message, retryable)| {
-            Verdict::Not(Unchanged { code, message, retryable })
+            ChangeResponse::Not(ChangeError { code, message, retryable })
         }),
-        Just(Verdict::NotLeading),
+        Just(ChangeResponse::NotLeading),
     ]
 }
 
@@ -93,9 +96,9 @@ fn view() -> impl Strategy<Value = MembersView> {
     })
 }
 
-fn head() -> impl Strategy<Value = Head> {
+fn head() -> impl Strategy<Value = CheckpointHeader> {
     (number(), number(), number(), number()).prop_map(
-        |(generation, from, machine_bytes, changes)| Head {
+        |(generation, from, machine_bytes, changes)| CheckpointHeader {
             generation,
             from,
             machine_bytes,
@@ -104,47 +107,53 @@ fn head() -> impl Strategy<Value = Head> {
     )
 }
 
-fn response() -> impl Strategy<Value = Response> {
+fn response() -> impl Strategy<Value = PeerResponse> {
     let maybe = || prop::option::of(log_id());
     prop_oneof![
-        Just(()).prop_map(|()| Response::Append(AppendEntriesResponse::Success)),
-        Just(()).prop_map(|()| Response::Append(AppendEntriesResponse::Conflict)),
-        maybe().prop_map(|upto| Response::Append(AppendEntriesResponse::PartialSuccess(upto))),
-        vote().prop_map(|vote| Response::Append(AppendEntriesResponse::HigherVote(vote))),
+        Just(()).prop_map(|()| PeerResponse::Append(AppendEntriesResponse::Success)),
+        Just(()).prop_map(|()| PeerResponse::Append(AppendEntriesResponse::Conflict)),
+        maybe().prop_map(|upto| PeerResponse::Append(AppendEntriesResponse::PartialSuccess(upto))),
+        vote().prop_map(|vote| PeerResponse::Append(AppendEntriesResponse::HigherVote(vote))),
         (vote(), maybe(), any::<bool>()).prop_map(|(vote, last, granted)| {
-            Response::Vote(VoteResponse::new(vote, last, granted))
+            PeerResponse::Vote(VoteResponse::new(vote, last, granted))
         }),
-        prop::option::of(number()).prop_map(Response::Forward),
-        prop::option::of(number()).prop_map(Response::ReadIndex),
-        any::<bool>().prop_map(Response::Applied),
-        view().prop_map(Response::Members),
-        verdict().prop_map(Response::Change),
-        vote().prop_map(|vote| Response::Snapshot(SnapshotResponse::new(vote))),
-        ".{0,200}".prop_map(Response::Failed),
+        prop::option::of(number()).prop_map(PeerResponse::Forward),
+        prop::option::of(number()).prop_map(PeerResponse::ReadIndex),
+        any::<bool>().prop_map(PeerResponse::Applied),
+        view().prop_map(PeerResponse::Members),
+        verdict().prop_map(PeerResponse::Change),
+        vote().prop_map(|vote| PeerResponse::Snapshot(SnapshotResponse::new(vote))),
+        ".{0,200}".prop_map(PeerResponse::Failed),
     ]
 }
 
-fn kind() -> impl Strategy<Value = Kind> {
-    prop::sample::select(vec![Kind::Hello, Kind::Removed, Kind::Request, Kind::Piece, Kind::End])
+fn kind() -> impl Strategy<Value = FrameKind> {
+    prop::sample::select(vec![
+        FrameKind::Hello,
+        FrameKind::Removed,
+        FrameKind::Request,
+        FrameKind::Chunk,
+        FrameKind::End,
+    ])
 }
 
 /// Asserts that the bytes are either rejected or decode to a message that round-trips.
-fn is_refused_or_a_message(bytes: &[u8]) -> Result<(), TestCaseError> {
-    if let Ok(request) = Request::decode(bytes) {
+fn assert_rejected_or_round_trips(bytes: &[u8]) -> Result<(), TestCaseError> {
+    if let Ok(request) = PeerRequest::decode(bytes) {
         let again = request.encode().map_err(TestCaseError::fail)?;
-        let request = Request::decode(&again).map_err(TestCaseError::fail)?;
+        let request = PeerRequest::decode(&again).map_err(TestCaseError::fail)?;
         prop_assert_eq!(request.encode(), Ok(again));
     }
-    if let Ok(response) = Response::decode(bytes) {
+    if let Ok(response) = PeerResponse::decode(bytes) {
         let again = response.encode();
-        let response = Response::decode(&again).map_err(TestCaseError::fail)?;
+        let response = PeerResponse::decode(&again).map_err(TestCaseError::fail)?;
         prop_assert_eq!(response.encode(), again);
     }
     Ok(())
 }
 
 /// Reads frames from these bytes, up to the first invalid one.
-fn frames(bytes: &[u8], max: usize) -> Vec<(Kind, Vec<u8>)> {
+fn frames(bytes: &[u8], max: usize) -> Vec<(FrameKind, Vec<u8>)> {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
         let mut rest = bytes;
@@ -156,7 +165,7 @@ fn frames(bytes: &[u8], max: usize) -> Vec<(Kind, Vec<u8>)> {
     })
 }
 
-fn written(frames: &[(Kind, Vec<u8>)]) -> Vec<u8> {
+fn encode_frames(frames: &[(FrameKind, Vec<u8>)]) -> Vec<u8> {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
         let mut bytes = Vec::new();
@@ -169,59 +178,59 @@ fn written(frames: &[(Kind, Vec<u8>)]) -> Vec<u8> {
 
 proptest! {
     #[test]
-    fn a_message_survives_the_wire(request in request(), response in response()) {
+    fn messages_round_trip(request in request(), response in response()) {
         let bytes = request.encode().unwrap();
-        prop_assert_eq!(Request::decode(&bytes).unwrap().encode().unwrap(), bytes);
+        prop_assert_eq!(PeerRequest::decode(&bytes).unwrap().encode().unwrap(), bytes);
         let bytes = response.encode();
-        prop_assert_eq!(Response::decode(&bytes).unwrap().encode(), bytes);
+        prop_assert_eq!(PeerResponse::decode(&bytes).unwrap().encode(), bytes);
     }
 
     #[test]
-    fn a_damaged_request_is_refused_or_another_message(
+    fn corrupted_request_is_rejected_or_another_valid_message(
         request in request(),
         damages in damages(),
     ) {
-        is_refused_or_a_message(&damaged(request.encode().unwrap(), &damages))?;
+        assert_rejected_or_round_trips(&damaged(request.encode().unwrap(), &damages))?;
     }
 
     #[test]
-    fn a_damaged_response_is_refused_or_another_message(
+    fn corrupted_response_is_rejected_or_another_valid_message(
         response in response(),
         damages in damages(),
     ) {
-        is_refused_or_a_message(&damaged(response.encode(), &damages))?;
+        assert_rejected_or_round_trips(&damaged(response.encode(), &damages))?;
     }
 
     #[test]
-    fn a_cut_message_is_refused(request in request(), at in any::<usize>()) {
+    fn truncated_message_is_rejected(request in request(), at in any::<usize>()) {
         let bytes = request.encode().unwrap();
-        prop_assert!(Request::decode(&bytes[..at % bytes.len()]).is_err());
+        prop_assert!(PeerRequest::decode(&bytes[..at % bytes.len()]).is_err());
     }
 
     #[test]
-    fn noise_is_refused_or_a_message(format in any::<bool>(), mut bytes in vec(any::<u8>(), 1..600)) {
+    fn random_bytes_are_rejected_or_a_valid_message(format in any::<bool>(), mut bytes in vec(any::<u8>(), 1..600)) {
         if format {
             bytes[0] = 1;
         }
-        is_refused_or_a_message(&bytes)?;
+        assert_rejected_or_round_trips(&bytes)?;
     }
 
     #[test]
-    fn frames_survive_the_wire(frames in vec((kind(), vec(any::<u8>(), 0..100)), 0..5)) {
-        prop_assert_eq!(self::frames(&written(&frames), 100), frames);
+    fn frames_round_trip(frames in vec((kind(), vec(any::<u8>(), 0..100)), 0..5)) {
+        prop_assert_eq!(self::frames(&encode_frames(&frames), 100), frames);
     }
 
     #[test]
-    fn damaged_frames_are_refused_or_bounded(
+    fn corrupted_frames_are_rejected_or_within_the_input(
         frames in vec((kind(), vec(any::<u8>(), 0..100)), 1..5),
         damages in damages(),
         small in any::<bool>(),
     ) {
-        let bytes = damaged(written(&frames), &damages);
+        let bytes = damaged(encode_frames(&frames), &damages);
         let max = if small { HANDSHAKE_BYTES_MAX } else { FRAME_BYTES_MAX };
         // Every frame read must have been in the input: a length prefix beyond the available data is not trusted.
         let read = self::frames(&bytes, max);
         prop_assert!(read.iter().map(|(_, body)| 5 + body.len()).sum::<usize>() <= bytes.len());
-        prop_assert!(bytes.starts_with(&written(&read)));
+        prop_assert!(bytes.starts_with(&encode_frames(&read)));
     }
 }

@@ -7,28 +7,30 @@ use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, async_runtime::WatchReceiver as _};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::moving::Left;
+use super::moving::RecordedAddress;
 use crate::consensus::Raft;
-use crate::consensus::look;
-use crate::consensus::succession;
-use crate::consensus::whole::whole;
+use crate::consensus::detached::run_detached;
+use crate::consensus::failover;
+use crate::consensus::status;
 use crate::transport::handshake::HandshakeError;
 use crate::transport::link::CallError;
 use crate::transport::peers::Peers;
-use crate::types::members::{Change, Changed, MemberView, MembersView, Unchanged, Verdict, code};
+use crate::types::members::{
+    ChangeApplied, ChangeError, ChangeResponse, MemberView, MembersView, MembershipChange, code,
+};
 use crate::types::{Member, TypeConfig};
 
 /// Time that a node has to acknowledge the leader again. An earlier acknowledgement does not prove that it is still
 /// alive.
-const BENEFIT: Duration = Duration::from_millis(1_500);
+const LIVENESS_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Maximum lag, in entries, at which a node counts as caught up. Some entries are always in flight.
 const LAG_MAX: u64 = 1_000;
 /// Interval between polls while waiting for a condition.
-const LOOK_PERIOD: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Executes membership changes.
 #[derive(Clone)]
-pub(crate) struct Leading {
+pub(crate) struct MembershipChanger {
     pub(crate) raft: Raft,
     pub(crate) peers: Peers,
     /// This node's advertised address, or empty if it is not configured.
@@ -36,31 +38,35 @@ pub(crate) struct Leading {
 }
 
 /// Reason why a change stopped: it was rejected, or another leader must continue it.
-pub(super) enum End {
-    Not(Unchanged),
-    NotLeading,
+pub(super) enum ChangeFailure {
+    Rejected(ChangeError),
+    NotLeader,
 }
 
-impl From<Unchanged> for End {
-    fn from(not: Unchanged) -> Self {
-        Self::Not(not)
+impl From<ChangeError> for ChangeFailure {
+    fn from(rejection: ChangeError) -> Self {
+        Self::Rejected(rejection)
     }
 }
 
-pub(super) type Step<T> = Result<T, End>;
+pub(super) type ChangeResult<T> = Result<T, ChangeFailure>;
 type Changes = ChangeMembers<u64, Member>;
 
-impl Leading {
+impl MembershipChanger {
     /// Executes a change, if this node is the leader.
-    pub(crate) async fn change(&self, change: Change, patience: Duration) -> Verdict {
-        self.hear_of(&change);
-        let until = Instant::now() + patience;
+    pub(crate) async fn change(
+        &self,
+        change: MembershipChange,
+        max_wait: Duration,
+    ) -> ChangeResponse {
+        self.note_address(&change);
+        let until = Instant::now() + max_wait;
         let text = change.to_string();
-        match timeout(patience, self.make(change, until)).await {
-            Ok(Ok(done)) => Verdict::Done(done),
-            Ok(Err(End::Not(not))) => Verdict::Not(not),
-            Ok(Err(End::NotLeading)) => Verdict::NotLeading,
-            Err(_) => Verdict::Not(Unchanged::for_now(
+        match timeout(max_wait, self.execute(change, until)).await {
+            Ok(Ok(done)) => ChangeResponse::Done(done),
+            Ok(Err(ChangeFailure::Rejected(rejection))) => ChangeResponse::Not(rejection),
+            Ok(Err(ChangeFailure::NotLeader)) => ChangeResponse::NotLeading,
+            Err(_) => ChangeResponse::Not(ChangeError::retryable(
                 code::UNKNOWN,
                 format!(
                     "{text}: timed out; it may have been applied, fully or partly. Check the status and try again"
@@ -69,42 +75,46 @@ impl Leading {
         }
     }
 
-    async fn make(&self, change: Change, until: Instant) -> Step<Changed> {
+    async fn execute(
+        &self,
+        change: MembershipChange,
+        until: Instant,
+    ) -> ChangeResult<ChangeApplied> {
         if self.view().leader != Some(self.peers.own.node) {
-            return Err(End::NotLeading);
+            return Err(ChangeFailure::NotLeader);
         }
-        self.settle().await?;
+        self.finish_joint().await?;
         match change {
-            Change::Add { node, address } => self.add(node, address, until).await,
-            Change::Promote(node) => self.promote(node, until).await,
-            Change::Demote(node) => self.demote(node, until).await,
-            Change::Remove(node) => self.remove(node, until).await,
-            Change::TransferLead(to) => self.transfer(to, until).await,
+            MembershipChange::Add { node, address } => self.add(node, address, until).await,
+            MembershipChange::Promote(node) => self.promote(node, until).await,
+            MembershipChange::Demote(node) => self.demote(node, until).await,
+            MembershipChange::Remove(node) => self.remove(node, until).await,
+            MembershipChange::TransferLead(to) => self.transfer(to, until).await,
         }
     }
 
     /// Completes a joint configuration left by another leader.
-    async fn settle(&self) -> Step<()> {
+    async fn finish_joint(&self) -> ChangeResult<()> {
         if self.view().is_joint {
             self.commit(ChangeMembers::AddVoterIds(BTreeSet::new())).await?;
         }
         Ok(())
     }
 
-    async fn add(&self, node: u64, address: String, until: Instant) -> Step<Changed> {
+    async fn add(&self, node: u64, address: String, until: Instant) -> ChangeResult<ChangeApplied> {
         let before = self.view();
         let known = before.members.iter().find(|member| member.node == node);
         if known.is_none() && before.removed.contains(&node) {
-            return Err(used(node).into());
+            return Err(removed_id_error(node).into());
         }
         if node == self.peers.own.node {
             return self.move_leader(&before, address, until).await;
         }
         let mut link = self.peers.link_to(node, address.clone());
-        let card = match link.greet_newcomer().await {
-            Ok(card) => card,
+        let hello = match link.handshake_with_joining_node().await {
+            Ok(hello) => hello,
             Err(CallError::Connect(_, _, error)) if !matches!(error, HandshakeError::Io(_)) => {
-                return Err(Unchanged::new(
+                return Err(ChangeError::new(
                     code::NODE_FOREIGN,
                     format!(
                         "the peer at {address} was rejected: {error}. Correct the address or that node's \
@@ -123,12 +133,12 @@ impl Leading {
                     "node {node} is unreachable at {address}: {error}. Start it first, make sure that the members \
                      can reach that port, and try again"
                 );
-                return Err(Unchanged::for_now(code::NODE_UNREACHABLE, text).into());
+                return Err(ChangeError::retryable(code::NODE_UNREACHABLE, text).into());
             }
         };
         drop(link);
         let cluster = self.peers.own.cluster().unwrap_or_default();
-        let member = Member { address: address.clone(), folder: card.folder, cluster };
+        let member = Member { address: address.clone(), dir: hello.dir, cluster };
         match known {
             Some(known) if known.address == address => {
                 return Ok(already(&format!("node {node} is a member, as a {}", role(known))));
@@ -136,26 +146,32 @@ impl Leading {
             // The handshake has shown that this is the same node with the same data directory.
             Some(_) => {
                 // Committing this change may need an acknowledgement from the moved node itself.
-                self.peers.places.told(node, &address);
+                self.peers.address_book.set_pending(node, &address);
                 self.commit(ChangeMembers::SetNodes(BTreeMap::from([(node, member)]))).await?;
                 return Ok(done(format!("node {node} is a member, now at {address}")));
             }
             None => {}
         }
-        self.have_address(&before).await?;
+        self.record_own_address(&before).await?;
         self.commit(ChangeMembers::AddNodes(BTreeMap::from([(node, member)]))).await?;
-        let member = self.caught_up(node, until).await?;
-        Ok(done(format!("node {node} is a learner, and has the Raft log up to index {}", has(&member))))
+        let member = self.wait_until_caught_up(node, until).await?;
+        Ok(done(format!(
+            "node {node} is a learner, and has the Raft log up to index {}",
+            matched_index(&member)
+        )))
     }
 
     /// Makes sure that the membership has the leader's current address, which a joining node needs. A single-node
     /// cluster may have recorded none, or an outdated one.
-    async fn have_address(&self, before: &MembersView) -> Step<()> {
+    async fn record_own_address(&self, before: &MembersView) -> ChangeResult<()> {
         let own = self.peers.own.node;
         let known = before.members.iter().find(|member| member.node == own);
-        let is_said = known.is_none_or(|known| !known.address.is_empty());
+        let has_address = known.is_none_or(|known| !known.address.is_empty());
         let is_alone = before.members.len() == 1;
-        if is_said && !(is_alone && matches!(self.look_back().await, Left::Behind(_))) {
+        if has_address
+            && !(is_alone
+                && matches!(self.check_recorded_address().await, RecordedAddress::Outdated(_)))
+        {
             return Ok(());
         }
         if self.own_address.is_empty() {
@@ -163,43 +179,43 @@ impl Leading {
                 "the address of the leader, node {own}, is unknown: set it with `serverv2 cluster add \
                  {own}=HOST:PORT`, or restart the node with PEERS that includes itself"
             );
-            return Err(Unchanged::new(code::NO_ADDRESS, text).into());
+            return Err(ChangeError::new(code::NO_ADDRESS, text).into());
         }
         let cluster = self.peers.own.cluster().unwrap_or_default();
-        let folder = self.peers.own.folder;
-        let member = Member { address: self.own_address.clone(), folder, cluster };
+        let dir = self.peers.own.dir;
+        let member = Member { address: self.own_address.clone(), dir, cluster };
         self.commit(ChangeMembers::SetNodes(BTreeMap::from([(own, member)]))).await
     }
 
-    async fn promote(&self, node: u64, until: Instant) -> Step<Changed> {
+    async fn promote(&self, node: u64, until: Instant) -> ChangeResult<ChangeApplied> {
         let member = self.member(node)?;
         if member.is_voter {
             return Ok(already(&format!("node {node} is a voter")));
         }
-        self.heard(node).await?;
-        self.caught_up(node, until).await?;
-        self.keeps_quorum(|voters| _ = voters.insert(node)).await?;
+        self.check_live(node).await?;
+        self.wait_until_caught_up(node, until).await?;
+        self.check_quorum(|voters| _ = voters.insert(node)).await?;
         self.commit(ChangeMembers::AddVoterIds(BTreeSet::from([node]))).await?;
         Ok(done(format!("node {node} is a voter")))
     }
 
-    async fn demote(&self, node: u64, until: Instant) -> Step<Changed> {
+    async fn demote(&self, node: u64, until: Instant) -> ChangeResult<ChangeApplied> {
         if !self.member(node)?.is_voter {
             return Ok(already(&format!("node {node} is a learner")));
         }
-        self.take_vote(node, until).await?;
+        self.demote_voter(node, until).await?;
         Ok(done(format!("node {node} is a learner")))
     }
 
-    async fn remove(&self, node: u64, until: Instant) -> Step<Changed> {
+    async fn remove(&self, node: u64, until: Instant) -> ChangeResult<ChangeApplied> {
         let view = self.view();
         let member = view.members.iter().find(|member| member.node == node);
         match member {
             None if view.removed.contains(&node) => {
                 return Ok(already(&format!("node {node} was already removed")));
             }
-            None => return Err(unknown(node, &view).into()),
-            Some(member) if member.is_voter => self.take_vote(node, until).await?,
+            None => return Err(unknown_node_error(node, &view).into()),
+            Some(member) if member.is_voter => self.demote_voter(node, until).await?,
             Some(_) => {}
         }
         self.commit(ChangeMembers::RemoveNodes(BTreeSet::from([node]))).await?;
@@ -207,74 +223,81 @@ impl Leading {
     }
 
     /// Demotes a voter to learner. If it is the leader, transfers leadership so that the new leader does it.
-    async fn take_vote(&self, node: u64, until: Instant) -> Step<()> {
+    async fn demote_voter(&self, node: u64, until: Instant) -> ChangeResult<()> {
         if self.view().members.iter().filter(|member| member.is_voter).count() == 1 {
             let text = format!("node {node} is the only voter: promote another node first");
-            return Err(Unchanged::new(code::LAST_VOTER, text).into());
+            return Err(ChangeError::new(code::LAST_VOTER, text).into());
         }
-        self.keeps_quorum(|voters| _ = voters.remove(&node)).await?;
+        self.check_quorum(|voters| _ = voters.remove(&node)).await?;
         if node == self.peers.own.node {
-            self.give_lead(None, until).await?;
-            return Err(End::NotLeading);
+            self.transfer_leadership(None, until).await?;
+            return Err(ChangeFailure::NotLeader);
         }
         self.commit(ChangeMembers::RemoveVoters(BTreeSet::from([node]))).await
     }
 
-    async fn transfer(&self, to: Option<u64>, until: Instant) -> Step<Changed> {
+    async fn transfer(&self, to: Option<u64>, until: Instant) -> ChangeResult<ChangeApplied> {
         let own = self.peers.own.node;
         if let Some(to) = to {
             if !self.member(to)?.is_voter {
-                let text = format!("node {to} is a learner, and only a voter can be the leader: promote it first");
-                return Err(Unchanged::new(code::NOT_A_VOTER, text).into());
+                let text = format!(
+                    "node {to} is a learner, and only a voter can be the leader: promote it first"
+                );
+                return Err(ChangeError::new(code::NOT_A_VOTER, text).into());
             }
             if to == own {
                 return Ok(already(&format!("node {to} is the leader")));
             }
-            self.heard(to).await?;
-            self.caught_up(to, until).await?;
+            self.check_live(to).await?;
+            self.wait_until_caught_up(to, until).await?;
         } else if self.view().members.iter().filter(|member| member.is_voter).count() == 1 {
             let text = format!("node {own} is the only voter: promote another node first");
-            return Err(Unchanged::new(code::LAST_VOTER, text).into());
+            return Err(ChangeError::new(code::LAST_VOTER, text).into());
         }
-        let leader = self.give_lead(to, until).await?;
+        let leader = self.transfer_leadership(to, until).await?;
         if to.is_some_and(|to| to != leader) {
             // Another node won the election. It can transfer leadership in turn.
-            return Err(End::NotLeading);
+            return Err(ChangeFailure::NotLeader);
         }
         Ok(done(format!("node {leader} is the leader")))
     }
 
     /// Transfers leadership to another voter, and returns the new leader.
-    pub(super) async fn give_lead(&self, to: Option<u64>, until: Instant) -> Step<u64> {
+    pub(super) async fn transfer_leadership(
+        &self,
+        to: Option<u64>,
+        until: Instant,
+    ) -> ChangeResult<u64> {
         let own = self.peers.own.node;
         loop {
             let left = until.saturating_duration_since(Instant::now());
-            if let Some(leader) = succession::hand_over(&self.raft, own, to, left).await {
+            if let Some(leader) = failover::transfer_leadership(&self.raft, own, to, left).await {
                 return Ok(leader);
             }
             if Instant::now() >= until {
-                let text = "no other node became the leader in time: check the status and try again";
-                return Err(Unchanged::for_now(code::UNKNOWN, text).into());
+                let text =
+                    "no other node became the leader in time: check the status and try again";
+                return Err(ChangeError::retryable(code::UNKNOWN, text).into());
             }
             // There may briefly be no leader, or this node may have been re-elected.
-            sleep(LOOK_PERIOD).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Checks that a majority of the voters after the change are live.
-    async fn keeps_quorum(&self, change: impl Fn(&mut BTreeSet<u64>)) -> Step<()> {
+    async fn check_quorum(&self, change: impl Fn(&mut BTreeSet<u64>)) -> ChangeResult<()> {
         let since = Instant::now();
-        let look = || {
+        let probe = || {
             let view = self.view();
             let voters = view.members.iter().filter(|member| member.is_voter);
             let mut after: BTreeSet<u64> = voters.map(|member| member.node).collect();
             change(&mut after);
             let live = view.members.iter().filter(|it| after.contains(&it.node));
-            let live = live.filter(|it| is_heard(it, since));
+            let live = live.filter(|it| has_acked_since(it, since));
             (after.len(), live.count())
         };
         let enough = |(voters, live): &(usize, usize)| *live > voters / 2;
-        let (voters, live) = self.benefit(look, enough).await;
+        let (voters, live) = self.poll_until(probe, enough).await;
         if enough(&(voters, live)) {
             return Ok(());
         }
@@ -283,43 +306,46 @@ impl Leading {
              Restart or remove the dead voters first",
             voters / 2 + 1
         );
-        Err(Unchanged::for_now(code::QUORUM_LOST, text).into())
+        Err(ChangeError::retryable(code::QUORUM_LOST, text).into())
     }
 
     /// Checks that a member is acknowledging the leader.
-    async fn heard(&self, node: u64) -> Step<()> {
+    async fn check_live(&self, node: u64) -> ChangeResult<()> {
         let since = Instant::now();
-        let look = || self.view().members.iter().any(|it| it.node == node && is_heard(it, since));
-        if self.benefit(look, |heard| *heard).await {
+        let probe =
+            || self.view().members.iter().any(|it| it.node == node && has_acked_since(it, since));
+        if self.poll_until(probe, |check_live| *check_live).await {
             return Ok(());
         }
-        let text = format!("node {node} is not responding to the leader: check that it is running and reachable");
-        Err(Unchanged::for_now(code::NODE_UNREACHABLE, text).into())
+        let text = format!(
+            "node {node} is not responding to the leader: check that it is running and reachable"
+        );
+        Err(ChangeError::retryable(code::NODE_UNREACHABLE, text).into())
     }
 
     /// Polls until the value satisfies `wanted` or a short timeout expires, and returns the last value.
-    async fn benefit<T>(&self, look: impl Fn() -> T, wanted: impl Fn(&T) -> bool) -> T {
-        let until = Instant::now() + BENEFIT;
+    async fn poll_until<T>(&self, probe: impl Fn() -> T, wanted: impl Fn(&T) -> bool) -> T {
+        let until = Instant::now() + LIVENESS_TIMEOUT;
         loop {
-            let seen = look();
-            if wanted(&seen) || Instant::now() >= until {
-                return seen;
+            let value = probe();
+            if wanted(&value) || Instant::now() >= until {
+                return value;
             }
-            sleep(LOOK_PERIOD).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Waits until a member has nearly the whole Raft log.
-    async fn caught_up(&self, node: u64, until: Instant) -> Step<MemberView> {
+    async fn wait_until_caught_up(&self, node: u64, until: Instant) -> ChangeResult<MemberView> {
         // Leave time to reply before the caller's deadline.
-        let until = until.checked_sub(LOOK_PERIOD * 4).unwrap_or(until);
+        let until = until.checked_sub(POLL_INTERVAL * 4).unwrap_or(until);
         loop {
             let view = self.view();
             if view.leader != Some(self.peers.own.node) {
-                return Err(End::NotLeading);
+                return Err(ChangeFailure::NotLeader);
             }
             let Some(member) = view.members.iter().find(|member| member.node == node) else {
-                return Err(unknown(node, &view).into());
+                return Err(unknown_node_error(node, &view).into());
             };
             if member.has.is_some_and(|has| has + LAG_MAX >= view.committed) {
                 return Ok(member.clone());
@@ -329,34 +355,34 @@ impl Leading {
                     "node {node} is a {} and is still too far behind: it has {} of {} entries. It will continue \
                      to catch up; try again later",
                     role(member),
-                    has(member),
+                    matched_index(member),
                     view.committed
                 );
-                return Err(Unchanged::for_now(code::NODE_BEHIND, text).into());
+                return Err(ChangeError::retryable(code::NODE_BEHIND, text).into());
             }
-            sleep(LOOK_PERIOD).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Runs one Raft membership change to completion, first waiting for any that is in progress.
-    pub(super) async fn commit(&self, changes: Changes) -> Step<()> {
+    pub(super) async fn commit(&self, changes: Changes) -> ChangeResult<()> {
         loop {
             // A removed voter is retained as a learner. Removing the node is a separate step.
             let (raft, changes) = (self.raft.clone(), changes.clone());
-            match whole(async move { raft.change_membership(changes, true).await }).await {
+            match run_detached(async move { raft.change_membership(changes, true).await }).await {
                 Some(Ok(written)) => {
-                    self.seen(written.log_id.index).await;
+                    self.wait_until_visible(written.log_id.index).await;
                     return Ok(());
                 }
-                Some(Err(error)) => refused(error)?,
-                None => return Err(End::NotLeading),
+                Some(Err(error)) => map_raft_error(error)?,
+                None => return Err(ChangeFailure::NotLeader),
             }
-            sleep(LOOK_PERIOD).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Waits until the change at this index is visible in both the state machine and openraft's metrics.
-    async fn seen(&self, index: u64) {
+    async fn wait_until_visible(&self, index: u64) {
         self.peers.own.replica.applied_at_least(index).await;
         let mut metrics = self.raft.metrics();
         loop {
@@ -367,22 +393,22 @@ impl Leading {
         }
     }
 
-    fn member(&self, node: u64) -> Result<MemberView, Unchanged> {
+    fn member(&self, node: u64) -> Result<MemberView, ChangeError> {
         let view = self.view();
         let member = view.members.iter().find(|member| member.node == node).cloned();
-        member.ok_or_else(|| unknown(node, &view))
+        member.ok_or_else(|| unknown_node_error(node, &view))
     }
 
     fn view(&self) -> MembersView {
-        look::members(&self.raft, &self.peers.own.replica, self.peers.own.node)
+        status::members(&self.raft, &self.peers.own.replica, self.peers.own.node)
     }
 }
 
 /// Maps an openraft error for a change. Returns `Ok` if the change should just be retried.
-fn refused(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Step<()> {
+fn map_raft_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> ChangeResult<()> {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(_)) | RaftError::Fatal(_) => {
-            Err(End::NotLeading)
+            Err(ChangeFailure::NotLeader)
         }
         RaftError::APIError(ClientWriteError::ChangeMembershipError(
             ChangeMembershipError::EmptyMembership(_)
@@ -391,9 +417,8 @@ fn refused(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Step<(
             | ChangeMembershipError::NodeMetadataChanged(_),
         )) => {
             // These conditions were checked earlier, so the membership has changed since.
-            let text =
-                "the membership was changed concurrently: check the status and try again";
-            Err(Unchanged::for_now(code::UNKNOWN, text).into())
+            let text = "the membership was changed concurrently: check the status and try again";
+            Err(ChangeError::retryable(code::UNKNOWN, text).into())
         }
         RaftError::APIError(error) => {
             tracing::debug!(%error, "openraft cannot change the membership yet");
@@ -403,7 +428,7 @@ fn refused(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Step<(
 }
 
 /// Whether the member has acknowledged a message sent after `since`.
-fn is_heard(member: &MemberView, since: Instant) -> bool {
+fn has_acked_since(member: &MemberView, since: Instant) -> bool {
     member.heard_ms.is_some_and(|ms| u128::from(ms) < since.elapsed().as_millis())
 }
 
@@ -411,34 +436,34 @@ fn role(member: &MemberView) -> &'static str {
     if member.is_voter { "voter" } else { "learner" }
 }
 
-fn has(member: &MemberView) -> u64 {
+fn matched_index(member: &MemberView) -> u64 {
     member.has.unwrap_or(0)
 }
 
-pub(super) fn done(message: String) -> Changed {
-    Changed { already: false, message }
+pub(super) fn done(message: String) -> ChangeApplied {
+    ChangeApplied { already: false, message }
 }
 
-pub(super) fn already(message: &str) -> Changed {
-    Changed { already: true, message: format!("{message}: nothing to do") }
+pub(super) fn already(message: &str) -> ChangeApplied {
+    ChangeApplied { already: true, message: format!("{message}: nothing to do") }
 }
 
-fn unknown(node: u64, view: &MembersView) -> Unchanged {
+fn unknown_node_error(node: u64, view: &MembersView) -> ChangeError {
     if view.removed.contains(&node) {
-        return used(node);
+        return removed_id_error(node);
     }
     let members: Vec<u64> = view.members.iter().map(|member| member.node).collect();
     let text = format!(
         "node {node} is not a member of the cluster, whose members are {members:?}: specify one of these, or add \
          the node first"
     );
-    Unchanged::new(code::NODE_UNKNOWN, text)
+    ChangeError::new(code::NODE_UNKNOWN, text)
 }
 
-fn used(node: u64) -> Unchanged {
+fn removed_id_error(node: u64) -> ChangeError {
     let text = format!(
         "node {node} was removed, and its id cannot be reused: start a node with an empty data directory and a \
          new id, then add and promote it"
     );
-    Unchanged::new(code::NODE_REMOVED, text)
+    ChangeError::new(code::NODE_REMOVED, text)
 }

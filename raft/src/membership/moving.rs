@@ -12,37 +12,39 @@ use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::leading::{End, Leading, Step, already, done};
-use super::{ask, ask_peer};
+use super::leading::{ChangeFailure, ChangeResult, MembershipChanger, already, done};
+use super::{request_change, request_from_peer};
 use crate::consensus::forward::leader;
 use crate::transport::handshake;
 use crate::types::error::StopReason;
-use crate::types::members::{Change, Changed, MembersView, Unchanged, Verdict, code};
+use crate::types::members::{
+    ChangeApplied, ChangeError, ChangeResponse, MembersView, MembershipChange, code,
+};
 use crate::types::{Member, Membership};
 
 /// Delay after startup before a node checks its recorded address.
-const FIRST_LOOK: Duration = Duration::from_secs(2);
+const FIRST_CHECK_DELAY: Duration = Duration::from_secs(2);
 /// Delay between attempts to report the new address.
-const AGAIN: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(10);
 /// Timeout for a node's connection to its own recorded address.
-const SELF_PATIENCE: Duration = Duration::from_secs(1);
+const SELF_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for the membership change.
-const CHANGE_PATIENCE: Duration = Duration::from_secs(10);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of timed-out checks after which the recorded address is considered outdated. Fewer may just indicate a
 /// network partition.
-const SILENT_LOOKS: u32 = 6;
+const TIMEOUTS_MAX: u32 = 6;
 
 /// Status of this node's address as recorded in the membership.
-pub(super) enum Left {
+pub(super) enum RecordedAddress {
     /// The address reaches this node, or there is nothing to correct.
-    No,
+    Current,
     /// The address refuses connections or reaches another process.
-    Behind(String),
+    Outdated(String),
     /// The check timed out.
-    Silent(String),
+    TimedOut(String),
 }
 
-impl Leading {
+impl MembershipChanger {
     /// Changes the leader's own address. Only another node can verify that it is reachable, so leadership is first
     /// transferred to another voter, which then handles it like any other change.
     pub(super) async fn move_leader(
@@ -50,20 +52,20 @@ impl Leading {
         before: &MembersView,
         address: String,
         until: Instant,
-    ) -> Step<Changed> {
+    ) -> ChangeResult<ChangeApplied> {
         let own = self.peers.own.node;
-        let is_there = |at: &str| {
+        let is_recorded_at = |at: &str| {
             before.members.iter().any(|member| member.node == own && member.address == at)
         };
-        if is_there(&address) {
+        if is_recorded_at(&address) {
             return Ok(already(&format!("node {own} is a member and the leader")));
         }
         if before.members.iter().any(|member| member.is_voter && member.node != own) {
-            self.give_lead(None, until).await?;
-            return Err(End::NotLeading);
+            self.transfer_leadership(None, until).await?;
+            return Err(ChangeFailure::NotLeader);
         }
         let cluster = self.peers.own.cluster().unwrap_or_default();
-        let member = Member { address: address.clone(), folder: self.peers.own.folder, cluster };
+        let member = Member { address: address.clone(), dir: self.peers.own.dir, cluster };
         self.commit(ChangeMembers::SetNodes(BTreeMap::from([(own, member)]))).await?;
         Ok(done(format!(
             "node {own} is now at {address}. It is the only voter, so the address was not verified: check each \
@@ -73,11 +75,11 @@ impl Leading {
 
     /// Records a member's reported address locally, even on a follower. Without the moved node, there may be no quorum
     /// to change the membership.
-    pub(super) fn hear_of(&self, change: &Change) {
-        if let Change::Add { node, address } = change
+    pub(super) fn note_address(&self, change: &MembershipChange) {
+        if let MembershipChange::Add { node, address } = change
             && self.members().get_node(node).is_some()
         {
-            self.peers.places.told(*node, address);
+            self.peers.address_book.set_pending(*node, address);
         }
     }
 
@@ -87,67 +89,74 @@ impl Leading {
     }
 
     /// Checks whether this node's recorded address still reaches it.
-    pub(super) async fn look_back(&self) -> Left {
+    pub(super) async fn check_recorded_address(&self) -> RecordedAddress {
         let own = &self.peers.own;
-        let Some(agreed) = self.members().get_node(&own.node).map(|it| it.address.clone()) else {
-            return Left::No;
+        let Some(recorded) = self.members().get_node(&own.node).map(|it| it.address.clone()) else {
+            return RecordedAddress::Current;
         };
-        if self.own_address.is_empty() || agreed == self.own_address {
-            return Left::No;
+        if self.own_address.is_empty() || recorded == self.own_address {
+            return RecordedAddress::Current;
         }
-        let looking = async {
-            let mut stream = own.net.connect(&agreed).await?;
-            handshake::is_mirror(&mut stream, own).await
+        let connecting = async {
+            let mut stream = own.net.connect(&recorded).await?;
+            handshake::is_self_connection(&mut stream, own).await
         };
-        match timeout(SELF_PATIENCE, looking).await {
-            Ok(Ok(true)) => Left::No,
-            Ok(Ok(false) | Err(_)) => Left::Behind(agreed),
-            Err(_) => Left::Silent(agreed),
+        match timeout(SELF_CONNECT_TIMEOUT, connecting).await {
+            Ok(Ok(true)) => RecordedAddress::Current,
+            Ok(Ok(false) | Err(_)) => RecordedAddress::Outdated(recorded),
+            Err(_) => RecordedAddress::TimedOut(recorded),
         }
     }
 
     /// Reports this node's address to the leader. If no leader can reach this node, it knows of none and tries every
     /// member.
-    async fn tell_place(&self) -> Result<Changed, Unchanged> {
+    async fn report_address(&self) -> Result<ChangeApplied, ChangeError> {
         let own = self.peers.own.node;
-        let change = Change::Add { node: own, address: self.own_address.clone() };
-        let until = Instant::now() + CHANGE_PATIENCE;
+        let change = MembershipChange::Add { node: own, address: self.own_address.clone() };
+        let until = Instant::now() + CHANGE_TIMEOUT;
         if leader(&self.raft).is_some() {
-            return ask(self.clone(), change, until).await;
+            return request_change(self.clone(), change, until).await;
         }
         for (other, _) in self.members().nodes().filter(|(id, _)| **id != own) {
-            match ask_peer(&self.peers, *other, &change, CHANGE_PATIENCE).await {
-                Some(Verdict::Done(done)) => return Ok(done),
-                Some(Verdict::Not(not)) => return Err(not),
-                Some(Verdict::NotLeading) | None => {}
+            match request_from_peer(&self.peers, *other, &change, CHANGE_TIMEOUT).await {
+                Some(ChangeResponse::Done(done)) => return Ok(done),
+                Some(ChangeResponse::Not(rejection)) => return Err(rejection),
+                Some(ChangeResponse::NotLeading) | None => {}
             }
         }
-        Err(Unchanged::for_now(code::UNKNOWN, "no other node is the leader"))
+        Err(ChangeError::retryable(code::UNKNOWN, "no other node is the leader"))
     }
 }
 
 /// Reports this node's new address to the cluster, if it was started at an address other than its recorded one.
-pub(crate) async fn stay_found(leading: Leading, mut stop: watch::Receiver<Option<StopReason>>) {
-    let telling = async {
-        sleep(FIRST_LOOK).await;
-        let mut silent = 0;
+pub(crate) async fn report_address_if_moved(
+    changer: MembershipChanger,
+    mut stop: watch::Receiver<Option<StopReason>>,
+) {
+    let reporting = async {
+        sleep(FIRST_CHECK_DELAY).await;
+        let mut timeouts = 0;
         // A single-node cluster has no peers to inform. The address is recorded when a node joins.
-        while leading.members().nodes().count() > 1 {
-            let from = match leading.look_back().await {
-                Left::No => return,
-                Left::Silent(_) if silent < SILENT_LOOKS => {
-                    silent += 1;
-                    sleep(AGAIN).await;
+        while changer.members().nodes().count() > 1 {
+            let from = match changer.check_recorded_address().await {
+                RecordedAddress::Current => return,
+                RecordedAddress::TimedOut(_) if timeouts < TIMEOUTS_MAX => {
+                    timeouts += 1;
+                    sleep(RETRY_DELAY).await;
                     continue;
                 }
-                Left::Behind(from) | Left::Silent(from) => from,
+                RecordedAddress::Outdated(from) | RecordedAddress::TimedOut(from) => from,
             };
-            let to = &leading.own_address;
-            match leading.tell_place().await {
+            let to = &changer.own_address;
+            match changer.report_address().await {
                 Ok(_) => {
-                    return tracing::info!(from, to, "the cluster has recorded this node's new address");
+                    return tracing::info!(
+                        from,
+                        to,
+                        "the cluster has recorded this node's new address"
+                    );
                 }
-                Err(Unchanged { message: why, .. }) => {
+                Err(ChangeError { message: why, .. }) => {
                     tracing::warn!(
                         from,
                         to,
@@ -156,13 +165,13 @@ pub(crate) async fn stay_found(leading: Leading, mut stop: watch::Receiver<Optio
                     );
                 }
             }
-            sleep(AGAIN).await;
+            sleep(RETRY_DELAY).await;
         }
     };
     tokio::select! {
         // Avoid random branch selection, which would break the simulation's determinism.
         biased;
-        () = telling => {}
+        () = reporting => {}
         _ = stop.wait_for(Option::is_some) => {}
     }
 }

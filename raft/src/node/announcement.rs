@@ -7,22 +7,22 @@ use std::time::Duration;
 use serverv2_machine::{ActivatePack, NodeUp, PackRef, RaiseLevel, Rejection};
 use tokio::time::sleep;
 
-use super::{Node, NodeConfig, presence, upgrade};
-use crate::consensus::reads::stay_certain;
-use crate::ground::now;
+use super::{NodeConfig, SimNode, presence, upgrade};
+use crate::consensus::reads::keep_fresh;
+use crate::environment::now;
 use crate::state::feed::{EffectFeed, FeedGate};
-use crate::transport::removal::removed;
-use crate::types::error::{Missing, StartError};
-use crate::types::versions::own_level;
+use crate::transport::removal::wait_until_removed;
+use crate::types::error::{StartError, UnmetRequirement};
+use crate::types::versions::max_supported_level;
 
 /// Time for which a new cluster waits for all its nodes to announce their packs, before it activates one that some may
 /// lack. All of them were reachable moments earlier, when it was formed.
-const FOUNDING_PATIENCE: Duration = Duration::from_secs(3);
-const LOOK_PERIOD: Duration = Duration::from_millis(10);
+const FOUNDING_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-impl Node {
+impl SimNode {
     /// Runs startup steps 5 and 6, and spawns the node's background tasks.
-    pub(crate) async fn join_in(
+    pub(crate) async fn finish_startup(
         self,
         config: NodeConfig,
         gate: &FeedGate,
@@ -32,7 +32,7 @@ impl Node {
         let peers = node.peers.clone();
         let removed = async {
             match &peers {
-                Some(peers) => removed(peers).await,
+                Some(peers) => wait_until_removed(peers).await,
                 None => std::future::pending().await,
             }
         };
@@ -42,26 +42,31 @@ impl Node {
         }
         node.started.store(true, Ordering::Release);
         if let Some(waiting) = &config.waiting {
-            waiting.started();
+            waiting.mark_started();
         }
-        node.handle.spawn(presence::watch_others(Arc::downgrade(&node), config.clone()));
-        node.handle.spawn(presence::come_back(Arc::downgrade(&node), config));
-        node.handle.spawn(stay_certain(Arc::downgrade(&node.certainty)));
-        node.handle.spawn(upgrade::found_soon(Arc::downgrade(&node)));
-        node.handle.spawn(upgrade::keep_up(Arc::downgrade(&node)));
+        node.handle.spawn(presence::monitor_liveness(Arc::downgrade(&node), config.clone()));
+        node.handle.spawn(presence::rejoin_when_marked_dead(Arc::downgrade(&node), config));
+        node.handle.spawn(keep_fresh(Arc::downgrade(&node.freshness)));
+        node.handle.spawn(upgrade::upgrade_new_cluster(Arc::downgrade(&node)));
+        node.handle.spawn(upgrade::run_maintenance(Arc::downgrade(&node)));
         Ok((node, feed))
     }
 
     /// Runs startup steps 5 and 6.
     async fn announce(&self, config: &NodeConfig) -> Result<(), StartError> {
-        let up =
-            NodeUp { packs: config.packs.clone(), level: own_level(), grace_ms: config.grace_ms };
-        self.insist(up.into()).await.map_err(|error| self.explained(error, config))?;
+        let up = NodeUp {
+            packs: config.packs.clone(),
+            level: max_supported_level(),
+            grace_ms: config.grace_ms,
+        };
+        self.submit_with_retry(up.into())
+            .await
+            .map_err(|error| self.explain_rejection(error, config))?;
         if let Some(pack) = self.first_pack(&config.packs).await {
-            self.begin_with(pack).await?;
+            self.activate_first_pack(pack).await?;
         }
         if self.is_founder.load(Ordering::Acquire) && !self.has_peers() {
-            self.insist(RaiseLevel { level: own_level() }.into()).await?;
+            self.submit_with_retry(RaiseLevel { level: max_supported_level() }.into()).await?;
         }
         Ok(())
     }
@@ -69,10 +74,10 @@ impl Node {
     /// Activates a new cluster's first pack. All nodes attempt this concurrently. The fastest may already have raised
     /// the feature level, after which scripted rules are rejected until they are stored. That rejection is not an error
     /// for this node.
-    async fn begin_with(&self, pack: PackRef) -> Result<(), StartError> {
-        match self.insist(ActivatePack { pack }.into()).await {
+    async fn activate_first_pack(&self, pack: PackRef) -> Result<(), StartError> {
+        match self.submit_with_retry(ActivatePack { pack }.into()).await {
             Ok(()) => self.is_founder.store(true, Ordering::Release),
-            Err(StartError::Refused(_)) if self.has_pack() => {}
+            Err(StartError::Rejected(_)) if self.has_pack() => {}
             Err(error) => return Err(error),
         }
         Ok(())
@@ -85,7 +90,7 @@ impl Node {
     /// Chooses the pack for a cluster that has none: the first of `packs` that all its nodes have. Some nodes may run
     /// an older build, and a node that lacks the active pack cannot join.
     async fn first_pack(&self, packs: &[PackRef]) -> Option<PackRef> {
-        let until = now() + FOUNDING_PATIENCE;
+        let until = now() + FOUNDING_TIMEOUT;
         while !self.has_pack() {
             let is_late = now() >= until;
             if is_late || self.levels().members.values().all(Option::is_some) {
@@ -96,23 +101,26 @@ impl Node {
                 });
                 return common.value.or_else(|| packs.first().cloned());
             }
-            sleep(LOOK_PERIOD).await;
+            sleep(POLL_INTERVAL).await;
         }
         None
     }
 
     /// Replaces a rejection with a more specific error, if the replicated state shows what this node lacks.
-    fn explained(&self, error: StartError, config: &NodeConfig) -> StartError {
-        let StartError::Refused(Rejection::NotEverywhere) = error else { return error };
+    fn explain_rejection(&self, error: StartError, config: &NodeConfig) -> StartError {
+        let StartError::Rejected(Rejection::NotEverywhere) = error else { return error };
         let (level, active) =
             self.read(|machine, _| (machine.level(), machine.active_pack().cloned())).value;
         let own = config.packs.clone();
         match active {
-            _ if level > own_level() => {
-                StartError::Lacks(Missing::Level { cluster: level, own: own_level() })
+            _ if level > max_supported_level() => {
+                StartError::Incompatible(UnmetRequirement::Level {
+                    cluster: level,
+                    own: max_supported_level(),
+                })
             }
             Some(active) if !own.contains(&active) => {
-                StartError::Lacks(Missing::Pack { active, own })
+                StartError::Incompatible(UnmetRequirement::Pack { active, own })
             }
             _ => error,
         }
@@ -126,15 +134,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_comes_second_with_the_first_rules_of_a_cluster_starts_all_the_same() {
+    async fn node_starts_if_first_pack_was_already_activated() {
         let dir = tempfile::tempdir().unwrap();
         let rules = PackRef { engine: "studio".into(), digest: Digest([7; 32]) };
         let config = NodeConfig::new(NodeId(1), dir.path().to_owned());
         let config = NodeConfig { packs: vec![rules.clone()], ..config };
-        let (node, gate) = Node::start(&config).await.unwrap();
-        let (node, _feed) = node.join_in(config, &gate).await.unwrap();
-        assert!(node.activate_pack(rules.clone()).await.is_err(), "the rules have not been stored yet");
-        node.begin_with(rules).await.unwrap();
+        let (node, gate) = SimNode::start(&config).await.unwrap();
+        let (node, _feed) = node.finish_startup(config, &gate).await.unwrap();
+        assert!(
+            node.activate_pack(rules.clone()).await.is_err(),
+            "the rules have not been stored yet"
+        );
+        node.activate_first_pack(rules).await.unwrap();
         node.shutdown().await;
     }
 }

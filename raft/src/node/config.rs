@@ -10,8 +10,8 @@ use std::time::Duration;
 use openraft::{Config, SnapshotPolicy};
 use serverv2_machine::{NodeId, PackRef};
 
-use super::waiting::Waiting;
-use crate::transport::armour::Armour;
+use super::waiting::WaitStatus;
+use crate::transport::tls::PeerEncryption;
 use crate::types::error::StartError;
 
 /// Maximum number of entries in one message to a follower.
@@ -19,9 +19,9 @@ const PAYLOAD_ENTRIES_MAX: u64 = 4096;
 const INSTALL_SNAPSHOT_TIMEOUT_MS: u64 = 30_000;
 /// Timeout for a heartbeat reply from the most distant peer, in milliseconds. openraft has one timeout for all peers,
 /// so this crate applies shorter ones to nearby peers (`consensus/network.rs`, `consensus/pace.rs`).
-const HEARTBEAT_ANSWER_MS: u64 = 1_500;
+const HEARTBEAT_TIMEOUT_MS: u64 = 1_500;
 /// Timeout for a vote from the most distant peer, including connecting to it.
-const VOTE_ANSWER_MS: u64 = 1_950;
+const VOTE_TIMEOUT_MS: u64 = 1_950;
 /// Timeout for a quorum to confirm the leader.
 const LEASE_MS: u64 = 2_000;
 
@@ -67,11 +67,11 @@ pub struct NodeConfig {
     /// Shared secret with which nodes authenticate each other. Never logged.
     pub cluster_secret: ClusterSecret,
     /// TLS for connections between nodes, or `None` for plaintext.
-    pub armour: Option<Arc<dyn Armour>>,
+    pub tls: Option<Arc<dyn PeerEncryption>>,
     /// Time without contact after which the leader marks a node as dead, in milliseconds.
     pub node_gone_after_ms: u64,
     /// Optional handle through which the node reports what it is waiting for.
-    pub waiting: Option<Waiting>,
+    pub waiting: Option<WaitStatus>,
 }
 
 /// Shared secret with which nodes authenticate each other. Its `Debug` output is redacted.
@@ -107,7 +107,7 @@ impl NodeConfig {
             must_listen: false,
             cluster_name: "serverv2".to_owned(),
             cluster_secret: ClusterSecret::default(),
-            armour: None,
+            tls: None,
             node_gone_after_ms: 3_000,
             waiting: None,
         }
@@ -145,8 +145,8 @@ impl NodeConfig {
         };
         let config = config.validate().map_err(|error| StartError::Setting(error.to_string()))?;
         Ok(Config {
-            heartbeat_interval: HEARTBEAT_ANSWER_MS.max(config.heartbeat_interval),
-            election_timeout_min: VOTE_ANSWER_MS.max(config.election_timeout_min),
+            heartbeat_interval: HEARTBEAT_TIMEOUT_MS.max(config.heartbeat_interval),
+            election_timeout_min: VOTE_TIMEOUT_MS.max(config.election_timeout_min),
             election_timeout_max: LEASE_MS.max(config.election_timeout_max),
             ..config
         })

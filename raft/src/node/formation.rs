@@ -13,53 +13,56 @@ use crate::transport::peers::Peers;
 use crate::types::Member;
 
 /// Delay between attempts to reach all listed nodes.
-const ROUND_PAUSE: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Forms the cluster if this node is responsible for that, and waits until it is in one.
 pub(crate) async fn form(raft: &Raft, peers: &Peers) -> Result<(), String> {
     let own = &peers.own;
-    let mine = own.listed.first() == Some(&own.node);
+    let is_responsible = own.listed.first() == Some(&own.node);
     loop {
         if raft.is_initialized().await.map_err(|error| error.to_string())? {
             return Ok(());
         }
-        if mine && let Some(members) = gather(peers).await {
+        if is_responsible && let Some(members) = collect_members(peers).await {
             match raft.initialize(members).await {
                 Ok(()) => tracing::info!(nodes = ?own.listed, "formed the cluster"),
                 Err(error) => {
-                    crate::seldom!(warn, error; %error, "failed to form the cluster");
+                    crate::log_limited!(warn, error; %error, "failed to form the cluster");
                 }
             }
         }
-        tokio::time::sleep(ROUND_PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
 /// Returns all listed nodes, if all are reachable and none is in a cluster.
-async fn gather(peers: &Peers) -> Option<BTreeMap<u64, Member>> {
+async fn collect_members(peers: &Peers) -> Option<BTreeMap<u64, Member>> {
     let own = &peers.own;
     let cluster = rand::random();
     let mut members = BTreeMap::new();
     for id in &own.listed {
-        let address = peers.places.listed(*id)?.clone();
-        let folder = if *id == own.node {
-            own.folder
+        let address = peers.address_book.listed(*id)?.clone();
+        let dir = if *id == own.node {
+            own.dir
         } else {
-            let greeted = peers.link_to(*id, address.clone()).greet().await;
-            let card = match greeted {
-                Ok(card) => card,
+            let greeted = peers.link_to(*id, address.clone()).handshake().await;
+            let hello = match greeted {
+                Ok(hello) => hello,
                 Err(error) => {
                     tracing::debug!(%error, "not all listed nodes are reachable yet");
                     return None;
                 }
             };
-            if card.formed {
-                tracing::debug!(node = id, "a listed node is already in a cluster, but this node is not");
+            if hello.in_cluster {
+                tracing::debug!(
+                    node = id,
+                    "a listed node is already in a cluster, but this node is not"
+                );
                 return None;
             }
-            card.folder
+            hello.dir
         };
-        members.insert(*id, Member { address, folder, cluster });
+        members.insert(*id, Member { address, dir, cluster });
     }
     Some(members)
 }

@@ -5,86 +5,94 @@ use std::time::Duration;
 use serverv2_machine::{NodeGone, NodeId};
 use tokio::time::{Instant, sleep};
 
-use super::Node;
+use super::SimNode;
 use crate::consensus::forward::leader;
-use crate::consensus::look;
-use crate::consensus::reads::SURE_FOR;
-use crate::membership::{Leading, ask};
-use crate::transport::message::{Request, Response};
-use crate::types::members::{Change, Changed, MembersView, Unchanged, code};
+use crate::consensus::reads::STALENESS_MAX;
+use crate::consensus::status;
+use crate::membership::{MembershipChanger, request_change};
+use crate::transport::message::{PeerRequest, PeerResponse};
+use crate::types::members::{ChangeApplied, ChangeError, MembersView, MembershipChange, code};
 
 /// Timeout for fetching the member list from the leader.
-const VIEW_PATIENCE: Duration = Duration::from_secs(2);
+const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time after a node's removal by which its reads can no longer be considered fresh.
-const UNSURE_AFTER: Duration = SURE_FOR.saturating_add(Duration::from_millis(250));
+const STALE_AFTER_REMOVAL: Duration = STALENESS_MAX.saturating_add(Duration::from_millis(250));
 /// Timeout for proposing `NodeGone` for a removed node.
-const GONE_PATIENCE: Duration = Duration::from_secs(2);
+const MARK_DEAD_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Node {
+impl SimNode {
     /// Changes the membership through the current leader, within the given timeout.
     pub(crate) async fn change(
         &self,
-        change: Change,
-        patience: Duration,
-    ) -> Result<Changed, Unchanged> {
-        let Some(leading) = self.leading.clone() else {
+        change: MembershipChange,
+        timeout: Duration,
+    ) -> Result<ChangeApplied, ChangeError> {
+        let Some(leading) = self.changer.clone() else {
             let text = "this node is standalone and does not listen for peers. Start it with `serverv2 run`, without \
              CLUSTER_ENABLED=false, and set PEER_BIND if its logs show that the peer port is in use";
-            return Err(Unchanged::new(code::ALONE, text));
+            return Err(ChangeError::new(code::ALONE, text));
         };
         tracing::info!(%change, "membership change requested");
-        let asked = change.clone();
+        let requested = change.clone();
         // Run on the consensus runtime, whose timers openraft uses.
-        let asking = async move { ask(leading, asked, Instant::now() + patience).await };
-        let verdict = self.handle.spawn(asking).await;
-        let verdict = verdict.unwrap_or_else(|error| {
-            Err(Unchanged::for_now(code::UNKNOWN, format!("the membership change was interrupted: {error}")))
+        let request =
+            async move { request_change(leading, requested, Instant::now() + timeout).await };
+        let outcome = self.handle.spawn(request).await;
+        let outcome = outcome.unwrap_or_else(|error| {
+            Err(ChangeError::retryable(
+                code::UNKNOWN,
+                format!("the membership change was interrupted: {error}"),
+            ))
         });
-        match &verdict {
+        match &outcome {
             Ok(done) => {
                 tracing::info!(%change, result = done.message, "membership change complete");
             }
-            Err(not) => tracing::warn!(%change, code = not.code, why = not.message, "membership change failed"),
+            Err(not) => {
+                tracing::warn!(%change, code = not.code, why = not.message, "membership change failed")
+            }
         }
-        if let (Change::Remove(node), Ok(_)) = (&change, &verdict) {
-            self.say_gone(NodeId(*node)).await;
+        if let (MembershipChange::Remove(node), Ok(_)) = (&change, &outcome) {
+            self.mark_removed_node_dead(NodeId(*node)).await;
         }
-        verdict
+        outcome
     }
 
     /// Returns the leader's view of the membership, falling back to this node's view.
     pub(crate) async fn members(&self) -> MembersView {
-        let local = look::members(&self.raft, &self.replica, self.id().0);
-        let Some(Leading { raft, peers, .. }) = self.leading.clone() else { return local };
-        let asking = async move {
+        let local = status::members(&self.raft, &self.replica, self.id().0);
+        let Some(MembershipChanger { raft, peers, .. }) = self.changer.clone() else {
+            return local;
+        };
+        let request = async move {
             let leader = leader(&raft).filter(|leader| *leader != peers.own.node)?;
-            match peers.link(leader)?.call(&Request::Members, VIEW_PATIENCE).await {
-                Ok(Response::Members(view)) => Some(view),
+            match peers.link(leader)?.call(&PeerRequest::Members, VIEW_TIMEOUT).await {
+                Ok(PeerResponse::Members(view)) => Some(view),
                 _ => None,
             }
         };
-        self.handle.spawn(asking).await.ok().flatten().unwrap_or(local)
+        self.handle.spawn(request).await.ok().flatten().unwrap_or(local)
     }
 
     /// Whether this node was removed from its cluster.
     pub(crate) fn is_removed(&self) -> bool {
-        self.leading.as_ref().is_some_and(|leading| leading.peers.own.has_removed_me())
+        self.changer.as_ref().is_some_and(|leading| leading.peers.own.is_self_removed())
     }
 
     /// Marks a removed node dead, which closes its sessions sooner than the liveness timeout would. Waits first: a
     /// process that is still running briefly keeps serving from its local state, and requests do not wait for a node
     /// that is marked dead.
-    async fn say_gone(&self, node: NodeId) {
+    async fn mark_removed_node_dead(&self, node: NodeId) {
         let live = self.read(|machine, _| {
             machine.nodes().find(|it| it.id == node && it.live).map(|it| it.incarnation)
         });
         if node != self.id()
             && let Some(incarnation) = live.value
         {
-            sleep(UNSURE_AFTER).await;
+            sleep(STALE_AFTER_REMOVAL).await;
             let gone = NodeGone { node, incarnation, grace_ms: self.grace_ms };
             // If this fails, the leader's liveness timeout marks the node dead.
-            let _ = tokio::time::timeout(GONE_PATIENCE, self.propose(gone, None)).await;
+            let _ = tokio::time::timeout(MARK_DEAD_TIMEOUT, self.propose(gone, None)).await;
         }
     }
 }

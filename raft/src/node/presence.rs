@@ -11,30 +11,30 @@ use openraft::async_runtime::WatchReceiver as _;
 use serverv2_machine::{Incarnation, NodeGone, NodeId, NodeUp};
 use tokio::time::{Instant, sleep};
 
-use super::{Node, NodeConfig};
+use super::{NodeConfig, SimNode};
 use crate::types::error::ProposeError;
-use crate::types::versions::own_level;
+use crate::types::versions::max_supported_level;
 
 /// Interval between the leader's liveness checks.
-const LOOK_PERIOD: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// A sleep that takes longer than this means that the process was paused.
-const STOOD_STILL: Duration = Duration::from_secs(1);
+const PAUSE_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// While this node is the leader, proposes `NodeGone` for unresponsive nodes.
-pub(crate) async fn watch_others(node: Weak<Node>, config: NodeConfig) {
-    let patience = Duration::from_millis(config.node_gone_after_ms);
+pub(crate) async fn monitor_liveness(node: Weak<SimNode>, config: NodeConfig) {
+    let timeout = Duration::from_millis(config.node_gone_after_ms);
     // For each process: its last acknowledgement, or when this leader started tracking it.
-    let mut heard: BTreeMap<(u64, Incarnation), Instant> = BTreeMap::new();
+    let mut last_seen: BTreeMap<(u64, Incarnation), Instant> = BTreeMap::new();
     loop {
         let slept = Instant::now();
-        sleep(LOOK_PERIOD).await;
-        if slept.elapsed() > STOOD_STILL {
+        sleep(CHECK_INTERVAL).await;
+        if slept.elapsed() > PAUSE_THRESHOLD {
             // This process was paused, so it could not have received any acknowledgements.
-            heard.clear();
+            last_seen.clear();
         }
         let Some(node) = node.upgrade() else { return };
-        let Some(acked) = acknowledged(&node) else {
-            heard.clear();
+        let Some(acked) = ack_ages(&node) else {
+            last_seen.clear();
             continue;
         };
         let now = Instant::now();
@@ -42,13 +42,13 @@ pub(crate) async fn watch_others(node: Weak<Node>, config: NodeConfig) {
             let live = machine.nodes().filter(|node| node.live);
             live.map(|node| (node.id, node.incarnation)).collect::<Vec<_>>()
         });
-        heard.retain(|(id, incarnation), _| live.value.contains(&(NodeId(*id), *incarnation)));
+        last_seen.retain(|(id, incarnation), _| live.value.contains(&(NodeId(*id), *incarnation)));
         for (id, incarnation) in live.value {
             // A new incarnation gets a full timeout, however long the previous one was unresponsive.
-            let at = heard.entry((id.0, incarnation)).or_insert(now);
+            let at = last_seen.entry((id.0, incarnation)).or_insert(now);
             let age = acked.get(&id.0).copied().flatten();
             *at = age.and_then(|age| now.checked_sub(age)).map_or(*at, |acked| acked.max(*at));
-            if id != node.id() && now.duration_since(*at) > patience {
+            if id != node.id() && now.duration_since(*at) > timeout {
                 let gone = NodeGone { node: id, incarnation, grace_ms: config.grace_ms };
                 match node.propose(gone, None).await {
                     Ok(_) => tracing::warn!(node = id.0, "marked an unresponsive node dead"),
@@ -61,7 +61,7 @@ pub(crate) async fn watch_others(node: Weak<Node>, config: NodeConfig) {
 }
 
 /// Returns the time since each other member last acknowledged this leader, or `None` if this node is not the leader.
-fn acknowledged(node: &Node) -> Option<BTreeMap<u64, Option<Duration>>> {
+fn ack_ages(node: &SimNode) -> Option<BTreeMap<u64, Option<Duration>>> {
     let metrics = node.raft.metrics();
     let metrics = metrics.borrow_watched();
     let heartbeat = metrics.heartbeat.as_ref()?;
@@ -70,21 +70,24 @@ fn acknowledged(node: &Node) -> Option<BTreeMap<u64, Option<Duration>>> {
 
 /// Rejoins under the next incarnation whenever this process is marked dead. Its pending requests are rejected; the
 /// server layer is notified by the effect and reconnects its clients.
-pub(crate) async fn come_back(node: Weak<Node>, config: NodeConfig) {
+pub(crate) async fn rejoin_when_marked_dead(node: Weak<SimNode>, config: NodeConfig) {
     loop {
         let Some(alive) = node.upgrade() else { return };
-        let counted_out = alive.counted_out.clone();
+        let marked_dead = alive.marked_dead.clone();
         drop(alive);
-        counted_out.notified().await;
+        marked_dead.notified().await;
         let Some(node) = node.upgrade() else { return };
         if node.leaving.load(Ordering::Acquire) {
             return;
         }
-        let incarnation = node.requests.renew();
+        let incarnation = node.requests.next_incarnation();
         tracing::warn!(incarnation = incarnation.0, "this process was marked dead; rejoining");
-        let up =
-            NodeUp { packs: config.packs.clone(), level: own_level(), grace_ms: config.grace_ms };
-        if let Err(error) = node.insist(up.into()).await {
+        let up = NodeUp {
+            packs: config.packs.clone(),
+            level: max_supported_level(),
+            grace_ms: config.grace_ms,
+        };
+        if let Err(error) = node.submit_with_retry(up.into()).await {
             tracing::error!(node = %NodeId(config.node.0), %error, "failed to rejoin the cluster");
         }
     }

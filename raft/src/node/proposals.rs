@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use serverv2_machine::limits::ANSWERS_PER_NODE_MAX;
+use serverv2_machine::limits::REPLIES_PER_NODE_MAX;
 use serverv2_machine::{
     Command, FIRST_LEVEL, Machine, Records, Rejection, Request, RequestId, ScopedKey,
 };
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::Instant;
 
-use super::{Node, START_DEADLINE};
-use crate::consensus::batcher::Pending;
-use crate::ground;
-use crate::types::answer::{Answer, Committed, Stamped};
+use super::{START_DEADLINE, SimNode};
+use crate::consensus::batcher::PendingProposal;
+use crate::environment;
 use crate::types::error::{ProposeError, StartError};
+use crate::types::outcome::{CommandOutcome, Committed, Stamped};
 
-impl Node {
+impl SimNode {
     /// Reads this node's state. Keep `read` short: it blocks entries from being applied.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&Machine, &dyn Records) -> T) -> Stamped<T> {
         let state = self.replica.read();
@@ -29,24 +29,24 @@ impl Node {
         request: RequestId,
         command: Command,
         key: Option<ScopedKey>,
-    ) -> Result<Answer, ProposeError> {
+    ) -> Result<CommandOutcome, ProposeError> {
         let deadline = Instant::now() + self.propose_deadline;
-        self.submit_by(deadline, request, command, key).await
+        self.submit_with_deadline(deadline, request, command, key).await
     }
 
     /// Proposes a command and waits until it is applied locally or the deadline passes.
-    pub(crate) async fn submit_by(
+    pub(crate) async fn submit_with_deadline(
         &self,
         deadline: Instant,
         request: RequestId,
         command: Command,
         key: Option<ScopedKey>,
-    ) -> Result<Answer, ProposeError> {
-        let began = Instant::now();
-        let outcome = self.submit_uncounted(deadline, request, command, key).await;
-        self.counters.proposed(&outcome, began.elapsed());
+    ) -> Result<CommandOutcome, ProposeError> {
+        let started_at = Instant::now();
+        let outcome = self.submit_inner(deadline, request, command, key).await;
+        self.counters.record_proposal(&outcome, started_at.elapsed());
         match &outcome {
-            Ok(Answer { index, .. }) => {
+            Ok(CommandOutcome { index, .. }) => {
                 tracing::debug!(request.id = %request, raft.index = index, "proposal applied locally");
             }
             Err(error) => {
@@ -56,23 +56,23 @@ impl Node {
         outcome
     }
 
-    async fn submit_uncounted(
+    async fn submit_inner(
         &self,
         deadline: Instant,
         request: RequestId,
         command: Command,
         key: Option<ScopedKey>,
-    ) -> Result<Answer, ProposeError> {
+    ) -> Result<CommandOutcome, ProposeError> {
         let hold = self.requests.claim(request);
         // A node that still runs an older build could not decode this command.
         if command.since_level() > self.replica.level().max(FIRST_LEVEL) {
             return Err(Rejection::NotEverywhere.into());
         }
-        if self.requests.open() > ANSWERS_PER_NODE_MAX {
+        if self.requests.open_count() > REPLIES_PER_NODE_MAX {
             return Err(ProposeError::Busy);
         }
-        let (pending, mut ticket) = Pending::new(hold.clone(), command, key, deadline)?;
-        let mut answer = hold.answer();
+        let (pending, mut ticket) = PendingProposal::new(hold.clone(), command, key, deadline)?;
+        let mut answer = hold.subscribe();
         self.queue.try_send(pending).map_err(|error| match error {
             TrySendError::Full(_) => ProposeError::Busy,
             TrySendError::Closed(_) => ProposeError::Stopped,
@@ -80,7 +80,7 @@ impl Node {
         tokio::select! {
             biased;
             Ok(answer) = &mut answer => Ok(answer),
-            refused = &mut ticket.refused => match (answer.try_recv(), refused) {
+            refused = &mut ticket.rejected => match (answer.try_recv(), refused) {
                 (Ok(answer), _) => Ok(answer),
                 (Err(_), Ok(error)) => Err(error),
                 // The sender was dropped without a result, so the node has stopped.
@@ -88,8 +88,8 @@ impl Node {
                 (Err(_), Err(_)) => Err(ProposeError::Unknown),
             },
             () = tokio::time::sleep_until(deadline) => {
-                let never_left = ticket.phase.cancel();
-                Err(if never_left { ProposeError::Busy } else { ProposeError::Unknown })
+                let never_sent = ticket.phase.cancel();
+                Err(if never_sent { ProposeError::Busy } else { ProposeError::Unknown })
             }
         }
     }
@@ -100,13 +100,13 @@ impl Node {
         request: R,
         key: Option<ScopedKey>,
     ) -> Result<Committed<R::Reply>, ProposeError> {
-        let Answer { index, outcome } =
+        let CommandOutcome { index, outcome } =
             self.submit(self.requests.next(), request.into(), key).await?;
         match R::Reply::try_from(outcome?) {
             Ok(reply) => Ok(Committed { index, reply }),
             Err(error) => {
                 // Only reachable if a client reuses its own id for two different commands.
-                crate::seldom!(error, error; %error, "reply has an unexpected type");
+                crate::log_limited!(error, error; %error, "reply has an unexpected type");
                 Err(ProposeError::Unknown)
             }
         }
@@ -114,15 +114,15 @@ impl Node {
 
     /// Retries a command until it is applied. A multi-node cluster gets no deadline, because it can take any time to
     /// form.
-    pub(crate) async fn insist(&self, command: Command) -> Result<(), StartError> {
-        let patience = if self.has_peers() { Duration::MAX } else { START_DEADLINE };
-        let deadline = ground::now().checked_add(patience);
+    pub(crate) async fn submit_with_retry(&self, command: Command) -> Result<(), StartError> {
+        let timeout = if self.has_peers() { Duration::MAX } else { START_DEADLINE };
+        let deadline = environment::now().checked_add(timeout);
         let request = self.requests.next();
         loop {
             match self.submit(request, command.clone(), None).await {
-                Ok(answer) => return answer.outcome.map(|_| ()).map_err(StartError::Refused),
+                Ok(answer) => return answer.outcome.map(|_| ()).map_err(StartError::Rejected),
                 Err(ProposeError::Busy | ProposeError::Unknown)
-                    if deadline.is_none_or(|deadline| ground::now() < deadline) => {}
+                    if deadline.is_none_or(|deadline| environment::now() < deadline) => {}
                 Err(ProposeError::Busy | ProposeError::Unknown) => {
                     return Err(StartError::NoLeader);
                 }

@@ -13,61 +13,61 @@ use tokio::sync::watch;
 use tokio::task::{self, AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::intake::Intake;
+use super::snapshot_receiver::SnapshotReceiver;
 use crate::consensus::Raft;
-use crate::consensus::look;
-use crate::consensus::pace::Pace;
+use crate::consensus::failover::Failover;
 use crate::consensus::stamp::stamp;
-use crate::consensus::succession::Succession;
+use crate::consensus::status;
+use crate::consensus::timers::LeaderContacts;
 use crate::disk::Disk;
-use crate::ground::{self, Listener, Stream};
-use crate::membership::Leading;
+use crate::environment::{self, Listener, Stream};
+use crate::membership::MembershipChanger;
 use crate::state::log_clock::LogClock;
-use crate::transport::armour::{self, Armour};
-use crate::transport::frame::{self, FRAME_BYTES_MAX, Kind};
-use crate::transport::handshake::{self, HandshakeError, Identity};
-use crate::transport::lively::{self, at_work};
-use crate::transport::message::{Request, Response};
+use crate::transport::frame::{self, FRAME_BYTES_MAX, FrameKind};
+use crate::transport::handshake::{self, HandshakeError, NodeIdentity};
+use crate::transport::keep_alive::{self, with_keep_alive};
+use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::notices::Notices;
+use crate::transport::tls::{self, PeerEncryption};
 use crate::types::error::StopReason;
-use crate::types::versions::{self, Versions};
+use crate::types::versions::{self, SupportedVersions};
 
 /// Maximum number of concurrent peer connections. At the limit, a new one evicts the one that has been idle longest. A
 /// seven-node cluster needs about 40.
 pub const CONNECTIONS_MAX: usize = 256;
 /// Maximum number of unauthenticated connections. At the limit, a new one evicts the oldest, so that idle
 /// unauthenticated clients cannot lock peers out.
-pub const STRANGERS_MAX: usize = 256;
+pub const UNAUTHENTICATED_MAX: usize = 256;
 /// Timeout for the handshake.
-pub const HANDSHAKE_PATIENCE: Duration = Duration::from_secs(5);
+pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Idle timeout for connections that have carried no log entries. The peer reconnects when it has something to send.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for a peer's request to wait until an index is applied on this node.
-const APPLY_PATIENCE: Duration = Duration::from_secs(2);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Upper limit on the timeout of a membership change.
-const CHANGE_PATIENCE_MAX: Duration = Duration::from_secs(3600);
+const CHANGE_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 /// Delay after a failed accept.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Serves requests from peers.
-pub(crate) struct Server {
+pub(crate) struct PeerServer {
     pub(crate) raft: Raft,
-    pub(crate) own: Arc<Identity>,
+    pub(crate) identity: Arc<NodeIdentity>,
     /// TLS for connections, if enabled.
-    pub(crate) armour: Option<Arc<dyn Armour>>,
+    pub(crate) tls: Option<Arc<dyn PeerEncryption>>,
     pub(crate) disk: Disk,
     pub(crate) clock: Arc<LogClock>,
-    pub(crate) succession: Succession,
-    pub(crate) leading: Leading,
+    pub(crate) succession: Failover,
+    pub(crate) leading: MembershipChanger,
     pub(crate) notices: Arc<Notices>,
-    pub(crate) pace: Arc<Pace>,
-    pub(crate) intake: Intake,
+    pub(crate) election_timer: Arc<LeaderContacts>,
+    pub(crate) intake: SnapshotReceiver,
 }
 
 /// Time of the last frame received on a connection.
-type Heard = Arc<Mutex<Instant>>;
+type LastReceived = Arc<Mutex<Instant>>;
 
-impl Server {
+impl PeerServer {
     /// Accepts connections until the node stops, then drops all connections and releases the disk.
     pub(crate) async fn run(
         self: Arc<Self>,
@@ -81,80 +81,80 @@ impl Server {
     }
 
     async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>) {
-        let (mut strangers, mut peers) = (JoinSet::new(), JoinSet::new());
+        let (mut handshakes, mut peers) = (JoinSet::new(), JoinSet::new());
         // Pending handshakes, oldest first.
         let mut arrivals = VecDeque::new();
-        let mut known: HashMap<task::Id, (AbortHandle, Heard)> = HashMap::new();
+        let mut connections: HashMap<task::Id, (AbortHandle, LastReceived)> = HashMap::new();
         loop {
             tokio::select! {
                 accepted = listener.accept() => match accepted {
                     Ok(stream) => {
                         arrivals.retain(|arrival: &AbortHandle| !arrival.is_finished());
-                        if arrivals.len() >= STRANGERS_MAX
+                        if arrivals.len() >= UNAUTHENTICATED_MAX
                             && let Some(oldest) = arrivals.pop_front()
                         {
                             oldest.abort();
                         }
                         let server = self.clone();
                         arrivals.push_back(
-                            strangers.spawn(async move { server.greet(stream).await }),
+                            handshakes.spawn(async move { server.authenticate(stream).await }),
                         );
                     }
                     Err(error) => {
-                        crate::seldom!(warn, error; %error, "failed to accept a peer connection");
-                        sleep(ACCEPT_PAUSE).await;
+                        crate::log_limited!(warn, error; %error, "failed to accept a peer connection");
+                        sleep(ACCEPT_RETRY_DELAY).await;
                     }
                 },
-                Some(greeted) = strangers.join_next() => {
-                    let Ok(Some((stream, node))) = greeted else { continue };
+                Some(authenticated) = handshakes.join_next() => {
+                    let Ok(Some((stream, node))) = authenticated else { continue };
                     if peers.len() >= CONNECTIONS_MAX
-                        && let Some((oldest, _)) = known.values().min_by_key(|(_, at)| *at.lock())
+                        && let Some((oldest, _)) = connections.values().min_by_key(|(_, at)| *at.lock())
                     {
-                        crate::seldom!(warn, node; peer = node, "too many peer connections; closing the one idle longest");
+                        crate::log_limited!(warn, node; peer = node, "too many peer connections; closing the one idle longest");
                         oldest.abort();
                     }
-                    let heard = Arc::new(Mutex::new(Instant::now()));
-                    let (server, at) = (self.clone(), heard.clone());
+                    let last_received = Arc::new(Mutex::new(Instant::now()));
+                    let (server, at) = (self.clone(), last_received.clone());
                     let serving = peers.spawn(async move { server.serve(stream, node, &at).await });
-                    known.insert(serving.id(), (serving, heard));
+                    connections.insert(serving.id(), (serving, last_received));
                 }
                 Some(ended) = peers.join_next_with_id() => {
-                    known.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
+                    connections.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
                 }
             }
         }
     }
 
     /// Performs the handshake. Returns the connection and the peer's node id on success.
-    async fn greet(&self, stream: Stream) -> Option<(Stream, u64)> {
-        let greeting = async {
-            let mut stream = match &self.armour {
-                Some(armour) => armour::answer(armour.as_ref(), stream).await?,
+    async fn authenticate(&self, stream: Stream) -> Option<(Stream, u64)> {
+        let handshaking = async {
+            let mut stream = match &self.tls {
+                Some(armour) => tls::accept(armour.as_ref(), stream).await?,
                 None => stream,
             };
-            let peer = handshake::answer(&mut stream, &self.own).await?;
+            let peer = handshake::accept(&mut stream, &self.identity).await?;
             Ok((stream, peer.node))
         };
-        match timeout(HANDSHAKE_PATIENCE, greeting).await {
-            Ok(Ok(greeted)) => return Some(greeted),
+        match timeout(HANDSHAKE_TIMEOUT, handshaking).await {
+            Ok(Ok(authenticated)) => return Some(authenticated),
             Ok(Err(HandshakeError::Io(error))) => {
                 tracing::debug!(%error, "peer connection closed");
             }
-            Ok(Err(error)) => crate::seldom!(warn, error; %error, "rejected a peer"),
+            Ok(Err(error)) => crate::log_limited!(warn, error; %error, "rejected a peer"),
             Err(_) => tracing::debug!("peer handshake timed out"),
         }
         None
     }
 
-    async fn serve(&self, stream: Stream, peer: u64, heard: &Heard) {
+    async fn serve(&self, stream: Stream, peer: u64, last_received: &LastReceived) {
         let mut appends = false;
         tokio::select! {
-            ended = self.converse(BufStream::new(stream), peer, heard, &mut appends) => {
+            ended = self.serve_requests(BufStream::new(stream), peer, last_received, &mut appends) => {
                 if let Err(error) = ended {
                     tracing::debug!(peer, %error, "peer connection closed");
                 }
             }
-            () = self.removed(peer) => {
+            () = self.wait_until_removed(peer) => {
                 tracing::info!(peer, "closing a connection from a removed node");
                 return;
             }
@@ -165,31 +165,31 @@ impl Server {
     }
 
     /// Waits until the given peer is removed from the cluster.
-    async fn removed(&self, peer: u64) {
-        let mut changes = self.own.replica.membership_changes();
-        while !self.own.has_removed(peer) {
+    async fn wait_until_removed(&self, peer: u64) {
+        let mut changes = self.identity.replica.membership_changes();
+        while !self.identity.has_removed(peer) {
             // Cannot fail: the replica owns the sender.
             let _ = changes.changed().await;
         }
     }
 
     /// Serves requests until the connection closes. Sets `appends` if the connection carried log entries.
-    async fn converse(
+    async fn serve_requests(
         &self,
         stream: BufStream<Stream>,
         peer: u64,
-        heard: &Heard,
+        last_received: &LastReceived,
         appends: &mut bool,
     ) -> io::Result<()> {
         let (mut reader, mut writer) = split(stream);
-        let mut versions = Versions::first();
-        let mut is_asked_for_signs = false;
+        let mut versions = SupportedVersions::legacy();
+        let mut sends_keep_alives = false;
         loop {
             let (kind, bytes) = {
                 let reading = frame::read(&mut reader, FRAME_BYTES_MAX);
                 tokio::pin!(reading);
                 loop {
-                    match timeout(SILENCE_MAX, &mut reading).await {
+                    match timeout(IDLE_TIMEOUT, &mut reading).await {
                         Ok(read) => break read?,
                         // Keep replication connections open, so that the next entries need not wait for a reconnect.
                         Err(_) if *appends => {}
@@ -197,106 +197,114 @@ impl Server {
                     }
                 }
             };
-            *heard.lock() = Instant::now();
-            if kind != Kind::Request {
+            *last_received.lock() = Instant::now();
+            if kind != FrameKind::Request {
                 return Err(frame::invalid("expected a request frame"));
             }
-            let response = match Request::decode(&bytes) {
-                Ok(Request::Introduce(theirs)) if versions::are_told() => {
-                    let own = Versions::own();
-                    match own.agree(&theirs, self.own.replica.level()) {
+            let response = match PeerRequest::decode(&bytes) {
+                Ok(PeerRequest::Introduce(theirs)) if versions::negotiation_enabled() => {
+                    let own = SupportedVersions::own();
+                    match own.negotiate(&theirs, self.identity.replica.level()) {
                         Ok(protocol) => {
                             versions = theirs;
-                            is_asked_for_signs = protocol >= lively::SINCE_PROTOCOL;
-                            Response::Introduced(own)
+                            sends_keep_alives = protocol >= keep_alive::SINCE_PROTOCOL;
+                            PeerResponse::Introduced(own)
                         }
-                        Err(why) => Response::Refused(why),
+                        Err(why) => PeerResponse::Refused(why),
                     }
                 }
                 // Reply with `Failed`, which every build can decode.
-                Ok(_) if let Err(why) = versions.follows(self.own.replica.level()) => {
-                    let response = Response::Failed(why.clone());
-                    frame::write(&mut writer, Kind::Response, &response.encode()).await?;
-                    crate::seldom!(warn, why; peer, why, "rejected a peer");
+                Ok(_) if let Err(why) = versions.check_level(self.identity.replica.level()) => {
+                    let response = PeerResponse::Failed(why.clone());
+                    frame::write(&mut writer, FrameKind::Response, &response.encode()).await?;
+                    crate::log_limited!(warn, why; peer, why, "rejected a peer");
                     return Ok(());
                 }
-                Ok(Request::Snapshot { vote, meta, head }) => {
+                Ok(PeerRequest::Snapshot { vote, meta, head }) => {
                     tracing::info!(peer, "receiving a snapshot");
                     let (to, what) = ((&self.raft, &self.disk), (vote, meta, head));
                     let receiving = self.intake.receive(&mut reader, to, what);
-                    at_work(&mut writer, is_asked_for_signs, receiving).await?
+                    with_keep_alive(&mut writer, sends_keep_alives, receiving).await?
                 }
                 Ok(request) => {
-                    *appends |= matches!(request, Request::Append(_));
-                    at_work(&mut writer, is_asked_for_signs, self.answer(peer, request)).await
+                    *appends |= matches!(request, PeerRequest::Append(_));
+                    with_keep_alive(
+                        &mut writer,
+                        sends_keep_alives,
+                        self.handle_request(peer, request),
+                    )
+                    .await
                 }
-                Err(why) => Response::Failed(why),
+                Err(why) => PeerResponse::Failed(why),
             };
-            if let Response::Failed(why) = &response {
-                crate::seldom!(warn, why; peer, why, "peer request failed");
+            if let PeerResponse::Failed(why) = &response {
+                crate::log_limited!(warn, why; peer, why, "peer request failed");
             }
-            frame::write(&mut writer, Kind::Response, &response.encode()).await?;
-            if let Response::Refused(why) = response {
-                crate::seldom!(warn, why; peer, why, "rejected a peer");
+            frame::write(&mut writer, FrameKind::Response, &response.encode()).await?;
+            if let PeerResponse::Refused(why) = response {
+                crate::log_limited!(warn, why; peer, why, "rejected a peer");
                 return Ok(());
             }
         }
     }
 
-    async fn answer(&self, peer: u64, request: Request) -> Response {
-        let failed = |error: &dyn std::fmt::Display| Response::Failed(error.to_string());
+    async fn handle_request(&self, peer: u64, request: PeerRequest) -> PeerResponse {
+        let failed = |error: &dyn std::fmt::Display| PeerResponse::Failed(error.to_string());
         match request {
-            Request::Append(request) => {
-                let heard = ground::now();
-                let _hearing = self.pace.hears(peer, heard);
+            PeerRequest::Append(request) => {
+                let last_received = environment::now();
+                let _heartbeat_guard = self.election_timer.record_message(peer, last_received);
                 match self.raft.append_entries(request).await {
                     Ok(response) => {
                         if !matches!(response, openraft::raft::AppendEntriesResponse::HigherVote(_))
                         {
-                            self.clock.heard(heard);
+                            self.clock.record_leader_contact(last_received);
                         }
-                        Response::Append(response)
+                        PeerResponse::Append(response)
                     }
                     Err(error) => failed(&error),
                 }
             }
-            Request::Vote { trial: false, request } => {
-                self.raft.vote(request).await.map_or_else(|error| failed(&error), Response::Vote)
-            }
-            Request::Vote { trial: true, request } => self
+            PeerRequest::Vote { pre_vote: false, request } => self
+                .raft
+                .vote(request)
+                .await
+                .map_or_else(|error| failed(&error), PeerResponse::Vote),
+            PeerRequest::Vote { pre_vote: true, request } => self
                 .raft
                 .pre_vote(request)
                 .await
-                .map_or_else(|error| failed(&error), Response::Vote),
-            Request::Forward(entry) => Response::Forward(self.propose(entry).await),
-            Request::ReadIndex => {
+                .map_or_else(|error| failed(&error), PeerResponse::Vote),
+            PeerRequest::Forward(entry) => PeerResponse::Forward(self.propose(entry).await),
+            PeerRequest::ReadIndex => {
                 let index = self.raft.get_read_log_id(ReadPolicy::ReadIndex).await;
-                Response::ReadIndex(index.ok().map(|(index, _)| index.log_id().index))
+                PeerResponse::ReadIndex(index.ok().map(|(index, _)| index.log_id().index))
             }
-            Request::AwaitApplied(index) => {
-                let applied = self.own.replica.applied_at_least(index);
-                Response::Applied(timeout(APPLY_PATIENCE, applied).await.is_ok())
+            PeerRequest::AwaitApplied(index) => {
+                let applied = self.identity.replica.applied_at_least(index);
+                PeerResponse::Applied(timeout(APPLY_TIMEOUT, applied).await.is_ok())
             }
-            Request::Transfer(request) => match self.raft.handle_transfer_leader(request).await {
+            PeerRequest::Transfer(request) => match self.raft.handle_transfer_leader(request).await
+            {
                 Ok(done) => {
                     if let Err(why) = &done {
                         tracing::info!(%why, "did not accept the leadership transfer");
                     }
-                    Response::Transferred(done.is_ok())
+                    PeerResponse::Transferred(done.is_ok())
                 }
                 Err(error) => failed(&error),
             },
-            Request::Members => {
-                let Leading { raft, peers, .. } = &self.leading;
-                Response::Members(look::members(raft, &peers.own.replica, peers.own.node))
+            PeerRequest::Members => {
+                let MembershipChanger { raft, peers, .. } = &self.leading;
+                PeerResponse::Members(status::members(raft, &peers.own.replica, peers.own.node))
             }
-            Request::Change { change, patience_ms } => {
-                let patience = Duration::from_millis(patience_ms).min(CHANGE_PATIENCE_MAX);
-                Response::Change(self.leading.change(change, patience).await)
+            PeerRequest::Change { change, timeout_ms } => {
+                let timeout = Duration::from_millis(timeout_ms).min(CHANGE_TIMEOUT_MAX);
+                PeerResponse::Change(self.leading.change(change, timeout).await)
             }
-            Request::Notice(notice) => self.notices.answer(peer, &notice),
-            Request::Snapshot { .. } | Request::Introduce(_) => {
-                Response::Failed("unexpected message".to_owned())
+            PeerRequest::Notice(notice) => self.notices.handle(peer, &notice),
+            PeerRequest::Snapshot { .. } | PeerRequest::Introduce(_) => {
+                PeerResponse::Failed("unexpected message".to_owned())
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Rolling upgrades: raising the feature level and activating a pack.
 //!
 //! Nodes are replaced one at a time while the feature level stays unchanged, so any node can be rolled back until the
-//! level is raised. The operator raises it ([`Node::upgrade`]), after which older builds are rejected. This requires
+//! level is raised. The operator raises it ([`SimNode::upgrade`]), after which older builds are rejected. This requires
 //! every *member* to be live and to support the level. The state machine can only check live nodes, and a member that
 //! is down with an older build could never rejoin.
 //!
@@ -19,38 +19,38 @@ use serverv2_machine::limits::NODES_MAX;
 use serverv2_machine::{ActivatePack, ForgetNode, NodeId, PackRef, RaiseLevel};
 use tokio::time::sleep;
 
-use super::Node;
+use super::SimNode;
 use crate::types::error::ProposeError;
-use crate::types::versions::own_level;
+use crate::types::versions::max_supported_level;
 
 /// Interval between the leader's checks.
-const LOOK_PERIOD: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Interval and number of the founder's initial checks in a new cluster. The interval is short because players may
 /// connect immediately.
-const FIRST_LOOK_PERIOD: Duration = Duration::from_millis(20);
-const FIRST_LOOKS: u32 = 1_000;
+const INITIAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+const INITIAL_CHECKS: u32 = 1_000;
 
 /// Number of checks for which an upgrade must be available before a warning is logged. A new cluster upgrades itself in
 /// that time.
-const DUE_LOOKS: u32 = 6;
+const CHECKS_BEFORE_WARNING: u32 = 6;
 
 /// The active and supported feature levels of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Levels {
+pub struct FeatureLevels {
     /// The active level.
-    pub in_force: u32,
+    pub active: u32,
     /// The highest level that this build supports.
-    pub known_here: u32,
+    pub supported: u32,
     /// The highest level that each member supports, or `None` if the member is not live.
     pub members: BTreeMap<NodeId, Option<u32>>,
 }
 
-impl Levels {
+impl FeatureLevels {
     /// Returns the highest level that all members support, if it is above the active level.
-    pub fn due(&self) -> Option<u32> {
+    pub fn available_upgrade(&self) -> Option<u32> {
         let known = self.members.values().copied().min().flatten()?;
-        (known > self.in_force).then_some(known)
+        (known > self.active).then_some(known)
     }
 }
 
@@ -59,10 +59,10 @@ impl Levels {
 pub enum UpgradeError {
     /// A member is not live, and might run an older build.
     #[error("node {0} is a member but is not live: start it, or remove it from the cluster")]
-    Away(NodeId),
+    MemberDown(NodeId),
     /// A member runs an older build.
     #[error("node {node} supports feature level {knows}, not {wanted}: upgrade it first")]
-    Older {
+    OlderBuild {
         /// The member.
         node: NodeId,
         /// The highest level that it supports.
@@ -72,15 +72,15 @@ pub enum UpgradeError {
     },
     /// A member has not loaded the pack.
     #[error("node {0} has not loaded the pack: restart it with the pack in its PACKS_DIR first")]
-    LacksPack(NodeId),
+    PackMissing(NodeId),
     /// The proposal failed.
     #[error(transparent)]
     Propose(#[from] ProposeError),
 }
 
-impl Node {
+impl SimNode {
     /// Returns the feature levels according to this node's state.
-    pub(crate) fn levels(&self) -> Levels {
+    pub(crate) fn levels(&self) -> FeatureLevels {
         let state = self.replica.read();
         let live: BTreeMap<NodeId, u32> = state
             .machine
@@ -89,9 +89,9 @@ impl Node {
             .map(|node| (node.id, node.level))
             .collect();
         let members = state.members.membership().nodes().map(|(id, _)| NodeId(*id));
-        Levels {
-            in_force: state.machine.level(),
-            known_here: own_level(),
+        FeatureLevels {
+            active: state.machine.level(),
+            supported: max_supported_level(),
             members: members.map(|id| (id, live.get(&id).copied())).collect(),
         }
     }
@@ -99,18 +99,18 @@ impl Node {
     /// Raises the feature level to the highest that this build supports. Returns the resulting active level.
     pub(crate) async fn upgrade(&self) -> Result<u32, UpgradeError> {
         let levels = self.levels();
-        let wanted = levels.known_here;
+        let wanted = levels.supported;
         for (node, knows) in levels.members {
             match knows {
-                None => return Err(UpgradeError::Away(node)),
+                None => return Err(UpgradeError::MemberDown(node)),
                 Some(knows) if knows < wanted => {
-                    return Err(UpgradeError::Older { node, knows, wanted });
+                    return Err(UpgradeError::OlderBuild { node, knows, wanted });
                 }
                 Some(_) => {}
             }
         }
         self.propose(RaiseLevel { level: wanted }, None).await?;
-        let in_force = self.levels().in_force;
+        let in_force = self.levels().active;
         tracing::info!(level = in_force, "raised the feature level");
         Ok(in_force)
     }
@@ -118,7 +118,7 @@ impl Node {
     /// Makes this pack the one used for new battles.
     pub(crate) async fn activate_pack(&self, pack: PackRef) -> Result<(), UpgradeError> {
         // A pack stored in the Raft log needs no check: nodes load it from there.
-        let lacks = if pack.is_stored() {
+        let error = if pack.is_stored() {
             None
         } else {
             let state = self.replica.read();
@@ -131,13 +131,13 @@ impl Node {
                 .map(|node| (node.id, node))
                 .collect();
             members.find_map(|id| match nodes.get(&id) {
-                None => Some(UpgradeError::Away(id)),
-                Some(node) if !node.packs.contains(&pack) => Some(UpgradeError::LacksPack(id)),
+                None => Some(UpgradeError::MemberDown(id)),
+                Some(node) if !node.packs.contains(&pack) => Some(UpgradeError::PackMissing(id)),
                 Some(_) => None,
             })
         };
-        if let Some(lacks) = lacks {
-            return Err(lacks);
+        if let Some(error) = error {
+            return Err(error);
         }
         self.propose(ActivatePack { pack: pack.clone() }, None).await?;
         tracing::info!(%pack, "activated a pack");
@@ -145,40 +145,40 @@ impl Node {
     }
 }
 
-/// Raises the feature level of a new cluster as soon as its nodes are live. If that takes long, [`keep_up`] does it
+/// Raises the feature level of a new cluster as soon as its nodes are live. If that takes long, [`run_maintenance`] does it
 /// instead.
-pub(crate) async fn found_soon(node: Weak<Node>) {
-    for _ in 0..FIRST_LOOKS {
+pub(crate) async fn upgrade_new_cluster(node: Weak<SimNode>) {
+    for _ in 0..INITIAL_CHECKS {
         let Some(node) = node.upgrade() else { return };
         if !node.is_founder.load(Ordering::Acquire) {
             return;
         }
-        if found(&node, &node.levels()).await {
+        if try_initial_upgrade(&node, &node.levels()).await {
             return node.is_founder.store(false, Ordering::Release);
         }
         drop(node);
-        sleep(FIRST_LOOK_PERIOD).await;
+        sleep(INITIAL_CHECK_INTERVAL).await;
     }
 }
 
 /// Background task that raises the feature level of a new cluster, warns once when an upgrade is available, and forgets
 /// removed nodes.
-pub(crate) async fn keep_up(node: Weak<Node>) {
+pub(crate) async fn run_maintenance(node: Weak<SimNode>) {
     // The available level, and the number of checks for which it has been available.
     let mut seen = (0, 0);
     loop {
-        sleep(LOOK_PERIOD).await;
+        sleep(CHECK_INTERVAL).await;
         let Some(node) = node.upgrade() else { return };
         let is_leader = node.raft.metrics().borrow_watched().state == ServerState::Leader;
         let levels = node.levels();
-        if node.is_founder.load(Ordering::Acquire) && found(&node, &levels).await {
+        if node.is_founder.load(Ordering::Acquire) && try_initial_upgrade(&node, &levels).await {
             node.is_founder.store(false, Ordering::Release);
         }
-        let due = levels.due().filter(|_| is_leader).unwrap_or(0);
+        let due = levels.available_upgrade().filter(|_| is_leader).unwrap_or(0);
         seen = if seen.0 == due { (due, seen.1 + 1) } else { (due, 0) };
-        if due > 0 && seen.1 == DUE_LOOKS {
+        if due > 0 && seen.1 == CHECKS_BEFORE_WARNING {
             tracing::warn!(
-                in_force = levels.in_force,
+                in_force = levels.active,
                 due,
                 "all nodes support a higher feature level: run `serverv2 cluster upgrade` to enable it"
             );
@@ -186,41 +186,42 @@ pub(crate) async fn keep_up(node: Weak<Node>) {
         if !is_leader {
             continue;
         }
-        if levels.in_force >= FORGETS {
-            forget_one(&node, &levels).await;
+        if levels.active >= FORGET_NODE_LEVEL {
+            forget_removed_node(&node, &levels).await;
         }
     }
 }
 
 /// The feature level that introduced [`ForgetNode`].
-const FORGETS: u32 = 2;
+const FORGET_NODE_LEVEL: u32 = 2;
 
 /// Number of slots in the node table that are kept free for new nodes.
-const PLACES_FREE: usize = 8;
+const FREE_NODE_SLOTS: usize = 8;
 
-fn is_crowded(nodes: usize) -> bool {
+fn is_node_table_nearly_full(nodes: usize) -> bool {
     #[cfg(feature = "failpoints")]
-    if crate::failpoints::nodes_are_crowded() {
+    if crate::failpoints::node_table_is_nearly_full() {
         return true;
     }
-    nodes + PLACES_FREE > NODES_MAX
+    nodes + FREE_NODE_SLOTS > NODES_MAX
 }
 
 /// Tries to raise a new cluster to the newest feature level. Returns true once it is raised, or if a member does not
 /// support it.
-async fn found(node: &Node, levels: &Levels) -> bool {
-    if levels.members.values().any(|knows| knows.is_some_and(|knows| knows < own_level())) {
+async fn try_initial_upgrade(node: &SimNode, levels: &FeatureLevels) -> bool {
+    if levels.members.values().any(|knows| knows.is_some_and(|knows| knows < max_supported_level()))
+    {
         return true;
     }
-    let all_there = levels.members.values().all(Option::is_some);
-    all_there && (levels.in_force >= own_level() || node.upgrade().await.is_ok())
+    let all_live = levels.members.values().all(Option::is_some);
+    all_live && (levels.active >= max_supported_level() || node.upgrade().await.is_ok())
 }
 
 /// Forgets the removed node with the lowest id, if the node table is nearly full. A node that is neither a member nor
 /// live has left permanently. Its entry is kept until the slot is needed, so that it can be informed of its removal.
-async fn forget_one(node: &Node, levels: &Levels) {
+async fn forget_removed_node(node: &SimNode, levels: &FeatureLevels) {
     let left = node.read(|machine, _| {
-        if !is_crowded(machine.nodes().count()) {
+        if !is_node_table_nearly_full(machine.nodes().count()) {
             return None;
         }
         let mut nodes = machine.nodes().filter(|node| !node.live);

@@ -1,10 +1,10 @@
 //! Human-readable reasons why a node cannot serve requests.
 //!
-//! While there is no leader, or the node is still starting, it probes its peers and stores the result in [`Waiting`]
+//! While there is no leader, or the node is still starting, it probes its peers and stores the result in [`WaitStatus`]
 //! for `/ready` and the command line. The reasons are logged when they change, and otherwise once per
-//! [`REPEAT_PERIOD`]. They are diagnostic only and affect no decision.
+//! [`LOG_REPEAT_INTERVAL`]. They are diagnostic only and affect no decision.
 
-mod why;
+mod diagnosis;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -16,45 +16,45 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use self::why::{knock, why};
+use self::diagnosis::{probe_port, reason};
 use crate::consensus::Raft;
-use crate::consensus::look;
-use crate::consensus::reads::{Certainty, MAJORITY_SILENT_MAX};
+use crate::consensus::reads::{QUORUM_SILENCE_MAX, ReadFreshness};
+use crate::consensus::status;
 use crate::transport::peers::Peers;
 use crate::types::error::StopReason;
 use crate::types::members::MembersView;
 
 /// Interval between checks.
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay before the first log line, which gives nodes started at the same time a moment to come up.
-const SILENT_FOR: Duration = Duration::from_millis(1_500);
+const FIRST_LOG_DELAY: Duration = Duration::from_millis(1_500);
 /// Interval at which unchanged reasons are logged again.
-const REPEAT_PERIOD: Duration = Duration::from_secs(60);
+const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Shared handle to the reasons why a node is waiting. The caller that starts the node keeps a clone to read during
 /// startup.
 #[derive(Clone, Default)]
-pub struct Waiting(Arc<Shared>);
+pub struct WaitStatus(Arc<WaitStatusInner>);
 
 #[derive(Default)]
-struct Shared {
+struct WaitStatusInner {
     is_open: watch::Sender<bool>,
     started: AtomicBool,
     reasons: Mutex<Vec<String>>,
-    view: Mutex<Option<View>>,
+    view: Mutex<Option<MembersViewFn>>,
 }
 
-type View = Box<dyn Fn() -> MembersView + Send>;
+type MembersViewFn = Box<dyn Fn() -> MembersView + Send>;
 
-impl std::fmt::Debug for Waiting {
+impl std::fmt::Debug for WaitStatus {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("Waiting").field(&self.reasons()).finish()
     }
 }
 
-impl Waiting {
+impl WaitStatus {
     /// Waits until this process has opened and locked the data directory. Never returns if that fails.
-    pub async fn folder_is_open(&self) {
+    pub async fn wait_until_dir_open(&self) {
         // Cannot fail: `self` owns the sender.
         let _ = self.0.is_open.subscribe().wait_for(|is_open| *is_open).await;
     }
@@ -69,15 +69,15 @@ impl Waiting {
         self.0.view.lock().as_ref().map(|view| view())
     }
 
-    pub(crate) fn opened(&self) {
+    pub(crate) fn mark_dir_open(&self) {
         self.0.is_open.send_replace(true);
     }
 
-    pub(crate) fn is_for(&self, reason: &str) {
+    pub(crate) fn set_reason(&self, reason: &str) {
         self.set(vec![reason.to_owned()]);
     }
 
-    pub(crate) fn started(&self) {
+    pub(crate) fn mark_started(&self) {
         self.0.started.store(true, Ordering::Release);
         self.set(Vec::new());
         // The closure holds references that must not outlive the node.
@@ -90,77 +90,79 @@ impl Waiting {
 }
 
 /// Background task that determines why a node is waiting.
-pub(crate) struct Lookout {
+pub(crate) struct WaitMonitor {
     pub(crate) raft: Raft,
     pub(crate) peers: Peers,
-    pub(crate) waiting: Waiting,
+    pub(crate) waiting: WaitStatus,
     /// Read freshness: how recently this node confirmed that it has every acknowledged write.
-    pub(crate) certainty: Weak<Certainty>,
+    pub(crate) freshness: Weak<ReadFreshness>,
     /// Socket address of this node's peer listener.
     pub(crate) bound: std::net::SocketAddr,
 }
 
-impl Lookout {
+impl WaitMonitor {
     /// Runs checks until the node stops.
-    pub(crate) async fn keep(self, mut stop: watch::Receiver<Option<StopReason>>) {
+    pub(crate) async fn run(self, mut stop: watch::Receiver<Option<StopReason>>) {
         let (raft, own) = (self.raft.clone(), self.peers.own.clone());
-        let view = move || look::members(&raft, &own.replica, own.node);
+        let view = move || status::members(&raft, &own.replica, own.node);
         *self.waiting.0.view.lock() = Some(Box::new(view));
         tokio::select! {
-            () = self.look_on() => {}
+            () = self.check_loop() => {}
             _ = stop.wait_for(Option::is_some) => {}
         }
         self.waiting.0.view.lock().take();
     }
 
-    async fn look_on(&self) {
+    async fn check_loop(&self) {
         let mut since: Option<Instant> = None;
-        let mut said: Option<(Vec<String>, Instant)> = None;
+        let mut logged: Option<(Vec<String>, Instant)> = None;
         loop {
             let started = self.waiting.0.started.load(Ordering::Acquire);
             let leader = self.raft.metrics().borrow_watched().current_leader;
             let reasons = match leader {
-                Some(_) if started && self.hears_a_majority() => Vec::new(),
+                Some(_) if started && self.has_recent_quorum() => Vec::new(),
                 // The node still reports its last known leader, or still acts as leader without a majority.
-                Some(_) if started => self.for_others().await,
-                Some(leader) => self.for_leader(leader).await,
-                None => self.for_others().await,
+                Some(_) if started => self.reasons_without_leader().await,
+                Some(leader) => self.reasons_with_leader(leader).await,
+                None => self.reasons_without_leader().await,
             };
             // Startup may have completed while the peers were being probed.
-            let is_over = !started && self.waiting.0.started.load(Ordering::Acquire);
-            if reasons.is_empty() || is_over {
-                (since, said) = (None, None);
+            let just_started = !started && self.waiting.0.started.load(Ordering::Acquire);
+            if reasons.is_empty() || just_started {
+                (since, logged) = (None, None);
                 self.waiting.set(Vec::new());
             } else {
                 let since = *since.get_or_insert_with(Instant::now);
-                let is_new = said
-                    .as_ref()
-                    .is_none_or(|(before, at)| *before != reasons || at.elapsed() >= REPEAT_PERIOD);
-                if is_new && since.elapsed() >= SILENT_FOR {
+                let is_new = logged.as_ref().is_none_or(|(before, at)| {
+                    *before != reasons || at.elapsed() >= LOG_REPEAT_INTERVAL
+                });
+                if is_new && since.elapsed() >= FIRST_LOG_DELAY {
                     tracing::warn!("this node is waiting: {}", reasons.join("; "));
-                    said = Some((reasons.clone(), Instant::now()));
+                    logged = Some((reasons.clone(), Instant::now()));
                 }
                 self.waiting.set(reasons);
             }
-            sleep(LOOK_PERIOD).await;
+            sleep(CHECK_INTERVAL).await;
         }
     }
 
     /// Whether a majority has responded recently. Also true if none has responded yet.
-    fn hears_a_majority(&self) -> bool {
-        let age = self.certainty.upgrade().and_then(|certainty| certainty.age());
-        age.is_none_or(|age| age < MAJORITY_SILENT_MAX)
+    fn has_recent_quorum(&self) -> bool {
+        let age = self.freshness.upgrade().and_then(|freshness| freshness.age());
+        age.is_none_or(|age| age < QUORUM_SILENCE_MAX)
     }
 
     /// Returns the reasons for a node that knows a leader but is still starting.
-    async fn for_leader(&self, leader: u64) -> Vec<String> {
+    async fn reasons_with_leader(&self, leader: u64) -> Vec<String> {
         if leader == self.peers.own.node {
             return vec!["this node is the leader and is about to start serving".to_owned()];
         }
-        match self.ask(leader).await {
-            Ok(_) => vec![format!("node {leader} is the leader; this node is catching up with the Raft log")],
+        match self.probe(leader).await {
+            Ok(_) => vec![format!(
+                "node {leader} is the leader; this node is catching up with the Raft log"
+            )],
             // This may be a former leader: a node remembers the last leader that it followed.
-            Err(why) => match self.for_others().await {
+            Err(why) => match self.reasons_without_leader().await {
                 reasons if reasons.len() > 1 => reasons,
                 _ => vec![format!("{why} (the last known leader)")],
             },
@@ -168,22 +170,22 @@ impl Lookout {
     }
 
     /// Returns the reasons for a node that has no working leader.
-    async fn for_others(&self) -> Vec<String> {
+    async fn reasons_without_leader(&self) -> Vec<String> {
         let members = self.raft.metrics().borrow_watched().membership_config.clone();
         let members = members.membership();
         let own = &self.peers.own;
         if members.nodes().next().is_none() {
-            return self.for_first_cluster().await;
+            return self.reasons_before_formation().await;
         }
         let voters: Vec<u64> = members.voter_ids().collect();
         let others = voters.iter().copied().filter(|id| *id != own.node);
-        let asked = join_all(others.map(|id| self.ask(id))).await;
-        let here = voters.len() - asked.iter().filter(|asked| asked.is_err()).count();
+        let probed = join_all(others.map(|id| self.probe(id))).await;
+        let here = voters.len() - probed.iter().filter(|probed| probed.is_err()).count();
         let needed = voters.len() / 2 + 1;
-        let missing = asked.into_iter().filter_map(Result::err);
+        let missing = probed.into_iter().filter_map(Result::err);
         if here >= needed {
             let agreed = members.get_node(&own.node).map(|member| member.address.as_str());
-            let listed = self.peers.places.listed(own.node).map(String::as_str);
+            let listed = self.peers.address_book.listed(own.node).map(String::as_str);
             return vec![match (agreed, listed) {
                 (Some(agreed), Some(listed)) if agreed != listed => format!(
                     "no leader has connected. The other nodes expect this node at {agreed}, but PEERS lists \
@@ -194,26 +196,31 @@ impl Lookout {
                 _ => "a majority is reachable and is about to elect a leader".to_owned(),
             }];
         }
-        let text =
-            format!("no leader: {needed} of {} voters are required, {here} reachable", voters.len());
+        let text = format!(
+            "no leader: {needed} of {} voters are required, {here} reachable",
+            voters.len()
+        );
         std::iter::once(text).chain(missing).collect()
     }
 
     /// Returns the reasons for a node that is not yet in a cluster.
-    async fn for_first_cluster(&self) -> Vec<String> {
+    async fn reasons_before_formation(&self) -> Vec<String> {
         let own = &self.peers.own;
         let others = own.listed.iter().copied().filter(|id| *id != own.node);
-        let asking = join_all(others.map(|id| async move {
-            match self.ask(id).await {
-                Ok(true) => {
-                    Err(why::in_a_cluster(own.node, &self.place(own.node), id, &self.place(id)))
-                }
-                asked => asked,
+        let probing = join_all(others.map(|id| async move {
+            match self.probe(id).await {
+                Ok(true) => Err(diagnosis::not_a_member_message(
+                    own.node,
+                    &self.address_of(own.node),
+                    id,
+                    &self.address_of(id),
+                )),
+                probed => probed,
             }
         }));
-        let (here, asked) = tokio::join!(self.own_place(), asking);
+        let (here, probed) = tokio::join!(self.check_own_address(), probing);
         let mut reasons: Vec<String> = here.into_iter().collect();
-        reasons.extend(asked.into_iter().filter_map(Result::err));
+        reasons.extend(probed.into_iter().filter_map(Result::err));
         if reasons.is_empty() {
             let first = own.listed.first().copied().unwrap_or(own.node);
             reasons.push(if first == own.node {
@@ -222,7 +229,7 @@ impl Lookout {
                 format!(
                     "node {first} at {} will form the cluster once it can reach all listed nodes, as this node \
                      already can",
-                    self.place(first)
+                    self.address_of(first)
                 )
             });
         }
@@ -231,9 +238,9 @@ impl Lookout {
 
     /// Describes what is wrong with this node's own address in PEERS. Reports a problem only if nothing listens there,
     /// because behind NAT the address may correctly differ from the listener's.
-    async fn own_place(&self) -> Option<String> {
-        let listed = self.peers.places.listed(self.peers.own.node)?;
-        let why = knock(&self.peers, listed).await.err()?;
+    async fn check_own_address(&self) -> Option<String> {
+        let listed = self.peers.address_book.listed(self.peers.own.node)?;
+        let why = probe_port(&self.peers, listed).await.err()?;
         let port = listed.rsplit_once(':').map(|(_, port)| port);
         let bound = self.bound.port().to_string();
         Some(match port {
@@ -249,19 +256,19 @@ impl Lookout {
         })
     }
 
-    fn place(&self, node: u64) -> String {
-        self.peers.places.of(node).into_iter().next().unwrap_or_else(|| "?".to_owned())
+    fn address_of(&self, node: u64) -> String {
+        self.peers.address_book.addresses(node).into_iter().next().unwrap_or_else(|| "?".to_owned())
     }
 
     /// Returns whether a node is in a cluster, or why it could not be reached.
-    async fn ask(&self, node: u64) -> Result<bool, String> {
-        let at = self.place(node);
+    async fn probe(&self, node: u64) -> Result<bool, String> {
+        let at = self.address_of(node);
         let Some(mut link) = self.peers.link(node) else {
             return Err(format!("node {node}: address unknown"));
         };
-        match link.greet().await {
-            Ok(card) => Ok(card.formed),
-            Err(error) => Err(why(&self.peers, node, &at, &error).await),
+        match link.handshake().await {
+            Ok(hello) => Ok(hello.in_cluster),
+            Err(error) => Err(reason(&self.peers, node, &at, &error).await),
         }
     }
 }

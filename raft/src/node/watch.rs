@@ -10,10 +10,10 @@ use tokio::sync::watch;
 
 use crate::consensus::Raft;
 use crate::disk::stores::Stores;
-use crate::ground;
-use crate::state::figures::Counters;
+use crate::environment;
 use crate::state::log_clock::LogClock;
-use crate::state::records::Broken;
+use crate::state::metrics::Counters;
+use crate::state::records::ReadFailure;
 use crate::types::TypeConfig;
 use crate::types::error::StopReason;
 
@@ -21,7 +21,7 @@ use crate::types::error::StopReason;
 pub(super) async fn supervise(
     raft: Raft,
     clock: Arc<LogClock>,
-    broken: Arc<Broken>,
+    storage_failure: Arc<ReadFailure>,
     stores: Weak<Stores>,
     stop: watch::Sender<Option<StopReason>>,
 ) {
@@ -30,15 +30,15 @@ pub(super) async fn supervise(
     drop(raft);
     let reason = loop {
         let leading = metrics.borrow_watched().state == ServerState::Leader;
-        clock.set_leading(leading, ground::now());
+        clock.set_leading(leading, environment::now());
         tokio::select! {
             changed = metrics.changed() => if changed.is_err() {
-                clock.set_leading(false, ground::now());
+                clock.set_leading(false, environment::now());
                 let running = all.borrow_watched().running_state.clone();
                 // openraft always publishes its stop reason last, unless it panicked.
                 break running.map_or_else(|fatal| reason(&fatal, &stores), |()| StopReason::Panicked);
             },
-            error = broken.happened() => break storage(&error),
+            error = storage_failure.wait() => break storage_stop_reason(&error),
         }
     };
     match &reason {
@@ -62,7 +62,7 @@ pub(super) async fn count_elections(raft: Raft, counters: Arc<Counters>) {
             metrics.current_leader.map(|leader| (metrics.vote.leader_id.term, leader))
         };
         if seen.is_some() && seen != last {
-            counters.elected();
+            counters.record_election();
             last = seen;
         }
         if metrics.changed().await.is_err() {
@@ -71,7 +71,7 @@ pub(super) async fn count_elections(raft: Raft, counters: Arc<Counters>) {
     }
 }
 
-fn storage(error: &StorageError) -> StopReason {
+fn storage_stop_reason(error: &StorageError) -> StopReason {
     StopReason::Storage(format!("{error}; {}", error.advice()))
 }
 
@@ -82,7 +82,7 @@ fn reason(fatal: &Fatal<TypeConfig>, stores: &Weak<Stores>) -> StopReason {
         Fatal::StorageError(error) => {
             // Prefer the original storage error, if the stores are still open.
             let failed = stores.upgrade().and_then(|stores| stores.failed());
-            storage(&failed.unwrap_or_else(|| StorageError::Stopped(error.to_string())))
+            storage_stop_reason(&failed.unwrap_or_else(|| StorageError::Stopped(error.to_string())))
         }
     }
 }

@@ -12,9 +12,9 @@ use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
 use openraft::vote::leader_id_adv::LeaderId;
 use serverv2_machine::NodeId;
-use serverv2_storage::{Folder, StorageError, Undertaking};
+use serverv2_storage::{DataDir, OfflineOperation, StorageError};
 
-use super::{OfflineError, Standing, durably};
+use super::{DataDirStatus, OfflineError, write_durably};
 use crate::disk::stores::Stores;
 use crate::types::codec::{self, LogRecord};
 use crate::types::{LogEntry, LogId, Member, Membership, Vote};
@@ -23,50 +23,51 @@ use crate::types::{LogEntry, LogId, Member, Membership, Vote};
 const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Returns the status of a data directory that no node is running on.
-pub fn look_at(path: &Path) -> Result<Standing, OfflineError> {
-    let stores = open(path, |node| Folder::open(path, node))?;
-    Ok(State::of(&stores)?.standing)
+pub fn inspect(path: &Path) -> Result<DataDirStatus, OfflineError> {
+    let stores = open(path, |node| DataDir::open(path, node))?;
+    Ok(RecoveryState::read(&stores)?.status)
 }
 
 /// Turns the directory into a single-node cluster, and returns its status before and after. Safe to run again after a
 /// crash.
-pub fn recover(path: &Path) -> Result<(Standing, Standing), OfflineError> {
+pub fn recover(path: &Path) -> Result<(DataDirStatus, DataDirStatus), OfflineError> {
     let stores = open(path, |node| {
         // Check that the directory can be opened before marking it as unfinished.
-        let folder = match Folder::open(path, node) {
-            Err(StorageError::Unfinished { what: Undertaking::Recovery, .. }) => None,
+        let dir = match DataDir::open(path, node) {
+            Err(StorageError::Unfinished { what: OfflineOperation::Recovery, .. }) => None,
             opened => Some(opened?),
         };
-        drop(folder);
-        Folder::begin(path, node, Undertaking::Recovery)
+        drop(dir);
+        DataDir::begin_operation(path, node, OfflineOperation::Recovery)
     })?;
-    let State { standing: before, member, last, vote } = State::of(&stores)?;
+    let RecoveryState { status: before, member, last, vote } = RecoveryState::read(&stores)?;
     let node = before.node.0;
     let term = 1 + vote.map_or(0, |vote| vote.leader_id.term).max(before.term);
-    let alone = Member { cluster: rand::random(), folder: stores.folder_id().0, ..member };
-    let members = Membership::new(vec![BTreeSet::from([node])], BTreeMap::from([(node, alone)]))
-        .map_err(|error| StorageError::Stopped(error.to_string()))?;
+    let sole_member = Member { cluster: rand::random(), dir: stores.dir_id().0, ..member };
+    let members =
+        Membership::new(vec![BTreeSet::from([node])], BTreeMap::from([(node, sole_member)]))
+            .map_err(|error| StorageError::Stopped(error.to_string()))?;
     let leader_id = LeaderId { term, node_id: node };
     let id = LogId { leader_id, index: last.map_or(0, |last| last.index + 1) };
     let entry = LogRecord(LogEntry::new(id, EntryPayload::Membership(members)));
 
-    step("begun");
+    failpoint("begun");
     let vote = codec::encode_vote(&Vote { leader_id, committed: true });
-    durably(|done| stores.log.save_vote(vote.clone(), done))?;
-    step("voted");
-    durably(|done| stores.log.append(vec![entry], done))?;
-    step("appended");
+    write_durably(|done| stores.log.save_vote(vote.clone(), done))?;
+    failpoint("voted");
+    write_durably(|done| stores.log.append(vec![entry], done))?;
+    failpoint("appended");
     stores.log.save_committed(codec::encode_log_id(id))?;
     // The commit index is only written with the next log write, so force one.
-    durably(|done| stores.log.save_vote(vote, done))?;
-    step("committed");
-    let after = State::of(&stores)?.standing;
-    stores.folder.finish()?;
+    write_durably(|done| stores.log.save_vote(vote, done))?;
+    failpoint("committed");
+    let after = RecoveryState::read(&stores)?.status;
+    stores.dir.finish()?;
     Ok((before, after))
 }
 
 /// Failpoint at which tests can kill the process.
-fn step(_name: &str) {
+fn failpoint(_name: &str) {
     #[cfg(feature = "failpoints")]
     {
         crate::failpoints::arm();
@@ -76,29 +77,29 @@ fn step(_name: &str) {
 
 fn open(
     path: &Path,
-    open: impl FnOnce(u64) -> Result<Folder, StorageError>,
+    open: impl FnOnce(u64) -> Result<DataDir, StorageError>,
 ) -> Result<Arc<Stores>, OfflineError> {
-    let node = Folder::owner(path)?.ok_or_else(|| OfflineError::Nothing(path.into()))?;
-    Ok(Stores::of(open(node)?, 0)?.0)
+    let node = DataDir::owner(path)?.ok_or_else(|| OfflineError::NotADataDir(path.into()))?;
+    Ok(Stores::from_dir(open(node)?, 0)?.0)
 }
 
 /// Raft state read from a data directory.
-struct State {
-    standing: Standing,
+struct RecoveryState {
+    status: DataDirStatus,
     /// This node's membership record, or the default if it is no longer a member.
     member: Member,
     last: Option<LogId>,
     vote: Option<Vote>,
 }
 
-impl State {
-    fn of(stores: &Stores) -> Result<Self, OfflineError> {
-        let damaged = StorageError::Corrupt;
+impl RecoveryState {
+    fn read(stores: &Stores) -> Result<Self, OfflineError> {
+        let corrupt = StorageError::Corrupt;
         let log = &stores.log;
-        let purged = log.purged().map(|purged| codec::decode_log_id(&purged.about));
-        let mut last = purged.transpose().map_err(damaged)?;
+        let purged = log.purged().map(|purged| codec::decode_log_id(&purged.meta));
+        let mut last = purged.transpose().map_err(corrupt)?;
         let meta = stores.snapshots.current().map(|file| codec::decode_snapshot_meta(file.meta()));
-        let meta = meta.transpose().map_err(damaged)?;
+        let meta = meta.transpose().map_err(corrupt)?;
         let mut members = meta.map(|meta| meta.last_membership.membership().clone());
         let mut next = log.range().start;
         while next < log.range().end {
@@ -113,16 +114,16 @@ impl State {
         }
         let members = members.filter(|members| members.nodes().next().is_some());
         let members = members.ok_or(OfflineError::NoCluster)?;
-        let node = stores.folder.node();
+        let node = stores.dir.node();
         let known = members.get_node(&node).or_else(|| members.nodes().next().map(|(_, it)| it));
         let cluster = known.map(|member| member.cluster).unwrap_or_default();
         let member = members.get_node(&node).cloned().unwrap_or_default();
         let committed = log.committed().map(|bytes| codec::decode_log_id(&bytes));
-        let committed = committed.transpose().map_err(damaged)?;
+        let committed = committed.transpose().map_err(corrupt)?;
         let checkpoint = stores.snapshots.position();
         let vote =
-            log.vote().map(|bytes| codec::decode_vote(&bytes)).transpose().map_err(damaged)?;
-        let standing = Standing {
+            log.vote().map(|bytes| codec::decode_vote(&bytes)).transpose().map_err(corrupt)?;
+        let status = DataDirStatus {
             node: NodeId(node),
             cluster,
             members: members.nodes().map(|(id, _)| NodeId(*id)).collect(),
@@ -131,6 +132,6 @@ impl State {
             committed: committed.map_or(0, |committed| committed.index).max(checkpoint),
             checkpoint,
         };
-        Ok(Self { standing, member, last, vote })
+        Ok(Self { status, member, last, vote })
     }
 }

@@ -17,33 +17,33 @@ use serverv2_machine::{AppliedEntry, Effect, Machine};
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::feed::FeedSender;
-use super::figures::Counters;
 use super::log_clock::LogClock;
-use super::requests::Requests;
-use super::{Replica, State};
-use crate::ground;
-use crate::types::answer::Answer;
+use super::metrics::Counters;
+use super::requests::RequestTracker;
+use super::{Replica, ReplicatedState};
+use crate::environment;
+use crate::types::outcome::CommandOutcome;
 use crate::types::{Batch, LogEntry, LogId, StoredMembership, TypeConfig};
 
 /// Capacity of the applier's work queue. It can be small because openraft waits for each item.
-pub(crate) const WORK_MAX: usize = 16;
+pub(crate) const WORK_QUEUE_CAPACITY: usize = 16;
 
 /// An entry, and the responder that notifies openraft once it is applied.
-pub(crate) type Applicable = (LogEntry, Option<ApplyResponder<TypeConfig>>);
+pub(crate) type EntryToApply = (LogEntry, Option<ApplyResponder<TypeConfig>>);
 
 /// Work item for the applier thread. `done` signals completion.
-pub(crate) enum Work {
-    Apply { entries: Vec<Applicable>, done: oneshot::Sender<()> },
-    Install { state: Box<State>, done: oneshot::Sender<()> },
+pub(crate) enum ApplierWork {
+    Apply { entries: Vec<EntryToApply>, done: oneshot::Sender<()> },
+    Install { state: Box<ReplicatedState>, done: oneshot::Sender<()> },
 }
 
 pub(crate) struct Applier {
     pub(crate) replica: Replica,
     pub(crate) feed: FeedSender,
-    pub(crate) requests: Arc<Requests>,
+    pub(crate) requests: Arc<RequestTracker>,
     pub(crate) clock: Arc<LogClock>,
     /// Notified when this process is marked dead.
-    pub(crate) counted_out: Arc<Notify>,
+    pub(crate) marked_dead: Arc<Notify>,
     /// Notified when the in-memory records need a checkpoint.
     pub(crate) checkpoint: Arc<Notify>,
     pub(crate) counters: Arc<Counters>,
@@ -51,15 +51,15 @@ pub(crate) struct Applier {
 
 impl Applier {
     /// Starts the thread, which exits when the returned sender is dropped.
-    pub(crate) fn start(self) -> Result<mpsc::Sender<Work>, io::Error> {
+    pub(crate) fn start(self) -> Result<mpsc::Sender<ApplierWork>, io::Error> {
         #[cfg(feature = "failpoints")]
         crate::failpoints::arm();
-        let (sender, receiver) = mpsc::channel(WORK_MAX);
+        let (sender, receiver) = mpsc::channel(WORK_QUEUE_CAPACITY);
         std::thread::Builder::new().name("applier".into()).spawn(move || self.run(receiver))?;
         Ok(sender)
     }
 
-    fn run(self, mut work: mpsc::Receiver<Work>) {
+    fn run(self, mut work: mpsc::Receiver<ApplierWork>) {
         while let Some(work) = work.blocking_recv() {
             self.work(work);
         }
@@ -67,15 +67,15 @@ impl Applier {
 
     /// Async version of `run`, for a single-threaded runtime.
     #[cfg(feature = "simulation")]
-    pub(crate) async fn run_beside(self, mut work: mpsc::Receiver<Work>) {
+    pub(crate) async fn run_async(self, mut work: mpsc::Receiver<ApplierWork>) {
         while let Some(work) = work.recv().await {
             self.work(work);
         }
     }
 
-    fn work(&self, work: Work) {
+    fn work(&self, work: ApplierWork) {
         let done = match work {
-            Work::Apply { entries, done } => {
+            ApplierWork::Apply { entries, done } => {
                 for (entry, responder) in entries {
                     self.apply(entry);
                     if let Some(responder) = responder {
@@ -84,7 +84,7 @@ impl Applier {
                 }
                 done
             }
-            Work::Install { state, done } => {
+            ApplierWork::Install { state, done } => {
                 self.install(*state);
                 done
             }
@@ -113,12 +113,12 @@ impl Applier {
                 #[cfg(feature = "simulation")]
                 super::observer::applied(self.requests.node(), None, &[], &state);
                 drop(state);
-                self.replica.tell_membership();
+                self.replica.notify_membership_changed();
             }
             EntryPayload::Normal(batch) => self.apply_batch(entry.log_id, &batch),
         }
-        self.counters.applied(commands);
-        self.replica.tell_applied(Some(applied));
+        self.counters.record_applied(commands);
+        self.replica.publish_applied(Some(applied));
     }
 
     fn apply_batch(&self, log_id: LogId, batch: &Batch) {
@@ -135,54 +135,55 @@ impl Applier {
         self.feed.publish(AppliedEntry { index, term, applied: Arc::clone(&applied) });
         let at = state.machine.last_at();
         let wants_checkpoint = state.records.wants_checkpoint();
-        self.replica.tell_level(state.machine.level());
+        self.replica.publish_level(state.machine.level());
         drop(guard);
 
         if wants_checkpoint {
             self.checkpoint.notify_one();
         }
-        self.clock.applied(at, ground::now());
+        self.clock.record_applied(at, environment::now());
         for applied in &*applied {
-            let own = |effect: &Effect| {
-                matches!(effect, Effect::NodeCountedOut { node, incarnation }
+            let marks_self_dead = |effect: &Effect| {
+                matches!(effect, Effect::NodeMarkedDead { node, incarnation }
                 if *node == self.requests.node() && *incarnation == self.requests.incarnation())
             };
-            if applied.effects.iter().any(own) {
-                self.counted_out.notify_one();
+            if applied.effects.iter().any(marks_self_dead) {
+                self.marked_dead.notify_one();
             }
-            let answer = Answer { index, outcome: applied.outcome.clone() };
+            let answer = CommandOutcome { index, outcome: applied.outcome.clone() };
             self.requests.complete(applied.request, &answer);
         }
     }
 
     /// Replaces the whole state with a snapshot.
-    fn install(&self, state: State) {
+    fn install(&self, state: ReplicatedState) {
         let applied = state.applied;
         let index = applied.map_or(0, |applied| applied.index);
         let at = state.machine.last_at();
         let mut guard = self.replica.write();
-        self.replica.tell_level(state.machine.level());
+        self.replica.publish_level(state.machine.level());
         let before = std::mem::replace(&mut *guard, state);
         self.feed.reset(index);
         // Complete pending requests that the snapshot covers, using their cached outcomes.
-        for request in self.requests.waited_for() {
-            if let Some(outcome) = guard.machine.answered(request) {
-                self.requests.complete(request, &Answer { index, outcome: outcome.clone() });
+        for request in self.requests.with_waiters() {
+            if let Some(outcome) = guard.machine.cached_reply(request) {
+                self.requests
+                    .complete(request, &CommandOutcome { index, outcome: outcome.clone() });
             }
         }
         // The entries that the snapshot skips may have marked this process dead.
-        if self.is_counted_out(&guard.machine) {
-            self.counted_out.notify_one();
+        if self.is_marked_dead(&guard.machine) {
+            self.marked_dead.notify_one();
         }
         drop(guard);
-        self.replica.tell_membership();
-        self.replica.tell_applied(applied);
-        self.clock.applied(at, ground::now());
+        self.replica.notify_membership_changed();
+        self.replica.publish_applied(applied);
+        self.clock.record_applied(at, environment::now());
         // Freeing a large state is slow, so do it after releasing the lock.
         drop(before);
     }
 
-    fn is_counted_out(&self, machine: &Machine) -> bool {
+    fn is_marked_dead(&self, machine: &Machine) -> bool {
         let (own, incarnation) = (self.requests.node(), self.requests.incarnation());
         machine.nodes().any(|it| it.id == own && it.incarnation == incarnation && !it.live)
     }
@@ -197,14 +198,14 @@ mod tests {
     };
 
     use super::*;
-    use crate::types::versions::own_level;
+    use crate::types::versions::max_supported_level;
 
-    const ONE: (NodeId, Incarnation) = (NodeId(1), Incarnation(4));
+    const OWN: (NodeId, Incarnation) = (NodeId(1), Incarnation(4));
     const OTHER: (NodeId, Incarnation) = (NodeId(2), Incarnation(1));
 
     /// Returns the state after applying the commands, each proposed by the given process.
-    fn state_after(commands: &[((NodeId, Incarnation), Command)]) -> State {
-        let mut state = State::default();
+    fn state_after(commands: &[((NodeId, Incarnation), Command)]) -> ReplicatedState {
+        let mut state = ReplicatedState::default();
         for (index, ((node, incarnation), command)) in (1..).zip(commands) {
             let proposal = Proposal {
                 request: RequestId { node: *node, incarnation: *incarnation, sequence: index },
@@ -222,25 +223,27 @@ mod tests {
     }
 
     #[test]
-    fn a_process_learns_from_a_snapshot_that_it_was_counted_out() {
+    fn detects_being_marked_dead_from_a_snapshot() {
         let applier = Applier {
             replica: Replica::default(),
             feed: FeedSender::default(),
-            requests: Arc::new(Requests::new(ONE.0, ONE.1)),
+            requests: Arc::new(RequestTracker::new(OWN.0, OWN.1)),
             clock: Arc::default(),
-            counted_out: Arc::default(),
+            marked_dead: Arc::default(),
             checkpoint: Arc::default(),
             counters: Arc::default(),
         };
-        let is_told = || applier.counted_out.notified().now_or_never().is_some();
-        let up = || Command::from(NodeUp { packs: Vec::new(), level: own_level(), grace_ms: 0 });
-        let gone = NodeGone { node: ONE.0, incarnation: ONE.1, grace_ms: 0 };
-        let of_former = (ONE.0, Incarnation(3));
-        applier.install(state_after(&[(of_former, up()), (OTHER, up())]));
-        assert!(!is_told(), "only an earlier incarnation is dead");
-        applier.install(state_after(&[(ONE, up()), (OTHER, up())]));
-        assert!(!is_told(), "the process is live");
-        applier.install(state_after(&[(ONE, up()), (OTHER, up()), (OTHER, gone.into())]));
-        assert!(is_told());
+        let is_notified = || applier.marked_dead.notified().now_or_never().is_some();
+        let up = || {
+            Command::from(NodeUp { packs: Vec::new(), level: max_supported_level(), grace_ms: 0 })
+        };
+        let gone = NodeGone { node: OWN.0, incarnation: OWN.1, grace_ms: 0 };
+        let previous_incarnation = (OWN.0, Incarnation(3));
+        applier.install(state_after(&[(previous_incarnation, up()), (OTHER, up())]));
+        assert!(!is_notified(), "only an earlier incarnation is dead");
+        applier.install(state_after(&[(OWN, up()), (OTHER, up())]));
+        assert!(!is_notified(), "the process is live");
+        applier.install(state_after(&[(OWN, up()), (OTHER, up()), (OTHER, gone.into())]));
+        assert!(is_notified());
     }
 }

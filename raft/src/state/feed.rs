@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 /// Maximum number of queued entries. Exceeding it resets the feed.
 const FEED_ENTRIES_MAX: usize = 16_384;
 /// Maximum total number of outcomes and effects in the queued entries. Exceeding it resets the feed.
-const FEED_FACTS_MAX: usize = 262_144;
+const FEED_WEIGHT_MAX: usize = 262_144;
 
 /// An item of the effect feed.
 #[derive(Clone, Debug)]
@@ -30,9 +30,9 @@ pub enum FeedItem {
 }
 
 #[derive(Default)]
-struct Queue {
+struct FeedQueue {
     items: VecDeque<FeedItem>,
-    facts: usize,
+    weight: usize,
     /// Whether a reader is attached. Nothing is published before that, so entries replayed at startup are not delivered
     /// again.
     open: bool,
@@ -40,21 +40,21 @@ struct Queue {
 }
 
 #[derive(Default)]
-struct Shared {
-    queue: Mutex<Queue>,
-    filled: Notify,
+struct FeedInner {
+    queue: Mutex<FeedQueue>,
+    item_ready: Notify,
 }
 
 /// Sending half of the feed, owned by the applier.
 #[derive(Default)]
-pub(crate) struct FeedSender(Arc<Shared>);
+pub(crate) struct FeedSender(Arc<FeedInner>);
 
 /// Handle for opening the feed from outside the applier.
 #[derive(Clone)]
-pub(crate) struct FeedGate(Arc<Shared>);
+pub(crate) struct FeedGate(Arc<FeedInner>);
 
 /// Receiving half of the feed. There is only one.
-pub struct EffectFeed(Arc<Shared>);
+pub struct EffectFeed(Arc<FeedInner>);
 
 impl FeedSender {
     pub(crate) fn gate(&self) -> FeedGate {
@@ -66,20 +66,21 @@ impl FeedSender {
         if !queue.open {
             return;
         }
-        let facts = facts(&entry);
+        let weight = weight(&entry);
         #[cfg(feature = "failpoints")]
         let full = crate::failpoints::feed_is_full();
         #[cfg(not(feature = "failpoints"))]
         let full = false;
-        if full || queue.items.len() >= FEED_ENTRIES_MAX || queue.facts + facts > FEED_FACTS_MAX {
-            crate::seldom!(warn, ""; raft.index = entry.index, "the effect feed is full; resetting it");
+        if full || queue.items.len() >= FEED_ENTRIES_MAX || queue.weight + weight > FEED_WEIGHT_MAX
+        {
+            crate::log_limited!(warn, ""; raft.index = entry.index, "the effect feed is full; resetting it");
             queue.reset(entry.index);
         } else {
-            queue.facts += facts;
+            queue.weight += weight;
             queue.items.push_back(FeedItem::Applied(entry));
         }
         drop(queue);
-        self.0.filled.notify_one();
+        self.0.item_ready.notify_one();
     }
 
     pub(crate) fn reset(&self, index: u64) {
@@ -87,7 +88,7 @@ impl FeedSender {
         if queue.open {
             queue.reset(index);
             drop(queue);
-            self.0.filled.notify_one();
+            self.0.item_ready.notify_one();
         }
     }
 }
@@ -95,7 +96,7 @@ impl FeedSender {
 impl Drop for FeedSender {
     fn drop(&mut self) {
         self.0.queue.lock().closed = true;
-        self.0.filled.notify_one();
+        self.0.item_ready.notify_one();
     }
 }
 
@@ -115,7 +116,7 @@ impl EffectFeed {
                 let mut queue = self.0.queue.lock();
                 if let Some(item) = queue.items.pop_front() {
                     if let FeedItem::Applied(entry) = &item {
-                        queue.facts -= facts(entry);
+                        queue.weight -= weight(entry);
                     }
                     return Some(item);
                 }
@@ -124,26 +125,26 @@ impl EffectFeed {
                 }
             }
             // `Notify` stores a permit, so an item published since the check above is not missed.
-            self.0.filled.notified().await;
+            self.0.item_ready.notified().await;
         }
     }
 }
 
 impl Drop for EffectFeed {
     fn drop(&mut self) {
-        *self.0.queue.lock() = Queue::default();
+        *self.0.queue.lock() = FeedQueue::default();
     }
 }
 
-impl Queue {
+impl FeedQueue {
     fn reset(&mut self, index: u64) {
         self.items.clear();
-        self.facts = 0;
+        self.weight = 0;
         self.items.push_back(FeedItem::Reset { index });
     }
 }
 
-fn facts(entry: &AppliedEntry) -> usize {
+fn weight(entry: &AppliedEntry) -> usize {
     entry.applied.iter().map(|applied| 1 + applied.effects.len()).sum()
 }
 
@@ -172,7 +173,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn entries_come_in_order_from_the_opening_on() {
+    async fn delivers_entries_in_order_once_opened() {
         let sender = FeedSender::default();
         sender.publish(entry(1));
         sender.reset(2);
@@ -185,7 +186,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_full_feed_starts_over_with_a_reset() {
+    async fn full_feed_is_reset() {
         let sender = FeedSender::default();
         let mut feed = sender.gate().open();
         let full = FEED_ENTRIES_MAX as u64;

@@ -16,30 +16,30 @@ use serverv2_machine::LogTime;
 
 /// A node's log clock. The caller supplies the monotonic time.
 #[derive(Default)]
-pub(crate) struct LogClock(Mutex<State>);
+pub(crate) struct LogClock(Mutex<LogClockState>);
 
 #[derive(Default)]
-struct State {
+struct LogClockState {
     at: LogTime,
     /// The instant that `at` corresponds to. `None` if no leader is known.
     since: Option<Instant>,
     leading: bool,
     /// When the last message from a leader was received.
-    heard: Option<Instant>,
+    last_leader_contact: Option<Instant>,
 }
 
-impl State {
+impl LogClockState {
     fn read(&self, now: Instant) -> LogTime {
-        self.at.plus_ms(self.passed_ms(now))
+        self.at.plus_ms(self.elapsed_ms(now))
     }
 
     /// Returns the log time elapsed since `at`, in milliseconds.
-    fn passed_ms(&self, now: Instant) -> u64 {
+    fn elapsed_ms(&self, now: Instant) -> u64 {
         let Some(since) = self.since else { return 0 };
         let passed = if self.leading {
-            now.saturating_duration_since(since).min(PULSE_MAX)
+            now.saturating_duration_since(since).min(TICK_ADVANCE_MAX)
         } else {
-            let until = self.heard.map(|heard| heard.min(now));
+            let until = self.last_leader_contact.map(|heard| heard.min(now));
             until.map_or(Duration::ZERO, |until| until.saturating_duration_since(since))
         };
         u64::try_from(passed.as_millis()).unwrap_or(u64::MAX)
@@ -53,22 +53,22 @@ impl LogClock {
     }
 
     /// Advances the leader's clock. Called while the leader is running and has a majority.
-    pub(crate) fn beat(&self, now: Instant) {
+    pub(crate) fn tick(&self, now: Instant) {
         let mut state = self.0.lock();
         if !state.leading {
             return;
         }
         let Some(since) = state.since else { return };
-        let passed = state.passed_ms(now);
+        let passed = state.elapsed_ms(now);
         state.at = state.at.plus_ms(passed);
         // Carry the sub-millisecond remainder over to the next tick, but discard a pause.
         let counted = since + Duration::from_millis(passed);
-        let paused = now.saturating_duration_since(since) > PULSE_MAX;
+        let paused = now.saturating_duration_since(since) > TICK_ADVANCE_MAX;
         state.since = Some(if paused { now } else { counted });
     }
 
     /// Records that an entry with this log time was applied.
-    pub(crate) fn applied(&self, at: LogTime, now: Instant) {
+    pub(crate) fn record_applied(&self, at: LogTime, now: Instant) {
         let mut state = self.0.lock();
         if at > state.read(now) {
             state.at = at;
@@ -77,17 +77,20 @@ impl LogClock {
     }
 
     /// Records a message from a leader. A follower's clock advances up to that instant.
-    pub(crate) fn heard(&self, now: Instant) {
+    pub(crate) fn record_leader_contact(&self, now: Instant) {
         let mut state = self.0.lock();
         if state.since.is_none() {
             state.since = Some(now);
         }
         // Do not count the gap between the last message of one leader and the first of the next.
-        if state.heard.is_some_and(|before| now.saturating_duration_since(before) > SILENCE_MAX) {
+        if state
+            .last_leader_contact
+            .is_some_and(|before| now.saturating_duration_since(before) > LEADER_GAP_MAX)
+        {
             state.at = state.read(now);
             state.since = Some(now);
         }
-        state.heard = Some(now);
+        state.last_leader_contact = Some(now);
     }
 
     /// Records whether this node is the leader.
@@ -98,77 +101,81 @@ impl LogClock {
             // After stepping down, the clock stops until a message from another leader arrives.
             state.since = leading.then_some(now);
             state.leading = leading;
-            state.heard = None;
+            state.last_leader_contact = None;
         }
     }
 }
 
 /// Maximum advance of the leader's clock between two ticks.
-const PULSE_MAX: Duration = Duration::from_millis(500);
+const TICK_ADVANCE_MAX: Duration = Duration::from_millis(500);
 /// A gap between leader messages that is longer than this does not count as log time.
-const SILENCE_MAX: Duration = Duration::from_secs(1);
+const LEADER_GAP_MAX: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn it_advances_only_while_leading_and_never_goes_back() {
+    fn advances_only_while_leading_and_is_monotonic() {
         let start = Instant::now();
         let after = |ms| start + Duration::from_millis(ms);
         let clock = LogClock::default();
-        clock.applied(LogTime(1000), start);
+        clock.record_applied(LogTime(1000), start);
         assert_eq!(clock.read(after(500)), LogTime(1000), "there is no leader");
         clock.set_leading(true, after(500));
         clock.set_leading(true, after(600));
         assert_eq!(clock.read(after(700)), LogTime(1200));
-        clock.applied(LogTime(1100), after(700));
+        clock.record_applied(LogTime(1100), after(700));
         assert_eq!(clock.read(after(700)), LogTime(1200), "an applied time is a lower bound");
         clock.set_leading(false, after(800));
         assert_eq!(clock.read(after(9000)), LogTime(1300));
-        clock.applied(LogTime(5000), after(9000));
+        clock.record_applied(LogTime(5000), after(9000));
         assert_eq!(clock.read(after(9500)), LogTime(5000));
         clock.set_leading(true, after(9500));
         assert_eq!(clock.read(after(9501)), LogTime(5001));
     }
 
     #[test]
-    fn a_leader_that_stood_still_or_was_alone_goes_on_from_there() {
+    fn paused_or_isolated_leader_resumes_where_it_stopped() {
         let start = Instant::now();
         let after = |us| start + Duration::from_micros(us);
         let clock = LogClock::default();
-        clock.applied(LogTime(1000), start);
-        clock.beat(after(100));
+        clock.record_applied(LogTime(1000), start);
+        clock.tick(after(100));
         assert_eq!(clock.read(after(200)), LogTime(1000), "not the leader");
         clock.set_leading(true, start);
-        for pulse in 1..=1_000 {
-            clock.beat(after(pulse * 15_700));
+        for step in 1..=1_000 {
+            clock.tick(after(step * 15_700));
         }
-        assert_eq!(clock.read(after(15_700_000)), LogTime(16_700), "sub-millisecond remainders are kept");
+        assert_eq!(
+            clock.read(after(15_700_000)),
+            LogTime(16_700),
+            "sub-millisecond remainders are kept"
+        );
         let minute = 60_000_000;
         let paused = clock.read(after(15_700_000 + minute));
         assert_eq!(paused, LogTime(17_200));
-        clock.beat(after(15_700_000 + minute));
+        clock.tick(after(15_700_000 + minute));
         assert_eq!(clock.read(after(15_700_000 + minute)), paused);
         assert_eq!(clock.read(after(15_900_000 + minute)), LogTime(17_400), "the clock resumes");
     }
 
     #[test]
-    fn a_follower_counts_as_long_as_it_hears_the_leader_and_goes_on_from_there() {
+    fn follower_clock_advances_only_while_in_contact_with_leader() {
         let start = Instant::now();
         let after = |ms| start + Duration::from_millis(ms);
         let clock = LogClock::default();
-        clock.heard(start);
-        clock.applied(LogTime(1000), start);
+        clock.record_leader_contact(start);
+        clock.record_applied(LogTime(1000), start);
         for ms in [100, 200, 300] {
-            clock.heard(after(ms));
+            clock.record_leader_contact(after(ms));
         }
         assert_eq!(clock.read(after(300)), LogTime(1300));
         assert_eq!(clock.read(after(5_000)), LogTime(1300), "no leader message since then");
         clock.set_leading(true, after(5_000));
         assert_eq!(clock.read(after(5_010)), LogTime(1310), "the outage does not count");
         clock.set_leading(false, after(5_010));
-        clock.heard(after(9_000));
+        clock.record_leader_contact(after(9_000));
         assert_eq!(clock.read(after(9_000)), LogTime(1310), "the clock resumes where it stopped");
     }
 }

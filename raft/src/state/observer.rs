@@ -4,10 +4,10 @@ use std::cell::RefCell;
 
 use serverv2_machine::{Applied, Entry, Machine, NodeId, Records};
 
-use super::State;
+use super::ReplicatedState;
 
 /// An entry that a node has just applied.
-pub struct Seen<'a> {
+pub struct ObservedEntry<'a> {
     /// The node that applied it.
     pub node: NodeId,
     /// Index of the entry.
@@ -26,25 +26,30 @@ pub struct Seen<'a> {
     pub records: &'a dyn Records,
 }
 
-type Observer = Box<dyn FnMut(&Seen<'_>)>;
+type Observer = Box<dyn FnMut(&ObservedEntry<'_>)>;
 
 thread_local! {
     static OBSERVER: RefCell<Option<Observer>> = const { RefCell::new(None) };
 }
 
 /// Installs an observer for every entry that nodes on this thread apply from now on.
-pub fn observe(observer: impl FnMut(&Seen<'_>) + 'static) {
+pub fn observe(observer: impl FnMut(&ObservedEntry<'_>) + 'static) {
     OBSERVER.set(Some(Box::new(observer)));
 }
 
 /// Called by the applier after each entry.
-pub(super) fn applied(node: NodeId, entry: Option<&Entry>, applied: &[Applied], state: &State) {
+pub(super) fn applied(
+    node: NodeId,
+    entry: Option<&Entry>,
+    applied: &[Applied],
+    state: &ReplicatedState,
+) {
     let Some(id) = state.applied else { return };
     OBSERVER.with_borrow_mut(|observer| {
         if let Some(observer) = observer {
             let (term, leader) = (id.leader_id.term, NodeId(id.leader_id.node_id));
             let (machine, records) = (&state.machine, &state.records);
-            observer(&Seen {
+            observer(&ObservedEntry {
                 node,
                 index: id.index,
                 term,

@@ -8,7 +8,7 @@
 //! happens.
 //!
 //! A disk read error must stop the node, but the state machine is infallible. A failed read therefore unwinds through
-//! its caller and notifies the node ([`Broken`]).
+//! its caller and notifies the node ([`ReadFailure`]).
 
 use std::collections::BTreeMap;
 use std::collections::btree_map;
@@ -16,16 +16,16 @@ use std::iter::Peekable;
 use std::sync::{Arc, OnceLock};
 
 use serverv2_machine::{CodecError, KeyValue, Order, RecordIter, Records, Value};
-use serverv2_storage::{Base, Change, StorageError};
+use serverv2_storage::{RecordBase, RecordChange, StorageError};
 use tokio::sync::Notify;
 
 /// Layer size in bytes above which a checkpoint is requested.
 const LAYER_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Memory overhead of a record in a layer, in addition to its key and value: pointers, counters and the tree node.
-const RECORD_BYTES: usize = 100;
+const RECORD_OVERHEAD_BYTES: usize = 100;
 
 /// A written key and its value, or `None` for a deletion.
-pub(crate) type Written = (Vec<u8>, Option<Value>);
+pub(crate) type RecordWrite = (Vec<u8>, Option<Value>);
 
 /// Writes since a checkpoint.
 #[derive(Debug, Default)]
@@ -39,61 +39,65 @@ impl Layer {
         let length = |value: &Option<Value>| value.as_ref().map_or(0, |value| value.len());
         self.bytes += length(&value);
         match self.records.entry(key) {
-            btree_map::Entry::Occupied(mut place) => {
-                self.bytes -= length(&place.insert(value));
+            btree_map::Entry::Occupied(mut entry) => {
+                self.bytes -= length(&entry.insert(value));
             }
-            btree_map::Entry::Vacant(place) => {
-                self.bytes += RECORD_BYTES + place.key().len();
-                place.insert(value);
+            btree_map::Entry::Vacant(entry) => {
+                self.bytes += RECORD_OVERHEAD_BYTES + entry.key().len();
+                entry.insert(value);
             }
         }
     }
 
-    fn range(&self, from: &[u8], to: &[u8], order: Order) -> WrittenIter<'_> {
+    fn range(&self, from: &[u8], to: &[u8], order: Order) -> RecordWriteIter<'_> {
         let found = self.records.range(from.to_vec()..=to.to_vec());
         let found = found.map(|(key, value)| (key.clone(), value.clone()));
         match order {
-            Order::Up => Box::new(found),
-            Order::Down => Box::new(found.rev()),
+            Order::Ascending => Box::new(found),
+            Order::Descending => Box::new(found.rev()),
         }
     }
 
     /// Returns the layer's writes in the form that a checkpoint stores.
-    pub(crate) fn written(&self) -> Vec<Written> {
+    pub(crate) fn writes(&self) -> Vec<RecordWrite> {
         self.records.iter().map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 }
 
 /// Converts writes into changes for the base.
-pub(crate) fn changes(written: &[Written]) -> impl Iterator<Item = Change<'_>> {
+pub(crate) fn changes(written: &[RecordWrite]) -> impl Iterator<Item = RecordChange<'_>> {
     written.iter().map(|(key, value)| (&key[..], value.as_deref()))
 }
 
-type WrittenIter<'a> = Box<dyn Iterator<Item = Written> + 'a>;
+type RecordWriteIter<'a> = Box<dyn Iterator<Item = RecordWrite> + 'a>;
 
 /// Merges two sorted iterators. If both have a key, the newer one wins.
-struct Above<'a> {
-    newer: Peekable<WrittenIter<'a>>,
-    older: Peekable<WrittenIter<'a>>,
+struct MergeIter<'a> {
+    newer: Peekable<RecordWriteIter<'a>>,
+    older: Peekable<RecordWriteIter<'a>>,
     order: Order,
 }
 
-impl<'a> Above<'a> {
-    fn of(newer: WrittenIter<'a>, older: WrittenIter<'a>, order: Order) -> WrittenIter<'a> {
+impl<'a> MergeIter<'a> {
+    fn merge(
+        newer: RecordWriteIter<'a>,
+        older: RecordWriteIter<'a>,
+        order: Order,
+    ) -> RecordWriteIter<'a> {
         Box::new(Self { newer: newer.peekable(), older: older.peekable(), order })
     }
 }
 
-impl Iterator for Above<'_> {
-    type Item = Written;
+impl Iterator for MergeIter<'_> {
+    type Item = RecordWrite;
 
-    fn next(&mut self) -> Option<Written> {
+    fn next(&mut self) -> Option<RecordWrite> {
         let (Some((newer, _)), Some((older, _))) = (self.newer.peek(), self.older.peek()) else {
             return self.newer.next().or_else(|| self.older.next());
         };
         let by_order = match self.order {
-            Order::Up => newer.cmp(older),
-            Order::Down => older.cmp(newer),
+            Order::Ascending => newer.cmp(older),
+            Order::Descending => older.cmp(newer),
         };
         match by_order {
             std::cmp::Ordering::Less => self.newer.next(),
@@ -108,28 +112,28 @@ impl Iterator for Above<'_> {
 
 /// Signals that reading from the disk has failed.
 #[derive(Default)]
-pub(crate) struct Broken {
+pub(crate) struct ReadFailure {
     error: OnceLock<StorageError>,
-    told: Notify,
+    notify: Notify,
 }
 
-impl Broken {
+impl ReadFailure {
     /// Waits for a read failure and returns its error.
-    pub(crate) async fn happened(&self) -> StorageError {
+    pub(crate) async fn wait(&self) -> StorageError {
         loop {
-            let told = self.told.notified();
+            let notify = self.notify.notified();
             if let Some(error) = self.error.get() {
                 return error.clone();
             }
-            told.await;
+            notify.await;
         }
     }
 
-    fn stop(&self, error: StorageError) -> ! {
+    fn raise(&self, error: StorageError) -> ! {
         let text = error.to_string();
         // Only the first error is kept.
         let _ = self.error.set(error);
-        self.told.notify_waiters();
+        self.notify.notify_waiters();
         // Unwind without invoking the panic hook: this is not a bug in the program.
         std::panic::resume_unwind(Box::new(text))
     }
@@ -138,23 +142,23 @@ impl Broken {
 /// [`Records`] implementation that overlays in-memory layers on the on-disk base.
 #[derive(Default)]
 pub(crate) struct OverlayRecords {
-    base: Option<Base>,
+    base: Option<RecordBase>,
     closed: bool,
     frozen: Option<Arc<Layer>>,
     active: Layer,
-    checkpoint_asked: bool,
-    broken: Arc<Broken>,
+    checkpoint_requested: bool,
+    read_failure: Arc<ReadFailure>,
 }
 
 impl OverlayRecords {
     /// Creates an empty overlay on the given base.
-    pub(crate) fn on(base: Base, broken: Arc<Broken>) -> Self {
-        Self { base: Some(base), broken, ..Self::default() }
+    pub(crate) fn with_base(base: RecordBase, read_failure: Arc<ReadFailure>) -> Self {
+        Self { base: Some(base), read_failure, ..Self::default() }
     }
 
     /// Returns the signal that failed reads trigger.
-    pub(crate) fn broken(&self) -> Arc<Broken> {
-        self.broken.clone()
+    pub(crate) fn read_failure(&self) -> Arc<ReadFailure> {
+        self.read_failure.clone()
     }
 
     /// Releases the disk. From now on, reading anything that is not in memory unwinds.
@@ -165,7 +169,7 @@ impl OverlayRecords {
     /// Starts a checkpoint: freezes and returns the writes since the last one.
     pub(crate) fn freeze(&mut self) -> Arc<Layer> {
         let mut layer = std::mem::take(&mut self.active);
-        self.checkpoint_asked = false;
+        self.checkpoint_requested = false;
         // Carry over the writes of an earlier checkpoint that did not complete.
         if let Some(before) = self.frozen.take() {
             for (key, value) in &before.records {
@@ -180,38 +184,38 @@ impl OverlayRecords {
     }
 
     /// Drops a frozen layer once it has been merged into the base.
-    pub(crate) fn forget(&mut self, layer: &Arc<Layer>) {
+    pub(crate) fn drop_frozen(&mut self, layer: &Arc<Layer>) {
         self.frozen.take_if(|frozen| Arc::ptr_eq(frozen, layer));
     }
 
     /// Whether the active layer is large enough to need a checkpoint. Returns true only once per layer.
     pub(crate) fn wants_checkpoint(&mut self) -> bool {
-        let wants = self.active.bytes > LAYER_BYTES_MAX && !self.checkpoint_asked;
-        self.checkpoint_asked |= wants;
+        let wants = self.active.bytes > LAYER_BYTES_MAX && !self.checkpoint_requested;
+        self.checkpoint_requested |= wants;
         wants
     }
 
-    fn base(&self) -> Option<&Base> {
+    fn base(&self) -> Option<&RecordBase> {
         if self.closed {
-            self.broken.stop(StorageError::Stopped("the node has stopped".to_owned()));
+            self.read_failure.raise(StorageError::Stopped("the node has stopped".to_owned()));
         }
         self.base.as_ref()
     }
 
     /// Returns the newest write to a key in the layers, if there is one.
-    fn layered(&self, key: &[u8]) -> Option<&Option<Value>> {
+    fn get_from_layers(&self, key: &[u8]) -> Option<&Option<Value>> {
         let frozen = || self.frozen.as_ref().and_then(|layer| layer.records.get(key));
         self.active.records.get(key).or_else(frozen)
     }
 
     fn read_or_stop<T>(&self, read: Result<T, StorageError>) -> T {
-        read.unwrap_or_else(|error| self.broken.stop(error))
+        read.unwrap_or_else(|error| self.read_failure.raise(error))
     }
 }
 
 impl Records for OverlayRecords {
     fn get(&self, key: &[u8]) -> Option<Value> {
-        if let Some(value) = self.layered(key) {
+        if let Some(value) = self.get_from_layers(key) {
             return value.clone();
         }
         let found = self.base()?.get(key);
@@ -223,10 +227,10 @@ impl Records for OverlayRecords {
     }
 
     fn range(&self, from: &[u8], to: &[u8], order: Order) -> RecordIter<'_> {
-        let base: WrittenIter<'_> = match self.base() {
+        let base: RecordWriteIter<'_> = match self.base() {
             None => Box::new(std::iter::empty()),
             Some(base) => {
-                let found = base.range(from, to, order == Order::Down);
+                let found = base.range(from, to, order == Order::Descending);
                 Box::new(found.map(|record| {
                     let (key, value) = self.read_or_stop(record);
                     (key, Some(value.into()))
@@ -234,20 +238,20 @@ impl Records for OverlayRecords {
             }
         };
         let frozen = self.frozen.iter().map(|layer| layer.range(from, to, order));
-        let older = frozen.fold(base, |base, frozen| Above::of(frozen, base, order));
-        let all = Above::of(self.active.range(from, to, order), older, order);
+        let older = frozen.fold(base, |base, frozen| MergeIter::merge(frozen, base, order));
+        let all = MergeIter::merge(self.active.range(from, to, order), older, order);
         Box::new(all.filter_map(|(key, value)| -> Option<KeyValue> { Some((key, value?)) }))
     }
 
     fn unreadable(&self, why: &CodecError) -> ! {
-        self.broken.stop(StorageError::Corrupt(format!("cannot decode a record: {why}")))
+        self.read_failure.raise(StorageError::Corrupt(format!("cannot decode a record: {why}")))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use serverv2_machine::MemoryRecords;
-    use serverv2_storage::{Folder, RecordStore};
+    use serverv2_storage::{DataDir, RecordStore};
 
     use super::*;
 
@@ -262,9 +266,9 @@ mod tests {
     #[test]
     fn reads_see_every_write_before_during_and_after_a_checkpoint() {
         let dir = tempfile::tempdir().unwrap();
-        let store = RecordStore::open(&Folder::open(dir.path(), 1).unwrap(), 0).unwrap();
-        let base = store.valid();
-        let mut records = OverlayRecords::on(base.clone(), Arc::default());
+        let store = RecordStore::open(&DataDir::open(dir.path(), 1).unwrap(), 0).unwrap();
+        let base = store.active();
+        let mut records = OverlayRecords::with_base(base.clone(), Arc::default());
         let mut model = MemoryRecords::default();
         for round in 0..5_u8 {
             let mut write = |number: u8, text: Option<&str>| {
@@ -288,7 +292,7 @@ mod tests {
             write(round * 3 + 6, None);
             write(102, None);
             let compare = |records: &OverlayRecords| {
-                for order in [Order::Up, Order::Down] {
+                for order in [Order::Ascending, Order::Descending] {
                     assert!(all(records, order) == all(&model, order), "round {round}");
                     let (from, to) = (key(7), key(20));
                     let part = records.range(&from, &to, order).take(3);
@@ -301,17 +305,17 @@ mod tests {
             compare(&records);
             // The first checkpoint does not complete.
             if round > 0 {
-                let written = layer.written();
+                let written = layer.writes();
                 base.redo(u64::from(round), changes(&written)).unwrap();
                 compare(&records);
-                records.forget(&layer);
+                records.drop_frozen(&layer);
                 compare(&records);
             }
         }
     }
 
     #[test]
-    fn a_full_layer_asks_for_a_checkpoint_once() {
+    fn full_layer_requests_a_checkpoint_once() {
         let mut records = OverlayRecords::default();
         records.active.bytes = LAYER_BYTES_MAX + 1;
         assert!(records.wants_checkpoint());

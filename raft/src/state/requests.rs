@@ -9,40 +9,40 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use serverv2_machine::{Floor, Incarnation, NodeId, RequestId};
+use serverv2_machine::{DedupFloor, Incarnation, NodeId, RequestId};
 use tokio::sync::oneshot;
 
-use crate::types::answer::Answer;
+use crate::types::outcome::CommandOutcome;
 
 /// The open requests of a process.
-pub(crate) struct Requests {
+pub(crate) struct RequestTracker {
     node: NodeId,
-    window: Mutex<Window>,
+    window: Mutex<RequestWindow>,
 }
 
-struct Window {
+struct RequestWindow {
     incarnation: Incarnation,
     next: u64,
-    open: BTreeMap<RequestId, Open>,
+    open: BTreeMap<RequestId, OpenRequest>,
 }
 
 #[derive(Default)]
-struct Open {
+struct OpenRequest {
     /// Allocated but not yet submitted.
     unclaimed: bool,
     holds: u32,
-    waiters: Vec<oneshot::Sender<Answer>>,
+    waiters: Vec<oneshot::Sender<CommandOutcome>>,
 }
 
 /// Guard that keeps a request open, so that its result stays cached.
-pub struct Hold {
-    requests: Arc<Requests>,
+pub struct RequestGuard {
+    requests: Arc<RequestTracker>,
     request: RequestId,
 }
 
-impl Requests {
+impl RequestTracker {
     pub(crate) fn new(node: NodeId, incarnation: Incarnation) -> Self {
-        let window = Window { incarnation, next: 1, open: BTreeMap::new() };
+        let window = RequestWindow { incarnation, next: 1, open: BTreeMap::new() };
         Self { node, window: Mutex::new(window) }
     }
 
@@ -56,7 +56,7 @@ impl Requests {
 
     /// Switches to the next incarnation after this process was marked dead. Open requests stay open and will be
     /// rejected.
-    pub(crate) fn renew(&self) -> Incarnation {
+    pub(crate) fn next_incarnation(&self) -> Incarnation {
         let mut window = self.window.lock();
         window.incarnation = Incarnation(window.incarnation.0 + 1);
         window.next = 1;
@@ -68,12 +68,12 @@ impl Requests {
         let mut window = self.window.lock();
         let request = window.id(self.node, window.next);
         window.next += 1;
-        window.open.insert(request, Open { unclaimed: true, ..Open::default() });
+        window.open.insert(request, OpenRequest { unclaimed: true, ..OpenRequest::default() });
         request
     }
 
     /// Returns the number of open requests.
-    pub(crate) fn open(&self) -> usize {
+    pub(crate) fn open_count(&self) -> usize {
         self.window.lock().open.len()
     }
 
@@ -87,16 +87,16 @@ impl Requests {
     }
 
     /// Holds a request open for a caller that submits or resubmits it.
-    pub(crate) fn claim(self: &Arc<Self>, request: RequestId) -> Hold {
+    pub(crate) fn claim(self: &Arc<Self>, request: RequestId) -> RequestGuard {
         let mut window = self.window.lock();
         let open = window.open.entry(request).or_default();
         open.unclaimed = false;
         open.holds += 1;
-        Hold { requests: Arc::clone(self), request }
+        RequestGuard { requests: Arc::clone(self), request }
     }
 
     /// Sends the result to all waiters of a request.
-    pub(crate) fn complete(&self, request: RequestId, answer: &Answer) {
+    pub(crate) fn complete(&self, request: RequestId, answer: &CommandOutcome) {
         if request.node != self.node {
             return;
         }
@@ -111,23 +111,23 @@ impl Requests {
     }
 
     /// Returns the requests that have waiters.
-    pub(crate) fn waited_for(&self) -> Vec<RequestId> {
+    pub(crate) fn with_waiters(&self) -> Vec<RequestId> {
         let window = self.window.lock();
         let waited = window.open.iter().filter(|(_, open)| !open.waiters.is_empty());
         waited.map(|(request, _)| *request).collect()
     }
 
     /// Returns the floor that this node reports: its lowest open sequence number.
-    pub(crate) fn floor(&self) -> Floor {
+    pub(crate) fn floor(&self) -> DedupFloor {
         let window = self.window.lock();
         let all = window.id(self.node, 0)..=window.id(self.node, u64::MAX);
         let lowest = window.open.range(all).next();
         let lowest_open = lowest.map_or(window.next, |(request, _)| request.sequence);
-        Floor { node: self.node, incarnation: window.incarnation, lowest_open }
+        DedupFloor { node: self.node, incarnation: window.incarnation, lowest_open }
     }
 }
 
-impl Window {
+impl RequestWindow {
     fn id(&self, node: NodeId, sequence: u64) -> RequestId {
         RequestId { node, incarnation: self.incarnation, sequence }
     }
@@ -139,13 +139,13 @@ impl Window {
     }
 }
 
-impl Hold {
+impl RequestGuard {
     pub(crate) fn request(&self) -> RequestId {
         self.request
     }
 
     /// Returns a receiver that gets the result when the request is applied locally.
-    pub(crate) fn answer(&self) -> oneshot::Receiver<Answer> {
+    pub(crate) fn subscribe(&self) -> oneshot::Receiver<CommandOutcome> {
         let (waiter, answer) = oneshot::channel();
         let mut window = self.requests.window.lock();
         let open = window.open.get_mut(&self.request).expect("a hold keeps its request open");
@@ -155,13 +155,13 @@ impl Hold {
     }
 }
 
-impl Clone for Hold {
+impl Clone for RequestGuard {
     fn clone(&self) -> Self {
         self.requests.claim(self.request)
     }
 }
 
-impl Drop for Hold {
+impl Drop for RequestGuard {
     fn drop(&mut self) {
         let mut window = self.requests.window.lock();
         if let Some(open) = window.open.get_mut(&self.request) {
@@ -177,16 +177,16 @@ mod tests {
 
     use super::*;
 
-    fn requests() -> Arc<Requests> {
-        Arc::new(Requests::new(NodeId(1), Incarnation(7)))
+    fn requests() -> Arc<RequestTracker> {
+        Arc::new(RequestTracker::new(NodeId(1), Incarnation(7)))
     }
 
-    fn floor(requests: &Requests) -> u64 {
+    fn floor(requests: &RequestTracker) -> u64 {
         requests.floor().lowest_open
     }
 
     #[test]
-    fn the_floor_is_the_lowest_request_that_somebody_may_still_use() {
+    fn floor_is_the_lowest_request_still_in_use() {
         let requests = requests();
         assert_eq!(floor(&requests), 1);
         let [first, second, third] = [requests.next(), requests.next(), requests.next()];
@@ -200,11 +200,11 @@ mod tests {
         assert_eq!(floor(&requests), 3);
         drop(requests.claim(third));
         assert_eq!(floor(&requests), 4);
-        assert_eq!(requests.open(), 0);
+        assert_eq!(requests.open_count(), 0);
     }
 
     #[test]
-    fn a_request_submitted_again_is_open_again() {
+    fn resubmitted_request_is_reopened() {
         let requests = requests();
         let request = requests.next();
         drop(requests.claim(request));
@@ -215,13 +215,13 @@ mod tests {
     }
 
     #[test]
-    fn every_waiter_of_a_request_is_answered_and_no_other() {
+    fn completing_a_request_notifies_only_its_waiters() {
         let requests = requests();
         let [first, second] = [requests.next(), requests.next()];
         let [a, b] = [requests.claim(first), requests.claim(first)];
         let other = requests.claim(second);
-        let (mut of_a, mut of_b, mut of_other) = (a.answer(), b.answer(), other.answer());
-        let answer = Answer { index: 5, outcome: Ok(Reply::Done(Done)) };
+        let (mut of_a, mut of_b, mut of_other) = (a.subscribe(), b.subscribe(), other.subscribe());
+        let answer = CommandOutcome { index: 5, outcome: Ok(Reply::Done(Done)) };
         requests.complete(first, &answer);
         assert_eq!(of_a.try_recv().unwrap().index, 5);
         assert_eq!(of_b.try_recv().unwrap().index, 5);

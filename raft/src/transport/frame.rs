@@ -12,7 +12,7 @@ pub const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Frame type. The reader checks that it is valid at that point in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Kind {
+pub(crate) enum FrameKind {
     Hello = 1,
     Welcome = 2,
     Proof = 3,
@@ -24,15 +24,15 @@ pub(crate) enum Kind {
     Request = 16,
     Response = 17,
     /// A snapshot chunk.
-    Piece = 18,
+    Chunk = 18,
     /// End of a snapshot.
     End = 19,
     /// Keep-alive with an empty body, sent while a request is being handled. Requires peer protocol 3.
-    Working = 20,
+    KeepAlive = 20,
 }
 
-impl Kind {
-    fn of(byte: u8) -> Option<Self> {
+impl FrameKind {
+    fn from_byte(byte: u8) -> Option<Self> {
         [
             Self::Hello,
             Self::Welcome,
@@ -42,9 +42,9 @@ impl Kind {
             Self::Removed,
             Self::Request,
             Self::Response,
-            Self::Piece,
+            Self::Chunk,
             Self::End,
-            Self::Working,
+            Self::KeepAlive,
         ]
         .into_iter()
         .find(|kind| *kind as u8 == byte)
@@ -54,7 +54,7 @@ impl Kind {
 /// Writes one frame and flushes the stream.
 pub(crate) async fn write(
     stream: &mut (impl AsyncWrite + Unpin),
-    kind: Kind,
+    kind: FrameKind,
     body: &[u8],
 ) -> io::Result<()> {
     let length = u32::try_from(body.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
@@ -70,15 +70,15 @@ pub(crate) async fn write(
 pub(crate) async fn read(
     stream: &mut (impl AsyncRead + Unpin),
     max: usize,
-) -> io::Result<(Kind, Vec<u8>)> {
+) -> io::Result<(FrameKind, Vec<u8>)> {
     let mut head = [0; 5];
     stream.read_exact(&mut head).await?;
-    if let Some(other) = other_protocol(head) {
+    if let Some(other) = detect_other_protocol(head) {
         return Err(invalid(other));
     }
     let [a, b, c, d, kind] = head;
     let length = u32::from_be_bytes([a, b, c, d]) as usize;
-    let kind = Kind::of(kind).ok_or_else(|| invalid("unknown frame kind"))?;
+    let kind = FrameKind::from_byte(kind).ok_or_else(|| invalid("unknown frame kind"))?;
     if length > max {
         return Err(invalid("frame too large"));
     }
@@ -88,12 +88,10 @@ pub(crate) async fn read(
 }
 
 /// Recognises the first bytes of other protocols. None of them can start a frame, which would be too large.
-fn other_protocol(head: [u8; 5]) -> Option<&'static str> {
+fn detect_other_protocol(head: [u8; 5]) -> Option<&'static str> {
     match head {
         [b'H', b'T', b'T', b'P', b'/'] => Some("that port serves HTTP and is not a peer port"),
-        [0x16, 3, 0..=4, ..] => {
-            Some("it uses TLS, but this node has no certificates (PEER_CERTS)")
-        }
+        [0x16, 3, 0..=4, ..] => Some("it uses TLS, but this node has no certificates (PEER_CERTS)"),
         // A TLS alert.
         [0x15, 3, 0..=4, ..] => Some("that port uses TLS and is not a peer port"),
         _ => None,
@@ -110,16 +108,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_is_written_is_read_and_nothing_larger_than_allowed() {
+    async fn frames_round_trip_and_oversized_frames_are_rejected() {
         let (mut near, mut far) = tokio::io::duplex(1024);
-        write(&mut near, Kind::Hello, b"abc").await.unwrap();
-        assert_eq!(read(&mut far, 3).await.unwrap(), (Kind::Hello, b"abc".to_vec()));
-        write(&mut near, Kind::Piece, b"abcd").await.unwrap();
+        write(&mut near, FrameKind::Hello, b"abc").await.unwrap();
+        assert_eq!(read(&mut far, 3).await.unwrap(), (FrameKind::Hello, b"abc".to_vec()));
+        write(&mut near, FrameKind::Chunk, b"abcd").await.unwrap();
         assert!(read(&mut far, 3).await.is_err());
     }
 
     #[tokio::test]
-    async fn a_port_of_another_protocol_is_called_that() {
+    async fn error_names_the_other_protocol() {
         for (bytes, name) in [(&b"HTTP/1.1 400"[..], "HTTP"), (&[0x15, 3, 1, 0, 2, 2, 10], "TLS")] {
             let error = read(&mut &bytes[..], HANDSHAKE_BYTES_MAX).await.unwrap_err();
             assert!(error.to_string().contains(name), "{error}");
@@ -127,7 +125,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_unknown_kind_and_a_cut_frame_are_errors() {
+    async fn unknown_kind_and_truncated_frame_are_errors() {
         for bytes in [&[0, 0, 0, 0, 99][..], &[0, 0, 0, 9, 16, 1, 2][..], &[0, 0][..]] {
             assert!(read(&mut &bytes[..], 100).await.is_err(), "{bytes:?}");
         }

@@ -22,14 +22,14 @@ use std::sync::Arc;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use serverv2_storage::FolderId;
+use serverv2_storage::DataDirId;
 use sha2::Sha256;
 use tokio::time::Instant;
 
-use super::distance::Distances;
-use super::frame::{self, HANDSHAKE_BYTES_MAX, Kind};
-use super::removal::Removal;
-use crate::ground::{Net, Stream};
+use super::frame::{self, FrameKind, HANDSHAKE_BYTES_MAX};
+use super::removal::RemovalFlag;
+use super::rtt::PeerRtts;
+use crate::environment::{Net, Stream};
 use crate::state::Replica;
 use crate::types::codec;
 
@@ -37,48 +37,48 @@ use crate::types::codec;
 /// (`types/versions.rs`).
 const VERSION: u32 = 1;
 /// Nodes recognise rejections by these texts, including those from other builds. Do not change them.
-pub(crate) const NO_MEMBER: &str = "is no member of the cluster";
+pub(crate) const NOT_A_MEMBER: &str = "is no member of the cluster";
 pub(crate) const WRONG_SECRET: &str = "the secret does not match";
 
 /// This node's identity, and the shared state that its peer connections need.
-pub(crate) struct Identity {
+pub(crate) struct NodeIdentity {
     pub(crate) node: u64,
-    pub(crate) folder: [u8; 16],
+    pub(crate) dir: [u8; 16],
     pub(crate) cluster_name: String,
     pub(crate) secret: Vec<u8>,
     /// The nodes listed to form the cluster.
     pub(crate) listed: BTreeSet<u64>,
     pub(crate) replica: Replica,
     /// Whether this node was removed from the cluster.
-    pub(crate) removal: Removal,
+    pub(crate) removal: RemovalFlag,
     /// The network used to connect to peers.
     pub(crate) net: Arc<dyn Net>,
     /// RTT estimates for peers.
-    pub(crate) distances: Distances,
+    pub(crate) rtts: PeerRtts,
     /// Nonce of a pending probe that this node sent to itself. Cleared when the probe arrives.
-    pub(crate) mirror: Mutex<Option<[u8; 32]>>,
+    pub(crate) self_probe_nonce: Mutex<Option<[u8; 32]>>,
 }
 
 /// Payload of `Hello` and `Welcome`, which identifies the sender.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Card {
+struct Hello {
     version: u32,
     cluster_name: String,
     /// `None` if the node is not in a cluster yet.
     cluster: Option<[u8; 16]>,
     node: u64,
-    folder: [u8; 16],
+    dir: [u8; 16],
     listed: BTreeSet<u64>,
     nonce: [u8; 32],
 }
 
 /// Identity of an authenticated peer.
 #[derive(Clone, Debug)]
-pub(crate) struct PeerCard {
+pub(crate) struct PeerInfo {
     pub(crate) node: u64,
-    pub(crate) folder: [u8; 16],
+    pub(crate) dir: [u8; 16],
     /// Whether the peer is already in a cluster.
-    pub(crate) formed: bool,
+    pub(crate) in_cluster: bool,
 }
 
 /// Error of a peer handshake.
@@ -89,23 +89,23 @@ pub(crate) enum HandshakeError {
     Io(#[from] io::Error),
     /// This node rejected the peer.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
     /// The peer rejected this node.
     #[error("it rejected this node: {0}")]
-    RefusedThere(String),
+    RejectedByPeer(String),
     /// A member has proved that this node was removed.
     #[error("this node was removed from the cluster")]
     Removed,
 }
 
 /// Reason for rejecting a peer.
-enum Objection {
+enum RejectReason {
     Other(String),
     /// The peer was removed from the cluster.
     Removed,
 }
 
-impl From<String> for Objection {
+impl From<String> for RejectReason {
     fn from(text: String) -> Self {
         Self::Other(text)
     }
@@ -113,36 +113,36 @@ impl From<String> for Objection {
 
 /// Expected role of the node being connected to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Called {
+pub(crate) enum PeerRole {
     Member,
     /// A node that is about to be added to the cluster.
-    Newcomer,
+    Joining,
 }
 
 /// Runs the client side of the handshake with the node `expected`. `first` is an initial request that is sent along
 /// with the proof to save a round trip. The peer reads it after accepting the proof.
-pub(crate) async fn call(
+pub(crate) async fn connect(
     stream: &mut Stream,
-    own: &Identity,
+    own: &NodeIdentity,
     expected: u64,
-    called: Called,
+    role: PeerRole,
     first: &[u8],
-) -> Result<PeerCard, HandshakeError> {
-    let card = own.card();
+) -> Result<PeerInfo, HandshakeError> {
+    let card = own.new_hello();
     let hello = codec::encode(&card);
-    let asked = Instant::now();
-    frame::write(stream, Kind::Hello, &hello).await?;
-    let received = receive(stream, Kind::Welcome).await?;
-    own.distances.measured(expected, asked.elapsed());
+    let sent_at = Instant::now();
+    frame::write(stream, FrameKind::Hello, &hello).await?;
+    let received = receive(stream, FrameKind::Welcome).await?;
+    own.rtts.record(expected, sent_at.elapsed());
     let (welcome, rest) = match received {
-        Received::Wanted(welcome, rest) => (welcome, rest),
-        Received::Removed(proof) => {
-            own.verify("removed", &hello, &[], &proof).map_err(HandshakeError::Refused)?;
-            own.removal.told();
+        HandshakeFrame::Expected(welcome, rest) => (welcome, rest),
+        HandshakeFrame::Removed(proof) => {
+            own.verify("removed", &hello, &[], &proof).map_err(HandshakeError::Rejected)?;
+            own.removal.mark_removed();
             return Err(HandshakeError::Removed);
         }
     };
-    let check = |peer: Card| {
+    let check = |peer: Hello| {
         own.verify("callee", &hello, &welcome, &rest)?;
         if peer.node != expected {
             let text = format!(
@@ -151,58 +151,61 @@ pub(crate) async fn call(
             );
             return Err(text.into());
         }
-        own.check(&peer, called)?;
+        own.check(&peer, role)?;
         Ok(peer)
     };
-    let checked = decode(&welcome).map_err(Objection::from).and_then(check);
-    let peer = refuse_unless(stream, own, &[], checked).await?;
-    frame::write(stream, Kind::Proof, &own.proof("caller", &hello, &welcome)).await?;
+    let checked = decode(&welcome).map_err(RejectReason::from).and_then(check);
+    let peer = reject_on_error(stream, own, &[], checked).await?;
+    frame::write(stream, FrameKind::Proof, &own.proof("caller", &hello, &welcome)).await?;
     if !first.is_empty() {
-        frame::write(stream, Kind::Request, first).await?;
+        frame::write(stream, FrameKind::Request, first).await?;
     }
-    wanted(receive(stream, Kind::Accepted).await?)?;
+    wanted(receive(stream, FrameKind::Accepted).await?)?;
     Ok(peer.into())
 }
 
 /// Returns whether the connection leads back to this process.
-pub(crate) async fn is_mirror(stream: &mut Stream, own: &Identity) -> io::Result<bool> {
-    let card = own.card();
-    *own.mirror.lock() = Some(card.nonce);
-    frame::write(stream, Kind::Hello, &codec::encode(&card)).await?;
+pub(crate) async fn is_self_connection(
+    stream: &mut Stream,
+    own: &NodeIdentity,
+) -> io::Result<bool> {
+    let card = own.new_hello();
+    *own.self_probe_nonce.lock() = Some(card.nonce);
+    frame::write(stream, FrameKind::Hello, &codec::encode(&card)).await?;
     // If the other end is this process, it closes the connection. Any other response is irrelevant.
     let _ = frame::read(stream, HANDSHAKE_BYTES_MAX).await;
-    Ok(own.mirror.lock().take().is_none())
+    Ok(own.self_probe_nonce.lock().take().is_none())
 }
 
 /// Runs the server side of the handshake.
-pub(crate) async fn answer(
+pub(crate) async fn accept(
     stream: &mut Stream,
-    own: &Identity,
-) -> Result<PeerCard, HandshakeError> {
-    let (hello, _) = wanted(receive(stream, Kind::Hello).await?)?;
-    let check = |peer: Card| own.check(&peer, Called::Member).map(|()| peer);
-    let hello_card = decode(&hello);
-    if let Ok(card) = &hello_card
-        && own.mirror.lock().take_if(|nonce| *nonce == card.nonce).is_some()
+    own: &NodeIdentity,
+) -> Result<PeerInfo, HandshakeError> {
+    let (hello, _) = wanted(receive(stream, FrameKind::Hello).await?)?;
+    let check = |peer: Hello| own.check(&peer, PeerRole::Member).map(|()| peer);
+    let peer_hello = decode(&hello);
+    if let Ok(card) = &peer_hello
+        && own.self_probe_nonce.lock().take_if(|nonce| *nonce == card.nonce).is_some()
     {
         return Err(io::Error::other("this node connected to itself").into());
     }
-    let checked = hello_card.map_err(Objection::from).and_then(check);
-    let peer = refuse_unless(stream, own, &hello, checked).await?;
-    let welcome = codec::encode(&own.card());
+    let checked = peer_hello.map_err(RejectReason::from).and_then(check);
+    let peer = reject_on_error(stream, own, &hello, checked).await?;
+    let welcome = codec::encode(&own.new_hello());
     let mut body = Vec::with_capacity(welcome.len() + 36);
     body.extend_from_slice(&u32::try_from(welcome.len()).unwrap_or(0).to_be_bytes());
     body.extend_from_slice(&welcome);
     body.extend_from_slice(&own.proof("callee", &hello, &welcome));
-    frame::write(stream, Kind::Welcome, &body).await?;
-    let (proof, _) = wanted(receive(stream, Kind::Proof).await?)?;
-    let proved = own.verify("caller", &hello, &welcome, &proof).map_err(Objection::from);
-    refuse_unless(stream, own, &hello, proved).await?;
-    frame::write(stream, Kind::Accepted, &[]).await?;
+    frame::write(stream, FrameKind::Welcome, &body).await?;
+    let (proof, _) = wanted(receive(stream, FrameKind::Proof).await?)?;
+    let proved = own.verify("caller", &hello, &welcome, &proof).map_err(RejectReason::from);
+    reject_on_error(stream, own, &hello, proved).await?;
+    frame::write(stream, FrameKind::Accepted, &[]).await?;
     Ok(peer.into())
 }
 
-impl Identity {
+impl NodeIdentity {
     /// Returns the id of this node's cluster, if it is in one.
     pub(crate) fn cluster(&self) -> Option<[u8; 16]> {
         let state = self.replica.read();
@@ -210,42 +213,42 @@ impl Identity {
         member.map(|(_, member)| member.cluster)
     }
 
-    fn card(&self) -> Card {
-        Card {
+    fn new_hello(&self) -> Hello {
+        Hello {
             version: VERSION,
             cluster_name: self.cluster_name.clone(),
             cluster: self.cluster(),
             node: self.node,
-            folder: self.folder,
+            dir: self.dir,
             listed: self.listed.clone(),
             nonce: rand::random(),
         }
     }
 
     /// Checks that this node may communicate with the peer.
-    fn check(&self, peer: &Card, called: Called) -> Result<(), Objection> {
+    fn check(&self, peer: &Hello, role: PeerRole) -> Result<(), RejectReason> {
         self.check_cluster(peer)?;
         let state = self.replica.read();
-        let member = state.members.membership().get_node(&peer.node).map(|member| member.folder);
+        let member = state.members.membership().get_node(&peer.node).map(|member| member.dir);
         drop(state);
         match member {
-            Some(folder) if folder != peer.folder => Err(Objection::Other(format!(
+            Some(dir) if dir != peer.dir => Err(RejectReason::Other(format!(
                 "node {} has a different data directory ({} instead of {}): its votes and acknowledged entries \
                  were lost with the old one. Start the new directory under a new node id, add it as a learner, and \
                  promote it",
                 peer.node,
-                FolderId(peer.folder),
-                FolderId(folder),
+                DataDirId(peer.dir),
+                DataDirId(dir),
             ))),
-            None if self.has_removed(peer.node) => Err(Objection::Removed),
-            None if self.has_removed_me() => {
-                Err(Objection::Other(format!("node {} was removed from the cluster", self.node)))
+            None if self.has_removed(peer.node) => Err(RejectReason::Removed),
+            None if self.is_self_removed() => {
+                Err(RejectReason::Other(format!("node {} was removed from the cluster", self.node)))
             }
             None if peer.cluster.is_none()
-                && called == Called::Member
+                && role == PeerRole::Member
                 && self.cluster().is_some() =>
             {
-                Err(Objection::Other(format!("node {} {NO_MEMBER}", peer.node)))
+                Err(RejectReason::Other(format!("node {} {NOT_A_MEMBER}", peer.node)))
             }
             // A member, or a node that this node does not know about yet.
             Some(_) | None => Ok(()),
@@ -253,7 +256,7 @@ impl Identity {
     }
 
     /// Checks that both nodes are in the same cluster, or could form one.
-    fn check_cluster(&self, peer: &Card) -> Result<(), String> {
+    fn check_cluster(&self, peer: &Hello) -> Result<(), String> {
         if peer.version != VERSION {
             return Err(format!("peer protocol is {}, expected {VERSION}", peer.version));
         }
@@ -295,7 +298,8 @@ impl Identity {
     }
 
     fn mac(&self, side: &str, hello: &[u8], welcome: &[u8]) -> Hmac<Sha256> {
-        let mut mac = Hmac::<Sha256>::new_from_slice(&self.secret).expect("HMAC accepts keys of any length");
+        let mut mac =
+            Hmac::<Sha256>::new_from_slice(&self.secret).expect("HMAC accepts keys of any length");
         mac.update(side.as_bytes());
         mac.update(hello);
         mac.update(welcome);
@@ -303,51 +307,51 @@ impl Identity {
     }
 }
 
-impl From<Card> for PeerCard {
-    fn from(card: Card) -> Self {
-        Self { node: card.node, folder: card.folder, formed: card.cluster.is_some() }
+impl From<Hello> for PeerInfo {
+    fn from(card: Hello) -> Self {
+        Self { node: card.node, dir: card.dir, in_cluster: card.cluster.is_some() }
     }
 }
 
-/// Returns an encoded sample [`Card`] for golden tests.
+/// Returns an encoded sample [`Hello`] for golden tests.
 #[cfg(test)]
-pub(crate) fn card_for_golden() -> Vec<u8> {
-    codec::encode(&Card {
+pub(crate) fn golden_hello() -> Vec<u8> {
+    codec::encode(&Hello {
         version: VERSION,
         cluster_name: "serverv2".to_owned(),
         cluster: Some([1; 16]),
         node: 2,
-        folder: [3; 16],
+        dir: [3; 16],
         listed: BTreeSet::from([1, 2, 3]),
         nonce: [4; 32],
     })
 }
 
-/// Decodes and re-encodes a [`Card`].
+/// Decodes and re-encodes a [`Hello`].
 #[cfg(test)]
-pub(crate) fn card_again(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn reencode_hello(bytes: &[u8]) -> Vec<u8> {
     codec::encode(&decode(bytes).expect("the bytes are a valid Hello"))
 }
 
-fn decode(bytes: &[u8]) -> Result<Card, String> {
+fn decode(bytes: &[u8]) -> Result<Hello, String> {
     codec::decode(bytes)
 }
 
 /// The expected handshake frame, or a `Removed` frame, which can replace any of them.
-enum Received {
-    /// The body, with an empty second field. For `Welcome`: the encoded [`Card`] and the proof.
-    Wanted(Vec<u8>, Vec<u8>),
+enum HandshakeFrame {
+    /// The body, with an empty second field. For `Welcome`: the encoded [`Hello`] and the proof.
+    Expected(Vec<u8>, Vec<u8>),
     /// The proof.
     Removed(Vec<u8>),
 }
 
-async fn receive(stream: &mut Stream, wanted: Kind) -> Result<Received, HandshakeError> {
+async fn receive(stream: &mut Stream, wanted: FrameKind) -> Result<HandshakeFrame, HandshakeError> {
     match frame::read(stream, HANDSHAKE_BYTES_MAX).await? {
-        (Kind::Refused, text) => {
-            Err(HandshakeError::RefusedThere(String::from_utf8_lossy(&text).into_owned()))
+        (FrameKind::Refused, text) => {
+            Err(HandshakeError::RejectedByPeer(String::from_utf8_lossy(&text).into_owned()))
         }
-        (Kind::Removed, proof) => Ok(Received::Removed(proof)),
-        (Kind::Welcome, body) if wanted == Kind::Welcome => {
+        (FrameKind::Removed, proof) => Ok(HandshakeFrame::Removed(proof)),
+        (FrameKind::Welcome, body) if wanted == FrameKind::Welcome => {
             let (length, rest) = body
                 .split_first_chunk::<4>()
                 .ok_or_else(|| frame::invalid("Welcome frame too short"))?;
@@ -356,46 +360,46 @@ async fn receive(stream: &mut Stream, wanted: Kind) -> Result<Received, Handshak
                 return Err(frame::invalid("Welcome frame truncated").into());
             }
             let (card, proof) = rest.split_at(length);
-            Ok(Received::Wanted(card.to_vec(), proof.to_vec()))
+            Ok(HandshakeFrame::Expected(card.to_vec(), proof.to_vec()))
         }
-        (kind, body) if kind == wanted => Ok(Received::Wanted(body, Vec::new())),
+        (kind, body) if kind == wanted => Ok(HandshakeFrame::Expected(body, Vec::new())),
         (kind, _) => {
-            Err(HandshakeError::Refused(format!("received {kind:?}, expected {wanted:?}")))
+            Err(HandshakeError::Rejected(format!("received {kind:?}, expected {wanted:?}")))
         }
     }
 }
 
 /// Unwraps the expected frame, at a point where `Removed` is invalid.
-fn wanted(received: Received) -> Result<(Vec<u8>, Vec<u8>), HandshakeError> {
+fn wanted(received: HandshakeFrame) -> Result<(Vec<u8>, Vec<u8>), HandshakeError> {
     match received {
-        Received::Wanted(body, rest) => Ok((body, rest)),
-        Received::Removed(_) => Err(frame::invalid("unexpected Removed frame").into()),
+        HandshakeFrame::Expected(body, rest) => Ok((body, rest)),
+        HandshakeFrame::Removed(_) => Err(frame::invalid("unexpected Removed frame").into()),
     }
 }
 
 /// If `checked` is an error, sends the reason to the peer before returning it. `hello` is the caller's `Hello` on the
 /// server side, and empty otherwise.
-async fn refuse_unless<T>(
+async fn reject_on_error<T>(
     stream: &mut Stream,
-    own: &Identity,
+    own: &NodeIdentity,
     hello: &[u8],
-    checked: Result<T, Objection>,
+    checked: Result<T, RejectReason>,
 ) -> Result<T, HandshakeError> {
     // Ignore write errors: the peer may have disconnected, and this node logs the reason anyway.
     match checked {
         Ok(value) => Ok(value),
-        Err(Objection::Other(reason)) => {
-            let _ = frame::write(stream, Kind::Refused, reason.as_bytes()).await;
-            Err(HandshakeError::Refused(reason))
+        Err(RejectReason::Other(reason)) => {
+            let _ = frame::write(stream, FrameKind::Refused, reason.as_bytes()).await;
+            Err(HandshakeError::Rejected(reason))
         }
-        Err(Objection::Removed) => {
+        Err(RejectReason::Removed) => {
             let reason = "it was removed from the cluster".to_owned();
             let _ = if hello.is_empty() {
-                frame::write(stream, Kind::Refused, reason.as_bytes()).await
+                frame::write(stream, FrameKind::Refused, reason.as_bytes()).await
             } else {
-                frame::write(stream, Kind::Removed, &own.proof("removed", hello, &[])).await
+                frame::write(stream, FrameKind::Removed, &own.proof("removed", hello, &[])).await
             };
-            Err(HandshakeError::Refused(reason))
+            Err(HandshakeError::Rejected(reason))
         }
     }
 }

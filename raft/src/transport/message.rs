@@ -12,18 +12,18 @@ use serverv2_machine::{Entry, decode_entry, encode_entry};
 use serverv2_storage::Record;
 
 use super::frame::FRAME_BYTES_MAX;
-use crate::disk::checkpoint::Head;
+use crate::disk::checkpoint::CheckpointHeader;
 use crate::types::codec::{self, LogRecord, StoredLogId, StoredVote};
-use crate::types::members::{Change, MembersView, Verdict};
-use crate::types::versions::{self, Versions};
+use crate::types::members::{ChangeResponse, MembersView, MembershipChange};
+use crate::types::versions::{self, SupportedVersions};
 use crate::types::{LogId, TypeConfig, Vote};
 
 /// A request to a peer.
 #[cfg_attr(test, derive(Debug))]
-pub(crate) enum Request {
+pub(crate) enum PeerRequest {
     Append(AppendEntriesRequest<TypeConfig>),
     Vote {
-        trial: bool,
+        pre_vote: bool,
         request: VoteRequest<TypeConfig>,
     },
     /// Proposals that a follower forwards to the leader, not yet stamped.
@@ -34,7 +34,7 @@ pub(crate) enum Request {
     Snapshot {
         vote: Vote,
         meta: Vec<u8>,
-        head: Head,
+        head: CheckpointHeader,
     },
     /// Checks whether the peer has applied this index. The peer may wait briefly for it.
     AwaitApplied(u64),
@@ -44,18 +44,18 @@ pub(crate) enum Request {
     Members,
     /// Requests a membership change, with a timeout in milliseconds.
     Change {
-        change: Change,
-        patience_ms: u64,
+        change: MembershipChange,
+        timeout_ms: u64,
     },
     /// The client's supported versions. This is the first message on a connection (`types/versions.rs`).
-    Introduce(Versions),
+    Introduce(SupportedVersions),
     /// A message that bypasses the Raft log (`notices.rs`).
     Notice(Vec<u8>),
 }
 
 /// A response from a peer.
 #[cfg_attr(test, derive(Debug))]
-pub(crate) enum Response {
+pub(crate) enum PeerResponse {
     Append(AppendEntriesResponse<TypeConfig>),
     Vote(VoteResponse<TypeConfig>),
     /// The index at which the forwarded proposals were committed. `None` if they were not accepted: retry with the
@@ -67,13 +67,13 @@ pub(crate) enum Response {
     /// Whether the peer accepted the leadership transfer.
     Transferred(bool),
     Members(MembersView),
-    Change(Verdict),
+    Change(ChangeResponse),
     /// The peer's supported versions.
-    Introduced(Versions),
+    Introduced(SupportedVersions),
     /// The two nodes are incompatible, and the connection is closed.
     Refused(String),
     /// The peer's reply to a notice. `None` if it has no handler.
-    Noticed(Option<Vec<u8>>),
+    NoticeReply(Option<Vec<u8>>),
     /// The peer could not handle the request: consensus has stopped there, or the request was invalid.
     Failed(String),
 }
@@ -97,7 +97,7 @@ enum RequestHead {
     Snapshot {
         vote: StoredVote,
         meta: Vec<u8>,
-        head: Head,
+        head: CheckpointHeader,
     },
     AwaitApplied(u64),
     Transfer {
@@ -107,10 +107,10 @@ enum RequestHead {
     },
     Members,
     Change {
-        change: Change,
-        patience_ms: u64,
+        change: MembershipChange,
+        timeout_ms: u64,
     },
-    Introduce(Versions),
+    Introduce(SupportedVersions),
     Notice(Vec<u8>),
 }
 
@@ -128,13 +128,13 @@ enum ResponseHead {
     Applied(bool),
     Transferred(bool),
     Members(MembersView),
-    Change(Verdict),
-    Introduced(Versions),
+    Change(ChangeResponse),
+    Introduced(SupportedVersions),
     Refused(String),
     Noticed(Option<Vec<u8>>),
 }
 
-impl Request {
+impl PeerRequest {
     /// Returns the peer protocol version that introduced this message. Peers on an older version are not sent it.
     /// `Introduce` is always sent, because its response reveals the peer's version.
     pub(crate) fn since_protocol(&self) -> u32 {
@@ -168,8 +168,8 @@ impl Request {
                     lengths,
                 }
             }
-            Self::Vote { trial, request } => RequestHead::Vote {
-                trial: *trial,
+            Self::Vote { pre_vote, request } => RequestHead::Vote {
+                trial: *pre_vote,
                 vote: (&request.vote).into(),
                 last: request.last_log_id.map(StoredLogId::from),
                 transfer: request.leadership_transfer,
@@ -191,8 +191,8 @@ impl Request {
                 RequestHead::Snapshot { vote: vote.into(), meta: meta.clone(), head: head.clone() }
             }
             Self::Members => RequestHead::Members,
-            Self::Change { change, patience_ms } => {
-                RequestHead::Change { change: change.clone(), patience_ms: *patience_ms }
+            Self::Change { change, timeout_ms } => {
+                RequestHead::Change { change: change.clone(), timeout_ms: *timeout_ms }
             }
         };
         let mut bytes = codec::encode(&head);
@@ -204,15 +204,15 @@ impl Request {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let (head, mut rest) = codec::decode_head::<RequestHead>(bytes)?;
+        let (head, mut rest) = codec::decode_header::<RequestHead>(bytes)?;
         let request = match head {
             RequestHead::Append { vote, prev, commit, lengths } => {
                 let mut entries = Vec::with_capacity(lengths.len());
                 for length in lengths {
-                    let cut = rest.split_at_checked(length as usize);
-                    let (entry, behind) = cut.ok_or("truncated entry")?;
+                    let split = rest.split_at_checked(length as usize);
+                    let (entry, remaining) = split.ok_or("truncated entry")?;
                     entries.push(LogRecord::decode(entry)?.0);
-                    rest = behind;
+                    rest = remaining;
                 }
                 Self::Append(AppendEntriesRequest {
                     vote: vote.into(),
@@ -221,14 +221,14 @@ impl Request {
                     leader_commit: commit.map(LogId::from),
                 })
             }
-            RequestHead::Vote { trial, vote, last, transfer } => {
+            RequestHead::Vote { trial: pre_vote, vote, last, transfer } => {
                 let mut request = VoteRequest::new(vote.into(), last.map(LogId::from));
                 request.leadership_transfer = transfer;
-                Self::Vote { trial, request }
+                Self::Vote { pre_vote, request }
             }
             RequestHead::Forward => {
                 let entry = decode_entry(rest).map_err(|error| error.to_string())?;
-                versions::check_known(&entry)?;
+                versions::check_supported(&entry)?;
                 rest = &[];
                 Self::Forward(entry)
             }
@@ -243,13 +243,17 @@ impl Request {
                 Self::Snapshot { vote: vote.into(), meta, head }
             }
             RequestHead::Members => Self::Members,
-            RequestHead::Change { change, patience_ms } => Self::Change { change, patience_ms },
+            RequestHead::Change { change, timeout_ms } => Self::Change { change, timeout_ms },
         };
-        if rest.is_empty() { Ok(request) } else { Err("trailing bytes after the message".to_owned()) }
+        if rest.is_empty() {
+            Ok(request)
+        } else {
+            Err("trailing bytes after the message".to_owned())
+        }
     }
 }
 
-impl Response {
+impl PeerResponse {
     pub(crate) fn encode(&self) -> Vec<u8> {
         codec::encode(&match self {
             Self::Append(AppendEntriesResponse::Success) => ResponseHead::Appended,
@@ -274,7 +278,7 @@ impl Response {
             Self::Change(verdict) => ResponseHead::Change(verdict.clone()),
             Self::Introduced(versions) => ResponseHead::Introduced(versions.clone()),
             Self::Refused(why) => ResponseHead::Refused(why.clone()),
-            Self::Noticed(answer) => ResponseHead::Noticed(answer.clone()),
+            Self::NoticeReply(answer) => ResponseHead::Noticed(answer.clone()),
             Self::Failed(why) => ResponseHead::Failed(why.clone()),
         })
     }
@@ -301,7 +305,7 @@ impl Response {
             ResponseHead::Change(verdict) => Self::Change(verdict),
             ResponseHead::Introduced(versions) => Self::Introduced(versions),
             ResponseHead::Refused(why) => Self::Refused(why),
-            ResponseHead::Noticed(answer) => Self::Noticed(answer),
+            ResponseHead::Noticed(answer) => Self::NoticeReply(answer),
             ResponseHead::Failed(why) => Self::Failed(why),
         })
     }
@@ -309,28 +313,28 @@ impl Response {
 
 #[cfg(test)]
 mod tests {
-    use serverv2_machine::{Floor, Incarnation, NodeId};
+    use serverv2_machine::{DedupFloor, Incarnation, NodeId};
 
     use super::*;
 
     #[test]
-    fn a_forwarded_batch_survives_the_wire() {
-        let floor = Floor { node: NodeId(2), incarnation: Incarnation(3), lowest_open: 9 };
+    fn forwarded_batch_round_trips() {
+        let floor = DedupFloor { node: NodeId(2), incarnation: Incarnation(3), lowest_open: 9 };
         let entry = Entry { floors: vec![floor], proposals: Vec::new() };
-        let bytes = Request::Forward(entry.clone()).encode().unwrap();
-        let Ok(Request::Forward(again)) = Request::decode(&bytes) else {
+        let bytes = PeerRequest::Forward(entry.clone()).encode().unwrap();
+        let Ok(PeerRequest::Forward(again)) = PeerRequest::decode(&bytes) else {
             panic!("unexpected message")
         };
         assert_eq!(again, entry);
     }
 
     #[test]
-    fn cut_and_foreign_bytes_are_errors() {
-        let bytes = Request::ReadIndex.encode().unwrap();
+    fn truncated_and_invalid_bytes_are_errors() {
+        let bytes = PeerRequest::ReadIndex.encode().unwrap();
         for bytes in [&bytes[..bytes.len() - 1], &[][..], &[1, 200, 3][..], &[9; 40][..]] {
-            assert!(Request::decode(bytes).is_err());
-            assert!(Response::decode(bytes).is_err());
+            assert!(PeerRequest::decode(bytes).is_err());
+            assert!(PeerResponse::decode(bytes).is_err());
         }
-        assert!(Request::decode(&[&bytes[..], &[0]].concat()).is_err(), "trailing bytes");
+        assert!(PeerRequest::decode(&[&bytes[..], &[0]].concat()).is_err(), "trailing bytes");
     }
 }

@@ -13,64 +13,65 @@ use tokio::io::split;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::link::{CONNECT_PATIENCE, CallError, Link, SLOWEST};
-use super::message::{Request, Response};
+use super::link::{CONNECT_TIMEOUT, CallError, MIN_BYTES_PER_MS, PeerLink};
+use super::message::{PeerRequest, PeerResponse};
 
 /// Maximum number of requests in flight. Further requests wait.
-const UNANSWERED_MAX: usize = 16;
+const IN_FLIGHT_MAX: usize = 16;
 
-impl Link {
+impl PeerLink {
     /// Sends the requests and returns a stream of responses. The first error is final. Each response's timeout starts
     /// at the previous response. Does not connect until there is a request, because callers back off from an
     /// unreachable peer by delaying it.
     pub(crate) async fn pipeline<'a>(
         &'a mut self,
-        questions: impl Stream<Item = Request> + Send + Unpin + 'a,
-        patience: Duration,
-    ) -> Result<BoxStream<'a, Result<Response, CallError>>, CallError> {
-        let mut questions = questions.peekable();
-        if Pin::new(&mut questions).peek().await.is_none() {
+        requests: impl Stream<Item = PeerRequest> + Send + Unpin + 'a,
+        timeout: Duration,
+    ) -> Result<BoxStream<'a, Result<PeerResponse, CallError>>, CallError> {
+        let mut requests = requests.peekable();
+        if Pin::new(&mut requests).peek().await.is_none() {
             return Ok(stream::empty().boxed());
         }
-        let connection = self.ready(Instant::now() + CONNECT_PATIENCE).await?;
+        let connection = self.take_connection(Instant::now() + CONNECT_TIMEOUT).await?;
         let (reader, mut writer) = split(connection);
         let link: &Self = self;
-        let (told, asked) = mpsc::channel(UNANSWERED_MAX);
-        let ended = Arc::new(Mutex::new(None));
-        let all_asked = ended.clone();
-        let asking = async move {
-            while let Some(question) = questions.next().await {
-                let Ok(place) = told.reserve().await else { return None };
+        let (in_flight_tx, in_flight_rx) = mpsc::channel(IN_FLIGHT_MAX);
+        let finished_writer = Arc::new(Mutex::new(None));
+        let writer_slot = finished_writer.clone();
+        let sending = async move {
+            while let Some(request) = requests.next().await {
+                let Ok(permit) = in_flight_tx.reserve().await else { return None };
                 let sent = async {
-                    link.check(&question)?;
-                    link.send(&mut writer, &question, Instant::now() + patience).await
+                    link.check_supported(&request)?;
+                    link.send(&mut writer, &request, Instant::now() + timeout).await
                 };
                 match sent.await {
-                    Ok(bytes) => place.send(bytes),
+                    Ok(bytes) => permit.send(bytes),
                     Err(error) => return Some(Err(error)),
                 }
             }
-            *all_asked.lock() = Some(writer);
-            drop(told);
+            *writer_slot.lock() = Some(writer);
+            drop(in_flight_tx);
             None
         };
-        let answers = stream::unfold((reader, asked), move |(mut reader, mut asked)| {
-            let ended = ended.clone();
-            async move {
-                let Some(bytes) = asked.recv().await else {
-                    let writer = ended.lock().take();
-                    // Nothing is in flight, so the connection can be reused.
-                    if let Some(writer) = writer {
-                        link.keep(reader.unsplit(writer));
-                    }
-                    return None;
-                };
-                let patience = patience + Duration::from_millis(bytes / SLOWEST);
-                let answer = link.answer(&mut reader, Instant::now() + patience).await;
-                Some((answer, (reader, asked)))
-            }
-        });
-        Ok(stream::select(stream::once(asking).filter_map(ready), answers).boxed())
+        let responses =
+            stream::unfold((reader, in_flight_rx), move |(mut reader, mut in_flight_rx)| {
+                let finished_writer = finished_writer.clone();
+                async move {
+                    let Some(bytes) = in_flight_rx.recv().await else {
+                        let writer = finished_writer.lock().take();
+                        // Nothing is in flight, so the connection can be reused.
+                        if let Some(writer) = writer {
+                            link.store_idle(reader.unsplit(writer));
+                        }
+                        return None;
+                    };
+                    let timeout = timeout + Duration::from_millis(bytes / MIN_BYTES_PER_MS);
+                    let response = link.read_response(&mut reader, Instant::now() + timeout).await;
+                    Some((response, (reader, in_flight_rx)))
+                }
+            });
+        Ok(stream::select(stream::once(sending).filter_map(ready), responses).boxed())
     }
 }
 
@@ -78,38 +79,38 @@ impl Link {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::distance::Distances;
-    use super::super::handshake::Identity;
-    use super::super::link::Way;
-    use super::super::removal::Removal;
+    use super::super::handshake::NodeIdentity;
+    use super::super::link::LinkTarget;
+    use super::super::removal::RemovalFlag;
+    use super::super::rtt::PeerRtts;
     use super::*;
-    use crate::ground::Tcp;
+    use crate::environment::Tcp;
     use crate::state::Replica;
 
     /// Returns a link to a closed port.
-    fn to_nobody() -> Link {
-        let place = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        let own = Identity {
+    fn link_to_closed_port() -> PeerLink {
+        let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let own = NodeIdentity {
             node: 1,
-            folder: [0; 16],
+            dir: [0; 16],
             cluster_name: "game".to_owned(),
             secret: b"a secret of two nodes".to_vec(),
             listed: BTreeSet::new(),
             replica: Replica::default(),
-            removal: Removal::default(),
+            removal: RemovalFlag::default(),
             net: Arc::new(Tcp),
-            distances: Distances::default(),
-            mirror: Mutex::default(),
+            rtts: PeerRtts::default(),
+            self_probe_nonce: Mutex::default(),
         };
-        Link::new(Arc::new(own), 2, Way::At(place.to_string()))
+        PeerLink::new(Arc::new(own), 2, LinkTarget::Fixed(address.to_string()))
     }
 
     #[tokio::test]
-    async fn a_peer_is_not_connected_to_before_there_is_a_question() {
-        let mut link = to_nobody();
-        let none = link.pipeline(stream::empty(), CONNECT_PATIENCE).await;
+    async fn does_not_connect_before_the_first_request() {
+        let mut link = link_to_closed_port();
+        let none = link.pipeline(stream::empty(), CONNECT_TIMEOUT).await;
         assert_eq!(none.unwrap_or_else(|error| panic!("{error}")).count().await, 0);
-        let one = stream::iter([Request::AwaitApplied(1)]);
-        assert!(link.pipeline(one, CONNECT_PATIENCE).await.is_err(), "nothing listens on the port");
+        let one = stream::iter([PeerRequest::AwaitApplied(1)]);
+        assert!(link.pipeline(one, CONNECT_TIMEOUT).await.is_err(), "nothing listens on the port");
     }
 }

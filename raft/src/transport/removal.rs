@@ -10,21 +10,21 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::handshake::Identity;
+use super::handshake::NodeIdentity;
 use super::peers::Peers;
 
 /// Interval between checks.
-const LOOK_PERIOD: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Number of checks between probes of a member.
-const ASK_EACH: u32 = 5;
+const CHECKS_PER_PROBE: u32 = 5;
 
 /// Flag that records this node's own removal.
 #[derive(Default)]
-pub(crate) struct Removal(AtomicBool);
+pub(crate) struct RemovalFlag(AtomicBool);
 
-impl Removal {
+impl RemovalFlag {
     /// Records that this node was removed, and logs it once.
-    pub(crate) fn told(&self) {
+    pub(crate) fn mark_removed(&self) {
         if !self.0.swap(true, Ordering::AcqRel) {
             tracing::error!(
                 "this node was removed from the cluster: it no longer serves requests and cannot rejoin. Stop it; \
@@ -39,7 +39,7 @@ impl Removal {
     }
 }
 
-impl Identity {
+impl NodeIdentity {
     /// Whether the local state shows that the given node was removed.
     pub(crate) fn has_removed(&self, node: u64) -> bool {
         let state = self.replica.read();
@@ -50,9 +50,9 @@ impl Identity {
     }
 
     /// Whether this node was removed, according to its own state or to a member.
-    pub(crate) fn has_removed_me(&self) -> bool {
+    pub(crate) fn is_self_removed(&self) -> bool {
         if !self.removal.is_known() && self.has_removed(self.node) {
-            self.removal.told();
+            self.removal.mark_removed();
         }
         self.removal.is_known()
     }
@@ -60,25 +60,25 @@ impl Identity {
 
 /// Waits until this node is known to have been removed. Probes the other members in turn, because they do not contact a
 /// removed node.
-pub(crate) async fn removed(peers: &Peers) {
+pub(crate) async fn wait_until_removed(peers: &Peers) {
     let own = &peers.own;
-    let mut asked = 0;
-    for look in 1_u32.. {
-        if own.has_removed_me() {
+    let mut probes = 0;
+    for check in 1_u32.. {
+        if own.is_self_removed() {
             return;
         }
-        sleep(LOOK_PERIOD).await;
-        if look % ASK_EACH == 0 {
+        sleep(CHECK_INTERVAL).await;
+        if check % CHECKS_PER_PROBE == 0 {
             let others: Vec<u64> = {
                 let state = own.replica.read();
                 let nodes = state.members.membership().nodes();
                 nodes.map(|(id, _)| *id).filter(|id| *id != own.node).collect()
             };
-            let next = others.get(asked % others.len().max(1));
-            asked += 1;
+            let next = others.get(probes % others.len().max(1));
+            probes += 1;
             if let Some(mut link) = next.and_then(|next| peers.link(*next)) {
                 // The handshake itself records a `Removed` response.
-                let _ = link.greet().await;
+                let _ = link.handshake().await;
             }
         }
     }

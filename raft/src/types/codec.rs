@@ -47,7 +47,7 @@ struct StoredMembers {
 }
 
 #[derive(Serialize, Deserialize)]
-struct StoredHead {
+struct StoredEntryHeader {
     id: StoredLogId,
     payload: StoredPayload,
 }
@@ -83,18 +83,18 @@ impl Record for LogRecord {
                 (StoredPayload::Membership(members.into()), Vec::new())
             }
         };
-        let mut bytes = encode(&StoredHead { id: self.0.log_id.into(), payload });
+        let mut bytes = encode(&StoredEntryHeader { id: self.0.log_id.into(), payload });
         bytes.extend_from_slice(&rest);
         Ok(bytes)
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let (head, rest) = decode_head::<StoredHead>(bytes)?;
+        let (head, rest) = decode_header::<StoredEntryHeader>(bytes)?;
         let payload = match head.payload {
             StoredPayload::Blank => EntryPayload::Blank,
             StoredPayload::Batch => {
                 let entry = decode_entry(rest).map_err(|error| error.to_string())?;
-                versions::check_known(&entry)?;
+                versions::check_supported(&entry)?;
                 EntryPayload::Normal(Batch(Arc::new(entry)))
             }
             StoredPayload::Membership(members) => EntryPayload::Membership(members.try_into()?),
@@ -197,11 +197,11 @@ pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    let (value, rest) = decode_head(bytes)?;
+    let (value, rest) = decode_header(bytes)?;
     if rest.is_empty() { Ok(value) } else { Err(format!("{} trailing bytes", rest.len())) }
 }
 
-pub(crate) fn decode_head<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), String> {
+pub(crate) fn decode_header<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), String> {
     let Some((&FORMAT, bytes)) = bytes.split_first() else {
         return Err("unknown format".into());
     };

@@ -46,16 +46,16 @@ pub enum StartError {
     #[error(
         "cannot listen for peers on {0}: {1}; stop the process that uses the port, or change PEER_BIND and PEERS"
     )]
-    Peers(SocketAddr, std::io::Error),
+    PeerListener(SocketAddr, std::io::Error),
     /// Consensus rejected the directory's state, or failed during startup.
     #[error("cannot start consensus: {0}")]
     Consensus(String),
     /// The cluster rejected this node.
     #[error("the cluster rejected this node: {0}")]
-    Refused(Rejection),
+    Rejected(Rejection),
     /// This node lacks something that the cluster requires.
     #[error("the cluster rejected this node: {0}")]
-    Lacks(Missing),
+    Incompatible(UnmetRequirement),
     /// This node was permanently removed from its cluster.
     #[error("this node was removed from the cluster")]
     Removed,
@@ -68,12 +68,12 @@ pub enum StartError {
 
 /// A cluster requirement that a node does not meet.
 #[derive(Debug, thiserror::Error)]
-pub enum Missing {
+pub enum UnmetRequirement {
     /// The active pack, which holds the rules and data for new battles.
     #[error(
         "its battles use the pack {active}, but this node has {}: give every node the same files in PACKS_DIR and \
          the same server version",
-        told(own)
+        format_packs(own)
     )]
     Pack {
         /// The cluster's active pack.
@@ -93,7 +93,7 @@ pub enum Missing {
     },
 }
 
-fn told(packs: &[PackRef]) -> String {
+fn format_packs(packs: &[PackRef]) -> String {
     let packs: Vec<_> = packs.iter().map(ToString::to_string).collect();
     if packs.is_empty() { "none".into() } else { packs.join(", ") }
 }
@@ -114,7 +114,7 @@ impl fmt::Display for StopReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Shutdown => f.write_str("shutdown was requested"),
-            Self::Storage(why) => write!(f, "storage failed: {why}"),
+            Self::Storage(reason) => write!(f, "storage failed: {reason}"),
             Self::Panicked => f.write_str("consensus panicked"),
         }
     }

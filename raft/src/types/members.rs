@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// A membership change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Change {
+pub enum MembershipChange {
     /// Adds a node as a learner, which replicates the Raft log and serves players but does not vote.
     Add {
         /// The node id.
@@ -24,7 +24,7 @@ pub enum Change {
     TransferLead(Option<u64>),
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for MembershipChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Add { node, address } => write!(f, "add node {node} at {address}"),
@@ -39,7 +39,7 @@ impl fmt::Display for Change {
 
 /// Result of a successful membership change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Changed {
+pub struct ChangeApplied {
     /// Whether the cluster was already in the requested state.
     pub already: bool,
     /// Human-readable description.
@@ -48,7 +48,7 @@ pub struct Changed {
 
 /// Error of a membership change that failed or has an unknown outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unchanged {
+pub struct ChangeError {
     /// Machine-readable error code ([`code`]).
     pub code: String,
     /// Human-readable description.
@@ -57,12 +57,12 @@ pub struct Unchanged {
     pub retryable: bool,
 }
 
-impl Unchanged {
+impl ChangeError {
     pub(crate) fn new(code: &str, message: impl Into<String>) -> Self {
         Self { code: code.to_owned(), message: message.into(), retryable: false }
     }
 
-    pub(crate) fn for_now(code: &str, message: impl Into<String>) -> Self {
+    pub(crate) fn retryable(code: &str, message: impl Into<String>) -> Self {
         Self { retryable: true, ..Self::new(code, message) }
     }
 }
@@ -95,9 +95,9 @@ pub(crate) mod code {
 
 /// Response of the presumed leader to a membership change request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Verdict {
-    Done(Changed),
-    Not(Unchanged),
+pub(crate) enum ChangeResponse {
+    Done(ChangeApplied),
+    Not(ChangeError),
     /// The node is not the leader. Retry with the current leader.
     NotLeading,
 }

@@ -15,14 +15,14 @@ pub struct SavedVote {
 }
 
 impl SavedVote {
-    pub(crate) fn of(vote: &Vote) -> Self {
+    pub(crate) fn from_vote(vote: &Vote) -> Self {
         Self { term: vote.leader_id.term, node: NodeId(vote.leader_id.node_id) }
     }
 }
 
 /// Consensus status of this node. An index is 0 if there is no such entry yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Status {
+pub struct NodeStatus {
     /// This node.
     pub node: NodeId,
     /// Incarnation of this process.

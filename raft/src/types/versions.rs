@@ -18,7 +18,7 @@ pub const PROTOCOL_MAX: u32 = 3;
 
 /// The protocols and feature level that a build supports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Versions {
+pub(crate) struct SupportedVersions {
     /// Oldest supported peer protocol.
     pub(crate) protocol_min: u32,
     /// Newest supported peer protocol.
@@ -29,25 +29,25 @@ pub(crate) struct Versions {
     pub(crate) build: String,
 }
 
-impl Versions {
+impl SupportedVersions {
     /// Returns this build's versions.
     pub(crate) fn own() -> Self {
         Self {
             protocol_min: PROTOCOL_MIN,
             protocol_max: PROTOCOL_MAX,
-            level: own_level(),
+            level: max_supported_level(),
             build: env!("CARGO_PKG_VERSION").to_owned(),
         }
     }
 
     /// Returns the versions assumed for a build that does not report them.
-    pub(crate) fn first() -> Self {
+    pub(crate) fn legacy() -> Self {
         Self { protocol_min: 1, protocol_max: 1, level: 1, build: "0.1.0 or older".to_owned() }
     }
 
     /// Returns the newest protocol that both builds support, or the reason why they cannot share a cluster whose
-    /// feature level is `in_force`.
-    pub(crate) fn agree(&self, other: &Self, in_force: u32) -> Result<u32, String> {
+    /// feature level is `active_level`.
+    pub(crate) fn negotiate(&self, other: &Self, active_level: u32) -> Result<u32, String> {
         let protocol = self.protocol_max.min(other.protocol_max);
         if protocol < self.protocol_min.max(other.protocol_min) {
             return Err(format!(
@@ -61,16 +61,16 @@ impl Versions {
                 self.build
             ));
         }
-        other.follows(in_force).map(|()| protocol)
+        other.check_level(active_level).map(|()| protocol)
     }
 
     /// Checks that this build supports the cluster's feature level.
-    pub(crate) fn follows(&self, in_force: u32) -> Result<(), String> {
-        if self.level >= in_force {
+    pub(crate) fn check_level(&self, active_level: u32) -> Result<(), String> {
+        if self.level >= active_level {
             return Ok(());
         }
         Err(format!(
-            "it supports feature level {} (build {}), but the cluster's level is {in_force} and cannot be \
+            "it supports feature level {} (build {}), but the cluster's level is {active_level} and cannot be \
              lowered: start a newer version on its data directory",
             self.level, self.build
         ))
@@ -78,18 +78,18 @@ impl Versions {
 }
 
 /// Returns the highest feature level that this process supports.
-pub(crate) fn own_level() -> u32 {
+pub(crate) fn max_supported_level() -> u32 {
     #[cfg(feature = "failpoints")]
-    if let Some(level) = crate::failpoints::pretended_level() {
+    if let Some(level) = crate::failpoints::emulated_level() {
         return level;
     }
     serverv2_machine::LATEST_LEVEL
 }
 
 /// Rejects commands that an older build could not decode, when a failpoint makes this process emulate that build.
-pub(crate) fn check_known(entry: &Entry) -> Result<(), String> {
+pub(crate) fn check_supported(entry: &Entry) -> Result<(), String> {
     if cfg!(feature = "failpoints") {
-        let known = own_level();
+        let known = max_supported_level();
         let above = entry.proposals.iter().find(|proposal| proposal.command.since_level() > known);
         if let Some(proposal) = above {
             return Err(format!("malformed: unknown command ({})", proposal.command));
@@ -99,30 +99,30 @@ pub(crate) fn check_known(entry: &Entry) -> Result<(), String> {
 }
 
 /// Whether this process negotiates versions. The earliest builds do not.
-pub(crate) fn are_told() -> bool {
-    own_level() > 1
+pub(crate) fn negotiation_enabled() -> bool {
+    max_supported_level() > 1
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn build(protocol_min: u32, protocol_max: u32, level: u32) -> Versions {
-        Versions { protocol_min, protocol_max, level, build: "x".to_owned() }
+    fn build(protocol_min: u32, protocol_max: u32, level: u32) -> SupportedVersions {
+        SupportedVersions { protocol_min, protocol_max, level, build: "x".to_owned() }
     }
 
     #[test]
-    fn builds_that_share_a_protocol_and_know_the_level_agree_on_the_newest() {
-        assert_eq!(build(1, 2, 2).agree(&Versions::first(), 1), Ok(1));
-        assert_eq!(build(1, 3, 2).agree(&build(2, 5, 4), 2), Ok(3));
+    fn compatible_builds_negotiate_the_newest_shared_protocol() {
+        assert_eq!(build(1, 2, 2).negotiate(&SupportedVersions::legacy(), 1), Ok(1));
+        assert_eq!(build(1, 3, 2).negotiate(&build(2, 5, 4), 2), Ok(3));
     }
 
     #[test]
-    fn builds_too_far_apart_and_levels_not_known_are_refused_with_the_way_out() {
-        let apart = build(3, 4, 2).agree(&Versions::first(), 1).unwrap_err();
+    fn incompatible_builds_are_rejected_with_advice() {
+        let apart = build(3, 4, 2).negotiate(&SupportedVersions::legacy(), 1).unwrap_err();
         assert!(apart.contains("one version at a time"), "{apart}");
-        assert!(build(1, 2, 1).agree(&build(3, 4, 2), 1).is_err(), "the check is symmetric");
-        let old = build(1, 2, 2).agree(&Versions::first(), 2).unwrap_err();
+        assert!(build(1, 2, 1).negotiate(&build(3, 4, 2), 1).is_err(), "the check is symmetric");
+        let old = build(1, 2, 2).negotiate(&SupportedVersions::legacy(), 2).unwrap_err();
         assert!(old.contains("start a newer version"), "{old}");
     }
 }

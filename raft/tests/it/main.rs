@@ -2,16 +2,16 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
 
-mod away;
-mod broken_off;
-mod certainty;
 mod common;
-mod far;
+mod freshness;
+mod high_latency;
+mod interrupted_snapshot;
+mod invalid_peers;
 #[path = "../../../tests/it/harness/links.rs"]
 #[expect(dead_code, reason = "shared with the server's tests")]
 mod links;
-mod lost;
-mod noise;
+mod long_outage;
+mod lost_connections;
 mod peers;
 mod restart;
 mod single;

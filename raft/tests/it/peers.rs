@@ -7,19 +7,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_machine::{Digest, NodeId, PackRef, PlayerId};
-use serverv2_raft::{Cluster, ClusterSecret, EffectFeed, NodeConfig, ProposeError, Status};
+use serverv2_raft::{Cluster, ClusterSecret, EffectFeed, NodeConfig, NodeStatus, ProposeError};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 
 use crate::common::{DEADLINE, create, player_id, start};
 
-pub(crate) struct Trio {
-    folders: Vec<TempDir>,
+pub(crate) struct TestCluster {
+    dirs: Vec<TempDir>,
     pub(crate) configs: Vec<NodeConfig>,
     nodes: Vec<Option<(Cluster, EffectFeed)>>,
 }
 
-impl Trio {
+impl TestCluster {
     /// Creates three directories and binds three listeners, without starting any node.
     pub(crate) fn prepare() -> Self {
         let listeners: Vec<Arc<TcpListener>> =
@@ -29,17 +29,17 @@ impl Trio {
             .zip(&listeners)
             .map(|(id, listener)| (id, listener.local_addr().unwrap().to_string()))
             .collect();
-        let folders: Vec<TempDir> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
-        let configs = (1..).map(NodeId).zip(&folders).zip(&listeners);
-        let configs = configs.map(|((id, folder), listener)| NodeConfig {
+        let dirs: Vec<TempDir> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
+        let configs = (1..).map(NodeId).zip(&dirs).zip(&listeners);
+        let configs = configs.map(|((id, dir), listener)| NodeConfig {
             packs: vec![PackRef { engine: "builtin/test".into(), digest: Digest([7; 32]) }],
             peers: peers.clone(),
             peer_listener: Some(listener.clone()),
             cluster_secret: ClusterSecret("a secret of the test".into()),
             node_gone_after_ms: 1_000,
-            ..NodeConfig::new(id, folder.path().to_path_buf())
+            ..NodeConfig::new(id, dir.path().to_path_buf())
         });
-        Self { configs: configs.collect(), folders, nodes: vec![None, None, None] }
+        Self { configs: configs.collect(), dirs, nodes: vec![None, None, None] }
     }
 
     /// Returns the nodes' peer ports.
@@ -55,19 +55,19 @@ impl Trio {
     }
 
     pub(crate) async fn start_all<const N: usize>(&mut self, which: [usize; N]) {
-        let starting = which.map(|at| (at, self.begin_to_start(at)));
+        let starting = which.map(|at| (at, self.spawn_start(at)));
         for (at, started) in starting {
             self.nodes[at] = Some(started.await.unwrap());
         }
     }
 
-    /// Starts a node in the background. Pass the result to [`Self::has_started`].
-    pub(crate) fn begin_to_start(&self, at: usize) -> JoinHandle<(Cluster, EffectFeed)> {
+    /// Starts a node in the background. Pass the result to [`Self::set_started`].
+    pub(crate) fn spawn_start(&self, at: usize) -> JoinHandle<(Cluster, EffectFeed)> {
         let config = self.configs[at].clone();
         tokio::spawn(async move { start(&config).await })
     }
 
-    pub(crate) fn has_started(&mut self, at: usize, node: (Cluster, EffectFeed)) {
+    pub(crate) fn set_started(&mut self, at: usize, node: (Cluster, EffectFeed)) {
         self.nodes[at] = Some(node);
     }
 
@@ -91,7 +91,7 @@ impl Trio {
     }
 
     /// Waits until all running nodes have the same state, and returns its digest.
-    pub(crate) async fn settled(&self) -> Digest {
+    pub(crate) async fn converged(&self) -> Digest {
         eventually("all nodes to converge", || {
             let states: BTreeSet<(u64, Digest)> = self
                 .running()
@@ -112,8 +112,8 @@ impl Trio {
 
     /// Waits until a [killed](Self::kill) node has released its directory. Its threads exit asynchronously, and until
     /// then they can still accept and acknowledge an entry.
-    pub(crate) async fn gone(&self, at: usize) {
-        let lock = File::open(self.folders[at].path().join("lock")).unwrap();
+    pub(crate) async fn wait_until_stopped(&self, at: usize) {
+        let lock = File::open(self.dirs[at].path().join("lock")).unwrap();
         eventually("the directory to be released", || lock.try_lock().ok()).await;
     }
 
@@ -122,21 +122,23 @@ impl Trio {
     }
 }
 
-pub(crate) async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+pub(crate) async fn eventually<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
     let found = async {
         loop {
-            if let Some(found) = look() {
+            if let Some(found) = check() {
                 return found;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(DEADLINE, found).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
+    tokio::time::timeout(DEADLINE, found)
+        .await
+        .unwrap_or_else(|_| panic!("timed out waiting for {what}"))
 }
 
 /// Creates a player, retrying until the outcome is known. A rejection counts as success, because an earlier attempt may
 /// have been applied.
-pub(crate) async fn insist(node: &Cluster, number: u8) {
+pub(crate) async fn create_with_retry(node: &Cluster, number: u8) {
     loop {
         match node.propose(create(number), None).await {
             Ok(_) | Err(ProposeError::Rejected(_)) => return,
@@ -147,16 +149,16 @@ pub(crate) async fn insist(node: &Cluster, number: u8) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_forms_whichever_starts_first() {
+async fn cluster_forms_in_any_start_order() {
     for order in [[2, 1, 0], [0, 2, 1]] {
-        let mut trio = Trio::prepare();
+        let mut trio = TestCluster::prepare();
         let mut starting = Vec::new();
         for at in order {
-            starting.push((at, trio.begin_to_start(at)));
+            starting.push((at, trio.spawn_start(at)));
             tokio::task::yield_now().await;
         }
         for (at, started) in starting {
-            trio.has_started(at, started.await.unwrap());
+            trio.set_started(at, started.await.unwrap());
         }
         trio.leader().await;
         let members: BTreeSet<Vec<NodeId>> =
@@ -166,28 +168,31 @@ async fn a_cluster_forms_whichever_starts_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_any_node_proposes_is_applied_once_everywhere_and_answered_there() {
-    let trio = Trio::started().await;
+async fn proposal_from_any_node_is_applied_once_everywhere() {
+    let trio = TestCluster::started().await;
     trio.leader().await;
-    let mut asking = Vec::new();
+    let mut tasks = Vec::new();
     for number in 0..60_u8 {
         let node = trio.node(usize::from(number) % 3).clone();
-        asking.push(tokio::spawn(async move {
+        tasks.push(tokio::spawn(async move {
             let committed = node.propose(create(number), None).await.unwrap();
             let seen = node.read(|_, records| records.player(player_id(number)).is_some());
-            assert!(seen.index >= committed.index && seen.value, "applied locally before the reply");
+            assert!(
+                seen.index >= committed.index && seen.value,
+                "applied locally before the reply"
+            );
         }));
     }
-    for asked in asking {
-        asked.await.unwrap();
+    for task in tasks {
+        task.await.unwrap();
     }
-    trio.settled().await;
+    trio.converged().await;
     assert_eq!([0, 1, 2].map(|at| trio.players(at)), [60; 3]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_read_at_a_follower_sees_what_was_acknowledged_anywhere() {
-    let trio = Trio::started().await;
+async fn linearizable_read_on_a_follower_sees_acknowledged_writes() {
+    let trio = TestCluster::started().await;
     let leader = trio.leader().await;
     for number in 0..20_u8 {
         let writer = usize::from(number) % 3;
@@ -201,14 +206,14 @@ async fn a_read_at_a_follower_sees_what_was_acknowledged_anywhere() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_killed_leader_loses_nothing_and_doubles_nothing() {
-    let mut trio = Trio::started().await;
+async fn killing_the_leader_loses_and_duplicates_nothing() {
+    let mut trio = TestCluster::started().await;
     let leader = trio.leader().await;
     let survivor = (leader + 1) % 3;
     let node = trio.node(survivor).clone();
     let load = tokio::spawn(async move {
         for number in 0..60_u8 {
-            insist(&node, number).await;
+            create_with_retry(&node, number).await;
         }
     });
     let watching = trio.node(survivor).clone();
@@ -225,19 +230,19 @@ async fn a_killed_leader_loses_nothing_and_doubles_nothing() {
     assert_eq!(trio.players(survivor), 60);
 
     trio.start_all([leader]).await;
-    trio.settled().await;
+    trio.converged().await;
     assert_eq!(trio.players(leader), 60, "it has caught up");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_silent_node_is_counted_out_and_let_in_again() {
-    let mut trio = Trio::started().await;
+async fn unresponsive_node_is_marked_dead_and_rejoins() {
+    let mut trio = TestCluster::started().await;
     let leader = trio.leader().await;
     let silent = (leader + 1) % 3;
     let id = trio.node(silent).node();
-    let witness = trio.node(leader).clone();
+    let observer = trio.node(leader).clone();
     let live = move || {
-        let nodes = witness.read(|machine, _| {
+        let nodes = observer.read(|machine, _| {
             machine.nodes().find(|node| node.id == id).map(|node| (node.live, node.incarnation))
         });
         nodes.value
@@ -245,8 +250,8 @@ async fn a_silent_node_is_counted_out_and_let_in_again() {
     // The leader may apply another node's `NodeUp` later than that node does.
     let (_, before) = eventually("the node to announce itself", &live).await;
     trio.kill(silent);
-    let gone = || live().filter(|(is_live, _)| !is_live);
-    eventually("the node to be marked dead", gone).await;
+    let is_dead = || live().filter(|(is_live, _)| !is_live);
+    eventually("the node to be marked dead", is_dead).await;
     trio.start_all([silent]).await;
     // The follower may have applied its own `NodeUp` before the leader did.
     let newer = || live().filter(|(back, after)| *back && *after > before);
@@ -254,15 +259,15 @@ async fn a_silent_node_is_counted_out_and_let_in_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_quorum_nothing_is_promised_and_with_it_everything_goes_on() {
-    let mut trio = Trio::started().await;
+async fn proposals_fail_without_a_quorum_and_resume_with_one() {
+    let mut trio = TestCluster::started().await;
     let leader = trio.leader().await;
     let [b, c] = [(leader + 1) % 3, (leader + 2) % 3];
     trio.node(leader).propose(create(1), None).await.unwrap();
     trio.kill(b);
     trio.kill(c);
-    trio.gone(b).await;
-    trio.gone(c).await;
+    trio.wait_until_stopped(b).await;
+    trio.wait_until_stopped(c).await;
     let refused = trio.node(leader).propose(create(2), None).await;
     assert!(
         matches!(refused, Err(ProposeError::Unknown | ProposeError::Busy)),
@@ -270,22 +275,22 @@ async fn without_a_quorum_nothing_is_promised_and_with_it_everything_goes_on() {
     );
     trio.start_all([b, c]).await;
     trio.leader().await;
-    insist(trio.node(leader), 3).await;
-    trio.settled().await;
+    create_with_retry(trio.node(leader), 3).await;
+    trio.converged().await;
     assert!(trio.players(b) >= 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_three_killed_and_started_again_are_as_before() {
-    let mut trio = Trio::started().await;
+async fn state_survives_killing_all_nodes() {
+    let mut trio = TestCluster::started().await;
     trio.leader().await;
     for number in 0..9 {
         trio.node(usize::from(number) % 3).propose(create(number), None).await.unwrap();
     }
-    trio.settled().await;
+    trio.converged().await;
     (0..3).for_each(|at| trio.kill(at));
     trio.start_all([0, 1, 2]).await;
-    trio.settled().await;
+    trio.converged().await;
     let expected: Vec<PlayerId> = {
         let mut ids: Vec<_> = (0..9).map(player_id).collect();
         ids.sort_unstable();
@@ -298,30 +303,31 @@ async fn all_three_killed_and_started_again_are_as_before() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_away_too_long_catches_up_by_snapshot() {
-    let mut trio = Trio::prepare();
+async fn lagging_node_catches_up_from_a_snapshot() {
+    let mut trio = TestCluster::prepare();
     for config in &mut trio.configs {
         config.snapshot_entries = 20;
         config.keep_entries = 5;
     }
     trio.start_all([0, 1, 2]).await;
     let leader = trio.leader().await;
-    let away = (leader + 1) % 3;
-    trio.kill(away);
+    let lagging = (leader + 1) % 3;
+    trio.kill(lagging);
     for number in 0..60_u8 {
-        insist(trio.node(leader), number).await;
+        create_with_retry(trio.node(leader), number).await;
     }
-    eventually("the log to be purged", || (trio.node(leader).status().purged > 30).then_some(())).await;
-    trio.start_all([away]).await;
-    trio.settled().await;
-    assert_eq!(trio.players(away), 60);
+    eventually("the log to be purged", || (trio.node(leader).status().purged > 30).then_some(()))
+        .await;
+    trio.start_all([lagging]).await;
+    trio.converged().await;
+    assert_eq!(trio.players(lagging), 60);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_another_secret_is_not_let_in() {
-    let mut trio = Trio::prepare();
+async fn node_with_a_wrong_secret_is_rejected() {
+    let mut trio = TestCluster::prepare();
     trio.configs[2].cluster_secret = ClusterSecret("another one".into());
-    let stranger = tokio::spawn({
+    let wrong_secret_node = tokio::spawn({
         let config = trio.configs[2].clone();
         async move { start(&config).await }
     });
@@ -330,13 +336,13 @@ async fn a_node_with_another_secret_is_not_let_in() {
     let first = tokio::spawn(async move { start(&config).await });
     let waited = tokio::time::timeout(Duration::from_secs(2), first).await;
     assert!(waited.is_err(), "the cluster must not form with an unauthenticated node");
-    stranger.abort();
-    drop(trio.folders.pop());
+    wrong_secret_node.abort();
+    drop(trio.dirs.pop());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_empty_folder_under_a_members_id_is_not_let_in() {
-    let mut trio = Trio::started().await;
+async fn empty_dir_under_a_member_id_is_rejected() {
+    let mut trio = TestCluster::started().await;
     let leader = trio.leader().await;
     let wiped = (leader + 1) % 3;
     trio.kill(wiped);
@@ -344,16 +350,16 @@ async fn an_empty_folder_under_a_members_id_is_not_let_in() {
     trio.configs[wiped].data_dir = fresh.path().to_path_buf();
     let config = trio.configs[wiped].clone();
     let starting = tokio::spawn(async move { start(&config).await });
-    insist(trio.node(leader), 1).await;
+    create_with_retry(trio.node(leader), 1).await;
     let waited = tokio::time::timeout(Duration::from_secs(2), starting).await;
     assert!(waited.is_err(), "the wiped node must not join");
-    let status: Status = trio.node(leader).status();
+    let status: NodeStatus = trio.node(leader).status();
     assert_eq!(status.leader, Some(trio.node(leader).node()), "the other nodes keep working");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cluster_begins_with_a_pack_that_all_its_nodes_have() {
-    let mut trio = Trio::prepare();
+async fn new_cluster_activates_a_pack_that_all_nodes_have() {
+    let mut trio = TestCluster::prepare();
     let newest = PackRef { engine: "builtin/newest".into(), digest: Digest([8; 32]) };
     trio.configs[0].packs.insert(0, newest);
     trio.start_all([0, 1, 2]).await;

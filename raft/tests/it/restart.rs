@@ -11,7 +11,7 @@ use serverv2_raft::{Cluster, StartError};
 use crate::common::{config, connect, create, join, player_id, session, start};
 
 #[tokio::test]
-async fn a_node_that_was_shut_down_goes_on_with_an_equal_state() {
+async fn state_survives_a_clean_shutdown() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = start(&config(dir.path())).await;
     cluster.propose(create(1), None).await.unwrap();
@@ -24,7 +24,7 @@ async fn a_node_that_was_shut_down_goes_on_with_an_equal_state() {
 }
 
 #[tokio::test]
-async fn a_dropped_node_goes_on_with_players_queue_rooms_and_answers() {
+async fn players_tickets_and_rooms_survive_a_dropped_node() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, feed) = start(&config(dir.path())).await;
     for number in 1..=3 {
@@ -51,7 +51,7 @@ async fn a_dropped_node_goes_on_with_players_queue_rooms_and_answers() {
 }
 
 #[tokio::test]
-async fn log_time_goes_on_where_it_was_and_wall_time_has_no_part_in_it() {
+async fn log_time_resumes_after_restart_independent_of_wall_time() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, feed) = start(&config(dir.path())).await;
     cluster.propose(create(1), None).await.unwrap();
@@ -80,7 +80,7 @@ async fn child_that_creates_players_until_it_is_killed() {
 }
 
 #[tokio::test]
-async fn everything_acknowledged_is_there_after_kill_9() {
+async fn acknowledged_writes_survive_kill_9() {
     let dir = tempfile::tempdir().unwrap();
     let mut acknowledged = 0;
     for round in 1..=3 {
@@ -112,7 +112,7 @@ async fn everything_acknowledged_is_there_after_kill_9() {
 }
 
 #[tokio::test]
-async fn garbage_in_the_data_folder_is_refused_with_a_clear_text() {
+async fn invalid_data_dir_is_rejected_with_a_clear_message() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("header"), [0xff; 100]).unwrap();
     let error = Cluster::start(config(dir.path())).await.err().unwrap();
@@ -120,7 +120,7 @@ async fn garbage_in_the_data_folder_is_refused_with_a_clear_text() {
 }
 
 #[tokio::test]
-async fn a_folder_in_use_or_of_another_node_is_refused() {
+async fn dir_in_use_or_of_another_node_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = start(&config(dir.path())).await;
     let error = Cluster::start(config(dir.path())).await.err().unwrap();
@@ -133,7 +133,7 @@ async fn a_folder_in_use_or_of_another_node_is_refused() {
 }
 
 #[tokio::test]
-async fn settings_that_can_not_work_are_refused() {
+async fn invalid_settings_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let mut bad = config(dir.path());
     bad.election_max_ms = bad.election_min_ms;
@@ -142,7 +142,7 @@ async fn settings_that_can_not_work_are_refused() {
 }
 
 #[tokio::test]
-async fn a_repeated_client_key_gets_its_answer_after_a_restart() {
+async fn repeated_client_key_returns_the_cached_reply_after_restart() {
     use serverv2_machine::{KeyScope, ScopedKey};
     let key = ScopedKey { scope: KeyScope::Player(player_id(1)), key: "once".parse().unwrap() };
     let dir = tempfile::tempdir().unwrap();

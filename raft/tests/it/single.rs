@@ -12,7 +12,7 @@ use serverv2_raft::{Cluster, FeedItem, NodeConfig, ProposeError};
 use crate::common::{config, connect, create, join, player_id, session, start};
 
 #[tokio::test]
-async fn a_new_node_leads_itself_and_commits() {
+async fn new_node_becomes_leader_and_commits() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = start(&config(dir.path())).await;
     let created = cluster.propose(create(1), None).await.unwrap();
@@ -29,7 +29,7 @@ async fn a_new_node_leads_itself_and_commits() {
 }
 
 #[tokio::test]
-async fn the_first_pack_is_active_after_the_start() {
+async fn first_pack_is_active_after_startup() {
     let dir = tempfile::tempdir().unwrap();
     let config = config(dir.path());
     let (cluster, _feed) = start(&config).await;
@@ -38,7 +38,7 @@ async fn the_first_pack_is_active_after_the_start() {
 }
 
 #[tokio::test]
-async fn a_refusal_is_an_answer() {
+async fn rejection_is_returned_to_the_proposer() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = start(&config(dir.path())).await;
     cluster.propose(create(1), None).await.unwrap();
@@ -47,7 +47,7 @@ async fn a_refusal_is_an_answer() {
 }
 
 #[tokio::test]
-async fn the_feed_has_every_effect_in_order_and_a_read_sees_what_came_before_it() {
+async fn feed_delivers_all_effects_in_order_up_to_a_read() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, mut feed) = start(&config(dir.path())).await;
     for number in 1..=2 {
@@ -73,11 +73,11 @@ async fn the_feed_has_every_effect_in_order_and_a_read_sees_what_came_before_it(
 
 /// Every request is applied exactly once, and batching produces far fewer entries than requests.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thousand_concurrent_proposals_share_few_entries() {
+async fn concurrent_proposals_are_batched_into_few_entries() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, mut feed) = start(&config(dir.path())).await;
     let before = cluster.status().last_log;
-    let asked: Vec<_> = (0..1000)
+    let submissions: Vec<_> = (0..1000)
         .map(|_| {
             let cluster = cluster.clone();
             tokio::spawn(async move {
@@ -87,7 +87,7 @@ async fn a_thousand_concurrent_proposals_share_few_entries() {
             })
         })
         .collect();
-    let answers = join_all(asked).await;
+    let answers = join_all(submissions).await;
     let mut last = 0;
     let requests: BTreeSet<RequestId> = answers
         .into_iter()
@@ -117,7 +117,7 @@ async fn a_thousand_concurrent_proposals_share_few_entries() {
 }
 
 #[tokio::test]
-async fn a_retried_request_is_applied_once() {
+async fn retried_request_is_applied_once() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = start(&config(dir.path())).await;
     let request = cluster.next_request();
@@ -131,7 +131,7 @@ async fn a_retried_request_is_applied_once() {
 }
 
 #[tokio::test]
-async fn a_dropped_submit_goes_on() {
+async fn dropped_submit_is_still_applied() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, mut feed) = start(&config(dir.path())).await;
     let request = cluster.next_request();
@@ -151,20 +151,20 @@ async fn a_dropped_submit_goes_on() {
 }
 
 #[tokio::test]
-async fn a_full_queue_says_busy_and_what_it_took_is_done() {
+async fn full_queue_returns_busy_and_applies_accepted_proposals() {
     let dir = tempfile::tempdir().unwrap();
     let mut config = config(dir.path());
     config.waiting_proposals_max = 8;
     let (cluster, _feed) = start(&config).await;
     // This test is single-threaded, so all requests try to enqueue before any of them waits.
-    let asked = (0..200).map(|_| {
+    let submissions = (0..200).map(|_| {
         let cluster = &cluster;
         async move {
             let request = cluster.next_request();
             cluster.submit(request, Command::from(Tick), None).await
         }
     });
-    let answers = join_all(asked).await;
+    let answers = join_all(submissions).await;
     let done = answers.iter().filter(|answer| answer.is_ok()).count();
     let busy = answers.iter().filter(|answer| **answer == Err(ProposeError::Busy)).count();
     assert_eq!(done + busy, 200);
@@ -173,7 +173,7 @@ async fn a_full_queue_says_busy_and_what_it_took_is_done() {
 }
 
 #[tokio::test]
-async fn a_linearizable_read_sees_what_was_acknowledged() {
+async fn linearizable_read_sees_acknowledged_writes() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = start(&config(dir.path())).await;
     let created = cluster.propose(create(1), None).await.unwrap();
@@ -183,17 +183,17 @@ async fn a_linearizable_read_sees_what_was_acknowledged() {
 }
 
 #[tokio::test]
-async fn handles_are_shared_between_tasks() {
-    fn shared<T: Clone + Send + Sync + 'static>() {}
-    shared::<Cluster>();
+async fn cluster_handle_is_clone_send_and_sync() {
+    fn assert_shareable<T: Clone + Send + Sync + 'static>() {}
+    assert_shareable::<Cluster>();
 }
 
 #[tokio::test]
-async fn a_command_above_the_level_in_force_is_not_proposed_until_the_level_is_raised() {
+async fn command_above_the_active_level_is_rejected_until_upgrade() {
     let dir = tempfile::tempdir().unwrap();
     // Without a pack the node is not the founder of a new cluster, so the level is not raised automatically.
     let (cluster, _feed) = start(&NodeConfig { packs: Vec::new(), ..config(dir.path()) }).await;
-    assert_eq!(cluster.levels().due(), Some(LATEST_LEVEL));
+    assert_eq!(cluster.levels().available_upgrade(), Some(LATEST_LEVEL));
     let forget = ForgetNode { node: NodeId(9) };
     let before = cluster.status().last_log;
     let refused = cluster.propose(forget, None).await.unwrap_err();
@@ -201,5 +201,5 @@ async fn a_command_above_the_level_in_force_is_not_proposed_until_the_level_is_r
     assert_eq!(cluster.status().last_log, before, "the command is not in the Raft log");
     assert_eq!(cluster.upgrade().await, Ok(LATEST_LEVEL));
     cluster.propose(forget, None).await.unwrap();
-    assert_eq!(cluster.levels().due(), None);
+    assert_eq!(cluster.levels().available_upgrade(), None);
 }

@@ -5,22 +5,26 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serverv2_machine::Tick;
-use serverv2_raft::{Cluster, NodeConfig, Status};
+use serverv2_raft::{Cluster, NodeConfig, NodeStatus};
 
 use crate::common::{DEADLINE, config, connect, create, join, start};
 
-fn eager(dir: &Path) -> NodeConfig {
+fn frequent_snapshot_config(dir: &Path) -> NodeConfig {
     let mut config = config(dir);
     config.snapshot_entries = 40;
     config.keep_entries = 10;
     config
 }
 
-async fn wait_for(cluster: &Cluster, what: &str, holds: impl Fn(&Status) -> bool) -> Status {
+async fn wait_for(
+    cluster: &Cluster,
+    what: &str,
+    condition: impl Fn(&NodeStatus) -> bool,
+) -> NodeStatus {
     let waited = tokio::time::timeout(DEADLINE, async {
         loop {
             let status = cluster.status();
-            if holds(&status) {
+            if condition(&status) {
                 return status;
             }
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -51,12 +55,12 @@ fn snapshot_file(dir: &Path) -> PathBuf {
 }
 
 #[tokio::test]
-async fn a_node_goes_on_from_a_snapshot_and_the_log_behind_it() {
+async fn node_restarts_from_a_snapshot_and_the_log_after_it() {
     let dir = tempfile::tempdir().unwrap();
-    let (cluster, feed) = start(&eager(dir.path())).await;
+    let (cluster, feed) = start(&frequent_snapshot_config(dir.path())).await;
     fill(&cluster).await;
     drop((cluster, feed));
-    let (cluster, _feed) = start(&eager(dir.path())).await;
+    let (cluster, _feed) = start(&frequent_snapshot_config(dir.path())).await;
     let status = cluster.status();
     assert!(status.snapshot > 0 && status.purged > 0, "{status:?}");
     let read = cluster.read(|machine, records| (records.players().count(), machine.counts().rooms));
@@ -70,31 +74,35 @@ fn flip_a_bit(path: &Path) {
     fs::write(path, bytes).unwrap();
 }
 
-async fn refused(config: &NodeConfig, why: &str) {
+async fn assert_start_fails(config: &NodeConfig, expected: &str) {
     // A second start fails in the same way.
     for _ in 0..2 {
         let error = Cluster::start(config.clone()).await.err().unwrap().to_string();
-        assert!(error.contains(why), "{error}");
+        assert!(error.contains(expected), "{error}");
         assert!(error.contains("restore the whole directory from a backup"), "{error}");
     }
 }
 
 #[tokio::test]
-async fn a_damaged_or_missing_snapshot_stops_the_start_once_the_log_is_purged() {
+async fn corrupt_or_missing_snapshot_fails_startup_once_log_is_purged() {
     let dir = tempfile::tempdir().unwrap();
-    let (cluster, _feed) = start(&eager(dir.path())).await;
+    let (cluster, _feed) = start(&frequent_snapshot_config(dir.path())).await;
     fill(&cluster).await;
     cluster.shutdown().await;
     flip_a_bit(&snapshot_file(dir.path()));
-    refused(&eager(dir.path()), ".snap: checksum mismatch").await;
+    assert_start_fails(&frequent_snapshot_config(dir.path()), ".snap: checksum mismatch").await;
     fs::remove_file(dir.path().join("snapshots/current")).unwrap();
-    refused(&eager(dir.path()), "the snapshot that covers those entries is missing").await;
+    assert_start_fails(
+        &frequent_snapshot_config(dir.path()),
+        "the snapshot that covers those entries is missing",
+    )
+    .await;
 }
 
 #[tokio::test]
-async fn records_that_are_older_than_both_ends_of_the_checkpoint_stop_the_start() {
+async fn records_older_than_the_checkpoint_range_fail_startup() {
     let dir = tempfile::tempdir().unwrap();
-    let (cluster, _feed) = start(&eager(dir.path())).await;
+    let (cluster, _feed) = start(&frequent_snapshot_config(dir.path())).await;
     fill(&cluster).await;
     cluster.shutdown().await;
     let old = tempfile::tempdir().unwrap();
@@ -107,7 +115,7 @@ async fn records_that_are_older_than_both_ends_of_the_checkpoint_stop_the_start(
     };
     copy(&dir.path().join("records"), old.path());
     for number in 10..12 {
-        let (cluster, _feed) = start(&eager(dir.path())).await;
+        let (cluster, _feed) = start(&frequent_snapshot_config(dir.path())).await;
         let before = cluster.status().snapshot;
         cluster.propose(create(number), None).await.unwrap();
         for _ in 0..60 {
@@ -119,11 +127,11 @@ async fn records_that_are_older_than_both_ends_of_the_checkpoint_stop_the_start(
     fs::remove_dir_all(dir.path().join("records")).unwrap();
     fs::create_dir(dir.path().join("records")).unwrap();
     copy(old.path(), &dir.path().join("records"));
-    refused(&eager(dir.path()), "the records are at position").await;
+    assert_start_fails(&frequent_snapshot_config(dir.path()), "the records are at position").await;
 }
 
 #[tokio::test]
-async fn a_damaged_state_is_made_anew_while_the_log_has_all_of_it() {
+async fn corrupt_state_is_rebuilt_from_a_complete_log() {
     type Damage = fn(&Path);
     let damages: [Damage; 4] = [
         |dir| flip_a_bit(&snapshot_file(dir)),
@@ -135,7 +143,7 @@ async fn a_damaged_state_is_made_anew_while_the_log_has_all_of_it() {
         |dir| fs::remove_dir_all(dir.join("records")).unwrap(),
     ];
     let dir = tempfile::tempdir().unwrap();
-    let config = NodeConfig { keep_entries: 100_000, ..eager(dir.path()) };
+    let config = NodeConfig { keep_entries: 100_000, ..frequent_snapshot_config(dir.path()) };
     let (cluster, _feed) = start(&config).await;
     cluster.propose(create(1), None).await.unwrap();
     for _ in 0..60 {

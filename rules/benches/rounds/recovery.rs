@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
-use serverv2_rules::chance::seed_of;
-use serverv2_rules::{Desk, Fault, Moment, Order, Pool, Viewer};
+use serverv2_rules::rng::input_seed;
+use serverv2_rules::{BattleHandle, Pool, RulesCommand, RulesContext, RulesError, Viewer};
 
-use super::{ask, load_pool, run_node};
+use super::{call, load_pool, run_node};
 
 /// These three constants must match `recovery.mjs`.
 const TURNS: u32 = 40;
@@ -22,7 +22,7 @@ const RUNS: usize = 3;
 const PLAYERS: [Viewer; 2] = [Viewer::Seat(0), Viewer::Seat(1)];
 
 #[derive(Deserialize)]
-struct InNode {
+struct NodeRecoveryResult {
     /// The rules without deltas (`plain`), with a view for each message (`views`) and with `changes`.
     files: BTreeMap<String, String>,
     players: Box<RawValue>,
@@ -46,11 +46,11 @@ struct Step {
 
 /// Prints the rows. `rebuilt` battles are rebuilt beside a live one.
 pub(super) fn run(rebuilt: usize) -> Result<(), Box<dyn Error>> {
-    let folder = concat!(env!("CARGO_TARGET_TMPDIR"), "/recovery");
-    let node: InNode = run_node("recovery.mjs", &[folder, &rebuilt.to_string()])?;
-    let print = |what: &str, row: &str, ours: Duration| {
+    let dir = concat!(env!("CARGO_TARGET_TMPDIR"), "/recovery");
+    let node: NodeRecoveryResult = run_node("recovery.mjs", &[dir, &rebuilt.to_string()])?;
+    let print = |label: &str, row: &str, ours: Duration| {
         let (ours, node) = (ours.as_secs_f64() * 1_000.0, node.times[row]);
-        println!("{:56}{ours:8.1}{node:8.1}{:8.2}", format!("showdown: {what}, ms"), ours / node);
+        println!("{:56}{ours:8.1}{node:8.1}{:8.2}", format!("showdown: {label}, ms"), ours / node);
     };
     let pool = |name: &str| load_pool(&node.files[name]);
     let (plain, views, changes) = (pool("plain")?, pool("views")?, pool("changes")?);
@@ -60,18 +60,19 @@ pub(super) fn run(rebuilt: usize) -> Result<(), Box<dyn Error>> {
     print(&format!("longest wait beside {rebuilt} rebuilds"), "wait", wait);
     print("rebuild of 40 turns by replay", "replay", played(&plain, &[], TURNS)?);
 
-    let seed = seed_of(&node.seed(), 1);
-    let moment = Moment { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: true };
-    let mut desk = node.play(&plain, &[], TURNS)?;
-    let saved = desk.save(&moment)?.ok_or("the rules did not save")?;
+    let seed = input_seed(&node.seed(), 1);
+    let moment =
+        RulesContext { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: true };
+    let mut battle_handle = node.play(&plain, &[], TURNS)?;
+    let saved = battle_handle.save(&moment)?.ok_or("the rules did not save")?;
     let load = best(|| {
-        let mut desk = plain.desk();
-        desk.load(&saved, &moment).map(|_| desk.cpu())
+        let mut battle_handle = plain.battle_handle();
+        battle_handle.load(&saved, &moment).map(|_| battle_handle.cpu())
     });
     print("rebuild of 40 turns from a checkpoint", "load", load?);
     let save = best(|| {
-        let before = desk.cpu();
-        desk.save(&moment).map(|_| desk.cpu() - before)
+        let before = battle_handle.cpu();
+        battle_handle.save(&moment).map(|_| battle_handle.cpu() - before)
     });
     print("taking that checkpoint", "save", save?);
 
@@ -88,41 +89,46 @@ pub(super) fn run(rebuilt: usize) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn best(mut measure: impl FnMut() -> Result<Duration, Fault>) -> Result<Duration, Fault> {
+fn best(mut measure: impl FnMut() -> Result<Duration, RulesError>) -> Result<Duration, RulesError> {
     (0..=RUNS).try_fold(Duration::MAX, |best, _| Ok(best.min(measure()?)))
 }
 
-impl InNode {
+impl NodeRecoveryResult {
     fn seed(&self) -> [u8; 16] {
         u128::from_str_radix(&self.battle.seed, 16).expect("the seed is hexadecimal").to_be_bytes()
     }
 
-    fn play(&self, pool: &Arc<Pool>, views: &[Viewer], turns: u32) -> Result<Desk, Fault> {
-        let (mut desk, seed) = (pool.desk(), self.seed());
+    fn play(
+        &self,
+        pool: &Arc<Pool>,
+        views: &[Viewer],
+        turns: u32,
+    ) -> Result<BattleHandle, RulesError> {
+        let (mut battle_handle, seed) = (pool.battle_handle(), self.seed());
         let rule_set = to_raw_value(&pool.rule_sets()[0]).expect("serialises to JSON");
-        ask(
-            &mut desk,
+        call(
+            &mut battle_handle,
             &seed,
             1,
-            &Order::Start { players: &self.players, rule_set: &rule_set },
+            &RulesCommand::Start { players: &self.players, rule_set: &rule_set },
             views,
         )?;
         for (input, step) in (2..).zip(self.battle.steps.iter().filter(|step| step.turn <= turns)) {
-            ask(
-                &mut desk,
+            call(
+                &mut battle_handle,
                 &seed,
                 input,
-                &Order::Choose { seat: step.seat, choice: &step.choice },
+                &RulesCommand::Choose { seat: step.seat, choice: &step.choice },
                 views,
             )?;
         }
-        Ok(desk)
+        Ok(battle_handle)
     }
 }
 
 /// The longest wall-clock time of a live battle's call while another thread rebuilds battles in the same runner.
 fn longest_wait(
-    node: &InNode,
+    node: &NodeRecoveryResult,
     pool: &Arc<Pool>,
     rebuilt: usize,
 ) -> Result<Duration, Box<dyn Error>> {
@@ -137,12 +143,12 @@ fn longest_wait(
     }
     live.warm_up()?;
     thread::scope(|scope| {
-        let rebuilding = scope.spawn(|| lost.iter_mut().try_for_each(Desk::warm_up));
+        let rebuilding = scope.spawn(|| lost.iter_mut().try_for_each(BattleHandle::warm_up));
         let mut longest = Duration::ZERO;
         while !rebuilding.is_finished() {
-            let began = Instant::now();
-            ask(&mut live, &node.seed(), 1, &Order::Look, &PLAYERS[..1])?;
-            longest = longest.max(began.elapsed());
+            let start = Instant::now();
+            call(&mut live, &node.seed(), 1, &RulesCommand::Look, &PLAYERS[..1])?;
+            longest = longest.max(start.elapsed());
         }
         rebuilding.join().map_err(|_| "the rebuild panicked")??;
         Ok(longest)

@@ -4,7 +4,7 @@
 //!
 //! Functions that are exact on every platform (`sqrt`, `floor`, `fmod` and similar) are left to the system library.
 
-macro_rules! by_name {
+macro_rules! export_c_functions {
     ($($name:ident($($argument:ident),+);)+) => {
         $(
             /// Equivalent of the C function of the same name.
@@ -17,7 +17,7 @@ macro_rules! by_name {
     };
 }
 
-by_name! {
+export_c_functions! {
     acos(x);
     acosh(x);
     asin(x);

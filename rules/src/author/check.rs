@@ -7,27 +7,29 @@ use std::sync::Arc;
 use serde_json::json;
 use unicode_width::UnicodeWidthStr as _;
 
-use super::difference::changes;
-use super::file::{Heard, Recorded};
+use super::diff::changes;
+use super::file::{BattleFile, RecordedMessage};
 use super::output::IgnoreClosedPipe;
-use super::play::{Halt, Watched};
-use super::replay::beside_others;
-use super::screen::{Paint, WIDTH, cut, padded, plain, several, short_value, wrapped};
-use super::story::{action, ended};
-use super::wrong::Wrong;
+use super::play::{CheckedBattle, StepError};
+use super::printer::{describe_outcome, describe_step};
+use super::problem::BattleProblem;
+use super::replay::run_extra_checks;
+use super::terminal::{
+    Palette, WIDTH, abbreviate_value, escaped, padded, pluralise, truncate, wrapped,
+};
 use crate::pool::Pool;
-use crate::record::{Deed, Played};
+use crate::record::{RulesVersion, StepAction};
 
 /// Maximum width of a file name, in columns.
-const NAME_MAX: usize = 40;
+const NAME_WIDTH_MAX: usize = 40;
 /// Verdict labels, followed by the width of the longest one.
-const NAMES: [&str; 8] =
+const VERDICT_LABELS: [&str; 8] =
     ["same", "plays", "fixed", "other messages", "other end", "stops", "fails", "no battle"];
-const VERDICT: usize = 14;
+const VERDICT_WIDTH: usize = 14;
 
 /// Options for [`check`].
 #[derive(Clone, Debug)]
-pub struct Check {
+pub struct CheckOptions {
     /// A file, or a directory of `.json` files.
     pub against: PathBuf,
     /// Whether to use terminal colours.
@@ -42,68 +44,71 @@ pub enum Verdict {
     /// The battle plays to its end. The file has no recorded outcome to compare with.
     Plays,
     /// The battle failed when it was recorded, and now passes.
-    Mended,
+    Fixed,
     /// The outcome is the same, but players receive different messages.
-    OtherMessages {
+    DifferentMessages {
         /// The first step that differs. 0 is the start.
         step: usize,
         /// Description of the difference.
-        what: String,
+        description: String,
     },
     /// The outcome is different.
-    OtherEnd {
+    DifferentOutcome {
         /// The recorded outcome.
         before: String,
         /// The new outcome.
         now: String,
     },
     /// A recorded action is no longer legal.
-    Stops {
+    IllegalStep {
         /// The step of the action.
         step: usize,
         /// Description of the action.
-        what: String,
+        description: String,
     },
     /// The battle fails.
     Fails {
         /// The failing step. 0 is the start.
         step: usize,
         /// The problem that was found.
-        wrong: Wrong,
+        problem: BattleProblem,
     },
     /// The file is not a recorded battle. Contains the reason.
     Unreadable(String),
 }
 
 impl Verdict {
-    /// Returns the verdict's index in [`NAMES`].
-    fn place(&self) -> usize {
+    /// Returns the verdict's index in [`VERDICT_LABELS`].
+    fn index(&self) -> usize {
         match self {
             Self::Same => 0,
             Self::Plays => 1,
-            Self::Mended => 2,
-            Self::OtherMessages { .. } => 3,
-            Self::OtherEnd { .. } => 4,
-            Self::Stops { .. } => 5,
+            Self::Fixed => 2,
+            Self::DifferentMessages { .. } => 3,
+            Self::DifferentOutcome { .. } => 4,
+            Self::IllegalStep { .. } => 5,
             Self::Fails { .. } => 6,
             Self::Unreadable(_) => 7,
         }
     }
 
-    fn more(&self, pool: &Pool) -> String {
+    fn details(&self, pool: &Pool) -> String {
         match self {
             Self::Same => String::new(),
             Self::Plays => "to its end; the file has no recorded outcome".into(),
-            Self::Mended => "failed when it was recorded, passes now".into(),
-            Self::OtherMessages { step, what } => format!("step {step}: {what}"),
-            Self::OtherEnd { before, now } => format!("{before} → {now}"),
-            Self::Stops { step, what } => format!("step {step} is not offered: {what}"),
-            Self::Fails { step, wrong } => {
-                let place = pool.bundle().trace().places(wrong.stack()).into_iter().next();
-                let place =
-                    place.map_or_else(String::new, |it| format!(", {}:{}", it.file, it.line));
-                let what = wrong.details().into_iter().next().unwrap_or_else(|| wrong.title());
-                format!("step {step}{place}: {what}")
+            Self::Fixed => "failed when it was recorded, passes now".into(),
+            Self::DifferentMessages { step, description } => format!("step {step}: {description}"),
+            Self::DifferentOutcome { before, now } => format!("{before} → {now}"),
+            Self::IllegalStep { step, description } => {
+                format!("step {step} is not offered: {description}")
+            }
+            Self::Fails { step, problem } => {
+                let location = pool.bundle().trace().frames(problem.stack()).into_iter().next();
+                let location =
+                    location.map_or_else(String::new, |it| format!(", {}:{}", it.file, it.line));
+                let description =
+                    problem.details().into_iter().next().unwrap_or_else(|| problem.title());
+                format!("step {step}{location}: {description}")
             }
             Self::Unreadable(reason) => reason.clone(),
         }
@@ -112,10 +117,10 @@ impl Verdict {
 
 /// Number of battles in each group of verdicts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Checked {
-    /// [`Verdict::Same`], [`Verdict::Plays`] and [`Verdict::Mended`].
-    pub fine: u64,
-    /// [`Verdict::OtherMessages`], [`Verdict::OtherEnd`] and [`Verdict::Stops`].
+pub struct CheckSummary {
+    /// [`Verdict::Same`], [`Verdict::Plays`] and [`Verdict::Fixed`].
+    pub passing: u64,
+    /// [`Verdict::DifferentMessages`], [`Verdict::DifferentOutcome`] and [`Verdict::IllegalStep`].
     pub different: u64,
     /// [`Verdict::Fails`].
     pub failing: u64,
@@ -130,55 +135,57 @@ pub struct Checked {
 pub fn check(
     pool: &Arc<Pool>,
     before: Option<&Arc<Pool>>,
-    options: &Check,
+    options: &CheckOptions,
     out: &mut dyn Write,
-) -> io::Result<Checked> {
+) -> io::Result<CheckSummary> {
     let out = &mut IgnoreClosedPipe(out);
-    let paint = Paint { colours: options.colours };
+    let paint = Palette { colours: options.colours };
     let files = files(&options.against)?;
     let bundle = pool.bundle();
     let title = paint.bold(&format!("{} {}", bundle.id, bundle.version));
-    writeln!(out, "{title}: replaying the battles in {}\n", several(files.len() as u64, "file"))?;
-    let name = |file: &Path| plain(&file.file_name().unwrap_or_default().to_string_lossy());
+    writeln!(out, "{title}: replaying the battles in {}\n", pluralise(files.len() as u64, "file"))?;
+    let name = |file: &Path| escaped(&file.file_name().unwrap_or_default().to_string_lossy());
     let widest =
-        files.iter().map(|file| name(file).width()).max().unwrap_or_default().min(NAME_MAX);
-    let (mut checked, mut verdicts) = (Checked::default(), [0_u64; NAMES.len()]);
+        files.iter().map(|file| name(file).width()).max().unwrap_or_default().min(NAME_WIDTH_MAX);
+    let (mut checked, mut verdicts) = (CheckSummary::default(), [0_u64; VERDICT_LABELS.len()]);
     for file in &files {
-        let verdict = match Recorded::read(file) {
-            Ok(recorded) => judge(pool, &known(before, recorded)),
+        let verdict = match BattleFile::read(file) {
+            Ok(recorded) => judge(pool, &with_outcome(before, recorded)),
             Err(reason) => Verdict::Unreadable(reason),
         };
-        verdicts[verdict.place()] += 1;
-        let said = format!("{:VERDICT$}", NAMES[verdict.place()]);
-        let more = verdict.more(pool);
-        let (said, count) = match verdict {
-            Verdict::Same | Verdict::Plays | Verdict::Mended => {
-                (paint.good(&said), &mut checked.fine)
+        verdicts[verdict.index()] += 1;
+        let label = format!("{:VERDICT_WIDTH$}", VERDICT_LABELS[verdict.index()]);
+        let details = verdict.details(pool);
+        let (label, count) = match verdict {
+            Verdict::Same | Verdict::Plays | Verdict::Fixed => {
+                (paint.success(&label), &mut checked.passing)
             }
-            Verdict::Fails { .. } => (paint.bad(&said), &mut checked.failing),
-            Verdict::Unreadable(_) => (paint.bad(&said), &mut checked.unreadable),
-            _ => (paint.odd(&said), &mut checked.different),
+            Verdict::Fails { .. } => (paint.error(&label), &mut checked.failing),
+            Verdict::Unreadable(_) => (paint.error(&label), &mut checked.unreadable),
+            _ => (paint.warning(&label), &mut checked.different),
         };
         *count += 1;
-        let column = widest + VERDICT + 6;
-        let more = wrapped(&more, WIDTH - column, 3).join(&format!("\n{:column$}", ""));
-        let line = format!("  {}  {said}  {more}", padded(&cut(&name(file), widest), widest));
+        let column = widest + VERDICT_WIDTH + 6;
+        let details = wrapped(&details, WIDTH - column, 3).join(&format!("\n{:column$}", ""));
+        let line =
+            format!("  {}  {label}  {details}", padded(&truncate(&name(file), widest), widest));
         writeln!(out, "{}", line.trim_end())?;
         out.flush()?;
     }
-    let verdicts = NAMES.iter().zip(verdicts).filter(|(_, count)| *count > 0);
+    let verdicts = VERDICT_LABELS.iter().zip(verdicts).filter(|(_, count)| *count > 0);
     let verdicts: Vec<String> = verdicts.map(|(name, count)| format!("{count} {name}")).collect();
     writeln!(out, "\n{}", paint.bold(&verdicts.join(", ")))?;
     Ok(checked)
 }
 
 /// Fills in a missing outcome by replaying the battle, if `before` holds the rules that it was played with.
-fn known(before: Option<&Arc<Pool>>, recorded: Recorded) -> Recorded {
-    let are_its_own =
-        |pool: &&Arc<Pool>| Played::from(&**pool.bundle()).digest == recorded.record.rules.digest;
-    match before.filter(are_its_own) {
+fn with_outcome(before: Option<&Arc<Pool>>, recorded: BattleFile) -> BattleFile {
+    let has_same_digest = |pool: &&Arc<Pool>| {
+        RulesVersion::from(&**pool.bundle()).digest == recorded.record.rules.digest
+    };
+    match before.filter(has_same_digest) {
         Some(pool) if recorded.outcome.is_none() => {
-            Recorded::played(pool, recorded.record.clone()).unwrap_or(recorded)
+            BattleFile::with_outcome(pool, recorded.record.clone()).unwrap_or(recorded)
         }
         _ => recorded,
     }
@@ -208,65 +215,76 @@ fn files(against: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Replays a recorded battle with these rules and returns the verdict.
-pub(super) fn judge(pool: &Arc<Pool>, recorded: &Recorded) -> Verdict {
-    let Recorded { record, outcome } = recorded;
-    let fails = |step, wrong| Verdict::Fails { step, wrong };
-    let mut battle = match Watched::begin(pool, record) {
+pub(super) fn judge(pool: &Arc<Pool>, recorded: &BattleFile) -> Verdict {
+    let BattleFile { record, outcome } = recorded;
+    let fails = |step, problem| Verdict::Fails { step, problem };
+    let mut battle = match CheckedBattle::start(pool, record) {
         Ok(battle) => battle,
-        Err(failed) => return fails(0, failed.wrong),
+        Err(failed) => return fails(0, failed.problem),
     };
-    let known = |step: usize| outcome.as_ref()?.messages.get(step);
-    let differs = |step: usize, battle: &Watched| {
-        let what = other_messages(known(step)?, &Heard::all(battle.table().last()))?;
-        Some(Verdict::OtherMessages { step, what })
+    let recorded_messages = |step: usize| outcome.as_ref()?.messages.get(step);
+    let differs = |step: usize, battle: &CheckedBattle| {
+        let description = message_difference(
+            recorded_messages(step)?,
+            &RecordedMessage::all(battle.table().last()),
+        )?;
+        Some(Verdict::DifferentMessages { step, description })
     };
     let mut different = differs(0, &battle);
-    let leaver = record.steps.last().filter(|step| matches!(step.deed, Deed::Leave(_)));
+    let leaver = record.steps.last().filter(|step| matches!(step.deed, StepAction::Leave(_)));
     let before = || match outcome {
-        Some(outcome) => ended(outcome.end.as_ref(), leaver.map(|step| step.seat)),
+        Some(outcome) => describe_outcome(outcome.end.as_ref(), leaver.map(|step| step.seat)),
         None => "unfinished".into(),
     };
-    for (place, step) in record.steps.iter().enumerate() {
-        match battle.take(step.clone()) {
+    for (index, step) in record.steps.iter().enumerate() {
+        match battle.apply(step.clone()) {
             Ok(()) => {}
-            Err(Halt::Failed(failed)) => return fails(place + 1, failed.wrong),
-            Err(Halt::NotOffered) if battle.is_over() => {
-                let now = format!("{}, at step {place}", ended(battle.table().end(), None));
-                return Verdict::OtherEnd { before: before(), now };
+            Err(StepError::FailedBattle(failed)) => return fails(index + 1, failed.problem),
+            Err(StepError::NotOffered) if battle.is_over() => {
+                let now =
+                    format!("{}, at step {index}", describe_outcome(battle.table().end(), None));
+                return Verdict::DifferentOutcome { before: before(), now };
             }
-            Err(Halt::NotOffered) => {
-                return Verdict::Stops { step: place + 1, what: action(step, WIDTH) };
+            Err(StepError::NotOffered) => {
+                return Verdict::IllegalStep {
+                    step: index + 1,
+                    description: describe_step(step, WIDTH),
+                };
             }
         }
-        different = different.or_else(|| differs(place + 1, &battle));
+        different = different.or_else(|| differs(index + 1, &battle));
     }
     if record.fault.is_some() {
-        return beside_others(pool, record)
-            .map_or(Verdict::Mended, |failed| fails(failed.record.steps.len(), failed.wrong));
+        return run_extra_checks(pool, record)
+            .map_or(Verdict::Fixed, |failed| fails(failed.record.steps.len(), failed.problem));
     }
     let Some(outcome) = outcome else { return Verdict::Plays };
     let end = battle.table().end();
     if end != outcome.end.as_ref() {
-        return Verdict::OtherEnd { before: before(), now: ended(end, battle.left()) };
+        return Verdict::DifferentOutcome {
+            before: before(),
+            now: describe_outcome(end, battle.leaver()),
+        };
     }
     different.unwrap_or(Verdict::Same)
 }
 
 /// Describes the first difference between the recorded and the new messages.
-fn other_messages(before: &[Heard], now: &[Heard]) -> Option<String> {
-    let place =
-        (0..before.len().max(now.len())).find(|place| before.get(*place) != now.get(*place))?;
-    let shown =
-        |heard: &Heard| format!("{} {}", plain(&heard.kind), short_value(&heard.data, WIDTH));
-    Some(match (before.get(place), now.get(place)) {
+fn message_difference(before: &[RecordedMessage], now: &[RecordedMessage]) -> Option<String> {
+    let index =
+        (0..before.len().max(now.len())).find(|index| before.get(*index) != now.get(*index))?;
+    let shown = |message: &RecordedMessage| {
+        format!("{} {}", escaped(&message.kind), abbreviate_value(&message.data, WIDTH))
+    };
+    Some(match (before.get(index), now.get(index)) {
         (Some(before), Some(now)) if before.kind != now.kind => {
-            format!("{} → {}", plain(&before.kind), shown(now))
+            format!("{} → {}", escaped(&before.kind), shown(now))
         }
         (Some(before), Some(now)) => {
-            let named = |heard: &Heard| json!({ heard.kind.as_str(): heard.data });
+            let named = |message: &RecordedMessage| json!({ message.kind.as_str(): message.data });
             match changes(&named(before), &named(now)).first() {
-                Some(change) => change.shown(WIDTH),
-                None => format!("{} has a different recipient", plain(&now.kind)),
+                Some(change) => change.render(WIDTH),
+                None => format!("{} has a different recipient", escaped(&now.kind)),
             }
         }
         (Some(before), None) => format!("− {}", shown(before)),

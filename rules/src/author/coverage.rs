@@ -2,12 +2,12 @@
 
 use super::matchups::Matchups;
 use super::play::gives_up;
-use super::screen::{count, several};
-use crate::call::About;
-use crate::record::{Deed, Step};
+use super::terminal::{count, pluralise};
+use crate::call::BundleInfo;
+use crate::record::{Step, StepAction};
 
 /// A run with fewer battles than this is reported as low coverage.
-const BATTLES_ENOUGH: u64 = 100;
+const BATTLES_MIN: u64 = 100;
 /// Maximum number of gaps to list.
 const GAPS_MAX: usize = 10;
 
@@ -24,19 +24,19 @@ pub(super) struct Coverage {
 impl Coverage {
     pub(super) fn add(&mut self, steps: &[Step]) {
         self.battles += 1;
-        self.has_timeout |= steps.iter().any(|step| matches!(step.deed, Deed::Timeout(_)));
+        self.has_timeout |= steps.iter().any(|step| matches!(step.deed, StepAction::Timeout(_)));
         let last = steps.last().map(|step| &step.deed);
-        let has_left = matches!(last, Some(Deed::Leave(_)));
+        let has_left = matches!(last, Some(StepAction::Leave(_)));
         self.has_leave |= has_left;
-        let has_given_up = matches!(last, Some(Deed::Choose(choice)) if gives_up(choice));
+        let has_given_up = matches!(last, Some(StepAction::Choose(choice)) if gives_up(choice));
         self.given_up += u64::from(has_left || has_given_up);
     }
 
     /// Returns one line for each coverage gap. Empty if there are none.
-    pub(super) fn gaps(&self, about: &About, matchups: &Matchups) -> Vec<String> {
+    pub(super) fn gaps(&self, about: &BundleInfo, matchups: &Matchups) -> Vec<String> {
         let mut gaps = Vec::new();
-        if self.battles < BATTLES_ENOUGH {
-            let battles = several(self.battles, "battle");
+        if self.battles < BATTLES_MIN {
+            let battles = pluralise(self.battles, "battle");
             gaps.push(format!("only {battles}: run more with --battles or --seconds"));
         }
         let (played, all) = matchups.covered(self.battles);
@@ -44,7 +44,7 @@ impl Coverage {
             gaps.push(format!("only {} of {} pairings of teams", count(played), count(all)));
         }
         if 4 * self.given_up > self.battles {
-            gaps.push(format!("a player gave up in {}", several(self.given_up, "battle")));
+            gaps.push(format!("a player gave up in {}", pluralise(self.given_up, "battle")));
         }
         if !self.has_timeout {
             gaps.push("no player ran out of time".into());
@@ -55,7 +55,7 @@ impl Coverage {
         gaps.extend(
             matchups.unplayed_rule_sets(self.battles).map(|id| format!("no battle in {id}")),
         );
-        gaps.extend(matchups.left_out.iter().cloned());
+        gaps.extend(matchups.skipped.iter().cloned());
         gaps.truncate(GAPS_MAX);
         gaps
     }

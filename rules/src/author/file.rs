@@ -8,17 +8,17 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use crate::call::{Answer, End, Fault};
+use crate::call::{BattleResult, RulesError, RulesReply};
+use crate::local_battle::LocalBattle;
 use crate::pool::Pool;
 use crate::record::{RECORD_FORMAT, Record};
-use crate::table::Table;
 
 /// Maximum size of a battle file, in bytes.
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// Contents of a battle file. The file can also be parsed as a plain [`Record`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Recorded {
+pub struct BattleFile {
     /// The inputs needed to replay the battle.
     #[serde(flatten)]
     pub record: Record,
@@ -31,32 +31,32 @@ pub struct Recorded {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Outcome {
     /// The result, if the rules ended the battle.
-    pub end: Option<End>,
+    pub end: Option<BattleResult>,
     /// The messages sent at the start and at each step.
-    pub messages: Vec<Vec<Heard>>,
+    pub messages: Vec<Vec<RecordedMessage>>,
 }
 
 impl Outcome {
-    /// Replays the first `steps` steps of a battle and returns the outcome. Calls `see` with each step number and its
+    /// Replays the first `steps` steps of a battle and returns the outcome. Calls `on_step` with each step number and its
     /// reply. Step 0 is the start.
-    pub(super) fn of(
+    pub(super) fn replay(
         pool: &Arc<Pool>,
         record: &Record,
         steps: usize,
-        see: &mut dyn FnMut(usize, &Answer),
-    ) -> Result<Self, Fault> {
+        on_step: &mut dyn FnMut(usize, &RulesReply),
+    ) -> Result<Self, RulesError> {
         let opening = Record { steps: Vec::new(), ..record.clone() };
-        let (mut table, _) = Table::replay(pool.clone(), &opening)?;
-        see(0, table.last());
-        let mut messages = vec![Heard::all(table.last())];
-        for (place, step) in record.steps.iter().take(steps).enumerate() {
+        let (mut table, _) = LocalBattle::replay(pool.clone(), &opening)?;
+        on_step(0, table.last());
+        let mut messages = vec![RecordedMessage::all(table.last())];
+        for (index, step) in record.steps.iter().take(steps).enumerate() {
             // Stop at the first step that fails.
-            if table.take(step.clone()).is_err() {
+            if table.apply(step.clone()).is_err() {
                 break;
             }
-            see(place + 1, table.last());
-            messages.push(Heard::all(table.last()));
-            table.forget();
+            on_step(index + 1, table.last());
+            messages.push(RecordedMessage::all(table.last()));
+            table.drop_history();
         }
         Ok(Self { end: table.end().cloned(), messages })
     }
@@ -64,7 +64,7 @@ impl Outcome {
 
 /// A recorded message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Heard {
+pub struct RecordedMessage {
     /// The recipient's seat, or `None` for both players.
     pub to: Option<usize>,
     /// The message type.
@@ -74,21 +74,21 @@ pub struct Heard {
     pub data: Json,
 }
 
-impl Heard {
+impl RecordedMessage {
     /// Returns all messages of a reply.
-    pub(super) fn all(answer: &Answer) -> Vec<Self> {
-        let heard = answer.messages.iter().map(|told| {
-            let data = serde_json::from_str(told.data.get()).unwrap_or_default();
-            Self { to: told.only_for(), kind: told.kind.clone(), data }
+    pub(super) fn all(answer: &RulesReply) -> Vec<Self> {
+        let messages = answer.messages.iter().map(|message| {
+            let data = serde_json::from_str(message.data.get()).unwrap_or_default();
+            Self { to: message.recipient(), kind: message.kind.clone(), data }
         });
-        heard.collect()
+        messages.collect()
     }
 }
 
-impl Recorded {
+impl BattleFile {
     /// Replays a battle to obtain its outcome. `pool` must run the rules that the battle was played with.
-    pub fn played(pool: &Arc<Pool>, record: Record) -> Result<Self, Fault> {
-        let outcome = Outcome::of(pool, &record, record.steps.len(), &mut |_, _| ())?;
+    pub fn with_outcome(pool: &Arc<Pool>, record: Record) -> Result<Self, RulesError> {
+        let outcome = Outcome::replay(pool, &record, record.steps.len(), &mut |_, _| ())?;
         Ok(Self { record, outcome: Some(outcome) })
     }
 
@@ -101,12 +101,12 @@ impl Recorded {
         if bytes.len() as u64 > FILE_BYTES_MAX {
             return Err(format!("the file is larger than {} MiB", FILE_BYTES_MAX / 1024 / 1024));
         }
-        Self::parse(&decoded(&bytes)?)
+        Self::parse(&decode_text(&bytes)?)
     }
 
     fn parse(text: &str) -> Result<Self, String> {
         #[derive(Deserialize)]
-        struct Head {
+        struct FileHeader {
             format: Option<u32>,
         }
         // serde would also accept an array, and map its items to the fields in order.
@@ -114,7 +114,7 @@ impl Recorded {
             return Err("the file does not start with {".into());
         }
         let unreadable = |error: serde_json::Error| error.to_string();
-        let Head { format } = serde_json::from_str(text).map_err(unreadable)?;
+        let FileHeader { format } = serde_json::from_str(text).map_err(unreadable)?;
         match format {
             None => return Err("`format` is missing".into()),
             Some(format) if format > RECORD_FORMAT => {
@@ -130,8 +130,8 @@ impl Recorded {
         if seed.len() != 32 || !seed.bytes().all(|digit| digit.is_ascii_hexdigit()) {
             return Err("`seed` must be 32 hexadecimal digits".into());
         }
-        if let Some(place) = recorded.record.steps.iter().position(|step| step.seat > 1) {
-            return Err(format!("the `seat` of step {} must be 0 or 1", place + 1));
+        if let Some(index) = recorded.record.steps.iter().position(|step| step.seat > 1) {
+            return Err(format!("the `seat` of step {} must be 0 or 1", index + 1));
         }
         Ok(recorded)
     }
@@ -183,16 +183,16 @@ impl Recorded {
 
 /// Decodes UTF-8, with or without a byte order mark, or UTF-16 with one. Line endings are kept, because JSON accepts
 /// any.
-fn decoded(bytes: &[u8]) -> Result<String, String> {
-    let wide = |unit: fn([u8; 2]) -> u16| {
+fn decode_text(bytes: &[u8]) -> Result<String, String> {
+    let decode_utf_16 = |unit: fn([u8; 2]) -> u16| {
         let (units, rest) = bytes[2..].as_chunks();
         let text =
             char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<String, _>>();
         text.ok().filter(|_| rest.is_empty())
     };
     let text = match bytes {
-        [0xFF, 0xFE, ..] => wide(u16::from_le_bytes),
-        [0xFE, 0xFF, ..] => wide(u16::from_be_bytes),
+        [0xFF, 0xFE, ..] => decode_utf_16(u16::from_le_bytes),
+        [0xFE, 0xFF, ..] => decode_utf_16(u16::from_be_bytes),
         [0xEF, 0xBB, 0xBF, rest @ ..] => str::from_utf8(rest).ok().map(str::to_owned),
         _ => str::from_utf8(bytes).ok().map(str::to_owned),
     };

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
 
-use super::screen::short_value;
-use super::wrong::Wrong;
-use crate::call::{Fault, Order};
-use crate::desk::Moment;
+use super::problem::BattleProblem;
+use super::terminal::abbreviate_value;
+use crate::battle_handle::RulesContext;
+use crate::call::{RulesCommand, RulesError};
 use crate::pool::Pool;
 use crate::record::Record;
 
@@ -18,63 +18,68 @@ pub(super) struct Matchups {
     /// Rotates the team lists, so that short tests with different seeds play different teams.
     offset: u64,
     /// Descriptions of the rule sets and teams that cannot be played, with the reasons.
-    pub(super) left_out: Vec<String>,
+    pub(super) skipped: Vec<String>,
 }
 
 impl Matchups {
     /// Pairs each of the pool's rule sets with the preset teams that `checkTeam` accepts for it.
-    pub(super) fn checked(pool: &Arc<Pool>, seed: u64) -> Result<Self, Wrong> {
+    pub(super) fn checked(pool: &Arc<Pool>, seed: u64) -> Result<Self, BattleProblem> {
         let teams = teams_of(pool);
-        let (mut sets, mut left_out, mut first_refusal) = (Vec::new(), Vec::new(), None);
+        let (mut sets, mut skipped, mut first_rejection) = (Vec::new(), Vec::new(), None);
         for rule_set in pool.rule_sets() {
             let mut accepted = Vec::new();
             for team in &teams {
-                match refusal(pool, team, rule_set) {
+                match rejection(pool, team, rule_set) {
                     Ok(None) => accepted.push(team.clone()),
-                    Ok(Some(refusal)) => _ = first_refusal.get_or_insert(refusal),
+                    Ok(Some(rejection)) => _ = first_rejection.get_or_insert(rejection),
                     // The rules define no teams, so `checkTeam` is allowed to throw on the `null` placeholder.
-                    Err(Wrong::Fault(Fault::Thrown { .. })) if teams == [Json::Null] => {}
+                    Err(BattleProblem::Fault(RulesError::Thrown { .. }))
+                        if teams == [Json::Null] => {}
                     Err(wrong) => return Err(wrong),
                 }
             }
             match accepted.is_empty() {
                 true => {
-                    left_out.push(format!("checkTeam() accepts no team for {}", id_of(rule_set)));
+                    skipped.push(format!("checkTeam() accepts no team for {}", id_of(rule_set)));
                 }
                 false => sets.push((rule_set.clone(), accepted)),
             }
         }
         if sets.is_empty() && teams == [Json::Null] {
-            let left_out = vec!["the rules have no `teams`, so both players' teams were null".into()];
-            return Ok(Self { left_out, ..Self::unchecked(pool) });
+            let skipped =
+                vec!["the rules have no `teams`, so both players' teams were null".into()];
+            return Ok(Self { skipped, ..Self::unchecked(pool) });
         }
         if sets.is_empty() {
-            let refusal = first_refusal.unwrap_or_default();
-            return Err(Wrong::Misuse(format!("checkTeam() rejects every team in `teams`: {refusal}")));
+            let rejection = first_rejection.unwrap_or_default();
+            return Err(BattleProblem::Misuse(format!(
+                "checkTeam() rejects every team in `teams`: {rejection}"
+            )));
         }
-        let is_refused = |team: &&Json| sets.iter().all(|(_, accepted)| !accepted.contains(team));
-        let refused = teams.iter().filter(is_refused);
-        left_out
-            .extend(refused.map(|team| format!("checkTeam() rejects {}", short_value(team, 50))));
-        Ok(Self { sets, offset: seed % teams.len() as u64, left_out })
+        let is_rejected = |team: &&Json| sets.iter().all(|(_, accepted)| !accepted.contains(team));
+        let rejected = teams.iter().filter(is_rejected);
+        skipped.extend(
+            rejected.map(|team| format!("checkTeam() rejects {}", abbreviate_value(team, 50))),
+        );
+        Ok(Self { sets, offset: seed % teams.len() as u64, skipped })
     }
 
     /// Pairs all preset teams with all rule sets, for battles whose outcome does not matter.
     pub(super) fn unchecked(pool: &Pool) -> Self {
         let sets = pool.rule_sets().iter().map(|rule_set| (rule_set.clone(), teams_of(pool)));
-        Self { sets: sets.collect(), offset: 0, left_out: Vec::new() }
+        Self { sets: sets.collect(), offset: 0, skipped: Vec::new() }
     }
 
     /// Uses only the teams and the rule set of `record`.
-    pub(super) fn like(pool: &Pool, record: &Record) -> Self {
+    pub(super) fn from_record(pool: &Pool, record: &Record) -> Self {
         let rule_set = record.rule_set.as_ref().unwrap_or_else(|| &pool.rule_sets()[0]).clone();
         let teams = record.players.iter().map(|player| player.team.clone()).collect();
-        Self { sets: vec![(rule_set, teams)], offset: 0, left_out: Vec::new() }
+        Self { sets: vec![(rule_set, teams)], offset: 0, skipped: Vec::new() }
     }
 
     /// Returns the rule set and teams of battle `number`. Rule sets rotate, and a team plays all others before it plays
     /// itself.
-    pub(super) fn of(&self, number: u64) -> (&Json, [&Json; 2]) {
+    pub(super) fn for_battle(&self, number: u64) -> (&Json, [&Json; 2]) {
         let (rule_set, teams) = nth(&self.sets, number);
         let turn = number / self.sets.len() as u64;
         let (first, distance) = (turn + self.offset, 1 + turn / teams.len() as u64);
@@ -84,9 +89,9 @@ impl Matchups {
     /// Returns the number of distinct pairings that `battles` battles cover, and the total number of pairings.
     pub(super) fn covered(&self, battles: u64) -> (u64, u64) {
         let count = self.sets.len() as u64;
-        (0..).zip(&self.sets).fold((0, 0), |(played, all), (place, (_, teams))| {
+        (0..).zip(&self.sets).fold((0, 0), |(played, all), (index, (_, teams))| {
             let pairings = (teams.len() as u64).pow(2);
-            (played + battles.saturating_sub(place).div_ceil(count).min(pairings), all + pairings)
+            (played + battles.saturating_sub(index).div_ceil(count).min(pairings), all + pairings)
         })
     }
 
@@ -107,19 +112,26 @@ fn id_of(rule_set: &Json) -> &str {
 }
 
 fn teams_of(pool: &Pool) -> Vec<Json> {
-    let teams = &pool.about().teams;
+    let teams = &pool.info().teams;
     if teams.is_empty() { vec![Json::Null] } else { teams.clone() }
 }
 
-fn refusal(pool: &Arc<Pool>, team: &Json, rule_set: &Json) -> Result<Option<String>, Wrong> {
-    let raw = |value| to_raw_value(value).map_err(|it| Wrong::Fault(Fault::Gone(it.to_string())));
-    let order = Order::Team { team: &raw(team)?, rule_set: &raw(rule_set)? };
+fn rejection(
+    pool: &Arc<Pool>,
+    team: &Json,
+    rule_set: &Json,
+) -> Result<Option<String>, BattleProblem> {
+    let raw = |value| {
+        to_raw_value(value)
+            .map_err(|it| BattleProblem::Fault(RulesError::RunnerLost(it.to_string())))
+    };
+    let order = RulesCommand::Team { team: &raw(team)?, rule_set: &raw(rule_set)? };
     let seed = "0".repeat(32);
     let moment =
-        Moment { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: false };
-    let answer = pool.desk().ask(&order, &moment).map_err(Wrong::Fault)?;
+        RulesContext { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: false };
+    let answer = pool.battle_handle().execute(&order, &moment).map_err(BattleProblem::Fault)?;
     match answer.warnings.is_empty() {
         true => Ok(answer.refused),
-        false => Err(Wrong::Misuse(answer.warnings.join("\n"))),
+        false => Err(BattleProblem::Misuse(answer.warnings.join("\n"))),
     }
 }

@@ -4,31 +4,31 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::beside::{first_difference, visible};
-use super::play::Failed;
-use super::wrong::Wrong;
+use super::isolation::{first_difference, visible};
+use super::play::FailedBattle;
+use super::problem::BattleProblem;
+use crate::local_battle::{LocalBattle, StepRejection};
 use crate::pool::Pool;
 use crate::record::Record;
-use crate::table::{Refused, Table};
 
 /// Plays a battle twice: normally, and without views but saved and loaded after each step. Returns `None` if both
 /// agree.
-pub(super) fn diverging(pool: &Arc<Pool>, record: &Record) -> Option<Failed> {
+pub(super) fn check_restore(pool: &Arc<Pool>, record: &Record) -> Option<FailedBattle> {
     let opening = Record { steps: Vec::new(), ..record.clone() };
-    let (mut usual, _) = Table::replay(pool.clone(), &opening).ok()?;
-    let mut twin = Table::unobserved(pool.clone(), &opening).ok()?;
+    let (mut usual, _) = LocalBattle::replay(pool.clone(), &opening).ok()?;
+    let mut twin = LocalBattle::unobserved(pool.clone(), &opening).ok()?;
     let mut is_restored = false;
     for taken in 0..=record.steps.len() {
-        let mut taken_by_twin = Ok(());
+        let mut twin_result = Ok(());
         if let Some(step) = taken.checked_sub(1).map(|place| &record.steps[place]) {
-            usual.take(step.clone()).ok()?;
-            taken_by_twin = twin.take(step.clone());
-            usual.forget();
-            twin.forget();
+            usual.apply(step.clone()).ok()?;
+            twin_result = twin.apply(step.clone());
+            usual.drop_history();
+            twin.drop_history();
         }
-        if let Err(wrong) = compare(&usual, &mut twin, taken_by_twin, &mut is_restored) {
+        if let Err(problem) = compare(&usual, &mut twin, twin_result, &mut is_restored) {
             let record = Record { steps: record.steps[..taken].to_vec(), ..record.clone() };
-            return Some(Failed { record, wrong });
+            return Some(FailedBattle { record, problem });
         }
     }
     None
@@ -36,18 +36,22 @@ pub(super) fn diverging(pool: &Arc<Pool>, record: &Record) -> Option<Failed> {
 
 /// Compares the two battles after a step, and again after the twin has been restored.
 fn compare(
-    usual: &Table,
-    twin: &mut Table,
-    taken_by_twin: Result<(), Refused>,
+    usual: &LocalBattle,
+    twin: &mut LocalBattle,
+    twin_result: Result<(), StepRejection>,
     is_restored: &mut bool,
-) -> Result<(), Wrong> {
-    let diverged =
-        |is_restored, (place, usual, twin)| Wrong::Diverged { place, usual, twin, is_restored };
-    if let Err(refused) = taken_by_twin {
+) -> Result<(), BattleProblem> {
+    let diverged = |is_restored, (location, usual, twin)| BattleProblem::Diverged {
+        location,
+        usual,
+        twin,
+        is_restored,
+    };
+    if let Err(refused) = twin_result {
         let difference = ("the result".into(), "no error".into(), refused.to_string());
         return Err(diverged(*is_restored, difference));
     }
-    let difference_without = |part: &str, twin: &Table| {
+    let difference_without = |part: &str, twin: &LocalBattle| {
         let [usual, twin] = [usual, twin].map(|table| {
             let mut all = visible(table.last());
             all[part] = Json::Null;
@@ -58,12 +62,12 @@ fn compare(
     if let Some(difference) = difference_without("views", twin) {
         return Err(diverged(*is_restored, difference));
     }
-    if usual.end().is_some() || !twin.restore().map_err(Wrong::Fault)? {
+    if usual.end().is_some() || !twin.restore().map_err(BattleProblem::Fault)? {
         return Ok(());
     }
     *is_restored = true;
     if !twin.last().warnings.is_empty() {
-        return Err(Wrong::Misuse(twin.last().warnings.join("\n")));
+        return Err(BattleProblem::Misuse(twin.last().warnings.join("\n")));
     }
     difference_without("messages", twin)
         .map_or(Ok(()), |difference| Err(diverged(true, difference)))

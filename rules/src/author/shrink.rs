@@ -4,70 +4,80 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::matchups::Matchups;
-use super::play::{Dice, Failed, Halt, Watched, Whims, failure, opening};
-use super::wrong::Wrong;
+use super::play::{
+    CheckedBattle, FailedBattle, FuzzPolicy, SeededRng, StepError, first_failure, opening,
+};
+use super::problem::BattleProblem;
 use crate::pool::Pool;
-use crate::record::{Moment, Record, Step};
+use crate::record::{Record, Step, StepTime};
 
 /// Maximum number of attempts to shorten a battle by removing steps.
-const TRIES: u32 = 500;
+const ATTEMPTS_MAX: u32 = 500;
 /// Maximum number of random battles to try.
-const BATTLES: u64 = 500;
+const RANDOM_BATTLES_MAX: u64 = 500;
 /// Time limit for shrinking. With slow rules, fewer attempts are made.
-const TIME: Duration = Duration::from_secs(5);
+const TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// Returns the shortest battle found that fails in the same way when played on `pool`.
-pub(super) fn shortest(pool: &Arc<Pool>, failed: Failed, seed: u64) -> Failed {
-    if failed.wrong == Wrong::Endless {
+pub(super) fn shortest(pool: &Arc<Pool>, failed: FailedBattle, seed: u64) -> FailedBattle {
+    if failed.problem == BattleProblem::Endless {
         // All endless battles have the same length.
         return failed;
     }
-    let until = Instant::now() + TIME;
-    let fails = |record: &Record| failure(pool, record);
-    let shorter = leave_out(failed, until, fails);
+    let deadline = Instant::now() + TIME_LIMIT;
+    let fails = |record: &Record| first_failure(pool, record);
+    let shorter = remove_steps(failed, deadline, fails);
     let length = shorter.record.steps.len();
-    let other = by_chance(pool, shorter, until, seed);
-    if other.record.steps.len() < length { leave_out(other, until, fails) } else { other }
+    let other = search_random_battles(pool, shorter, deadline, seed);
+    if other.record.steps.len() < length { remove_steps(other, deadline, fails) } else { other }
 }
 
 /// Shrinks a battle by removing steps, with `fails` as the failure check.
-pub(super) fn without_steps(failed: Failed, fails: impl Fn(&Record) -> Option<Failed>) -> Failed {
-    leave_out(failed, Instant::now() + TIME, fails)
+pub(super) fn shrink_with(
+    failed: FailedBattle,
+    fails: impl Fn(&Record) -> Option<FailedBattle>,
+) -> FailedBattle {
+    remove_steps(failed, Instant::now() + TIME_LIMIT, fails)
 }
 
 /// Removes runs of steps, longest first, as long as the rest fails in the same way.
-fn leave_out(failed: Failed, until: Instant, fails: impl Fn(&Record) -> Option<Failed>) -> Failed {
-    let (way, mut best) = (failed.wrong.way(), failed);
+fn remove_steps(
+    failed: FailedBattle,
+    deadline: Instant,
+    fails: impl Fn(&Record) -> Option<FailedBattle>,
+) -> FailedBattle {
+    let (signature, mut best) = (failed.problem.signature(), failed);
     let mut tries = 0;
-    let mut attempt = |best: &Failed, steps: Vec<Step>| {
+    let mut attempt = |best: &FailedBattle, steps: Vec<Step>| {
         tries += 1;
-        if tries > TRIES || Instant::now() > until {
+        if tries > ATTEMPTS_MAX || Instant::now() > deadline {
             return None;
         }
         let shorter = fails(&Record { steps, ..best.record.clone() })?;
-        let is_like = shorter.wrong.way() == way;
-        is_like.then_some(shorter)
+        let is_same_failure = shorter.problem.signature() == signature;
+        is_same_failure.then_some(shorter)
     };
-    let mut stretch = best.record.steps.len().div_ceil(2);
-    while stretch > 0 {
+    let mut run_length = best.record.steps.len().div_ceil(2);
+    while run_length > 0 {
         let (length, mut at) = (best.record.steps.len(), 0);
         while at < best.record.steps.len() {
             let steps = &best.record.steps;
-            let behind = (at + stretch).min(steps.len());
-            let rest = [&steps[..at], &steps[behind..]].concat();
+            let end = (at + run_length).min(steps.len());
+            let rest = [&steps[..at], &steps[end..]].concat();
             match attempt(&best, rest) {
                 Some(shorter) if shorter.record.steps.len() < steps.len() => best = shorter,
-                _ => at += stretch,
+                _ => at += run_length,
             }
         }
-        if stretch > 1 || best.record.steps.len() == length {
-            stretch /= 2;
+        if run_length > 1 || best.record.steps.len() == length {
+            run_length /= 2;
         }
     }
     // Renumber the draws and times, to close the gaps that the removed steps left.
     let mut moment = best.record.start;
     let steps = best.record.steps.iter().map(|step| {
-        moment = Moment { draw: moment.draw.wrapping_add(1), at: moment.at.saturating_add(1_000) };
+        moment =
+            StepTime { draw: moment.draw.wrapping_add(1), at: moment.at.saturating_add(1_000) };
         Step { moment, ..step.clone() }
     });
     match attempt(&best, steps.collect()) {
@@ -77,28 +87,35 @@ fn leave_out(failed: Failed, until: Instant, fails: impl Fn(&Record) -> Option<F
 }
 
 /// Searches random battles for one that fails in the same way in fewer steps.
-fn by_chance(pool: &Arc<Pool>, failed: Failed, until: Instant, seed: u64) -> Failed {
-    let (way, mut best) = (failed.wrong.way(), failed);
-    let matchups = Matchups::like(pool, &best.record);
-    for number in 0..BATTLES {
+fn search_random_battles(
+    pool: &Arc<Pool>,
+    failed: FailedBattle,
+    deadline: Instant,
+    seed: u64,
+) -> FailedBattle {
+    let (signature, mut best) = (failed.problem.signature(), failed);
+    let matchups = Matchups::from_record(pool, &best.record);
+    for number in 0..RANDOM_BATTLES_MAX {
         let longest = best.record.steps.len().saturating_sub(1);
-        if longest == 0 || Instant::now() > until {
+        if longest == 0 || Instant::now() > deadline {
             break;
         }
-        let mut dice = Dice::new(!seed, number);
-        let opening = opening(pool, &matchups, &mut dice, number);
-        let mut whims = Whims::new(dice);
-        let found = match Watched::begin_strictly(pool, &opening) {
+        let mut rng = SeededRng::new(!seed, number);
+        let opening = opening(pool, &matchups, &mut rng, number);
+        let mut policy = FuzzPolicy::new(rng);
+        let found = match CheckedBattle::start_strict(pool, &opening) {
             Err(failed) => Some(failed),
             Ok(mut battle) => (0..longest).find_map(|_| {
-                let step = whims.step(battle.table())?;
-                match battle.take(step) {
-                    Err(Halt::Failed(failed)) => Some(failed),
+                let step = policy.step(battle.table())?;
+                match battle.apply(step) {
+                    Err(StepError::FailedBattle(failed)) => Some(failed),
                     _ => None,
                 }
             }),
         };
-        best = found.filter(|found| found.wrong.way() == way).map_or(best, |found| *found);
+        best = found
+            .filter(|found| found.problem.signature() == signature)
+            .map_or(best, |found| *found);
     }
     best
 }

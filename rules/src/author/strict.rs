@@ -4,41 +4,44 @@ use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 
-use super::screen::{short, short_value};
-use super::wrong::{Wrong, secret_shown, secrets};
-use crate::call::{Answer, Viewer};
+use super::problem::{BattleProblem, find_leak, secrets};
+use super::terminal::{abbreviate, abbreviate_value};
+use crate::call::{RulesReply, Viewer};
 use crate::record::Player;
 
 /// Returns the first mistake in a reply. `before` holds the views after the previous call, and is empty at the start.
-pub(super) fn mistake(
-    answer: &Answer,
+pub(super) fn strict_check(
+    answer: &RulesReply,
     before: BTreeMap<String, Json>,
     players: &[Player; 2],
-) -> Option<Wrong> {
+) -> Option<BattleProblem> {
     if !answer.warnings.is_empty() {
-        return Some(Wrong::Misuse(answer.warnings.join("\n")));
+        return Some(BattleProblem::Misuse(answer.warnings.join("\n")));
     }
-    shown_to_spectators(answer, players).or_else(|| misfit(answer, before))
+    check_spectator_leak(answer, players).or_else(|| check_change_paths(answer, before))
 }
 
 /// A spectator can pass information to a player, so anything hidden from either player must be hidden from spectators.
-fn shown_to_spectators(answer: &Answer, players: &[Player; 2]) -> Option<Wrong> {
+fn check_spectator_leak(answer: &RulesReply, players: &[Player; 2]) -> Option<BattleProblem> {
     let hidden: Vec<&Json> =
         (0..2).flat_map(|seat| secrets(answer, seat, &players[seat].team)).collect();
-    let (what, place) = secret_shown(answer, Viewer::Spectator, &hidden)?;
-    Some(Wrong::ShownToSpectators { what, place })
+    let (leaked, location) = find_leak(answer, Viewer::Spectator, &hidden)?;
+    Some(BattleProblem::LeakToSpectators { leaked, location })
 }
 
 /// Reports the first change whose path does not exist in the view that it is applied to.
-fn misfit(answer: &Answer, mut views: BTreeMap<String, Json>) -> Option<Wrong> {
-    for told in &answer.messages {
-        views.extend(told.views.clone().unwrap_or_default());
-        for (viewer, changes) in &told.changes {
+fn check_change_paths(
+    answer: &RulesReply,
+    mut views: BTreeMap<String, Json>,
+) -> Option<BattleProblem> {
+    for message in &answer.messages {
+        views.extend(message.views.clone().unwrap_or_default());
+        for (viewer, changes) in &message.changes {
             let Some(view) = views.get_mut(viewer) else { continue };
             if let Some(change) = changes.iter().find(|change| !change.apply(view)) {
-                let path = short_value(&change.path.clone().into(), 60);
-                let kind = short(&Json::from(&*told.kind).to_string(), 40);
-                return Some(Wrong::Misuse(format!(
+                let path = abbreviate_value(&change.path.clone().into(), 60);
+                let kind = abbreviate(&Json::from(&*message.kind).to_string(), 40);
+                return Some(BattleProblem::Misuse(format!(
                     "changes() returns the path {path} for the message {kind}, but the view of {viewer} has no \
                      such path"
                 )));

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use unicode_width::UnicodeWidthStr as _;
 
-use super::screen::{Paint, padded, plain, shell};
+use super::terminal::{Palette, escaped, padded, shell_quote};
 
 macro_rules! files {
     ($($name:literal),* $(,)?) => {
@@ -45,57 +45,57 @@ pub enum CreateError {
     Unwritable(PathBuf, io::Error),
     /// The game was created, but printing the next steps failed.
     #[error(transparent)]
-    Untold(#[from] io::Error),
+    Output(#[from] io::Error),
 }
 
 /// Writes the game, names it after its directory, and prints the next steps.
-pub fn create(folder: &Path, colours: bool, out: &mut dyn Write) -> Result<(), CreateError> {
-    let mut made = Made::default();
-    let title = match write(folder, &mut made) {
+pub fn create(dir: &Path, colours: bool, out: &mut dyn Write) -> Result<(), CreateError> {
+    let mut created = CreatedPaths::default();
+    let title = match write(dir, &mut created) {
         Ok(title) => title,
         Err(error) => {
-            made.undo();
+            created.undo();
             return Err(error);
         }
     };
-    let paint = Paint { colours };
-    let place = shell(&folder.to_string_lossy());
-    let enter = if place == "." { String::new() } else { format!("cd {place} && ") };
-    let has = "now contains a small card game whose rules you can edit.";
-    writeln!(out, "{} {has}\n", paint.bold(&title))?;
+    let paint = Palette { colours };
+    let quoted_path = shell_quote(&dir.to_string_lossy());
+    let enter = if quoted_path == "." { String::new() } else { format!("cd {quoted_path} && ") };
+    let summary = "now contains a small card game whose rules you can edit.";
+    writeln!(out, "{} {summary}\n", paint.bold(&title))?;
     let commands = [
-        (format!("serverv2 dev --packs-dir {place}"), "play it"),
-        (format!("serverv2 rules test {place}"), "test it with random battles"),
+        (format!("serverv2 dev --packs-dir {quoted_path}"), "play it"),
+        (format!("serverv2 rules test {quoted_path}"), "test it with random battles"),
         (
             format!("{enter}npm install && npm run watch"),
             "rebuild rules.js on every save (needs Node)",
         ),
     ];
     let widest = commands.iter().map(|(command, _)| command.width()).max().unwrap_or_default();
-    for (command, what) in commands {
-        writeln!(out, "  {}  {}", paint.bold(&padded(&command, widest)), paint.dim(what))?;
+    for (command, description) in commands {
+        writeln!(out, "  {}  {}", paint.bold(&padded(&command, widest)), paint.dim(description))?;
     }
     Ok(())
 }
 
 /// The directories and files created so far, in order.
 #[derive(Default)]
-struct Made {
-    folders: Vec<PathBuf>,
+struct CreatedPaths {
+    dirs: Vec<PathBuf>,
     files: Vec<PathBuf>,
 }
 
-impl Made {
+impl CreatedPaths {
     /// Creates a directory and its missing parents.
-    fn folder(&mut self, folder: &Path) -> io::Result<()> {
-        if folder.as_os_str().is_empty() || folder.is_dir() {
+    fn dir(&mut self, dir: &Path) -> io::Result<()> {
+        if dir.as_os_str().is_empty() || dir.is_dir() {
             return Ok(());
         }
-        if let Some(parent) = folder.parent() {
-            self.folder(parent)?;
+        if let Some(parent) = dir.parent() {
+            self.dir(parent)?;
         }
-        fs::create_dir(folder)?;
-        self.folders.push(folder.to_owned());
+        fs::create_dir(dir)?;
+        self.dirs.push(dir.to_owned());
         Ok(())
     }
 
@@ -110,39 +110,39 @@ impl Made {
         for file in self.files {
             _ = fs::remove_file(file);
         }
-        for folder in self.folders.into_iter().rev() {
-            _ = fs::remove_dir(folder);
+        for dir in self.dirs.into_iter().rev() {
+            _ = fs::remove_dir(dir);
         }
     }
 }
 
 /// Writes the files and returns the directory's name.
-fn write(folder: &Path, made: &mut Made) -> Result<String, CreateError> {
+fn write(dir: &Path, created: &mut CreatedPaths) -> Result<String, CreateError> {
     let unwritable = |path: &Path| {
         let path = path.to_owned();
         move |error| CreateError::Unwritable(path, error)
     };
-    made.folder(folder).map_err(unwritable(folder))?;
-    let mut there = fs::read_dir(folder).map_err(unwritable(folder))?;
-    if let Some(entry) = there.next() {
-        let name = entry.map_err(unwritable(folder))?.file_name();
-        return Err(CreateError::NotEmpty(folder.to_owned(), plain(&name.to_string_lossy())));
+    created.dir(dir).map_err(unwritable(dir))?;
+    let mut entries = fs::read_dir(dir).map_err(unwritable(dir))?;
+    if let Some(entry) = entries.next() {
+        let name = entry.map_err(unwritable(dir))?.file_name();
+        return Err(CreateError::NotEmpty(dir.to_owned(), escaped(&name.to_string_lossy())));
     }
     // Canonicalise to get a name for paths such as `.`.
-    let whole = folder.canonicalize().map_err(unwritable(folder))?;
-    let title = whole.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let absolute = dir.canonicalize().map_err(unwritable(dir))?;
+    let title = absolute.file_name().unwrap_or_default().to_string_lossy().into_owned();
     for (name, bytes) in FILES {
-        let path = folder.join(name);
+        let path = dir.join(name);
         if let Some(parent) = path.parent() {
-            made.folder(parent).map_err(unwritable(parent))?;
+            created.dir(parent).map_err(unwritable(parent))?;
         }
-        made.file(path.clone(), &named(name, bytes, &title)).map_err(unwritable(&path))?;
+        created.file(path.clone(), &personalise(name, bytes, &title)).map_err(unwritable(&path))?;
     }
     Ok(title)
 }
 
 /// Returns the file's contents with the example's name replaced by this game's.
-fn named(file: &str, bytes: &[u8], title: &str) -> Vec<u8> {
+fn personalise(file: &str, bytes: &[u8], title: &str) -> Vec<u8> {
     let (from, to) = match file {
         "pack.json" | "package.json" => (NAME, format!("\"{}\"", package_name(title))),
         "README.md" => (TITLE, format!("# {}", headline(title))),
@@ -162,7 +162,7 @@ fn package_name(title: &str) -> String {
 
 /// Converts a directory name to a title: `tide-pool` becomes "Tide pool".
 fn headline(title: &str) -> String {
-    let text = plain(title).replace(['-', '_'], " ");
+    let text = escaped(title).replace(['-', '_'], " ");
     let mut letters = text.trim().chars();
     match letters.next() {
         Some(first) => first.to_uppercase().chain(letters).collect(),
@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_game_has_all_files_of_the_example() {
+    fn template_has_all_files_of_the_example() {
         let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/harbour");
         let listed = Command::new("git").args(["ls-files"]).current_dir(example).output().unwrap();
         assert!(listed.status.success(), "{listed:?}");
@@ -187,15 +187,15 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_gives_its_name_as_far_as_packages_may_have_it() {
-        for (folder, name, title) in [
+    fn dir_name_converts_to_package_name_and_title() {
+        for (dir, name, title) in [
             ("tide-pool", "tide-pool", "Tide pool"),
             ("My Game (2)", "my-game-2", "My Game (2)"),
             ("_x_", "x", "X"),
             ("海战", "game", "海战"),
             ("--", "game", "Game"),
         ] {
-            assert_eq!((&*package_name(folder), &*headline(folder)), (name, title), "{folder}");
+            assert_eq!((&*package_name(dir), &*headline(dir)), (name, title), "{dir}");
         }
     }
 }

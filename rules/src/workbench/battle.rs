@@ -7,25 +7,25 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
 
-use super::chance::Chance;
-use super::live::{Live, Move, OVER, Setup};
-use super::scene::{Sight, Step, Stopped, Trouble};
-use super::sights::Sights;
+use super::live::{BattleSetup, LiveBattle, Move, OVER};
+use super::rng::WorkbenchRng;
+use super::scene::{SceneError, SceneStep, StepViews, StoppedStep};
+use super::view_cache::ViewCache;
 use crate::bundle::Bundle;
-use crate::call::Fault;
+use crate::call::RulesError;
 use crate::pool::Pool;
-use crate::record::Moment;
+use crate::record::StepTime;
 
 /// Time limit for a replay, because the page is waiting. The battle stops at the step that it has reached.
-const AGAIN_MAX: Duration = Duration::from_secs(10);
+const REPLAY_TIME_LIMIT: Duration = Duration::from_secs(10);
 /// Time limit for playing random steps. The page requests more if needed.
-const RANDOM_MAX: Duration = Duration::from_secs(2);
+const RANDOM_TIME_LIMIT: Duration = Duration::from_secs(2);
 /// Maximum number of attempts to replay a battle up to its failure. One retry is enough unless the rules are
 /// non-deterministic.
-const TRIES: u32 = 3;
+const ATTEMPTS_MAX: u32 = 3;
 /// Number of steps before and after the requested one whose views are also cached, since they are likely to be
 /// requested next.
-const AROUND: usize = 16;
+const PREFETCH_STEPS: usize = 16;
 
 /// Error message for a stuck battle, which throws no exception.
 const STUCK: &str = "Neither player has a choice, but the battle has not ended";
@@ -33,48 +33,48 @@ const STUCK: &str = "Neither player has a choice, but the battle has not ended";
 const NO_BATTLE: &str = "There is no battle: it failed to start.";
 
 /// A battle whose steps can be undone, and replayed with other rules.
-pub(super) struct Battle {
+pub(super) struct WorkbenchBattle {
     pub(super) pool: Arc<Pool>,
-    pub(super) setup: Setup,
+    pub(super) setup: BattleSetup,
     /// The moves that have been played.
     moves: Vec<Move>,
     /// The moves that the current rules did not allow, kept for the next version.
-    later: Vec<Move>,
+    pending: Vec<Move>,
     /// `None` if the battle failed to start.
-    live: Option<Live>,
-    sights: Sights,
-    pub(super) fault: Option<Trouble>,
-    pub(super) stopped: Option<Stopped>,
+    live: Option<LiveBattle>,
+    view_cache: ViewCache,
+    pub(super) fault: Option<SceneError>,
+    pub(super) stopped: Option<StoppedStep>,
 }
 
-impl Battle {
+impl WorkbenchBattle {
     /// Starts a battle, or records why it cannot start.
-    pub(super) fn begin(pool: Arc<Pool>, setup: Setup) -> Self {
+    pub(super) fn start(pool: Arc<Pool>, setup: BattleSetup) -> Self {
         Self::replay(pool, setup, Vec::new())
     }
 
     /// Replays the battle with other rules, as far as they allow.
-    pub(super) fn by(self, pool: Arc<Pool>) -> Self {
-        let setup = self.setup.by(&pool);
-        Self::replay(pool, setup, [self.moves, self.later].concat())
+    pub(super) fn with_rules(self, pool: Arc<Pool>) -> Self {
+        let setup = self.setup.for_rules(&pool);
+        Self::replay(pool, setup, [self.moves, self.pending].concat())
     }
 
-    fn replay(pool: Arc<Pool>, setup: Setup, all: Vec<Move>) -> Self {
-        let (moves, later, live) = (Vec::new(), Vec::new(), None);
-        let (sights, fault, stopped) = (Sights::default(), None, None);
-        let mut battle = Self { pool, setup, moves, later, live, sights, fault, stopped };
+    fn replay(pool: Arc<Pool>, setup: BattleSetup, all: Vec<Move>) -> Self {
+        let (moves, pending, live) = (Vec::new(), Vec::new(), None);
+        let (view_cache, fault, stopped) = (ViewCache::default(), None, None);
+        let mut battle = Self { pool, setup, moves, pending, live, view_cache, fault, stopped };
         battle.play(all);
-        battle.look();
+        battle.refresh_views();
         battle
     }
 
     /// Returns whether the battle uses these rules and has neither failed nor stopped.
-    pub(super) fn is_fine_by(&self, bundle: &Arc<Bundle>) -> bool {
+    pub(super) fn is_healthy_with(&self, bundle: &Arc<Bundle>) -> bool {
         self.fault.is_none() && self.stopped.is_none() && self.pool.bundle() == bundle
     }
 
     /// Returns the steps so far, including the start. Empty if the battle failed to start.
-    pub(super) fn steps(&self) -> &[Arc<Step>] {
+    pub(super) fn steps(&self) -> &[Arc<SceneStep>] {
         self.live.as_ref().map_or(&[], |live| &live.steps)
     }
 
@@ -82,12 +82,14 @@ impl Battle {
     fn play(&mut self, mut all: Vec<Move>) {
         (self.fault, self.stopped) = (None, None);
         let mut possible = all.len();
-        for _ in 0..TRIES {
-            let live = self.live.take().map_or_else(|| Live::begin(&self.pool, &self.setup), Ok);
+        for _ in 0..ATTEMPTS_MAX {
+            let live =
+                self.live.take().map_or_else(|| LiveBattle::start(&self.pool, &self.setup), Ok);
             let taken = match live {
-                Ok(live) => self.go_on(live, &all[..possible]),
+                Ok(live) => self.advance(live, &all[..possible]),
                 Err(fault) => {
-                    self.fault = Some(Trouble::of(fault, self.pool.bundle(), Some(0)));
+                    self.fault =
+                        Some(SceneError::from_rules_error(fault, self.pool.bundle(), Some(0)));
                     break;
                 }
             };
@@ -99,33 +101,35 @@ impl Battle {
         if self.live.is_none() {
             possible = 0;
         }
-        self.later = all.split_off(possible);
+        self.pending = all.split_off(possible);
         self.moves = all;
-        self.sights.forget_after(possible);
+        self.view_cache.invalidate_after(possible);
     }
 
     /// Plays the remaining moves and returns the total number played. After an error in the rules, the live battle is
     /// dropped.
-    fn go_on(&mut self, mut live: Live, all: &[Move]) -> usize {
-        let until = Instant::now() + AGAIN_MAX;
+    fn advance(&mut self, mut live: LiveBattle, all: &[Move]) -> usize {
+        let deadline = Instant::now() + REPLAY_TIME_LIMIT;
         let mut taken = live.steps.len() - 1;
         while let Some(step) = all.get(taken) {
-            let is_late = Instant::now() > until;
+            let is_late = Instant::now() > deadline;
             let allowed = if is_late {
                 Err("The replay took too long.".into())
             } else {
-                live.allows(step)
+                live.check_move(step)
             };
             let number = taken + 1;
-            match allowed.map(|choice| live.take(step, choice)) {
+            match allowed.map(|choice| live.apply(step, choice)) {
                 Ok(Ok(())) => taken = number,
                 Ok(Err(fault)) => {
-                    self.fault = Some(Trouble::of(fault, self.pool.bundle(), Some(number)));
+                    self.fault =
+                        Some(SceneError::from_rules_error(fault, self.pool.bundle(), Some(number)));
                     return taken;
                 }
-                Err(why) => {
+                Err(reason) => {
                     let choice = step.choice.clone().unwrap_or_default();
-                    self.stopped = Some(Stopped { step: number, seat: step.seat, choice, why });
+                    self.stopped =
+                        Some(StoppedStep { step: number, seat: step.seat, choice, why: reason });
                     break;
                 }
             }
@@ -135,23 +139,23 @@ impl Battle {
     }
 
     /// Plays a choice or, with `None`, a timeout. A rejected move changes nothing.
-    pub(super) fn take(
+    pub(super) fn play_move(
         &mut self,
         seat: usize,
         choice: Option<Json>,
         at: u64,
     ) -> Result<(), String> {
         self.step(seat, choice, at)?;
-        self.look();
+        self.refresh_views();
         Ok(())
     }
 
     fn step(&mut self, seat: usize, choice: Option<Json>, at: u64) -> Result<(), String> {
         let Some(live) = &self.live else { return Err(NO_BATTLE.into()) };
         let last = self.moves.last().map_or(self.setup.start, |step| step.moment);
-        let moment = Moment { draw: last.draw + 1, at: at.max(last.at) };
+        let moment = StepTime { draw: last.draw + 1, at: at.max(last.at) };
         let step = Move { moment, seat, choice };
-        live.allows(&step)?;
+        live.check_move(&step)?;
         let mut all = mem::take(&mut self.moves);
         all.push(step);
         self.play(all);
@@ -163,39 +167,39 @@ impl Battle {
         &mut self,
         steps: usize,
         at: u64,
-        chance: &mut Chance,
+        rng: &mut WorkbenchRng,
     ) -> Result<(), String> {
-        let until = Instant::now() + RANDOM_MAX;
+        let deadline = Instant::now() + RANDOM_TIME_LIMIT;
         for taken in 0..steps {
-            let chosen =
-                self.choice_by(chance).and_then(|(seat, choice)| self.step(seat, Some(choice), at));
+            let chosen = self
+                .random_choice(rng)
+                .and_then(|(seat, choice)| self.step(seat, Some(choice), at));
             match chosen {
-                Err(why) if taken == 0 => return Err(why),
+                Err(reason) if taken == 0 => return Err(reason),
                 Err(_) => break,
-                Ok(()) if self.fault.is_some() || Instant::now() > until => break,
+                Ok(()) if self.fault.is_some() || Instant::now() > deadline => break,
                 Ok(()) => {}
             }
         }
-        self.look();
+        self.refresh_views();
         Ok(())
     }
 
-    fn choice_by(&self, chance: &mut Chance) -> Result<(usize, Json), String> {
+    fn random_choice(&self, rng: &mut WorkbenchRng) -> Result<(usize, Json), String> {
         let live = self.live.as_ref().ok_or(NO_BATTLE)?;
         if live.end.is_some() {
             return Err(OVER.into());
         }
-        let asked =
+        let active_seats =
             (0..).zip(&live.offers).filter(|(_, offers)| !offers.is_empty()).collect::<Vec<_>>();
-        let (seat, offers) = chance.one_of(&asked).ok_or("Neither player has a choice now.")?;
-        let choice = chance.one_of(offers).map(|choice| serde_json::from_str(choice.get()));
+        let (seat, offers) = rng.pick(&active_seats).ok_or("Neither player has a choice now.")?;
+        let choice = rng.pick(offers).map(|choice| serde_json::from_str(choice.get()));
         Ok((*seat, choice.and_then(Result::ok).unwrap_or_default()))
     }
 
     /// Undoes this step and all later ones.
-    pub(super) fn back(&mut self, step: usize) -> Result<(), String> {
-        let kept =
-            step.checked_sub(1).ok_or("The start cannot be undone: start a new battle.")?;
+    pub(super) fn undo(&mut self, step: usize) -> Result<(), String> {
+        let kept = step.checked_sub(1).ok_or("The start cannot be undone: start a new battle.")?;
         if self.live.is_none() {
             return Err(NO_BATTLE.into());
         }
@@ -205,64 +209,64 @@ impl Battle {
             self.live = None;
         }
         self.play(all);
-        self.look();
+        self.refresh_views();
         Ok(())
     }
 
     /// Computes and caches the current views, and records any problem with the current state. An earlier error takes
     /// precedence.
-    fn look(&mut self) {
+    fn refresh_views(&mut self) {
         let Some(live) = &mut self.live else { return };
         let last = self.moves.len();
         let is_stuck = live.end.is_none() && live.offers.iter().all(Vec::is_empty);
-        match live.look() {
-            Ok(sight) => self.sights.keep(last, Arc::new(sight)),
+        match live.compute_views() {
+            Ok(views) => self.view_cache.insert(last, Arc::new(views)),
             Err(fault) => {
-                let trouble = || Trouble::of(fault, self.pool.bundle(), Some(last));
-                self.fault.get_or_insert_with(trouble);
+                let error = || SceneError::from_rules_error(fault, self.pool.bundle(), Some(last));
+                self.fault.get_or_insert_with(error);
             }
         }
         if is_stuck {
-            self.fault.get_or_insert_with(|| Trouble::said(STUCK.into(), Some(last)));
+            self.fault.get_or_insert_with(|| SceneError::from_message(STUCK.into(), Some(last)));
         }
     }
 
     /// Returns the current views, or only the result if the rules failed to compute them.
-    pub(super) fn sight(&self) -> Arc<Sight> {
+    pub(super) fn views(&self) -> Arc<StepViews> {
         let end = self.live.as_ref().and_then(|live| live.end.clone());
-        let unseen = || Arc::new(Sight { end, ..Sight::default() });
-        self.sights.get(self.moves.len()).unwrap_or_else(unseen)
+        let unavailable = || Arc::new(StepViews { end, ..StepViews::default() });
+        self.view_cache.get(self.moves.len()).unwrap_or_else(unavailable)
     }
 
     /// Returns the views after this step. On a cache miss, replays a copy of the battle, so this one is unchanged.
-    pub(super) fn moment(&mut self, step: usize) -> Result<Arc<Sight>, String> {
-        if let Some(known) = self.sights.get(step) {
-            return Ok(known);
+    pub(super) fn views_at(&mut self, step: usize) -> Result<Arc<StepViews>, String> {
+        if let Some(cached) = self.view_cache.get(step) {
+            return Ok(cached);
         }
         if self.live.is_none() || step > self.moves.len() {
             return Err(format!("There is no step {step}."));
         }
-        let until = Instant::now() + AGAIN_MAX;
-        let unseen = |why: &dyn Display| format!("Step {step} cannot be shown. {why}");
-        let failed = |fault: Fault| unseen(&fault);
-        let mut other = Live::begin(&self.pool, &self.setup).map_err(failed)?;
+        let deadline = Instant::now() + REPLAY_TIME_LIMIT;
+        let unavailable = |reason: &dyn Display| format!("Step {step} cannot be shown. {reason}");
+        let failed = |fault: RulesError| unavailable(&fault);
+        let mut other = LiveBattle::start(&self.pool, &self.setup).map_err(failed)?;
         let mut wanted = None;
-        for number in 0..=self.moves.len().min(step + AROUND) {
+        for number in 0..=self.moves.len().min(step + PREFETCH_STEPS) {
             if let Some(taken) = number.checked_sub(1).and_then(|before| self.moves.get(before)) {
-                let choice = other.allows(taken).map_err(|why| unseen(&why))?;
-                other.take(taken, choice).map_err(failed)?;
+                let choice = other.check_move(taken).map_err(|reason| unavailable(&reason))?;
+                other.apply(taken, choice).map_err(failed)?;
             }
-            if number + AROUND < step {
+            if number + PREFETCH_STEPS < step {
                 continue;
             }
-            let seen = other.look().map(Arc::new);
-            if let Ok(sight) = &seen {
-                self.sights.keep(number, sight.clone());
+            let seen = other.compute_views().map(Arc::new);
+            if let Ok(views) = &seen {
+                self.view_cache.insert(number, views.clone());
             }
             if number == step {
                 wanted = Some(seen.map_err(failed)?);
             }
-            if Instant::now() > until {
+            if Instant::now() > deadline {
                 break;
             }
         }

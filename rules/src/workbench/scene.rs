@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use crate::bundle::Bundle;
-use crate::call::{End, Fault};
+use crate::call::{BattleResult, RulesError};
 use crate::record::Player;
 
 /// The current state of the battle, with any error.
@@ -16,7 +16,7 @@ pub struct Scene {
     /// The revision number, which increases with every change.
     pub number: u64,
     /// The rules in use, or `None` if none have loaded yet.
-    pub pack: Option<Pack>,
+    pub pack: Option<LoadedPack>,
     /// The players, by seat.
     pub players: Vec<Player>,
     /// The preset teams of the rules.
@@ -24,21 +24,21 @@ pub struct Scene {
     /// The battle's seed: 32 hexadecimal digits.
     pub seed: String,
     /// The steps so far, including the start. Empty if the battle failed to start.
-    pub steps: Vec<Arc<Step>>,
+    pub steps: Vec<Arc<SceneStep>>,
     /// The current views.
     #[serde(flatten)]
-    pub sight: Arc<Sight>,
+    pub sight: Arc<StepViews>,
     /// The error, if any.
-    pub fault: Option<Trouble>,
+    pub fault: Option<SceneError>,
     /// The step at which the replay stopped, because the new rules do not allow it.
-    pub stopped: Option<Stopped>,
+    pub stopped: Option<StoppedStep>,
     /// Set if the last change was a reload of the rules.
-    pub replayed: Option<Replayed>,
+    pub replayed: Option<ReplayStats>,
 }
 
 /// Rules that were loaded successfully.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Pack {
+pub struct LoadedPack {
     /// The pack's id.
     pub id: String,
     /// The pack's version.
@@ -51,15 +51,15 @@ pub struct Pack {
 
 /// One step of the battle.
 #[derive(Clone, Debug, Serialize)]
-pub struct Step {
+pub struct SceneStep {
     /// The kind of step.
-    pub kind: Kind,
+    pub kind: StepKind,
     /// The player's seat. `None` for the start.
     pub seat: Option<usize>,
     /// The choice, exactly as it was offered.
     pub choice: Option<Box<RawValue>>,
     /// The messages sent to players.
-    pub messages: Vec<Message>,
+    pub messages: Vec<SceneMessage>,
     /// The console output of the rules.
     pub log: Vec<String>,
 }
@@ -67,7 +67,7 @@ pub struct Step {
 /// Kinds of steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Kind {
+pub enum StepKind {
     /// The battle started.
     Start,
     /// A player made a choice.
@@ -78,7 +78,7 @@ pub enum Kind {
 
 /// A message sent to players.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Message {
+pub struct SceneMessage {
     /// The recipient: `all`, 0 or 1.
     pub to: Json,
     /// The message type.
@@ -90,18 +90,18 @@ pub struct Message {
 
 /// All views at one step of the battle.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Sight {
+pub struct StepViews {
     /// The two players' views. Empty if the rules failed to compute them.
-    pub seats: Vec<Seen>,
+    pub seats: Vec<SeatView>,
     /// The report's view, in which nothing is hidden.
     pub report: Option<Box<RawValue>>,
     /// The result, if the battle has ended.
-    pub end: Option<End>,
+    pub end: Option<BattleResult>,
 }
 
 /// One player's view and choices.
 #[derive(Clone, Debug, Serialize)]
-pub struct Seen {
+pub struct SeatView {
     /// The player's view.
     pub view: Box<RawValue>,
     /// The choices offered to the player.
@@ -110,7 +110,7 @@ pub struct Seen {
 
 /// An error in the rules, with the details that the author needs to fix it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Trouble {
+pub struct SceneError {
     /// The exception's name and message, or a description of the error.
     pub message: String,
     /// File, line and column.
@@ -119,7 +119,7 @@ pub struct Trouble {
     /// The stack trace, innermost frame first.
     pub stack: Vec<String>,
     /// The source lines around the error.
-    pub excerpt: Option<Vec<Line>>,
+    pub excerpt: Option<Vec<SourceLine>>,
     /// The step that failed, or `None` if the rules failed to load.
     pub step: Option<usize>,
     /// The console output of that step before the error.
@@ -128,7 +128,7 @@ pub struct Trouble {
 
 /// A line of source code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Line {
+pub struct SourceLine {
     /// The line number, starting at 1.
     pub line: u32,
     /// The text of the line.
@@ -137,7 +137,7 @@ pub struct Line {
 
 /// A step that could not be replayed with the new rules.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Stopped {
+pub struct StoppedStep {
     /// The step number.
     pub step: usize,
     /// The player's seat.
@@ -150,42 +150,47 @@ pub struct Stopped {
 
 /// Statistics of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct Replayed {
+pub struct ReplayStats {
     /// Number of steps that the battle has now.
     pub steps: usize,
     /// Duration of the replay, in milliseconds.
     pub ms: u64,
 }
 
-impl Trouble {
+impl SceneError {
     /// Creates an error without a source position.
-    pub(super) fn said(message: String, step: Option<usize>) -> Self {
+    pub(super) fn from_message(message: String, step: Option<usize>) -> Self {
         Self { message, place: None, stack: Vec::new(), excerpt: None, step, log: Vec::new() }
     }
 
     /// Converts an error of the rules, resolving its stack trace to the author's sources.
-    pub(super) fn of(fault: Fault, bundle: &Bundle, step: Option<usize>) -> Self {
+    pub(super) fn from_rules_error(
+        fault: RulesError,
+        bundle: &Bundle,
+        step: Option<usize>,
+    ) -> Self {
         let mut sentence = fault.to_string();
         if let Some(first) = sentence.get_mut(..1) {
             first.make_ascii_uppercase();
         }
         let (message, stack, log) = match fault {
-            Fault::Thrown { message, stack, log } => (message, stack, log),
-            Fault::TooLong(hang) => (sentence, hang.stack, Vec::new()),
-            Fault::Gone(_) => return Self::said(sentence, step),
+            RulesError::Thrown { message, stack, log } => (message, stack, log),
+            RulesError::TimedOut(hang) => (sentence, hang.stack, Vec::new()),
+            RulesError::RunnerLost(_) => return Self::from_message(sentence, step),
         };
         let trace = bundle.trace();
-        let places = trace.places(&stack);
+        let frames = trace.frames(&stack);
         let excerpt =
-            places.first().map(|place| trace.excerpt(place)).filter(|lines| !lines.is_empty());
+            frames.first().map(|place| trace.excerpt(place)).filter(|lines| !lines.is_empty());
         Self {
             message,
-            place: places
+            place: frames
                 .first()
                 .map(|place| format!("{}:{}:{}", place.file, place.line, place.column)),
-            stack: places.iter().map(ToString::to_string).collect(),
-            excerpt: excerpt
-                .map(|lines| lines.into_iter().map(|(line, text)| Line { line, text }).collect()),
+            stack: frames.iter().map(ToString::to_string).collect(),
+            excerpt: excerpt.map(|lines| {
+                lines.into_iter().map(|(line, text)| SourceLine { line, text }).collect()
+            }),
             step,
             log,
         }

@@ -6,10 +6,13 @@ use std::sync::Arc;
 
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value as Json, json};
-use serverv2_rules::chance::seed_of;
-use serverv2_rules::{Answer, Bundle, Desk, Fault, Launch, Limits, Moment, Order, Pool, Viewer};
+use serverv2_rules::rng::input_seed;
+use serverv2_rules::{
+    BattleHandle, Bundle, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError, RulesReply,
+    Viewer,
+};
 
-pub(crate) const EVERYBODY: [Viewer; 4] =
+pub(crate) const ALL_VIEWERS: [Viewer; 4] =
     [Viewer::Seat(0), Viewer::Seat(1), Viewer::Spectator, Viewer::Report];
 
 /// Rules that count to three, with `members` added or replaced.
@@ -40,14 +43,14 @@ pub(crate) fn raw(value: &Json) -> Box<RawValue> {
 
 /// A test battle that calls the rules as the server does.
 pub(crate) struct Battle {
-    pub(crate) desk: Desk,
+    pub(crate) battle_handle: BattleHandle,
     pub(crate) views: Vec<Viewer>,
     pub(crate) input: u32,
 }
 
 impl Battle {
     pub(crate) fn new(pool: &Arc<Pool>) -> Self {
-        Self { desk: pool.desk(), views: EVERYBODY.to_vec(), input: 0 }
+        Self { battle_handle: pool.battle_handle(), views: ALL_VIEWERS.to_vec(), input: 0 }
     }
 
     pub(crate) fn started(pool: &Arc<Pool>) -> Self {
@@ -56,30 +59,34 @@ impl Battle {
         battle
     }
 
-    pub(crate) fn with_moment<T>(&mut self, work: impl FnOnce(&mut Desk, &Moment<'_>) -> T) -> T {
-        let (seed, views) = (seed_of(&[7; 16], self.input), &self.views);
-        let moment = Moment { seed: &seed, now: 0, views, state: false, check: false, lazy: true };
-        work(&mut self.desk, &moment)
+    pub(crate) fn with_context<T>(
+        &mut self,
+        work: impl FnOnce(&mut BattleHandle, &RulesContext<'_>) -> T,
+    ) -> T {
+        let (seed, views) = (input_seed(&[7; 16], self.input), &self.views);
+        let context =
+            RulesContext { seed: &seed, now: 0, views, state: false, check: false, lazy: true };
+        work(&mut self.battle_handle, &context)
     }
 
-    pub(crate) fn ask(&mut self, order: &Order<'_>) -> Result<Answer, Fault> {
-        self.input += u32::from(!matches!(order, Order::Look));
-        self.with_moment(|desk, moment| desk.ask(order, moment))
+    pub(crate) fn execute(&mut self, order: &RulesCommand<'_>) -> Result<RulesReply, RulesError> {
+        self.input += u32::from(!matches!(order, RulesCommand::Look));
+        self.with_context(|battle_handle, context| battle_handle.execute(order, context))
     }
 
-    pub(crate) fn start(&mut self) -> Result<Answer, Fault> {
+    pub(crate) fn start(&mut self) -> Result<RulesReply, RulesError> {
         let players = raw(&json!([{"id": "a", "team": null}, {"id": "b", "team": null}]));
         let rule_set = raw(&json!({"id": "blitz", "settings": {"goal": 9}}));
-        self.ask(&Order::Start { players: &players, rule_set: &rule_set })
+        self.execute(&RulesCommand::Start { players: &players, rule_set: &rule_set })
     }
 
-    pub(crate) fn choose(&mut self, choice: &str) -> Result<Answer, Fault> {
-        self.ask(&Order::Choose { seat: 0, choice: &raw(&choice.into()) })
+    pub(crate) fn choose(&mut self, choice: &str) -> Result<RulesReply, RulesError> {
+        self.execute(&RulesCommand::Choose { seat: 0, choice: &raw(&choice.into()) })
     }
 
     /// Returns the reason why `checkTeam` rejects the team, if it does.
-    pub(crate) fn refusal(&mut self, team: &Json) -> Option<String> {
+    pub(crate) fn team_rejection(&mut self, team: &Json) -> Option<String> {
         let rule_set = raw(&json!({"id": "blitz", "settings": {}}));
-        self.ask(&Order::Team { team: &raw(team), rule_set: &rule_set }).unwrap().refused
+        self.execute(&RulesCommand::Team { team: &raw(team), rule_set: &rule_set }).unwrap().refused
     }
 }

@@ -11,9 +11,9 @@ use super::*;
 
 /// A test entry, encoded with its index first.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Line(u64, Vec<u8>);
+struct TestEntry(u64, Vec<u8>);
 
-impl Record for Line {
+impl Record for TestEntry {
     fn index(&self) -> u64 {
         self.0
     }
@@ -29,39 +29,39 @@ impl Record for Line {
 }
 
 /// Returns an entry whose size cycles through 200 bytes, 24 KiB and 256 KiB.
-fn line(index: u64) -> Line {
+fn test_entry(index: u64) -> TestEntry {
     let length = [200, 24 * 1024, 256 * 1024, 200][(index % 4) as usize];
-    Line(index, (0..length).map(|at| (at as u64 * 31 + index) as u8).collect())
+    TestEntry(index, (0..length).map(|at| (at as u64 * 31 + index) as u8).collect())
 }
 
-fn small(index: u64) -> Line {
-    Line(index, vec![index as u8; 20])
+fn small_entry(index: u64) -> TestEntry {
+    TestEntry(index, vec![index as u8; 20])
 }
 
-fn open(dir: &Path) -> Result<LogStore<Line>, StorageError> {
+fn open(dir: &Path) -> Result<LogStore<TestEntry>, StorageError> {
     // Cache only entries that are not yet durable, so that reads go to disk.
-    LogStore::open_with(&mut Folder::open(dir, 1)?, 0, 0, 0)
+    LogStore::open_with(&mut DataDir::open(dir, 1)?, 0, 0, 0)
 }
 
-fn wait(ask: impl FnOnce(Done) -> Result<(), StorageError>) {
-    let (told, answer) = mpsc::channel();
-    ask(Box::new(move |result| told.send(result).unwrap())).unwrap();
-    answer.recv_timeout(Duration::from_secs(30)).unwrap().unwrap();
+fn wait(submit: impl FnOnce(WriteCallback) -> Result<(), StorageError>) {
+    let (sender, receiver) = mpsc::channel();
+    submit(Box::new(move |result| sender.send(result).unwrap())).unwrap();
+    receiver.recv_timeout(Duration::from_secs(30)).unwrap().unwrap();
 }
 
-fn append(log: &LogStore<Line>, lines: impl Iterator<Item = Line>) {
-    wait(|done| log.append(lines.collect(), done));
+fn append(log: &LogStore<TestEntry>, entries: impl Iterator<Item = TestEntry>) {
+    wait(|done| log.append(entries.collect(), done));
 }
 
-fn indexes(log: &LogStore<Line>) -> Vec<u64> {
-    log.read(0..u64::MAX, usize::MAX).unwrap().into_iter().map(|line| line.0).collect()
+fn indexes(log: &LogStore<TestEntry>) -> Vec<u64> {
+    log.read(0..u64::MAX, usize::MAX).unwrap().into_iter().map(|test_entry| test_entry.0).collect()
 }
 
 #[test]
-fn each_entry_is_counted_under_its_size_once_it_is_durable() {
+fn entry_size_is_recorded_once_durable() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path()).unwrap();
-    append(&log, (1..=40).map(line));
+    append(&log, (1..=40).map(test_entry));
     let counted = log.sizes().read();
     let filled: Vec<_> = counted.buckets.iter().filter(|(_, count)| *count > 0).collect();
     assert_eq!(filled, [&(256, 20), &(32 * 1024, 10)]);
@@ -71,31 +71,31 @@ fn each_entry_is_counted_under_its_size_once_it_is_durable() {
 }
 
 #[test]
-fn entries_of_200_bytes_24_and_256_kib_come_back_after_reopening() {
+fn entries_of_all_sizes_survive_reopening() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path()).unwrap();
-    append(&log, (1..=40).map(line));
+    append(&log, (1..=40).map(test_entry));
     wait(|done| log.save_vote(b"vote".to_vec(), done));
     log.save_committed(b"committed".to_vec()).unwrap();
     drop(log);
     let log = open(dir.path()).unwrap();
-    assert_eq!(log.read(1..41, usize::MAX).unwrap(), (1..=40).map(line).collect::<Vec<_>>());
+    assert_eq!(log.read(1..41, usize::MAX).unwrap(), (1..=40).map(test_entry).collect::<Vec<_>>());
     assert_eq!(log.vote().unwrap(), b"vote");
     assert_eq!(log.committed().unwrap(), b"committed");
 }
 
 #[test]
-fn an_entry_can_be_read_as_soon_as_append_returns() {
+fn entry_is_readable_as_soon_as_append_returns() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path()).unwrap();
     for index in 1..50 {
-        log.append(vec![small(index)], Box::new(|_| {})).unwrap();
-        assert_eq!(log.read(index..index + 1, usize::MAX).unwrap(), [small(index)]);
+        log.append(vec![small_entry(index)], Box::new(|_| {})).unwrap();
+        assert_eq!(log.read(index..index + 1, usize::MAX).unwrap(), [small_entry(index)]);
     }
 }
 
 #[test]
-fn each_opening_has_a_higher_number() {
+fn boot_count_increases_on_each_open() {
     let dir = tempfile::tempdir().unwrap();
     for boots in 1..5 {
         assert_eq!(open(dir.path()).unwrap().boots(), boots);
@@ -103,17 +103,17 @@ fn each_opening_has_a_higher_number() {
 }
 
 #[test]
-fn truncating_removes_the_end_and_new_entries_take_its_place() {
+fn truncated_entries_are_replaced_by_new_ones() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path()).unwrap();
-    append(&log, (1..=12).map(line));
+    append(&log, (1..=12).map(test_entry));
     log.truncate_from(6).unwrap();
     assert_eq!(indexes(&log), [1, 2, 3, 4, 5]);
-    append(&log, (6..=7).map(small));
+    append(&log, (6..=7).map(small_entry));
     drop(log);
     let log = open(dir.path()).unwrap();
     assert_eq!(indexes(&log), [1, 2, 3, 4, 5, 6, 7]);
-    assert_eq!(log.read(6..7, usize::MAX).unwrap(), [small(6)]);
+    assert_eq!(log.read(6..7, usize::MAX).unwrap(), [small_entry(6)]);
     log.truncate_from(1).unwrap();
     drop(log);
     assert!(indexes(&open(dir.path()).unwrap()).is_empty());
@@ -124,10 +124,10 @@ fn purging_removes_the_start_across_files() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path()).unwrap();
     let (last, middle) = (40, 23);
-    append(&log, (0..=last).map(line));
+    append(&log, (0..=last).map(test_entry));
     let files = || fs::read_dir(dir.path().join("wal")).unwrap().count();
     let before = files();
-    let purge = |index| Purged { index, about: b"about".to_vec() };
+    let purge = |index| PurgedPosition { index, meta: b"about".to_vec() };
     log.purge(purge(middle)).unwrap();
     log.purge(purge(4)).unwrap();
     wait(|done| log.save_vote(b"vote".to_vec(), done));
@@ -140,34 +140,35 @@ fn purging_removes_the_start_across_files() {
     assert_eq!(log.purged(), Some(purge(middle)));
     log.purge(purge(last + 100)).unwrap();
     assert!(indexes(&log).is_empty());
-    append(&log, std::iter::once(small(last + 101)));
+    append(&log, std::iter::once(small_entry(last + 101)));
     drop(log);
     assert_eq!(indexes(&open(dir.path()).unwrap()), [last + 101]);
 }
 
 #[test]
-fn a_hole_is_refused() {
+fn append_with_gap_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path()).unwrap();
-    append(&log, (1..=3).map(small));
-    assert!(log.append(vec![small(5)], Box::new(|_| {})).is_err());
+    append(&log, (1..=3).map(small_entry));
+    assert!(log.append(vec![small_entry(5)], Box::new(|_| {})).is_err());
 }
 
 #[test]
-fn a_read_stops_at_its_bytes_but_gives_at_least_one_entry() {
+fn read_respects_byte_limit_but_returns_at_least_one_entry() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path()).unwrap();
-    append(&log, (1..=9).map(line));
+    append(&log, (1..=9).map(test_entry));
     assert_eq!(log.read(1..10, 1).unwrap().len(), 1);
     assert_eq!(log.read(4..10, 1000).unwrap().len(), 1, "200 B, then 24 KiB do not fit");
 }
 
 #[test]
-fn the_newest_entries_are_cached_and_the_rest_is_read_from_the_disk() {
+fn newest_entries_are_cached_and_older_ones_read_from_disk() {
     let dir = tempfile::tempdir().unwrap();
-    let open = || LogStore::<Line>::open_with(&mut Folder::open(dir.path(), 1)?, 0, 5, 1 << 20);
+    let open =
+        || LogStore::<TestEntry>::open_with(&mut DataDir::open(dir.path(), 1)?, 0, 5, 1 << 20);
     let log = open().unwrap();
-    append(&log, (1..=20).map(small));
+    append(&log, (1..=20).map(small_entry));
     assert_eq!(log.state.lock().cache.range(), 16..21);
     assert_eq!(indexes(&log), (1..=20).collect::<Vec<_>>());
     drop(log);
@@ -184,9 +185,9 @@ fn newest(dir: &Path) -> PathBuf {
 }
 
 #[test]
-fn a_write_that_was_cut_short_is_dropped_and_a_changed_byte_is_said() {
+fn torn_write_is_dropped_and_changed_byte_is_reported() {
     let dir = tempfile::tempdir().unwrap();
-    append(&open(dir.path()).unwrap(), (1..=6).map(small));
+    append(&open(dir.path()).unwrap(), (1..=6).map(small_entry));
     let path = newest(dir.path());
     let whole = fs::read(&path).unwrap();
     let used = whole.iter().rposition(|byte| *byte != 0).unwrap() + 1;
@@ -197,7 +198,7 @@ fn a_write_that_was_cut_short_is_dropped_and_a_changed_byte_is_said() {
     fs::write(&path, &longer).unwrap();
     let log = open(dir.path()).unwrap();
     assert_eq!(indexes(&log), [1, 2, 3, 4, 5, 6]);
-    append(&log, std::iter::once(line(7)));
+    append(&log, std::iter::once(test_entry(7)));
     drop(log);
     assert_eq!(indexes(&open(dir.path()).unwrap()), [1, 2, 3, 4, 5, 6, 7]);
 
@@ -211,10 +212,10 @@ fn a_write_that_was_cut_short_is_dropped_and_a_changed_byte_is_said() {
 }
 
 #[test]
-fn an_entry_that_changed_under_a_running_node_is_not_served() {
+fn entry_corrupted_at_runtime_is_not_returned() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path()).unwrap();
-    append(&log, (1..=4).map(small));
+    append(&log, (1..=4).map(small_entry));
     let path = newest(dir.path());
     let mut bytes = fs::read(&path).unwrap();
     let third = bytes.windows(20).position(|window| window == [3; 20]).unwrap();
@@ -232,12 +233,12 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn a_log_that_is_older_than_its_witness_is_refused() {
+fn log_behind_its_high_water_mark_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
-    append(&open(dir.path()).unwrap(), (1..=3).map(small));
+    append(&open(dir.path()).unwrap(), (1..=3).map(small_entry));
     let (log, old) = (dir.path().join("wal"), dir.path().join("old"));
     copy(&log, &old);
-    append(&open(dir.path()).unwrap(), std::iter::once(small(4)));
+    append(&open(dir.path()).unwrap(), std::iter::once(small_entry(4)));
     fs::remove_dir_all(&log).unwrap();
     fs::rename(&old, &log).unwrap();
     for _ in 0..2 {
@@ -250,11 +251,11 @@ fn a_log_that_is_older_than_its_witness_is_refused() {
 }
 
 #[test]
-fn a_log_that_was_deleted_or_exchanged_or_cut_is_refused() {
+fn deleted_swapped_or_truncated_log_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let other = tempfile::tempdir().unwrap();
-    append(&open(dir.path()).unwrap(), (1..=9).map(line));
-    append(&open(other.path()).unwrap(), (1..=9).map(line));
+    append(&open(dir.path()).unwrap(), (1..=9).map(test_entry));
+    append(&open(other.path()).unwrap(), (1..=9).map(test_entry));
     let log = dir.path().join("wal");
 
     fs::rename(&log, dir.path().join("aside")).unwrap();
@@ -279,21 +280,21 @@ fn a_log_that_was_deleted_or_exchanged_or_cut_is_refused() {
 }
 
 #[test]
-fn a_file_that_was_begun_when_the_power_went_is_of_no_account() {
+fn wal_file_half_created_at_power_loss_is_ignored() {
     let dir = tempfile::tempdir().unwrap();
-    append(&open(dir.path()).unwrap(), (1..=9).map(line));
+    append(&open(dir.path()).unwrap(), (1..=9).map(test_entry));
     let number = |path: &Path| path.file_stem().unwrap().to_str().unwrap().parse::<u32>().unwrap();
     for bytes in [Vec::new(), vec![0; 100], fs::read(dir.path().join("wal/1.wal")).unwrap()] {
         let next = number(&newest(dir.path())) + 1;
         fs::write(dir.path().join(format!("wal/{next}.wal")), bytes).unwrap();
         let log = open(dir.path()).unwrap();
         let last = log.range().end;
-        append(&log, (last..last + 5).map(line));
+        append(&log, (last..last + 5).map(test_entry));
         drop(log);
         let log = open(dir.path()).unwrap();
         assert_eq!(
             log.read(0..last + 5, usize::MAX).unwrap(),
-            (1..last + 5).map(line).collect::<Vec<_>>()
+            (1..last + 5).map(test_entry).collect::<Vec<_>>()
         );
     }
 }
@@ -307,7 +308,7 @@ fn child_that_appends_until_it_is_killed() {
     let log = open(Path::new(&dir)).unwrap();
     let mut next = log.range().end.max(1);
     loop {
-        append(&log, std::iter::once(line(next)));
+        append(&log, std::iter::once(test_entry(next)));
         println!("\nacknowledged {next}");
         std::io::stdout().flush().unwrap();
         next += 1;
@@ -315,7 +316,7 @@ fn child_that_appends_until_it_is_killed() {
 }
 
 #[test]
-fn everything_acknowledged_is_there_after_kill_9() {
+fn acknowledged_entries_survive_kill_9() {
     let dir = tempfile::tempdir().unwrap();
     let mut acknowledged = 0;
     for round in 0..5 {
@@ -340,9 +341,11 @@ fn everything_acknowledged_is_there_after_kill_9() {
         assert!(acknowledged >= target, "the child exited before it was killed");
 
         let log = open(dir.path()).unwrap();
-        let there = log.read(0..u64::MAX, usize::MAX).unwrap();
-        assert!(there.len() as u64 >= acknowledged);
-        assert!(there.iter().eq((1..=there.len() as u64).map(line).collect::<Vec<_>>().iter()));
-        acknowledged = there.len() as u64;
+        let stored = log.read(0..u64::MAX, usize::MAX).unwrap();
+        assert!(stored.len() as u64 >= acknowledged);
+        assert!(
+            stored.iter().eq((1..=stored.len() as u64).map(test_entry).collect::<Vec<_>>().iter())
+        );
+        acknowledged = stored.len() as u64;
     }
 }

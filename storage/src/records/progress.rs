@@ -4,12 +4,12 @@ use crate::error::StorageError;
 
 /// An order-independent checksum of a set of records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Sum {
+pub(super) struct RecordsChecksum {
     records: u64,
     hashes: u64,
 }
 
-impl Sum {
+impl RecordsChecksum {
     pub(super) fn add(&mut self, key: &[u8], value: &[u8]) {
         self.records = self.records.wrapping_add(1);
         self.hashes = self.hashes.wrapping_add(hash(key, value));
@@ -21,7 +21,7 @@ impl Sum {
     }
 
     /// Merges another partial checksum into this one.
-    pub(super) fn join(&mut self, other: Self) {
+    pub(super) fn merge(&mut self, other: Self) {
         self.records = self.records.wrapping_add(other.records);
         self.hashes = self.hashes.wrapping_add(other.hashes);
     }
@@ -40,9 +40,9 @@ pub(super) struct Progress {
     /// The base's position or, while it advances, the position that it started from.
     pub(super) position: u64,
     /// The checksum of the records at that position.
-    pub(super) sum: Sum,
+    pub(super) sum: RecordsChecksum,
     /// The position to which the base is advancing, and the checksum there.
-    pub(super) target: Option<(u64, Sum)>,
+    pub(super) target: Option<(u64, RecordsChecksum)>,
 }
 
 impl Progress {
@@ -57,19 +57,20 @@ impl Progress {
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, StorageError> {
         let parse = || {
-            let (is_moving, rest) = bytes.split_last()?;
+            let (is_advancing, rest) = bytes.split_last()?;
             let (numbers, []) = rest.as_chunks::<8>() else { return None };
             let numbers: Vec<u64> =
                 numbers.iter().map(|number| u64::from_be_bytes(*number)).collect();
-            let &[position, records, hashes, target, then_records, then_hashes] = &numbers[..]
+            let &[position, records, hashes, target, target_records, target_hashes] = &numbers[..]
             else {
                 return None;
             };
-            let then = Sum { records: then_records, hashes: then_hashes };
-            let target = (*is_moving == 1).then_some((target, then));
-            Some(Self { position, sum: Sum { records, hashes }, target })
+            let target_sum = RecordsChecksum { records: target_records, hashes: target_hashes };
+            let target = (*is_advancing == 1).then_some((target, target_sum));
+            Some(Self { position, sum: RecordsChecksum { records, hashes }, target })
         };
-        let damaged = || StorageError::Corrupt("the stored position of the records is unreadable".into());
+        let damaged =
+            || StorageError::Corrupt("the stored position of the records is unreadable".into());
         parse().ok_or_else(damaged)
     }
 }

@@ -5,53 +5,53 @@ use std::ops::Bound;
 
 use sled::IVec;
 
-use super::{Base, KeyValue, whole};
+use super::{KeyValue, RecordBase, join_value};
 use crate::error::StorageError;
 use crate::keys;
 use crate::table::Pair;
 
 /// Maximum bytes of old values to save for a stream. Exceeding it cancels the stream.
-const REMEMBERED_BYTES_MAX: usize = 64 * 1024 * 1024;
+const SAVED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The state of a base's stream.
 #[derive(Default)]
-pub(super) struct Streaming {
-    reader: Option<Reader>,
+pub(super) struct StreamState {
+    reader: Option<StreamCursor>,
     /// Whether the base is between two positions.
-    pub(super) moving: bool,
+    pub(super) is_advancing: bool,
     /// Whether another generation is active now.
     pub(super) retired: bool,
     /// Counter for reader ids. A cancelled reader may be dropped after another has replaced it.
     readers: u64,
 }
 
-struct Reader {
+struct StreamCursor {
     id: u64,
     /// The last key returned, in its stored form.
-    given: Vec<u8>,
+    last_key: Vec<u8>,
     /// Old values that were overwritten before they were read, by stored key.
-    remembered: BTreeMap<Vec<u8>, Former>,
+    saved: BTreeMap<Vec<u8>, OldValue>,
     bytes: usize,
 }
 
 /// A record's key and its old value, or `None` if it did not exist.
-type Former = (Vec<u8>, Option<Vec<u8>>);
+type OldValue = (Vec<u8>, Option<Vec<u8>>);
 
-impl Streaming {
+impl StreamState {
     /// Returns whether the stream still needs the old value of a record that is about to change.
-    pub(super) fn wants(&self, key: &[u8]) -> bool {
+    pub(super) fn needs_old_value(&self, key: &[u8]) -> bool {
         let stored = keys::record_prefix(key);
         self.reader
             .as_ref()
-            .is_some_and(|reader| stored > reader.given && !reader.remembered.contains_key(&stored))
+            .is_some_and(|reader| stored > reader.last_key && !reader.saved.contains_key(&stored))
     }
 
     /// Saves a record's old value for the stream.
-    pub(super) fn remember(&mut self, key: &[u8], before: Option<Vec<u8>>) {
+    pub(super) fn save_old_value(&mut self, key: &[u8], before: Option<Vec<u8>>) {
         let Some(reader) = &mut self.reader else { return };
         reader.bytes += 2 * key.len() + before.as_ref().map_or(0, Vec::len);
-        reader.remembered.insert(keys::record_prefix(key), (key.to_vec(), before));
-        if reader.bytes > REMEMBERED_BYTES_MAX {
+        reader.saved.insert(keys::record_prefix(key), (key.to_vec(), before));
+        if reader.bytes > SAVED_BYTES_MAX {
             tracing::warn!("records are changing faster than they are read; cancelling the stream");
             self.reader = None;
         }
@@ -60,23 +60,23 @@ impl Streaming {
 
 /// A stream of all records as of the position at which it started. There is one at a time.
 pub struct RecordStream {
-    base: Base,
+    base: RecordBase,
     id: u64,
     ended: bool,
 }
 
-impl Base {
+impl RecordBase {
     /// Starts streaming the state at this position. Returns `None` if there is already a stream, or if the base is not
     /// at this position.
     pub fn stream(&self, position: u64) -> Option<RecordStream> {
         let mut streaming = self.streaming.lock();
-        if streaming.reader.is_some() || self.position() != position || streaming.moving {
+        if streaming.reader.is_some() || self.position() != position || streaming.is_advancing {
             return None;
         }
         streaming.readers += 1;
         let id = streaming.readers;
         streaming.reader =
-            Some(Reader { id, given: Vec::new(), remembered: BTreeMap::new(), bytes: 0 });
+            Some(StreamCursor { id, last_key: Vec::new(), saved: BTreeMap::new(), bytes: 0 });
         Some(RecordStream { base: self.clone(), id, ended: false })
     }
 }
@@ -90,12 +90,14 @@ impl RecordStream {
         }
         let mut streaming = self.base.streaming.lock();
         let Some(reader) = streaming.reader.as_mut().filter(|reader| reader.id == self.id) else {
-            return Err(StorageError::Stopped("the record stream fell behind and was cancelled".into()));
+            return Err(StorageError::Stopped(
+                "the record stream fell behind and was cancelled".into(),
+            ));
         };
         // Read the current records, then overlay the saved old values.
         let mut found = BTreeMap::new();
         let (mut size, mut last) = (0, None);
-        let from = keys::after_record(&reader.given);
+        let from = keys::after_record(&reader.last_key);
         let pieces = self.base.table.range::<Vec<u8>>((Bound::Included(from), Bound::Unbounded));
         // There are no writes while the lock is held.
         for record in records(pieces, |_, error| Err(error)) {
@@ -113,12 +115,12 @@ impl RecordStream {
             _ => Bound::Unbounded,
         };
         self.ended = upto == Bound::Unbounded;
-        let past = (Bound::Excluded(reader.given.clone()), upto.clone());
-        for (stored, remembered) in reader.remembered.range(past) {
-            found.insert(stored.clone(), remembered.clone());
+        let covered = (Bound::Excluded(reader.last_key.clone()), upto.clone());
+        for (stored, saved) in reader.saved.range(covered) {
+            found.insert(stored.clone(), saved.clone());
         }
         if let Bound::Included(last) = upto {
-            reader.given = last;
+            reader.last_key = last;
         }
         let records: Vec<_> =
             found.into_values().filter_map(|(key, value)| Some((key, value?))).collect();
@@ -137,25 +139,25 @@ impl Drop for RecordStream {
     }
 }
 
-/// Joins pieces into records. Calls `again` to resolve a record whose pieces are inconsistent.
+/// Joins pieces into records. Calls `reread` to resolve a record whose pieces are inconsistent.
 pub(super) fn records(
     pieces: impl Iterator<Item = Result<Pair, StorageError>>,
-    again: impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError>,
+    reread: impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError>,
 ) -> impl Iterator<Item = Result<KeyValue, StorageError>> {
-    together(pieces, again, |_| {})
+    join_records(pieces, reread, |_| {})
 }
 
 /// Like [`records`], for pieces in reverse order.
 pub(super) fn records_backward(
     pieces: impl Iterator<Item = Result<Pair, StorageError>>,
-    again: impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError>,
+    reread: impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError>,
 ) -> impl Iterator<Item = Result<KeyValue, StorageError>> {
-    together(pieces, again, |pieces| pieces.reverse())
+    join_records(pieces, reread, |pieces| pieces.reverse())
 }
 
-fn together(
+fn join_records(
     pieces: impl Iterator<Item = Result<Pair, StorageError>>,
-    again: impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError>,
+    reread: impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError>,
     put_in_order: fn(&mut [IVec]),
 ) -> impl Iterator<Item = Result<KeyValue, StorageError>> {
     let mut pieces = pieces.peekable();
@@ -175,7 +177,7 @@ fn together(
                 found.push(piece);
             }
             put_in_order(&mut found);
-            match whole(&key, &found).map(Some).or_else(|error| again(&key, error)) {
+            match join_value(&key, &found).map(Some).or_else(|error| reread(&key, error)) {
                 Ok(Some(value)) => return Some(Ok((key, value))),
                 // The record was being removed.
                 Ok(None) => {}

@@ -7,14 +7,14 @@ use super::*;
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Returns a data directory that is ready but has no Raft log.
-fn folder(path: &std::path::Path) -> Folder {
-    let mut folder = Folder::open(path, 1).unwrap();
-    folder.set_ready().unwrap();
-    folder
+fn data_dir(path: &std::path::Path) -> DataDir {
+    let mut dir = DataDir::open(path, 1).unwrap();
+    dir.set_ready().unwrap();
+    dir
 }
 
 /// Asserts that the base matches the model, without printing megabytes on failure.
-fn assert_holds(base: &Base, position: u64, model: &Model) {
+fn assert_matches_model(base: &RecordBase, position: u64, model: &Model) {
     assert_eq!(base.position(), position);
     let found = all(base);
     let differs = found.iter().zip(model).find(|(a, b)| a != b).map(|(a, _)| a.0.clone());
@@ -29,12 +29,17 @@ fn value(number: u32, bytes: usize) -> Vec<u8> {
     (0..bytes).map(|at| (at as u32 ^ number) as u8).collect()
 }
 
-fn all(base: &Base) -> Model {
+fn all(base: &RecordBase) -> Model {
     base.iter().collect::<Result<_, _>>().unwrap()
 }
 
 /// Advances the base and the model together.
-fn redo(base: &Base, model: &mut Model, position: u64, changes: &[(Vec<u8>, Option<Vec<u8>>)]) {
+fn redo(
+    base: &RecordBase,
+    model: &mut Model,
+    position: u64,
+    changes: &[(Vec<u8>, Option<Vec<u8>>)],
+) {
     for (key, value) in changes {
         match value {
             Some(value) => drop(model.insert(key.clone(), value.clone())),
@@ -46,7 +51,7 @@ fn redo(base: &Base, model: &mut Model, position: u64, changes: &[(Vec<u8>, Opti
 }
 
 /// Returns a mix of insertions, updates and removals, with values of all sizes.
-fn mixed(seed: u32) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+fn mixed_changes(seed: u32) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let sizes = [0, 1, 150, 4088, 4089, 40_000];
     (0..200u32)
         .map(|at| {
@@ -58,16 +63,16 @@ fn mixed(seed: u32) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
 }
 
 #[test]
-fn a_base_moves_on_and_is_what_it_was_after_reopening() {
+fn base_advances_and_survives_reopening() {
     let dir = tempfile::tempdir().unwrap();
     let mut model = Model::new();
     for position in 1..6 {
-        let folder = folder(dir.path());
-        let store = RecordStore::open(&folder, 0).unwrap();
-        let base = store.valid();
-        assert_holds(&base, position - 1, &model);
-        redo(&base, &mut model, position, &mixed(position as u32));
-        assert_holds(&base, position, &model);
+        let dir = data_dir(dir.path());
+        let store = RecordStore::open(&dir, 0).unwrap();
+        let base = store.active();
+        assert_matches_model(&base, position - 1, &model);
+        redo(&base, &mut model, position, &mixed_changes(position as u32));
+        assert_matches_model(&base, position, &model);
         for number in 0..500 {
             assert!(base.get(&key(number)).unwrap() == model.get(&key(number)).cloned());
         }
@@ -75,11 +80,11 @@ fn a_base_moves_on_and_is_what_it_was_after_reopening() {
 }
 
 #[test]
-fn a_range_is_read_in_order_and_against_it() {
+fn range_is_read_forwards_and_backwards() {
     let dir = tempfile::tempdir().unwrap();
-    let store = RecordStore::open(&folder(dir.path()), 0).unwrap();
-    let (base, mut model) = (store.valid(), Model::new());
-    redo(&base, &mut model, 1, &mixed(1));
+    let store = RecordStore::open(&data_dir(dir.path()), 0).unwrap();
+    let (base, mut model) = (store.active(), Model::new());
+    redo(&base, &mut model, 1, &mixed_changes(1));
     // A range ignores keys of other lengths.
     redo(&base, &mut model, 2, &[(b"key".to_vec(), Some(value(1, 9))), (key(1_000_000), None)]);
     for (from, to) in [(0, 999_999), (17, 300), (300, 300), (600, 700)] {
@@ -94,14 +99,14 @@ fn a_range_is_read_in_order_and_against_it() {
 }
 
 #[test]
-fn changes_that_were_written_in_part_are_written_again_without_harm() {
+fn partially_written_changes_can_be_redone() {
     let dir = tempfile::tempdir().unwrap();
-    let folder = folder(dir.path());
-    let store = RecordStore::open(&folder, 0).unwrap();
-    let base = store.valid();
+    let dir = data_dir(dir.path());
+    let store = RecordStore::open(&dir, 0).unwrap();
+    let base = store.active();
     let mut model = Model::new();
-    redo(&base, &mut model, 1, &mixed(1));
-    let next = mixed(2);
+    redo(&base, &mut model, 1, &mixed_changes(1));
+    let next = mixed_changes(2);
     // Simulate a crash in the middle of `redo`.
     let before = *base.progress.lock();
     let last: BTreeMap<_, _> =
@@ -111,21 +116,21 @@ fn changes_that_were_written_in_part_are_written_again_without_harm() {
     let part = next[..120].iter().map(|(key, value)| (&key[..], value.as_deref()));
     base.write(&part.collect::<Vec<_>>()).unwrap();
     drop((base, store));
-    let base = RecordStore::open(&folder, 0).unwrap().valid();
+    let base = RecordStore::open(&dir, 0).unwrap().active();
     assert_eq!(base.position(), 1);
     redo(&base, &mut model, 2, &next);
-    assert_holds(&base, 2, &model);
+    assert_matches_model(&base, 2, &model);
 }
 
 #[test]
-fn a_stream_gives_the_state_of_its_beginning_while_the_base_moves_on() {
+fn stream_returns_initial_state_while_base_advances() {
     let dir = tempfile::tempdir().unwrap();
-    let folder = folder(dir.path());
-    let store = RecordStore::open(&folder, 0).unwrap();
-    let base = store.valid();
+    let dir = data_dir(dir.path());
+    let store = RecordStore::open(&dir, 0).unwrap();
+    let base = store.active();
     let mut model = Model::new();
     for position in 1..=3 {
-        redo(&base, &mut model, position, &mixed(position as u32));
+        redo(&base, &mut model, position, &mixed_changes(position as u32));
     }
     let at_beginning = model.clone();
     let mut stream = base.stream(3).unwrap();
@@ -137,7 +142,7 @@ fn a_stream_gives_the_state_of_its_beginning_while_the_base_moves_on() {
             break;
         }
         streamed.extend(records);
-        redo(&base, &mut model, position, &mixed(position as u32));
+        redo(&base, &mut model, position, &mixed_changes(position as u32));
     }
     assert!(streamed == at_beginning);
     assert!(streamed != model, "the base should have advanced");
@@ -147,10 +152,10 @@ fn a_stream_gives_the_state_of_its_beginning_while_the_base_moves_on() {
 }
 
 #[test]
-fn a_record_is_read_whole_or_not_at_all_while_it_is_written() {
+fn concurrent_reads_never_see_partial_records() {
     let dir = tempfile::tempdir().unwrap();
-    let store = RecordStore::open(&folder(dir.path()), 0).unwrap();
-    let base = store.valid();
+    let store = RecordStore::open(&data_dir(dir.path()), 0).unwrap();
+    let base = store.active();
     let sizes = [20, 40_000, 4_088, 9_000];
     let (writer, done) = (base.clone(), AtomicBool::new(false));
     std::thread::scope(|threads| {
@@ -162,12 +167,12 @@ fn a_record_is_read_whole_or_not_at_all_while_it_is_written() {
                     .collect();
                 let changes = changes
                     .iter()
-                    .map(|(key, is_there, value)| (&key[..], is_there.then_some(&value[..])));
+                    .map(|(key, is_present, value)| (&key[..], is_present.then_some(&value[..])));
                 writer.redo(u64::from(position), changes).unwrap();
             }
             done.store(true, Ordering::Release);
         });
-        let is_right = |found: &[u8]| {
+        let is_valid = |found: &[u8]| {
             sizes.contains(&found.len())
                 && (1..=60).any(|position| value(position, found.len()) == found)
         };
@@ -175,12 +180,12 @@ fn a_record_is_read_whole_or_not_at_all_while_it_is_written() {
         while !done.load(Ordering::Acquire) {
             for backward in [false, true] {
                 for record in base.range(&key(0), &key(19), backward) {
-                    assert!(is_right(&record.unwrap().1), "backward: {backward}");
+                    assert!(is_valid(&record.unwrap().1), "backward: {backward}");
                     seen += 1;
                 }
             }
             for number in 0..20 {
-                assert!(base.get(&key(number)).unwrap().is_none_or(|found| is_right(&found)));
+                assert!(base.get(&key(number)).unwrap().is_none_or(|found| is_valid(&found)));
             }
         }
         assert!(seen > 0, "no concurrent read happened");
@@ -188,11 +193,11 @@ fn a_record_is_read_whole_or_not_at_all_while_it_is_written() {
 }
 
 #[test]
-fn a_stream_that_would_have_to_remember_too_much_is_cancelled_and_the_base_goes_on() {
+fn stream_over_memory_limit_is_cancelled_and_base_continues() {
     let dir = tempfile::tempdir().unwrap();
-    let folder = folder(dir.path());
-    let store = RecordStore::open(&folder, 0).unwrap();
-    let base = store.valid();
+    let dir = data_dir(dir.path());
+    let store = RecordStore::open(&dir, 0).unwrap();
+    let base = store.active();
     let large: Vec<_> = (0..90).map(|number| (key(number), Some(value(number, 1 << 20)))).collect();
     let mut model = Model::new();
     redo(&base, &mut model, 1, &large);
@@ -206,40 +211,40 @@ fn a_stream_that_would_have_to_remember_too_much_is_cancelled_and_the_base_goes_
 }
 
 #[test]
-fn another_generation_is_valid_only_once_it_is_complete_and_asked_for() {
+fn new_generation_is_active_only_once_complete_and_switched_to() {
     let dir = tempfile::tempdir().unwrap();
-    let old = folder(dir.path());
+    let old = data_dir(dir.path());
     let store = RecordStore::open(&old, 0).unwrap();
     let mut model = Model::new();
-    redo(&store.valid(), &mut model, 1, &mixed(1));
-    let mut filling = store.begin().unwrap().unwrap();
-    assert!(store.begin().unwrap().is_none(), "one at a time");
+    redo(&store.active(), &mut model, 1, &mixed_changes(1));
+    let mut filling = store.begin_generation().unwrap().unwrap();
+    assert!(store.begin_generation().unwrap().is_none(), "one at a time");
     let generation = filling.generation();
     filling.put(b"other", b"state").unwrap();
     drop(filling);
     assert!(store.switch_to(generation).is_err(), "the generation is incomplete");
-    assert_holds(&store.valid(), 1, &model);
+    assert_matches_model(&store.active(), 1, &model);
 
-    let mut filling = store.begin().unwrap().unwrap();
+    let mut filling = store.begin_generation().unwrap().unwrap();
     filling.put(b"new", b"state").unwrap();
     filling.finish(9).unwrap();
-    assert_holds(&store.valid(), 1, &model);
+    assert_matches_model(&store.active(), 1, &model);
     let base = store.switch_to(generation).unwrap();
-    store.drop_others().unwrap();
+    store.drop_inactive().unwrap();
     let expected = Model::from([(b"new".to_vec(), b"state".to_vec())]);
-    assert_holds(&base, 9, &expected);
+    assert_matches_model(&base, 9, &expected);
     drop((store, base, old));
 
-    let store = RecordStore::open(&folder(dir.path()), generation).unwrap();
-    assert_holds(&store.valid(), 9, &expected);
+    let store = RecordStore::open(&data_dir(dir.path()), generation).unwrap();
+    assert_matches_model(&store.active(), 9, &expected);
 }
 
 #[test]
-fn a_changed_byte_is_never_handed_out() {
+fn corrupt_record_is_never_returned() {
     let dir = tempfile::tempdir().unwrap();
-    let folder = folder(dir.path());
-    let store = RecordStore::open(&folder, 0).unwrap();
-    let base = store.valid();
+    let dir = data_dir(dir.path());
+    let store = RecordStore::open(&dir, 0).unwrap();
+    let base = store.active();
     base.redo(1, [(&b"k"[..], Some(&b"value"[..]))].into_iter()).unwrap();
     let stored = keys::record_piece(b"k", 0);
     let mut piece = base.table.get(&stored).unwrap().unwrap().to_vec();
@@ -250,26 +255,26 @@ fn a_changed_byte_is_never_handed_out() {
 }
 
 #[test]
-fn records_of_another_folder_are_refused() {
+fn records_of_another_data_dir_are_rejected() {
     let [one, other] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     for dir in [&one, &other] {
-        RecordStore::open(&folder(dir.path()), 0).unwrap();
+        RecordStore::open(&data_dir(dir.path()), 0).unwrap();
     }
     std::fs::remove_dir_all(other.path().join("records")).unwrap();
     std::fs::rename(one.path().join("records"), other.path().join("records")).unwrap();
-    let error = RecordStore::open(&folder(other.path()), 0).err().unwrap();
+    let error = RecordStore::open(&data_dir(other.path()), 0).err().unwrap();
     assert!(error.to_string().contains("another data directory"), "{error}");
 }
 
 #[test]
-fn records_that_the_database_lost_or_has_as_they_were_are_noticed() {
+fn records_lost_by_the_database_are_detected() {
     let dir = tempfile::tempdir().unwrap();
-    let folder = folder(dir.path());
+    let dir = data_dir(dir.path());
     let mut model = Model::new();
-    let open = || RecordStore::open(&folder, 0);
-    let base = open().unwrap().valid();
-    redo(&base, &mut model, 1, &mixed(1));
-    redo(&base, &mut model, 2, &mixed(2));
+    let open = || RecordStore::open(&dir, 0);
+    let base = open().unwrap().active();
+    redo(&base, &mut model, 1, &mixed_changes(1));
+    redo(&base, &mut model, 2, &mixed_changes(2));
     let all: Vec<_> = base.table.iter().map(Result::unwrap).collect();
     let small = all.iter().find(|(_, piece)| piece.len() < 1000).unwrap().clone();
     base.table.remove(&small.0).unwrap();
@@ -279,21 +284,21 @@ fn records_that_the_database_lost_or_has_as_they_were_are_noticed() {
     assert!(error.to_string().contains("records of position 2 are missing"), "{error}");
 
     // A crash while advancing, and a loss of records before the advance is repeated.
-    let base = Base::open(&open_shared(&folder), 0).unwrap();
-    let target = Sum::default();
+    let base = RecordBase::open(&open_shared(&dir), 0).unwrap();
+    let target = RecordsChecksum::default();
     let progress = *base.progress.lock();
     base.put_progress(Progress { target: Some((3, target)), ..progress }).unwrap();
     drop(base);
-    let base = open().unwrap().valid();
+    let base = open().unwrap().active();
     let error = base.redo(3, [(&b"new"[..], None)].into_iter()).unwrap_err();
     assert!(error.to_string().contains("records of position 3 are missing"), "{error}");
 }
 
 #[test]
-fn each_record_is_added_up_once_wherever_its_key_lies() {
+fn checksum_counts_each_record_once_for_any_key_distribution() {
     let dir = tempfile::tempdir().unwrap();
-    let base = RecordStore::open(&folder(dir.path()), 0).unwrap().valid();
-    assert_eq!(base.sum().unwrap(), Sum::default());
+    let base = RecordStore::open(&data_dir(dir.path()), 0).unwrap().active();
+    assert_eq!(base.sum().unwrap(), RecordsChecksum::default());
     let mut position = 0;
     let mut add = |keys: Vec<Vec<u8>>| {
         position += 1;
@@ -302,7 +307,7 @@ fn each_record_is_added_up_once_wherever_its_key_lies() {
             (0..).zip(keys).map(|(at, key)| (key, value(at, 1 + at as usize % 7 * 900))).collect();
         let changes = records.iter().map(|(key, value)| (&key[..], Some(&value[..])));
         base.redo(position, changes).unwrap();
-        let mut one_by_one = Sum::default();
+        let mut one_by_one = RecordsChecksum::default();
         for record in base.iter() {
             let (key, value) = record.unwrap();
             one_by_one.add(&key, &value);
@@ -315,8 +320,8 @@ fn each_record_is_added_up_once_wherever_its_key_lies() {
     add(vec![vec![0xff; RECORD_KEY_MAX], vec![0; RECORD_KEY_MAX], vec![0xff]]);
 }
 
-fn open_shared(folder: &Folder) -> Arc<Shared> {
-    let db = Database::open(&folder.records_path(), Of::Records).unwrap();
+fn open_shared(dir: &DataDir) -> Arc<Shared> {
+    let db = Database::open(&dir.records_path(), DatabaseKind::Records).unwrap();
     let meta = db.table(keys::META).unwrap();
     Arc::new(Shared { db, meta, filling: AtomicBool::new(false) })
 }

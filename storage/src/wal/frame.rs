@@ -9,7 +9,7 @@
 //! unwritten space.
 
 /// Size of a frame's header, in bytes.
-const HEAD_BYTES: usize = 9;
+const HEADER_BYTES: usize = 9;
 /// Maximum size of an entry. It is far above the size of any real entry.
 pub(crate) const ENTRY_BYTES_MAX: usize = 16 * 1024 * 1024;
 
@@ -17,7 +17,7 @@ pub(crate) const ENTRY_BYTES_MAX: usize = 16 * 1024 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Frame<'a> {
     /// The first frame of each segment: the state after all previous segments, without the entries ([`super::state`]).
-    Before(&'a [u8]),
+    SegmentHeader(&'a [u8]),
     /// Appends an entry after the last one, possibly reusing a truncated index.
     Entry(u64, &'a [u8]),
     /// Removes the entries from this index onwards.
@@ -33,26 +33,26 @@ pub(crate) enum Frame<'a> {
 impl<'a> Frame<'a> {
     fn parts(&self) -> (u8, Option<u64>, &'a [u8]) {
         match *self {
-            Self::Before(state) => (1, None, state),
+            Self::SegmentHeader(state) => (1, None, state),
             Self::Entry(index, bytes) => (2, Some(index), bytes),
             Self::TruncateFrom(index) => (3, Some(index), &[]),
-            Self::Purge(index, about) => (4, Some(index), about),
+            Self::Purge(index, meta) => (4, Some(index), meta),
             Self::Vote(vote) => (5, None, vote),
             Self::Committed(committed) => (6, None, committed),
             Self::Opened(boots) => (7, Some(boots), &[]),
         }
     }
 
-    fn of(kind: u8, body: &'a [u8]) -> Option<Self> {
+    fn from_parts(kind: u8, body: &'a [u8]) -> Option<Self> {
         let numbered = || {
             let (number, rest) = body.split_first_chunk()?;
             Some((u64::from_be_bytes(*number), rest))
         };
         Some(match kind {
-            1 => Self::Before(body),
+            1 => Self::SegmentHeader(body),
             2 => numbered().map(|(index, bytes)| Self::Entry(index, bytes))?,
             3 => numbered().map(|(index, _)| Self::TruncateFrom(index))?,
-            4 => numbered().map(|(index, about)| Self::Purge(index, about))?,
+            4 => numbered().map(|(index, meta)| Self::Purge(index, meta))?,
             5 => Self::Vote(body),
             6 => Self::Committed(body),
             7 => numbered().map(|(boots, _)| Self::Opened(boots))?,
@@ -61,38 +61,38 @@ impl<'a> Frame<'a> {
     }
 
     /// Appends the encoded frame to `to`, and returns its link.
-    pub(crate) fn put(&self, before: u32, to: &mut Vec<u8>) -> u32 {
+    pub(crate) fn encode(&self, previous_link: u32, to: &mut Vec<u8>) -> u32 {
         let (kind, number, bytes) = self.parts();
         let start = to.len();
-        to.extend_from_slice(&[0; HEAD_BYTES - 1]);
+        to.extend_from_slice(&[0; HEADER_BYTES - 1]);
         to.push(kind);
         to.extend(number.into_iter().flat_map(u64::to_be_bytes));
         to.extend_from_slice(bytes);
-        let length = u32::try_from(to.len() - start - HEAD_BYTES + 1);
+        let length = u32::try_from(to.len() - start - HEADER_BYTES + 1);
         let length = length.expect("entries are bounded").to_be_bytes();
-        let link = link(before, length, &to[start + HEAD_BYTES - 1..]);
+        let link = link(previous_link, length, &to[start + HEADER_BYTES - 1..]);
         to[start..start + 4].copy_from_slice(&length);
         to[start + 4..start + 8].copy_from_slice(&link.to_be_bytes());
         link
     }
 
     /// Decodes the frame at the start of `bytes`, and returns it with its length and link. Returns `None` if there is
-    /// no frame that chains to `before`.
-    pub(crate) fn take(before: u32, bytes: &'a [u8]) -> Option<(Self, usize, u32)> {
+    /// no frame that chains to `previous_link`.
+    pub(crate) fn decode(previous_link: u32, bytes: &'a [u8]) -> Option<(Self, usize, u32)> {
         let (length, rest) = bytes.split_first_chunk::<4>()?;
         let (found, rest) = rest.split_first_chunk::<4>()?;
-        let (whole, _) = rest.split_at_checked(u32::from_be_bytes(*length) as usize)?;
-        let (kind, body) = whole.split_first()?;
-        let link = link(before, *length, whole);
+        let (payload, _) = rest.split_at_checked(u32::from_be_bytes(*length) as usize)?;
+        let (kind, body) = payload.split_first()?;
+        let link = link(previous_link, *length, payload);
         if u32::from_be_bytes(*found) != link {
             return None;
         }
-        Some((Self::of(*kind, body)?, HEAD_BYTES - 1 + whole.len(), link))
+        Some((Self::from_parts(*kind, body)?, HEADER_BYTES - 1 + payload.len(), link))
     }
 }
 
-fn link(before: u32, length: [u8; 4], rest: &[u8]) -> u32 {
-    let mut hash = crc32fast::Hasher::new_with_initial(before);
+fn link(previous_link: u32, length: [u8; 4], rest: &[u8]) -> u32 {
+    let mut hash = crc32fast::Hasher::new_with_initial(previous_link);
     hash.update(&length);
     hash.update(rest);
     hash.finalize()
@@ -105,9 +105,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_are_found_in_their_order_and_no_other() {
+    fn frames_decode_only_in_written_order() {
         let frames = [
-            Frame::Before(b"state"),
+            Frame::SegmentHeader(b"state"),
             Frame::Entry(7, b"entry"),
             Frame::Entry(8, b""),
             Frame::TruncateFrom(8),
@@ -118,32 +118,32 @@ mod tests {
         ];
         let (mut bytes, mut link) = (Vec::new(), 5);
         for frame in &frames {
-            link = frame.put(link, &mut bytes);
+            link = frame.encode(link, &mut bytes);
         }
         bytes.extend_from_slice(&[0; 100]);
         let (mut rest, mut link) = (&bytes[..], 5);
         for frame in &frames {
-            assert_eq!(Frame::take(link + 1, rest), None, "the previous link differs");
-            let (found, length, next) = Frame::take(link, rest).unwrap();
+            assert_eq!(Frame::decode(link + 1, rest), None, "the previous link differs");
+            let (found, length, next) = Frame::decode(link, rest).unwrap();
             assert_eq!(found, *frame);
             (rest, link) = (&rest[length..], next);
         }
-        assert_eq!(Frame::take(link, rest), None, "unwritten space is not a frame");
+        assert_eq!(Frame::decode(link, rest), None, "unwritten space is not a frame");
     }
 
     proptest! {
         #[test]
-        fn no_bytes_are_taken_for_a_frame_that_was_not_written(
+        fn random_or_corrupt_bytes_are_not_a_frame(
             noise in proptest::collection::vec(any::<u8>(), 0..80),
             body in proptest::collection::vec(any::<u8>(), 0..80),
             at in any::<usize>(),
         ) {
-            prop_assert_eq!(Frame::take(1, &noise), None);
+            prop_assert_eq!(Frame::decode(1, &noise), None);
             let mut bytes = Vec::new();
-            Frame::Entry(9, &body).put(1, &mut bytes);
-            let place = at / 8 % bytes.len();
-            bytes[place] ^= 1 << (at % 8);
-            prop_assert_eq!(Frame::take(1, &bytes), None);
+            Frame::Entry(9, &body).encode(1, &mut bytes);
+            let offset = at / 8 % bytes.len();
+            bytes[offset] ^= 1 << (at % 8);
+            prop_assert_eq!(Frame::decode(1, &bytes), None);
         }
     }
 }

@@ -9,52 +9,53 @@ use parking_lot::Mutex;
 
 use super::frame::Frame;
 use super::segments::Segments;
-use super::state::{Place, Places};
+use super::state::{EntryLocation, EntryLocations};
 use crate::error::StorageError;
 
 /// Reads entries from the segment files by index.
-pub(crate) struct Reader {
+pub(crate) struct WalReader {
     pub(super) segments: Segments,
-    pub(super) places: Mutex<Places>,
+    pub(super) locations: Mutex<EntryLocations>,
     /// The segment that was read last. It is kept open because a lagging follower reads segments sequentially.
     open: Mutex<Option<(u32, Arc<File>)>>,
 }
 
-impl Reader {
-    pub(super) fn new(segments: Segments, places: Places) -> Self {
-        Self { segments, places: Mutex::new(places), open: Mutex::default() }
+impl WalReader {
+    pub(super) fn new(segments: Segments, locations: EntryLocations) -> Self {
+        Self { segments, locations: Mutex::new(locations), open: Mutex::default() }
     }
 
     /// Returns the readable indexes.
     pub(crate) fn range(&self) -> Range<u64> {
-        self.places.lock().range()
+        self.locations.lock().range()
     }
 
     /// Returns an entry's bytes. An entry that is being replaced or purged may be reported as corrupt, so the caller
     /// must check whether it still exists.
     pub(crate) fn entry(&self, index: u64) -> Result<Vec<u8>, StorageError> {
-        let place = self.places.lock().of(index);
-        let place = place.ok_or_else(|| missing(index))?;
-        let path = self.segments.path(place.segment);
-        let mut bytes = vec![0; place.length as usize];
-        let file = self.file(place)?;
-        file.read_exact_at(&mut bytes, place.at.into()).map_err(StorageError::io("read", &path))?;
-        match Frame::take(place.before, &bytes) {
+        let location = self.locations.lock().get(index);
+        let location = location.ok_or_else(|| missing(index))?;
+        let path = self.segments.path(location.segment);
+        let mut bytes = vec![0; location.length as usize];
+        let file = self.file(location)?;
+        file.read_exact_at(&mut bytes, location.offset.into())
+            .map_err(StorageError::io("read", &path))?;
+        match Frame::decode(location.previous_link, &bytes) {
             Some((Frame::Entry(found, entry), ..)) if found == index => Ok(entry.to_vec()),
             _ => Err(StorageError::Corrupt(format!("entry {index} is corrupt"))),
         }
     }
 
-    fn file(&self, place: Place) -> Result<Arc<File>, StorageError> {
+    fn file(&self, location: EntryLocation) -> Result<Arc<File>, StorageError> {
         let mut open = self.open.lock();
         if let Some((number, file)) = &*open
-            && *number == place.segment
+            && *number == location.segment
         {
             return Ok(Arc::clone(file));
         }
-        let path = self.segments.path(place.segment);
+        let path = self.segments.path(location.segment);
         let file = Arc::new(File::open(&path).map_err(StorageError::io("open", &path))?);
-        *open = Some((place.segment, Arc::clone(&file)));
+        *open = Some((location.segment, Arc::clone(&file)));
         Ok(file)
     }
 }

@@ -7,35 +7,35 @@ use std::path::{Path, PathBuf};
 use crate::error::StorageError;
 use crate::files;
 
-const ENDING: &str = ".wal";
+const EXTENSION: &str = ".wal";
 const SPARE: &str = "spare";
 
 /// The segment files of a WAL.
 #[derive(Clone, Debug)]
 pub(crate) struct Segments {
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 impl Segments {
-    pub(crate) fn in_folder(folder: PathBuf) -> Self {
-        Self { folder }
+    pub(crate) fn in_dir(dir: PathBuf) -> Self {
+        Self { dir }
     }
 
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
+    pub(crate) fn dir(&self) -> &Path {
+        &self.dir
     }
 
     pub(crate) fn path(&self, number: u32) -> PathBuf {
-        self.folder.join(format!("{number}{ENDING}"))
+        self.dir.join(format!("{number}{EXTENSION}"))
     }
 
     /// Returns the segment numbers, in order.
     pub(crate) fn numbers(&self) -> Result<Vec<u32>, StorageError> {
-        let listed = fs::read_dir(&self.folder).map_err(StorageError::io("list", &self.folder))?;
+        let listed = fs::read_dir(&self.dir).map_err(StorageError::io("list", &self.dir))?;
         let mut numbers = Vec::new();
         for item in listed {
-            let name = item.map_err(StorageError::io("list", &self.folder))?.file_name();
-            let number = name.to_str().and_then(|name| name.strip_suffix(ENDING));
+            let name = item.map_err(StorageError::io("list", &self.dir))?.file_name();
+            let number = name.to_str().and_then(|name| name.strip_suffix(EXTENSION));
             numbers.extend(number.and_then(|number| number.parse::<u32>().ok()));
         }
         numbers.sort_unstable();
@@ -43,8 +43,8 @@ impl Segments {
     }
 
     /// Durably creates a segment file, reusing the spare if there is one. Its existing contents are ignored.
-    pub(crate) fn begin(&self, number: u32) -> Result<(File, u64), StorageError> {
-        let (path, spare) = (self.path(number), self.folder.join(SPARE));
+    pub(crate) fn create(&self, number: u32) -> Result<(File, u64), StorageError> {
+        let (path, spare) = (self.path(number), self.dir.join(SPARE));
         match fs::rename(&spare, &path) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -54,13 +54,13 @@ impl Segments {
         let file = open.map_err(StorageError::io("create", &path))?;
         let length = file.metadata().map_err(StorageError::io("stat", &path))?.len();
         // Sync before writing: a file that could reappear under its old name must still have its old contents.
-        files::sync_folder(&self.folder)?;
+        files::sync_dir(&self.dir)?;
         Ok((file, length))
     }
 
     /// Removes a segment that is no longer needed, or keeps it as the spare.
-    pub(crate) fn drop(&self, number: u32) -> Result<(), StorageError> {
-        let (path, spare) = (self.path(number), self.folder.join(SPARE));
+    pub(crate) fn discard(&self, number: u32) -> Result<(), StorageError> {
+        let (path, spare) = (self.path(number), self.dir.join(SPARE));
         if spare.exists() {
             fs::remove_file(&path).map_err(StorageError::io("remove", &path))
         } else {

@@ -4,86 +4,86 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::frame::Frame;
-use crate::log_store::Purged;
-use crate::values::{self, u32_of, u64_of};
+use crate::log_store::PurgedPosition;
+use crate::values::{self, read_u32, read_u64};
 
 /// The location of an entry on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct EntryLocation {
     /// The segment number.
     pub(crate) segment: u32,
     /// The offset of the frame.
-    pub(crate) at: u32,
+    pub(crate) offset: u32,
     /// The length of the frame.
     pub(crate) length: u32,
     /// The link of the previous frame.
-    pub(crate) before: u32,
+    pub(crate) previous_link: u32,
 }
 
 /// The locations of all entries, from the first readable index to the last.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Places {
+pub(crate) struct EntryLocations {
     start: u64,
     /// `None` for an entry in a segment that was removed, as happens once all its entries are purged.
-    places: VecDeque<Option<Place>>,
+    locations: VecDeque<Option<EntryLocation>>,
 }
 
-impl Places {
+impl EntryLocations {
     /// Creates an empty log that starts at this index.
-    pub(crate) fn at(start: u64) -> Self {
-        Self { start, places: VecDeque::new() }
+    pub(crate) fn starting_at(start: u64) -> Self {
+        Self { start, locations: VecDeque::new() }
     }
 
     /// Returns the readable indexes.
     pub(crate) fn range(&self) -> Range<u64> {
-        self.start..self.start + self.places.len() as u64
+        self.start..self.start + self.locations.len() as u64
     }
 
     /// Returns the location of an entry.
-    pub(crate) fn of(&self, index: u64) -> Option<Place> {
+    pub(crate) fn get(&self, index: u64) -> Option<EntryLocation> {
         let at = usize::try_from(index.checked_sub(self.start)?).ok()?;
-        self.places.get(at).copied().flatten()
+        self.locations.get(at).copied().flatten()
     }
 
     /// Returns the first entry that is in no segment.
-    pub(crate) fn lost(&self) -> Option<u64> {
-        let at = self.places.iter().position(Option::is_none)?;
+    pub(crate) fn first_missing(&self) -> Option<u64> {
+        let at = self.locations.iter().position(Option::is_none)?;
         Some(self.start + at as u64)
     }
 
     /// Returns the first segment that is still needed.
     pub(crate) fn first_segment(&self) -> Option<u32> {
-        self.places.iter().flatten().map(|place| place.segment).next()
+        self.locations.iter().flatten().map(|location| location.segment).next()
     }
 
     /// Appends a location. Returns false if that would leave a gap.
-    fn push(&mut self, index: u64, place: Option<Place>) -> bool {
-        if self.places.is_empty() {
+    fn push(&mut self, index: u64, location: Option<EntryLocation>) -> bool {
+        if self.locations.is_empty() {
             self.start = index;
         }
         let follows = index == self.range().end;
         if follows {
-            self.places.push_back(place);
+            self.locations.push_back(location);
         }
         follows
     }
 
     fn truncate_from(&mut self, index: u64) {
         let kept = index.saturating_sub(self.start);
-        self.places.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
+        self.locations.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
     }
 
     fn purge(&mut self, upto: u64) {
         let next = upto.saturating_add(1);
-        let gone = next.saturating_sub(self.start).min(self.places.len() as u64);
-        self.places.drain(..usize::try_from(gone).unwrap_or(usize::MAX));
+        let count = next.saturating_sub(self.start).min(self.locations.len() as u64);
+        self.locations.drain(..usize::try_from(count).unwrap_or(usize::MAX));
         self.start = self.start.max(next);
     }
 }
 
 /// The WAL's metadata: everything except the entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct State {
+pub(crate) struct WalState {
     /// Total number of frames written.
     pub(crate) number: u64,
     /// Number of times that the data directory was opened.
@@ -93,21 +93,26 @@ pub(crate) struct State {
     /// The last position known to be committed.
     pub(crate) committed: Option<Vec<u8>>,
     /// The position up to which the log was purged.
-    pub(crate) purged: Option<Purged>,
+    pub(crate) purged: Option<PurgedPosition>,
 }
 
-impl State {
-    /// Applies the frame stored at `place`. Returns false if it would leave a gap.
-    pub(crate) fn add(&mut self, places: &mut Places, frame: &Frame<'_>, place: Place) -> bool {
+impl WalState {
+    /// Applies the frame stored at `location`. Returns false if it would leave a gap.
+    pub(crate) fn apply(
+        &mut self,
+        locations: &mut EntryLocations,
+        frame: &Frame<'_>,
+        location: EntryLocation,
+    ) -> bool {
         self.number += 1;
         match *frame {
             // Only repeats the current state.
-            Frame::Before(_) => {}
-            Frame::Entry(index, _) => return places.push(index, Some(place)),
-            Frame::TruncateFrom(index) => places.truncate_from(index),
+            Frame::SegmentHeader(_) => {}
+            Frame::Entry(index, _) => return locations.push(index, Some(location)),
+            Frame::TruncateFrom(index) => locations.truncate_from(index),
             Frame::Purge(index, about) => {
-                places.purge(index);
-                self.purged = Some(Purged { index, about: about.to_vec() });
+                locations.purge(index);
+                self.purged = Some(PurgedPosition { index, meta: about.to_vec() });
             }
             Frame::Vote(vote) => self.vote = Some(vote.to_vec()),
             Frame::Committed(committed) => self.committed = Some(committed.to_vec()),
@@ -117,30 +122,30 @@ impl State {
     }
 
     /// Encodes the state for a new segment's header. `link` is that of the last frame before it.
-    pub(crate) fn encode(&self, places: &Places, link: u32) -> Vec<u8> {
-        let Range { start, end } = places.range();
+    pub(crate) fn encode(&self, locations: &EntryLocations, link: u32) -> Vec<u8> {
+        let Range { start, end } = locations.range();
         let mut bytes = Vec::with_capacity(160);
         for number in [self.number, self.boots, start, end] {
             bytes.extend_from_slice(&number.to_be_bytes());
         }
         bytes.extend_from_slice(&link.to_be_bytes());
         let [vote, committed] = [&self.vote, &self.committed].map(Option::as_deref);
-        values::put(vote, committed, self.purged.as_ref(), &mut bytes);
+        values::encode_metadata(vote, committed, self.purged.as_ref(), &mut bytes);
         bytes
     }
 
     /// Decodes a segment's header. Its entries are in earlier segments. `None` means corruption, because only
     /// [`Self::encode`] writes it.
-    pub(crate) fn decode(mut bytes: &[u8]) -> Option<(Self, Places, u32)> {
+    pub(crate) fn decode(mut bytes: &[u8]) -> Option<(Self, EntryLocations, u32)> {
         let from = &mut bytes;
-        let (number, boots) = (u64_of(from)?, u64_of(from)?);
-        let (start, end, link) = (u64_of(from)?, u64_of(from)?, u32_of(from)?);
-        let (vote, committed, purged) = values::end_of(from)?;
+        let (number, boots) = (read_u64(from)?, read_u64(from)?);
+        let (start, end, link) = (read_u64(from)?, read_u64(from)?, read_u32(from)?);
+        let (vote, committed, purged) = values::decode_metadata(from)?;
         let count = end.checked_sub(start).filter(|count| *count <= ENTRIES_MAX)?;
-        let is_right = purged.as_ref().is_none_or(|purged| purged.index < start);
+        let is_valid = purged.as_ref().is_none_or(|purged| purged.index < start);
         let state = Self { number, boots, vote, committed, purged };
-        let places = std::iter::repeat_n(None, usize::try_from(count).ok()?).collect();
-        is_right.then_some((state, Places { start, places }, link))
+        let locations = std::iter::repeat_n(None, usize::try_from(count).ok()?).collect();
+        is_valid.then_some((state, EntryLocations { start, locations }, link))
     }
 }
 
@@ -151,10 +156,11 @@ const ENTRIES_MAX: u64 = 1 << 26;
 mod tests {
     use super::*;
 
-    const PLACE: Place = Place { segment: 1, at: 0, length: 9, before: 0 };
+    const LOCATION: EntryLocation =
+        EntryLocation { segment: 1, offset: 0, length: 9, previous_link: 0 };
 
-    fn filled() -> (State, Places) {
-        let (mut state, mut places) = (State::default(), Places::default());
+    fn filled() -> (WalState, EntryLocations) {
+        let (mut state, mut locations) = (WalState::default(), EntryLocations::default());
         let frames = [
             Frame::Opened(2),
             Frame::Vote(b""),
@@ -164,29 +170,35 @@ mod tests {
             Frame::Purge(5, b"about"),
             Frame::TruncateFrom(7),
         ];
-        assert!(frames.iter().all(|frame| state.add(&mut places, frame, PLACE)));
-        (state, places)
+        assert!(frames.iter().all(|frame| state.apply(&mut locations, frame, LOCATION)));
+        (state, locations)
     }
 
     #[test]
-    fn what_frames_say_adds_up() {
-        let (mut state, mut places) = filled();
-        assert_eq!((state.number, state.boots, places.range()), (7, 2, 6..7));
-        assert_eq!((places.of(6), places.of(5), places.of(7)), (Some(PLACE), None, None));
-        assert!(!state.add(&mut places, &Frame::Entry(9, b""), PLACE), "8 is missing");
-        state.add(&mut places, &Frame::Purge(20, b""), PLACE);
-        assert_eq!(places.range(), 21..21);
-        assert!(state.add(&mut places, &Frame::Entry(30, b""), PLACE), "an empty log can restart at any index");
-        assert_eq!(places.range(), 30..31);
+    fn applying_frames_updates_state_and_locations() {
+        let (mut state, mut locations) = filled();
+        assert_eq!((state.number, state.boots, locations.range()), (7, 2, 6..7));
+        assert_eq!(
+            (locations.get(6), locations.get(5), locations.get(7)),
+            (Some(LOCATION), None, None)
+        );
+        assert!(!state.apply(&mut locations, &Frame::Entry(9, b""), LOCATION), "8 is missing");
+        state.apply(&mut locations, &Frame::Purge(20, b""), LOCATION);
+        assert_eq!(locations.range(), 21..21);
+        assert!(
+            state.apply(&mut locations, &Frame::Entry(30, b""), LOCATION),
+            "an empty log can restart at any index"
+        );
+        assert_eq!(locations.range(), 30..31);
     }
 
     #[test]
-    fn the_next_file_says_all_that_and_nothing_when_it_is_cut() {
-        let (state, places) = filled();
-        let bytes = state.encode(&places, 77);
-        let (found, found_places, link) = State::decode(&bytes).unwrap();
-        assert_eq!((found, found_places.range(), link), (state, 6..7, 77));
-        assert_eq!(found_places.lost(), Some(6), "the entry is in another segment");
-        assert!((0..bytes.len()).all(|length| State::decode(&bytes[..length]).is_none()));
+    fn segment_header_round_trips_and_truncation_is_rejected() {
+        let (state, locations) = filled();
+        let bytes = state.encode(&locations, 77);
+        let (found, found_locations, link) = WalState::decode(&bytes).unwrap();
+        assert_eq!((found, found_locations.range(), link), (state, 6..7, 77));
+        assert_eq!(found_locations.first_missing(), Some(6), "the entry is in another segment");
+        assert!((0..bytes.len()).all(|length| WalState::decode(&bytes[..length]).is_none()));
     }
 }

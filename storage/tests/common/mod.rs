@@ -2,23 +2,23 @@
 
 use std::sync::mpsc;
 
-use serverv2_storage::{Done, Record};
+use serverv2_storage::{Record, WriteCallback};
 
 /// A dummy Raft log entry.
 #[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Line {
+pub(crate) struct TestEntry {
     pub(crate) index: u64,
     pub(crate) bytes: Vec<u8>,
 }
 
-impl Line {
+impl TestEntry {
     /// Creates an entry of `size` bytes. Entries with different salts differ in every byte.
     pub(crate) fn filled(index: u64, size: usize, salt: u8) -> Self {
         Self { index, bytes: filled(size, salt) }
     }
 }
 
-impl Record for Line {
+impl Record for TestEntry {
     fn index(&self) -> u64 {
         self.index
     }
@@ -42,10 +42,10 @@ pub(crate) fn filled(size: usize, salt: u8) -> Vec<u8> {
 }
 
 /// Returns a durability callback, and a function that waits until it is called.
-pub(crate) fn waiter() -> (Done, impl FnOnce()) {
-    let (told, heard) = mpsc::channel();
-    let done = Box::new(move |result| told.send(result).unwrap());
-    (done, move || heard.recv().unwrap().unwrap())
+pub(crate) fn waiter() -> (WriteCallback, impl FnOnce()) {
+    let (sender, receiver) = mpsc::channel();
+    let done = Box::new(move |result| sender.send(result).unwrap());
+    (done, move || receiver.recv().unwrap().unwrap())
 }
 
 /// Reads a number from an environment variable.

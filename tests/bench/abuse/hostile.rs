@@ -10,14 +10,14 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::harness::Raw;
+use crate::harness::RawSocket;
 
 /// Interval between a client's connections, and the longest time that it keeps one open.
-pub(crate) const VISIT: Duration = Duration::from_secs(10);
+pub(crate) const CONNECTION_PERIOD: Duration = Duration::from_secs(10);
 /// Interval between connections of the clients that only reconnect.
-const STORM: Duration = Duration::from_secs(2);
+const RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of events in one burst of a flood.
-const FLOOD: usize = 200;
+const FLOOD_BURST: usize = 200;
 
 /// A join request with 128 KiB of pets, where a team has six.
 static OVERSIZED: LazyLock<String> = LazyLock::new(|| {
@@ -27,23 +27,29 @@ static OVERSIZED: LazyLock<String> = LazyLock::new(|| {
 });
 
 #[derive(Clone, Copy, PartialEq)]
-enum Kind {
+enum AbuseKind {
     /// Sends malformed and unknown packets.
     Garbage,
     /// Sends requests and never reads the acks.
-    Deaf,
+    NeverReads,
     /// Sends requests far above the rate limit.
     Flood,
     /// Connects and disconnects.
-    Storm,
+    Reconnect,
     /// Joins the queue with thousands of pets.
     Oversized,
 }
 
-const KINDS: [Kind; 5] = [Kind::Garbage, Kind::Deaf, Kind::Flood, Kind::Storm, Kind::Oversized];
+const KINDS: [AbuseKind; 5] = [
+    AbuseKind::Garbage,
+    AbuseKind::NeverReads,
+    AbuseKind::Flood,
+    AbuseKind::Reconnect,
+    AbuseKind::Oversized,
+];
 
 /// An abusive client.
-pub(crate) struct Enemy {
+pub(crate) struct AbusiveClient {
     pub(crate) node: SocketAddr,
     pub(crate) player: String,
     pub(crate) from: Ipv4Addr,
@@ -51,85 +57,86 @@ pub(crate) struct Enemy {
 
 /// Counters of the abusive clients' activity.
 #[derive(Default)]
-pub(crate) struct Deeds {
-    pub(crate) knocks: AtomicU64,
-    pub(crate) let_in: AtomicU64,
+pub(crate) struct AbuseCounters {
+    pub(crate) attempts: AtomicU64,
+    pub(crate) accepted: AtomicU64,
     pub(crate) messages: AtomicU64,
     pub(crate) bytes: AtomicU64,
 }
 
 /// Handle to all running abusive clients.
-pub(crate) struct Siege {
+pub(crate) struct AbuseLoad {
     stop: oneshot::Sender<()>,
-    thread: JoinHandle<Arc<Deeds>>,
+    thread: JoinHandle<Arc<AbuseCounters>>,
 }
 
-impl Siege {
-    /// Starts the clients, in equal numbers of each kind. All have connected after one [`VISIT`].
-    pub(crate) fn begin(enemies: Vec<Enemy>) -> Self {
+impl AbuseLoad {
+    /// Starts the clients, in equal numbers of each kind. All have connected after one [`CONNECTION_PERIOD`].
+    pub(crate) fn start(clients: Vec<AbusiveClient>) -> Self {
         let (stop, stopped) = oneshot::channel();
         let thread = thread::spawn(move || {
             // On Linux this affects only the current thread.
             rustix::process::nice(19).expect("lowering the priority needs no privileges");
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             let runtime = runtime.expect("start a runtime");
-            let (deeds, count) = (Arc::<Deeds>::default(), enemies.len());
-            for (at, enemy) in enemies.into_iter().enumerate() {
-                let first = Instant::now() + VISIT.mul_f64(at as f64 / count as f64);
-                runtime.spawn(enemy.haunt(KINDS[at % KINDS.len()], first, deeds.clone()));
+            let (counters, count) = (Arc::<AbuseCounters>::default(), clients.len());
+            for (at, client) in clients.into_iter().enumerate() {
+                let first = Instant::now() + CONNECTION_PERIOD.mul_f64(at as f64 / count as f64);
+                runtime.spawn(client.run(KINDS[at % KINDS.len()], first, counters.clone()));
             }
             let _ = runtime.block_on(stopped);
-            deeds
+            counters
         });
         Self { stop, thread }
     }
 
-    pub(crate) fn end(self) -> Arc<Deeds> {
+    pub(crate) fn finish(self) -> Arc<AbuseCounters> {
         drop(self.stop);
         self.thread.join().expect("the abuse thread does not panic")
     }
 }
 
-impl Enemy {
-    async fn haunt(self, kind: Kind, mut next: Instant, deeds: Arc<Deeds>) {
+impl AbusiveClient {
+    async fn run(self, kind: AbuseKind, mut next: Instant, counters: Arc<AbuseCounters>) {
         loop {
             sleep_until(next).await;
-            next = Instant::now() + if kind == Kind::Storm { STORM } else { VISIT };
-            let _ = timeout(VISIT, self.visit(kind, &deeds)).await;
+            next = Instant::now()
+                + if kind == AbuseKind::Reconnect { RECONNECT_INTERVAL } else { CONNECTION_PERIOD };
+            let _ = timeout(CONNECTION_PERIOD, self.run_connection(kind, &counters)).await;
         }
     }
 
     /// Runs one connection until the server closes it.
-    async fn visit(&self, kind: Kind, deeds: &Deeds) -> Option<()> {
-        deeds.knocks.fetch_add(1, Relaxed);
-        let mut raw = Raw::try_connect(self.node, &self.player, self.from).await?;
-        deeds.let_in.fetch_add(1, Relaxed);
+    async fn run_connection(&self, kind: AbuseKind, counters: &AbuseCounters) -> Option<()> {
+        counters.attempts.fetch_add(1, Relaxed);
+        let mut raw = RawSocket::try_connect(self.node, &self.player, self.from).await?;
+        counters.accepted.fetch_add(1, Relaxed);
         let (text, times, pause) = match kind {
-            Kind::Storm => return None,
-            Kind::Garbage => {
+            AbuseKind::Reconnect => return None,
+            AbuseKind::Garbage => {
                 let garbage =
                     [r#"42["no such event",{}]"#, r#"420["getState",[{]"#, "451-[]", "\u{0}"];
                 for text in garbage {
-                    deeds.send(&mut raw, text).await?;
-                    sleep(VISIT / 4).await;
+                    counters.send(&mut raw, text).await?;
+                    sleep(CONNECTION_PERIOD / 4).await;
                 }
                 return None;
             }
-            Kind::Deaf => (r#"420["getServerState"]"#, 10, VISIT / 5),
-            Kind::Flood => (r#"420["getState"]"#, FLOOD, VISIT / 10),
-            Kind::Oversized => (OVERSIZED.as_str(), 1, VISIT),
+            AbuseKind::NeverReads => (r#"420["getServerState"]"#, 10, CONNECTION_PERIOD / 5),
+            AbuseKind::Flood => (r#"420["getState"]"#, FLOOD_BURST, CONNECTION_PERIOD / 10),
+            AbuseKind::Oversized => (OVERSIZED.as_str(), 1, CONNECTION_PERIOD),
         };
         loop {
             for _ in 0..times {
-                deeds.send(&mut raw, text).await?;
+                counters.send(&mut raw, text).await?;
             }
             sleep(pause).await;
         }
     }
 }
 
-impl Deeds {
-    async fn send(&self, raw: &mut Raw, text: &str) -> Option<()> {
+impl AbuseCounters {
+    async fn send(&self, raw: &mut RawSocket, text: &str) -> Option<()> {
         raw.send(text).await.then(|| {
             self.messages.fetch_add(1, Relaxed);
             self.bytes.fetch_add(text.len() as u64, Relaxed);

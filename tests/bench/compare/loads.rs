@@ -11,153 +11,163 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
-use crate::harness::light::Light;
+use crate::harness::light_player::LightPlayer;
 use crate::harness::team;
-use crate::parts::book::{Book, Wait};
-use crate::parts::duo::{Duo, Manner, Queue};
-use crate::parts::player::{Heard, Player};
-use crate::sides::Side;
-use crate::table::{Row, Values};
+use crate::parts::player::{Player, PlayerEvent};
+use crate::parts::player_pair::{BattlePacing, PairGate, PlayerPair};
+use crate::parts::recorder::{LatencyKind, Recorder};
+use crate::sides::ComparedServer;
+use crate::table::{Row, ServerResults};
 
 /// Number of idle sockets.
 const IDLE: usize = 2_000;
 /// Number of players that queue as fast as possible, and how many do so concurrently.
-const CROWD: usize = 8_000;
-const WINDOW: usize = 64;
+const BURST_PLAYERS: usize = 8_000;
+const BURST_CONCURRENCY: usize = 64;
 /// Number of players that queue at a steady rate, and the interval between them.
 const STEADY: usize = 2_000;
-const PACE: Duration = Duration::from_millis(5);
+const STEADY_INTERVAL: Duration = Duration::from_millis(5);
 /// Numbers of battling pairs for the light and heavy loads, and the duration of a turn.
 const QUIET_PAIRS: usize = 50;
 const BUSY_PAIRS: usize = 500;
 const TURN_MS: u64 = 1_000;
 /// Warm-up time, and the length of the measurement after it.
-const WARM: Duration = Duration::from_secs(8);
-const SPAN: Duration = Duration::from_secs(20);
+const WARM_UP: Duration = Duration::from_secs(8);
+const MEASURE_FOR: Duration = Duration::from_secs(20);
 /// Number of concurrent connection attempts.
-const DIALS: usize = 64;
+const CONCURRENT_CONNECTS: usize = 64;
 
 /// Measures memory use and matchmaking.
-pub(crate) async fn matches(side: &Side) -> Values {
-    let mut values = Values::default();
+pub(crate) async fn matches(side: &ComparedServer) -> ServerResults {
+    let mut values = ServerResults::default();
     let empty = side.memory();
-    values.set(Row::Empty, empty / 1024.0);
+    values.set(Row::EmptyNodeMemory, empty / 1024.0);
 
     let idle = side.players(IDLE).await;
     let before = side.memory();
     let dial = |id: String| async move {
-        Light::reach(side.address(0), &id, Ipv4Addr::new(127, 0, 0, 2)).await.expect("the connection is accepted")
+        LightPlayer::try_connect(side.address(0), &id, Ipv4Addr::new(127, 0, 0, 2))
+            .await
+            .expect("the connection is accepted")
     };
     let sockets: Vec<_> =
-        futures::stream::iter(idle).map(dial).buffer_unordered(DIALS).collect().await;
+        futures::stream::iter(idle).map(dial).buffer_unordered(CONCURRENT_CONNECTS).collect().await;
     let live: Vec<_> = sockets.into_iter().map(|socket| tokio::spawn(socket.idle())).collect();
     sleep(Duration::from_secs(5)).await;
-    values.set(Row::Socket, (side.memory() - before) / IDLE as f64);
+    values.set(Row::IdleSocketMemory, (side.memory() - before) / IDLE as f64);
     live.iter().for_each(tokio::task::JoinHandle::abort);
 
     eprintln!("  {IDLE} idle sockets");
-    let book = Arc::<Book>::default();
+    let book = Arc::<Recorder>::default();
     let players = connect(side, STEADY, &book).await;
-    let mut pace = interval(PACE);
-    pace.set_missed_tick_behavior(MissedTickBehavior::Burst);
+    let mut ticker = interval(STEADY_INTERVAL);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Burst);
     let mut matching = Vec::new();
     for player in players {
-        pace.tick().await;
+        ticker.tick().await;
         matching.push(tokio::spawn(join(player)));
     }
     let waited = join_all(matching).await.into_iter().filter_map(|it| it.ok()?);
-    values.times(Row::SteadyMedian, Row::SteadyLate, waited.map(|(_, waited)| waited).collect());
+    values.times(Row::SteadyMedian, Row::SteadyP99, waited.map(|(_, waited)| waited).collect());
 
     eprintln!("  {STEADY} players at a steady rate, lost {}", book.take().lost);
-    let players = connect(side, CROWD, &book).await;
-    let (began, cpu) = (Instant::now(), side.cpu());
+    let players = connect(side, BURST_PLAYERS, &book).await;
+    let (started_at, cpu) = (Instant::now(), side.cpu());
     let joining = futures::stream::iter(players.into_iter().map(|it| tokio::spawn(join(it))));
-    let waited: Vec<_> = joining.buffer_unordered(WINDOW).collect().await;
-    let (seconds, cpu) = (began.elapsed().as_secs_f64(), side.cpu() - cpu);
+    let waited: Vec<_> = joining.buffer_unordered(BURST_CONCURRENCY).collect().await;
+    let (seconds, cpu) = (started_at.elapsed().as_secs_f64(), side.cpu() - cpu);
     let waited: Vec<_> = waited.into_iter().filter_map(|it| it.ok()?).collect();
-    eprintln!("  {} of {CROWD} players at once, lost {}", waited.len(), book.take().lost);
+    eprintln!("  {} of {BURST_PLAYERS} players at once, lost {}", waited.len(), book.take().lost);
     let matches = waited.len() as f64 / 2.0;
     values.set(Row::Matches, matches / seconds);
     values.set(Row::MatchCpu, cpu / matches * 10_000.0);
-    values.times(Row::CrowdMedian, Row::CrowdLate, waited.iter().map(|(_, it)| *it).collect());
+    values.times(Row::BurstMedian, Row::BurstP99, waited.iter().map(|(_, it)| *it).collect());
     values
 }
 
 /// Connects players across all nodes, each with a team.
-async fn connect(side: &Side, count: usize, book: &Arc<Book>) -> Vec<(Player, serde_json::Value)> {
+async fn connect(
+    side: &ComparedServer,
+    count: usize,
+    book: &Arc<Recorder>,
+) -> Vec<(Player, serde_json::Value)> {
     let players = side.players(count).await.into_iter().enumerate();
     let dial = |(at, id): (usize, String)| async move {
         let player = Player::connect(side.address(at), &id, None, book).await.ok()?;
         Some((player, team::schema(at, &id)))
     };
-    let connected = futures::stream::iter(players).map(dial).buffer_unordered(DIALS);
+    let connected = futures::stream::iter(players).map(dial).buffer_unordered(CONCURRENT_CONNECTS);
     connected.filter_map(std::future::ready).collect().await
 }
 
 /// Joins the queue and waits for the match. The connection stays open.
 async fn join((mut player, team): (Player, serde_json::Value)) -> Option<(Player, Duration)> {
-    let began = Instant::now();
+    let started_at = Instant::now();
     player.emit("joinMatchmaking", &[team]).await.ok()?;
-    let told = player.until(|_, heard| matches!(heard, Heard::Matched)).await.ok()?;
-    Some((player, told - began))
+    let matched_at = player.until(|_, event| matches!(event, PlayerEvent::Matched)).await.ok()?;
+    Some((player, matched_at - started_at))
 }
 
 /// Measures battles in which each pair plays one turn per second.
-pub(crate) async fn choices(side: &Side) -> Values {
-    let mut values = Values::default();
-    let book = Arc::<Book>::default();
+pub(crate) async fn choices(side: &ComparedServer) -> ServerResults {
+    let mut values = ServerResults::default();
+    let book = Arc::<Recorder>::default();
     let rows = [
-        (QUIET_PAIRS, [Row::QuietMedian, Row::QuietLate], None),
-        (BUSY_PAIRS, [Row::BusyMedian, Row::BusyLate], Some(Row::ChoiceCpu)),
+        (QUIET_PAIRS, [Row::QuietMedian, Row::QuietP99], None),
+        (BUSY_PAIRS, [Row::BusyMedian, Row::BusyP99], Some(Row::ChoiceCpu)),
     ];
-    for (pairs, [median, late], price) in rows {
-        let (queue, over) = (Queue::new(Duration::from_millis(4)), AtomicBool::new(false));
+    for (pairs, [median, p99], cpu_row) in rows {
+        let (queue, stop) = (PairGate::new(Duration::from_millis(4)), AtomicBool::new(false));
         let players = side.players(2 * pairs).await;
         let fights = players.chunks_exact(2).enumerate().map(|(at, both)| {
-            fight(side, at, [both[0].clone(), both[1].clone()], &queue, &book, &over)
+            fight(side, at, [both[0].clone(), both[1].clone()], &queue, &book, &stop)
         });
         let measured = async {
-            sleep(WARM).await;
+            sleep(WARM_UP).await;
             drop(book.take());
             let cpu = side.cpu();
-            sleep(SPAN).await;
-            let (chapter, cpu) = (book.take(), side.cpu() - cpu);
-            over.store(true, Ordering::Relaxed);
-            (chapter, cpu)
+            sleep(MEASURE_FOR).await;
+            let (stats, cpu) = (book.take(), side.cpu() - cpu);
+            stop.store(true, Ordering::Relaxed);
+            (stats, cpu)
         };
-        let (_, (mut chapter, cpu)) = tokio::join!(join_all(fights), measured);
-        let choices = 2.0 * chapter.turns as f64;
+        let (_, (mut stats, cpu)) = tokio::join!(join_all(fights), measured);
+        let choices = 2.0 * stats.turns as f64;
         eprintln!(
             "  {:.0} choices/s, lost {}, refused {:?}",
-            choices / SPAN.as_secs_f64(),
-            chapter.lost,
-            chapter.refusals
+            choices / MEASURE_FOR.as_secs_f64(),
+            stats.lost,
+            stats.refusals
         );
-        values.times(median, late, chapter.times.remove(&Wait::EventElsewhere).unwrap_or_default());
-        if let Some(price) = price {
-            values.set(price, cpu / choices * 10_000.0);
+        values.times(
+            median,
+            p99,
+            stats.times.remove(&LatencyKind::EventElsewhere).unwrap_or_default(),
+        );
+        if let Some(cpu_row) = cpu_row {
+            values.set(cpu_row, cpu / choices * 10_000.0);
         }
     }
     values
 }
 
 async fn fight(
-    side: &Side,
+    side: &ComparedServer,
     at: usize,
     [first, second]: [String; 2],
-    queue: &Queue,
-    book: &Arc<Book>,
-    over: &AtomicBool,
+    queue: &PairGate,
+    book: &Arc<Recorder>,
+    stop: &AtomicBool,
 ) {
     let mut rng = StdRng::seed_from_u64(at as u64);
     let (nodes, players) =
         ([side.address(at), side.address(at + 1)], [(first, None), (second, None)]);
     // The lost connection has already been counted.
-    let Ok(mut duo) = Duo::connect(nodes, &players, book).await else { return };
-    let manner = Manner { think_ms: (TURN_MS, TURN_MS), turns_max: u32::MAX };
+    let Ok(mut duo) = PlayerPair::connect(nodes, &players, book).await else { return };
+    let manner = BattlePacing { think_ms: (TURN_MS, TURN_MS), turns_max: u32::MAX };
     let fighting = async { while duo.fight(queue, manner, &mut rng).await.is_ok() {} };
     let ended = async {
-        while !over.load(Ordering::Relaxed) {
+        while !stop.load(Ordering::Relaxed) {
             sleep(Duration::from_millis(100)).await;
         }
     };

@@ -19,9 +19,9 @@ const HEIGHT: f64 = 150.0;
 const POINTS: usize = 100;
 
 /// Writes both files and returns the path of the page.
-pub(crate) fn write(folder: &Path, table: &Table) -> io::Result<PathBuf> {
-    std::fs::create_dir_all(folder)?;
-    let path = folder.canonicalize()?.join("compare.html");
+pub(crate) fn write(dir: &Path, table: &Table) -> io::Result<PathBuf> {
+    std::fs::create_dir_all(dir)?;
+    let path = dir.canonicalize()?.join("compare.html");
     std::fs::write(path.with_extension("json"), format!("{:#}\n", document(table)))?;
     std::fs::write(&path, page(table))?;
     Ok(path)
@@ -36,12 +36,12 @@ fn document(table: &Table) -> Value {
             "met": ratio.map(|ratio| row.is_met(ratio)),
         })
     });
-    json!({"machine": machine(), "rows": rows.to_vec()})
+    json!({"machine": describe_host(), "rows": rows.to_vec()})
 }
 
-fn machine() -> String {
-    let about = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let model = about.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
+fn describe_host() -> String {
+    let cpuinfo = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let model = cpuinfo.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     format!("{cores} × {}", model.map_or("unknown CPU", |(_, model)| model.trim()))
 }
@@ -52,7 +52,7 @@ fn page(table: &Table) -> String {
          content='width=device-width'><title>Side by side</title><style>{STYLE}</style><main><h1>Side by \
          side</h1><p>Three processes of each server, under the same load, in one run, on {}. The ratio compares \
          ours with Node + lock. <table><tr><th><th>ours<th>Node + lock<th>Node + Lua<th>ratio<th>goal",
-        machine().replace('<', "&lt;")
+        describe_host().replace('<', "&lt;")
     );
     for row in Row::ALL {
         let ratio = table.ratio(row);
@@ -79,12 +79,12 @@ fn page(table: &Table) -> String {
 
 /// Plots each server's cumulative latency distribution.
 fn plot(table: &Table, row: Row) -> String {
-    let of = |side: &str| table.0.get(side).and_then(|values| values.times.get(&row));
-    let late = SIDES.iter().filter_map(|(side, _)| {
-        let times = of(side)?;
+    let times_of = |side: &str| table.0.get(side).and_then(|values| values.times.get(&row));
+    let p99s = SIDES.iter().filter_map(|(side, _)| {
+        let times = times_of(side)?;
         times.get(times.len() * 99 / 100).copied()
     });
-    let longest = late.fold(0.0, f64::max);
+    let longest = p99s.fold(0.0, f64::max);
     if longest == 0.0 {
         return String::new();
     }
@@ -95,11 +95,11 @@ fn plot(table: &Table, row: Row) -> String {
         WIDTH + 64.0,
         HEIGHT + 30.0
     );
-    for (share, said) in [(0.5, "50 %"), (0.9, "90 %"), (1.0, "all")] {
+    for (share, label) in [(0.5, "50 %"), (0.9, "90 %"), (1.0, "all")] {
         let y = HEIGHT * (1.0 - share);
         let _ = write!(
             svg,
-            "<path class=grid d='M0 {y}H{WIDTH}'/><text class=share x=-4 y={}>{said}</text>",
+            "<path class=grid d='M0 {y}H{WIDTH}'/><text class=share x=-4 y={}>{label}</text>",
             y + 4.0
         );
     }
@@ -109,7 +109,7 @@ fn plot(table: &Table, row: Row) -> String {
         let _ = write!(svg, "<text x={x} y={}>{ms} ms</text>", HEIGHT + 16.0);
     }
     for (side, _) in SIDES {
-        let Some(times) = of(side).filter(|times| !times.is_empty()) else { continue };
+        let Some(times) = times_of(side).filter(|times| !times.is_empty()) else { continue };
         let mut line = String::new();
         for point in 0..=POINTS {
             let time = times[(times.len() - 1) * point / POINTS];

@@ -7,20 +7,20 @@ use std::process::{Child, Command, Stdio};
 
 use futures::StreamExt;
 
-use crate::harness::cluster::Trio;
+use crate::harness::cluster::TestCluster;
 use crate::harness::guest;
 use crate::harness::redis::Redis;
 
 /// Names of the servers, ours first.
 pub(crate) const NAMES: [&str; 3] = ["ours", "lock", "lua"];
 /// Number of guests created concurrently.
-const AT_ONCE: usize = 64;
+const CONCURRENT_REQUESTS: usize = 64;
 /// Kernel clock ticks per second in CPU accounting.
-const TICKS: f64 = 100.0;
+const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Three running server processes and their dependencies.
-pub(crate) enum Side {
-    Ours(Trio),
+pub(crate) enum ComparedServer {
+    Ours(TestCluster),
     Plain(Vec<Plain>, Redis),
 }
 
@@ -50,15 +50,16 @@ impl Plain {
             .expect("Node.js is installed by `make setup`");
         let mut lines = BufReader::new(process.stdout.take().expect("stdout is piped")).lines();
         let ready = lines.find_map(|line| line.ok()?.strip_prefix("READY ")?.parse::<u16>().ok());
-        let port = ready.expect("the script prints its port: run `make setup` to install its packages");
+        let port =
+            ready.expect("the script prints its port: run `make setup` to install its packages");
         Self { process, address: (Ipv4Addr::LOCALHOST, port).into() }
     }
 }
 
-impl Side {
+impl ComparedServer {
     pub(crate) async fn start(name: &str) -> Self {
         if name == NAMES[0] {
-            return Self::Ours(Trio::start().await);
+            return Self::Ours(TestCluster::start().await);
         }
         let redis = Redis::start().await;
         let nodes = (0..3).map(|_| Plain::start(&redis, name)).collect();
@@ -78,7 +79,7 @@ impl Side {
         match self {
             Self::Ours(trio) => {
                 let guests = (0..count).map(|at| guest(&trio.nodes[at % 3]));
-                futures::stream::iter(guests).buffered(AT_ONCE).collect().await
+                futures::stream::iter(guests).buffered(CONCURRENT_REQUESTS).collect().await
             }
             Self::Plain(..) => (0..count).map(|at| format!("{at:08}-of-plain-node")).collect(),
         }
@@ -103,7 +104,7 @@ impl Side {
             let times = fields.split_whitespace().skip(11).take(2);
             times.filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>()
         });
-        ticks.sum::<u64>() as f64 / TICKS
+        ticks.sum::<u64>() as f64 / TICKS_PER_SECOND
     }
 
     /// Returns the resident memory of the first node, in KiB.

@@ -4,59 +4,59 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use crate::parts::book::quantile;
+use crate::parts::recorder::quantile;
 use crate::sides::NAMES;
 
 /// A measured quantity. The variants are in table order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Row {
     Matches,
-    CrowdMedian,
-    CrowdLate,
+    BurstMedian,
+    BurstP99,
     SteadyMedian,
-    SteadyLate,
+    SteadyP99,
     MatchCpu,
     QuietMedian,
-    QuietLate,
+    QuietP99,
     BusyMedian,
-    BusyLate,
+    BusyP99,
     ChoiceCpu,
-    Socket,
-    Empty,
+    IdleSocketMemory,
+    EmptyNodeMemory,
 }
 
 impl Row {
     pub(crate) const ALL: [Self; 13] = [
         Self::Matches,
-        Self::CrowdMedian,
-        Self::CrowdLate,
+        Self::BurstMedian,
+        Self::BurstP99,
         Self::SteadyMedian,
-        Self::SteadyLate,
+        Self::SteadyP99,
         Self::MatchCpu,
         Self::QuietMedian,
-        Self::QuietLate,
+        Self::QuietP99,
         Self::BusyMedian,
-        Self::BusyLate,
+        Self::BusyP99,
         Self::ChoiceCpu,
-        Self::Socket,
-        Self::Empty,
+        Self::IdleSocketMemory,
+        Self::EmptyNodeMemory,
     ];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Matches => "matches/s, 64 players queue at once",
-            Self::CrowdMedian => "queue to match, 64 players at once, p50, ms",
-            Self::CrowdLate => "queue to match, 64 players at once, p99, ms",
+            Self::BurstMedian => "queue to match, 64 players at once, p50, ms",
+            Self::BurstP99 => "queue to match, 64 players at once, p99, ms",
             Self::SteadyMedian => "queue to match, 200 players/s, p50, ms",
-            Self::SteadyLate => "queue to match, 200 players/s, p99, ms",
+            Self::SteadyP99 => "queue to match, 200 players/s, p99, ms",
             Self::MatchCpu => "CPU time for 10,000 matches, s",
             Self::QuietMedian => "choice to opponent, 100 choices/s, p50, ms",
-            Self::QuietLate => "choice to opponent, 100 choices/s, p99, ms",
+            Self::QuietP99 => "choice to opponent, 100 choices/s, p99, ms",
             Self::BusyMedian => "choice to opponent, 1,000 choices/s, p50, ms",
-            Self::BusyLate => "choice to opponent, 1,000 choices/s, p99, ms",
+            Self::BusyP99 => "choice to opponent, 1,000 choices/s, p99, ms",
             Self::ChoiceCpu => "CPU time for 10,000 choices, s",
-            Self::Socket => "memory of an idle socket, KiB",
-            Self::Empty => "memory of an empty node, MiB",
+            Self::IdleSocketMemory => "memory of an idle socket, KiB",
+            Self::EmptyNodeMemory => "memory of an empty node, MiB",
         }
     }
 
@@ -65,10 +65,10 @@ impl Row {
     pub(crate) fn goal(self) -> f64 {
         match self {
             Self::Matches => 8.0,
-            Self::CrowdMedian | Self::SteadyMedian | Self::QuietMedian | Self::BusyMedian => 1.0,
-            Self::CrowdLate | Self::SteadyLate | Self::QuietLate | Self::BusyLate => 0.8,
+            Self::BurstMedian | Self::SteadyMedian | Self::QuietMedian | Self::BusyMedian => 1.0,
+            Self::BurstP99 | Self::SteadyP99 | Self::QuietP99 | Self::BusyP99 => 0.8,
             Self::MatchCpu | Self::ChoiceCpu => 0.4,
-            Self::Socket | Self::Empty => 0.5,
+            Self::IdleSocketMemory | Self::EmptyNodeMemory => 0.5,
         }
     }
 
@@ -80,31 +80,31 @@ impl Row {
 
 /// The results of one server.
 #[derive(Debug, Default)]
-pub(crate) struct Values {
+pub(crate) struct ServerResults {
     pub(crate) rows: BTreeMap<Row, f64>,
     /// The sorted samples behind each median, in milliseconds.
     pub(crate) times: BTreeMap<Row, Vec<f64>>,
 }
 
-impl Values {
+impl ServerResults {
     pub(crate) fn set(&mut self, row: Row, value: f64) {
         self.rows.insert(row, value);
     }
 
-    pub(crate) fn times(&mut self, median: Row, late: Row, mut times: Vec<Duration>) {
+    pub(crate) fn times(&mut self, median: Row, p99: Row, mut times: Vec<Duration>) {
         times.sort_unstable();
         self.set(median, quantile(&times, 0.5));
-        self.set(late, quantile(&times, 0.99));
+        self.set(p99, quantile(&times, 0.99));
         self.times.insert(median, times.iter().map(|time| time.as_secs_f64() * 1_000.0).collect());
     }
 }
 
 /// The results of all servers.
 #[derive(Debug, Default)]
-pub(crate) struct Table(pub(crate) BTreeMap<&'static str, Values>);
+pub(crate) struct Table(pub(crate) BTreeMap<&'static str, ServerResults>);
 
 impl Table {
-    pub(crate) fn add(&mut self, side: &'static str, more: Values) {
+    pub(crate) fn add(&mut self, side: &'static str, more: ServerResults) {
         let values = self.0.entry(side).or_default();
         values.rows.extend(more.rows);
         values.times.extend(more.times);

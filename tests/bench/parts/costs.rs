@@ -6,27 +6,27 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use tokio::time::sleep;
 
-use super::book::{Chapter, quantile};
-use super::exposition::Page;
-use crate::harness::cluster::Trio;
+use super::exposition::MetricsPage;
+use super::recorder::{WindowStats, quantile};
+use crate::harness::cluster::TestCluster;
 use crate::harness::redis::Redis;
 use crate::harness::{Http, Server};
 
 /// Interval for polling the nodes' health and metrics, which are not refreshed more often.
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Commands that the nodes do not send.
 const NOT_COUNTED: [&str; 2] = ["info", "config|get"];
 /// Name of the nodes' Redis latency histogram.
-const ANSWERS: &str = "redis_operation_duration_seconds";
+const LATENCY_METRIC: &str = "redis_operation_duration_seconds";
 
 /// Counts by name.
 pub(crate) type Counts = BTreeMap<String, f64>;
 
 /// Redis usage and latency over one measurement period.
 #[derive(Default)]
-pub(crate) struct Costs {
+pub(crate) struct RedisCosts {
     pub(crate) seconds: f64,
-    pub(crate) chapter: Chapter,
+    pub(crate) player_stats: WindowStats,
     /// Command counts by name, including commands run by scripts.
     pub(crate) commands: Counts,
     /// Round trips of all nodes, by operation.
@@ -39,21 +39,21 @@ pub(crate) struct Costs {
     lag: Vec<Duration>,
 }
 
-impl Costs {
+impl RedisCosts {
     /// Measures for the given time. `read` returns the players' measurements for the same period.
-    pub(crate) async fn over(
+    pub(crate) async fn measure(
         redis: &Redis,
-        trio: &Trio,
+        trio: &TestCluster,
         span: Duration,
-        read: impl FnOnce() -> Chapter,
+        read: impl FnOnce() -> WindowStats,
     ) -> Self {
         let mut costs = Self::default();
         let leader = trio.leader(0).await;
-        let (commands, (trips, buckets)) = (commands(redis), answers(trio).await);
-        let began = Instant::now();
-        let mut told = vec![f64::NAN; trio.nodes.len()];
-        while began.elapsed() < span {
-            for (node, last) in trio.nodes.iter().zip(&mut told) {
+        let (commands, (trips, buckets)) = (commands(redis), round_trips(trio).await);
+        let started_at = Instant::now();
+        let mut last_pings = vec![f64::NAN; trio.nodes.len()];
+        while started_at.elapsed() < span {
+            for (node, last) in trio.nodes.iter().zip(&mut last_pings) {
                 let health = Http::get(node, "/health").send().await.json();
                 let ping = health["cluster"]["details"]["redis"]["responseTime"].as_f64();
                 // A node pings once per second and reports the same value until the next ping.
@@ -67,14 +67,14 @@ impl Costs {
             costs.lag_entries.push(Duration::from_millis(entries as u64));
             let lag = page.sum("serverv2_mirror_lag_seconds", &[]);
             costs.lag.push(Duration::from_secs_f64(lag));
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
-        costs.chapter = read();
-        costs.seconds = began.elapsed().as_secs_f64();
-        costs.commands = less(self::commands(redis), &commands);
-        let (trips_after, buckets_after) = answers(trio).await;
-        costs.trips = less(trips_after, &trips);
-        costs.buckets = less(buckets_after, &buckets);
+        costs.player_stats = read();
+        costs.seconds = started_at.elapsed().as_secs_f64();
+        costs.commands = subtract(self::commands(redis), &commands);
+        let (trips_after, buckets_after) = round_trips(trio).await;
+        costs.trips = subtract(trips_after, &trips);
+        costs.buckets = subtract(buckets_after, &buckets);
         costs
     }
 
@@ -124,7 +124,7 @@ pub(crate) fn print(what: &str, times: &mut [Duration], unit: &str) {
     println!("  {what:42} {:7}  p50 {p50:.2}, p99 {p99:.2}, max {most:.2} {unit}", times.len());
 }
 
-fn less(mut after: Counts, before: &Counts) -> Counts {
+fn subtract(mut after: Counts, before: &Counts) -> Counts {
     for (name, count) in &mut after {
         *count -= before.get(name).copied().unwrap_or_default();
     }
@@ -134,29 +134,29 @@ fn less(mut after: Counts, before: &Counts) -> Counts {
 
 /// Returns Redis's command counts so far.
 fn commands(redis: &Redis) -> Counts {
-    let told: String = redis.ask(redis::cmd("INFO").arg("commandstats"));
+    let stats: String = redis.query(redis::cmd("INFO").arg("commandstats"));
     let of = |line: &str| {
         let (name, rest) = line.strip_prefix("cmdstat_")?.split_once(":calls=")?;
         let calls = rest.split(',').next()?.parse().ok()?;
         (!NOT_COUNTED.contains(&name)).then(|| (name.to_owned(), calls))
     };
-    told.lines().filter_map(of).collect()
+    stats.lines().filter_map(of).collect()
 }
 
-async fn page(node: &Server) -> Page {
-    let answer = Http::get(node, "/metrics").send().await;
-    Page::parse(&String::from_utf8_lossy(&answer.body))
+async fn page(node: &Server) -> MetricsPage {
+    let response = Http::get(node, "/metrics").send().await;
+    MetricsPage::parse(&String::from_utf8_lossy(&response.body))
 }
 
 /// Returns the round-trip counts by operation, and by operation and histogram bound.
-async fn answers(trio: &Trio) -> (Counts, Counts) {
+async fn round_trips(trio: &TestCluster) -> (Counts, Counts) {
     let (mut trips, mut buckets) = (Counts::new(), Counts::new());
     for page in join_all(trio.nodes.iter().map(page)).await {
-        for sample in page.of(&format!("{ANSWERS}_count"), &[]) {
+        for sample in page.matching(&format!("{LATENCY_METRIC}_count"), &[]) {
             let operation = sample.label("operation").unwrap_or_default();
             *trips.entry(operation.to_owned()).or_default() += sample.value;
         }
-        for sample in page.of(&format!("{ANSWERS}_bucket"), &[]) {
+        for sample in page.matching(&format!("{LATENCY_METRIC}_bucket"), &[]) {
             let label = |name| sample.label(name).unwrap_or_default();
             let key = format!("{} {}", label("operation"), label("le"));
             *buckets.entry(key).or_default() += sample.value;

@@ -13,30 +13,30 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 
-use super::book::{Book, Wait};
+use super::recorder::{LatencyKind, Recorder};
 use crate::harness::codec::{self, Frame};
 use crate::harness::raw::{Stream, try_dial};
 
 /// Timeout after which an awaited event counts as lost.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Capacity of the queue of received events.
-const HEARD_MAX: usize = 4_096;
+const EVENT_QUEUE_CAPACITY: usize = 4_096;
 
 /// An event received from the server.
 #[derive(Debug)]
-pub(crate) enum Heard {
+pub(crate) enum PlayerEvent {
     Ack(u64, Value),
     Matched,
     /// A numbered battle message, with its type.
     Event(String),
     RoomClosed,
     /// Any other event.
-    Told(String, Value),
+    Other(String, Value),
 }
 
 /// What a battle message prompts the players to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Next {
+pub(crate) enum Prompt {
     /// Both players must choose.
     Turn,
     /// One or both players must switch pets. The available choices show which.
@@ -45,9 +45,9 @@ pub(crate) enum Next {
     End,
 }
 
-impl Next {
-    fn read(heard: &Heard) -> Option<Self> {
-        let Heard::Event(kind) = heard else { return None };
+impl Prompt {
+    fn read(received: &PlayerEvent) -> Option<Self> {
+        let PlayerEvent::Event(kind) = received else { return None };
         match kind.as_str() {
             "TURN_ACTION" => Some(Self::Turn),
             "FORCED_SWITCH" => Some(Self::Switch),
@@ -65,11 +65,11 @@ pub(crate) struct Lost;
 pub(crate) struct Player {
     pub(crate) id: String,
     out: mpsc::Sender<String>,
-    heard: mpsc::Receiver<(Instant, Heard)>,
+    events: mpsc::Receiver<(Instant, PlayerEvent)>,
     next_ack: u64,
     /// Prompts that have been received but not yet consumed.
-    wanted: VecDeque<Next>,
-    book: Arc<Book>,
+    prompts: VecDeque<Prompt>,
+    recorder: Arc<Recorder>,
     task: JoinHandle<()>,
 }
 
@@ -79,13 +79,13 @@ impl Player {
         node: SocketAddr,
         id: &str,
         token: Option<&str>,
-        book: &Arc<Book>,
+        recorder: &Arc<Recorder>,
     ) -> Result<Self, Lost> {
         let query = format!("playerId={id}&sessionId=session-of-{}&", &id[..8]);
-        let dialing = timeout(PATIENCE, try_dial(node, Ipv4Addr::LOCALHOST, &query)).await;
-        let Ok(Ok(mut stream)) = dialing else { return Err(lost(book)) };
+        let dialing = timeout(TIMEOUT, try_dial(node, Ipv4Addr::LOCALHOST, &query)).await;
+        let Ok(Ok(mut stream)) = dialing else { return Err(lost(recorder)) };
         if stream.send(Message::text(codec::connect(token))).await.is_err() {
-            return Err(lost(book));
+            return Err(lost(recorder));
         }
         let joined = async {
             while let Some(Ok(message)) = stream.next().await {
@@ -99,30 +99,30 @@ impl Player {
             }
             false
         };
-        if !timeout(PATIENCE, joined).await.unwrap_or(false) {
-            return Err(lost(book));
+        if !timeout(TIMEOUT, joined).await.unwrap_or(false) {
+            return Err(lost(recorder));
         }
         let (out, outgoing) = mpsc::channel(64);
-        let (found, heard) = mpsc::channel(HEARD_MAX);
-        let task = tokio::spawn(live(stream, outgoing, found, book.clone()));
+        let (event_tx, events) = mpsc::channel(EVENT_QUEUE_CAPACITY);
+        let task = tokio::spawn(run_connection(stream, outgoing, event_tx, recorder.clone()));
         Ok(Self {
             id: id.to_owned(),
             out,
-            heard,
+            events,
             next_ack: 0,
-            wanted: VecDeque::new(),
-            book: book.clone(),
+            prompts: VecDeque::new(),
+            recorder: recorder.clone(),
             task,
         })
     }
 
     /// Waits for the next prompt in the player's battle.
-    pub(crate) async fn next(&mut self) -> Result<Next, Lost> {
+    pub(crate) async fn next(&mut self) -> Result<Prompt, Lost> {
         loop {
-            if let Some(next) = self.wanted.pop_front() {
+            if let Some(next) = self.prompts.pop_front() {
                 return Ok(next);
             }
-            self.until(|_, heard| matches!(heard, Heard::Event(_))).await?;
+            self.until(|_, received| matches!(received, PlayerEvent::Event(_))).await?;
         }
     }
 
@@ -131,51 +131,51 @@ impl Player {
         let id = self.next_ack;
         self.next_ack += 1;
         let sent = self.out.send(codec::event(name, args, Some(id))).await;
-        sent.map(|()| id).map_err(|_| lost(&self.book))
+        sent.map(|()| id).map_err(|_| lost(&self.recorder))
     }
 
     /// Emits an event, waits for its ack and returns the ack's data.
-    pub(crate) async fn ask(&mut self, name: &str, args: &[Value]) -> Result<Value, Lost> {
-        let began = Instant::now();
+    pub(crate) async fn request(&mut self, name: &str, args: &[Value]) -> Result<Value, Lost> {
+        let started_at = Instant::now();
         let id = self.emit(name, args).await?;
-        let mut answer = Value::Null;
-        let is_it = |_, heard: &mut Heard| match heard {
-            Heard::Ack(of, value) if *of == id => {
-                answer = value.take();
+        let mut ack = Value::Null;
+        let is_ack = |_, received: &mut PlayerEvent| match received {
+            PlayerEvent::Ack(of, value) if *of == id => {
+                ack = value.take();
                 true
             }
             _ => false,
         };
-        let at = self.until(is_it).await?;
-        self.acked(name, began, at, &answer);
-        Ok(answer["data"].take())
+        let at = self.until(is_ack).await?;
+        self.record_ack(name, started_at, at, &ack);
+        Ok(ack["data"].take())
     }
 
     /// Records an ack's latency, and a rejection if it is one.
-    pub(crate) fn acked(&self, name: &str, began: Instant, at: Instant, answer: &Value) {
-        self.book.waited(Wait::Ack, at.saturating_duration_since(began));
-        if answer["status"] != "SUCCESS" {
-            self.book.refused(format!("{name}: {answer}"));
+    pub(crate) fn record_ack(&self, name: &str, started_at: Instant, at: Instant, ack: &Value) {
+        self.recorder.record_latency(LatencyKind::Ack, at.saturating_duration_since(started_at));
+        if ack["status"] != "SUCCESS" {
+            self.recorder.record_rejection(format!("{name}: {ack}"));
         }
     }
 
     /// Waits for an event that matches the predicate, skipping earlier ones. Returns its arrival time.
     pub(crate) async fn until(
         &mut self,
-        mut wanted: impl FnMut(Instant, &mut Heard) -> bool,
+        mut predicate: impl FnMut(Instant, &mut PlayerEvent) -> bool,
     ) -> Result<Instant, Lost> {
         let found = async {
-            while let Some((at, mut heard)) = self.heard.recv().await {
-                self.wanted.extend(Next::read(&heard));
-                if wanted(at, &mut heard) {
+            while let Some((at, mut received)) = self.events.recv().await {
+                self.prompts.extend(Prompt::read(&received));
+                if predicate(at, &mut received) {
                     return Some(at);
                 }
             }
             None
         };
-        match timeout(PATIENCE, found).await {
+        match timeout(TIMEOUT, found).await {
             Ok(Some(at)) => Ok(at),
-            Ok(None) | Err(_) => Err(lost(&self.book)),
+            Ok(None) | Err(_) => Err(lost(&self.recorder)),
         }
     }
 }
@@ -186,17 +186,17 @@ impl Drop for Player {
     }
 }
 
-fn lost(book: &Book) -> Lost {
-    book.lost();
+fn lost(recorder: &Recorder) -> Lost {
+    recorder.lost();
     Lost
 }
 
 /// Runs the connection until it closes or the player is dropped.
-async fn live(
+async fn run_connection(
     mut stream: Stream,
     mut outgoing: mpsc::Receiver<String>,
-    found: mpsc::Sender<(Instant, Heard)>,
-    book: Arc<Book>,
+    event_tx: mpsc::Sender<(Instant, PlayerEvent)>,
+    recorder: Arc<Recorder>,
 ) {
     let mut sequence = -1;
     loop {
@@ -215,38 +215,38 @@ async fn live(
             },
         };
         let at = Instant::now();
-        let heard = match codec::decode(&text) {
+        let received = match codec::decode(&text) {
             Ok(Frame::Ping) => {
                 let _ = stream.send(Message::text(codec::PONG)).await;
                 continue;
             }
-            Ok(Frame::Ack(id, mut args)) => Heard::Ack(id, args.pop().unwrap_or_default()),
+            Ok(Frame::Ack(id, mut args)) => PlayerEvent::Ack(id, args.pop().unwrap_or_default()),
             Ok(Frame::Event(name, mut args)) => match name.as_str() {
                 "ping" => {
                     let pong = codec::event("pong", &[], None);
                     let _ = stream.send(Message::text(pong)).await;
                     continue;
                 }
-                "matchSuccess" => Heard::Matched,
-                "roomClosed" => Heard::RoomClosed,
+                "matchSuccess" => PlayerEvent::Matched,
+                "roomClosed" => PlayerEvent::RoomClosed,
                 "battleEvent" => {
                     let message = args.pop().unwrap_or_default();
                     let Some(number) = message["sequenceId"].as_i64() else { continue };
                     // A new battle starts at sequence number 0.
                     if number != 0 && number != sequence + 1 {
-                        book.lost();
+                        recorder.lost();
                     }
                     sequence = number;
                     let kind = message["type"].as_str().unwrap_or_default().to_owned();
-                    Heard::Event(kind)
+                    PlayerEvent::Event(kind)
                 }
-                _ => Heard::Told(name, args.pop().unwrap_or_default()),
+                _ => PlayerEvent::Other(name, args.pop().unwrap_or_default()),
             },
             Ok(_) => continue,
             Err(_) => return,
         };
         // The player has been dropped.
-        if found.send((at, heard)).await.is_err() {
+        if event_tx.send((at, received)).await.is_err() {
             return;
         }
     }

@@ -3,8 +3,8 @@
 
 use serde_json::{Value, json};
 
-use super::{Caller, Cast, Proof, Table};
-use crate::harness::{Client, Dial, Fighter, Http, Raw, Server, team};
+use super::{AccessFixture, AccessTable, Caller, Credential};
+use crate::harness::{Client, ClientBuilder, Http, RawSocket, Server, TestPlayer, team};
 
 async fn events(server: &Server) -> Vec<String> {
     let document = Http::get(server, "/asyncapi.json").send().await.json();
@@ -14,15 +14,15 @@ async fn events(server: &Server) -> Vec<String> {
 }
 
 /// Whether the caller can connect as its subject. If not, the event is sent anyway and must get no ack.
-async fn is_let_in(server: &Server, caller: &Caller, event: &str) -> bool {
-    let knock = format!("40{}", json!({"token": caller.token()}));
-    let mut raw = Raw::open(server, &caller.about).await;
-    raw.send(&knock).await;
-    if raw.next_packet().await.is_some_and(|answer| answer.starts_with("40")) {
+async fn can_connect(server: &Server, caller: &Caller, event: &str) -> bool {
+    let connect_packet = format!("40{}", json!({"token": caller.token()}));
+    let mut raw = RawSocket::open(server, &caller.subject).await;
+    raw.send(&connect_packet).await;
+    if raw.next_packet().await.is_some_and(|packet| packet.starts_with("40")) {
         return true;
     }
     raw.send(&format!(r#"421["{event}",{{}}]"#)).await;
-    raw.send(&knock).await;
+    raw.send(&connect_packet).await;
     let next = raw.next_packet().await;
     assert!(
         next.as_ref().is_none_or(|it| it.starts_with("44")),
@@ -33,75 +33,78 @@ async fn is_let_in(server: &Server, caller: &Caller, event: &str) -> bool {
 }
 
 #[tokio::test]
-async fn no_event_is_heard_of_whom_the_handshake_refuses() {
-    let Cast { server, callers, _relay } = Cast::start().await;
+async fn no_event_is_handled_after_a_rejected_handshake() {
+    let AccessFixture { server, callers, _relay } = AccessFixture::start().await;
     let events = events(&server).await;
-    let mut table = Table::of("Handshake", callers.iter().map(|caller| caller.name));
+    let mut table = AccessTable::new("Handshake", callers.iter().map(|caller| caller.name));
     for caller in &callers {
-        let mut is_in = false;
+        let mut is_connected = false;
         for event in &events {
-            is_in = is_in || is_let_in(&server, caller, event).await;
+            is_connected = is_connected || can_connect(&server, caller, event).await;
         }
-        table.note("/socket.io/", "", is_in);
+        table.record("/socket.io/", "", is_connected);
     }
-    table.assert_on_page();
+    table.assert_matches_docs();
 }
 
 /// The state that a private room must be in for an event to apply.
 #[derive(Clone, Copy, PartialEq)]
-enum Stage {
+enum RoomStage {
     /// The second player has switched to spectating, so a seat is free.
-    HasSeat,
-    Waits,
+    SeatFree,
+    Waiting,
     /// Waiting, in peer-to-peer battle mode.
-    Signals,
-    Fights,
+    WaitingP2p,
+    InBattle,
 }
 
-fn stage(event: &str) -> Stage {
+fn stage(event: &str) -> RoomStage {
     match event {
-        "joinPrivateRoom" | "switchToPlayer" => Stage::HasSeat,
-        "sendPrivateRoomPeerSignal" => Stage::Signals,
-        "switchToSpectator" => Stage::Waits,
-        _ if event.contains("PrivateRoom") || event.contains("Matchmaking") => Stage::Waits,
-        _ => Stage::Fights,
+        "joinPrivateRoom" | "switchToPlayer" => RoomStage::SeatFree,
+        "sendPrivateRoomPeerSignal" => RoomStage::WaitingP2p,
+        "switchToSpectator" => RoomStage::Waiting,
+        _ if event.contains("PrivateRoom") || event.contains("Matchmaking") => RoomStage::Waiting,
+        _ => RoomStage::InBattle,
     }
 }
 
 /// A private room and its members.
-struct Room {
-    host: Fighter,
-    player: Fighter,
-    spectator: Fighter,
+struct RoomFixture {
+    host: TestPlayer,
+    player: TestPlayer,
+    spectator: TestPlayer,
     code: Value,
     battle: Value,
 }
 
-impl Room {
-    async fn at(server: &Server, stage: Stage) -> Self {
-        let new = |team| Fighter::new(server, team);
+impl RoomFixture {
+    async fn in_stage(server: &Server, stage: RoomStage) -> Self {
+        let new = |team| TestPlayer::new(server, team);
         let (host, player, spectator) = tokio::join!(new(0), new(1), new(2));
-        let mode = if stage == Stage::Signals { "p2p" } else { "server" };
+        let mode = if stage == RoomStage::WaitingP2p { "p2p" } else { "server" };
         let code =
             host.client.ok("createPrivateRoom", &[json!({"config": {"battleMode": mode}})]).await;
         let mut room = Self { host, player, spectator, code, battle: Value::Null };
-        room.does(&room.player, "joinPrivateRoom").await;
-        room.does(&room.spectator, "joinPrivateRoomAsSpectator").await;
-        let next =
-            if stage == Stage::HasSeat { "switchToSpectator" } else { "togglePrivateRoomReady" };
-        room.does(&room.player, next).await;
-        if stage == Stage::Fights {
+        room.emit_ok(&room.player, "joinPrivateRoom").await;
+        room.emit_ok(&room.spectator, "joinPrivateRoomAsSpectator").await;
+        let next = if stage == RoomStage::SeatFree {
+            "switchToSpectator"
+        } else {
+            "togglePrivateRoomReady"
+        };
+        room.emit_ok(&room.player, next).await;
+        if stage == RoomStage::InBattle {
             room.battle =
-                room.does(&room.host, "startPrivateRoomBattle").await["battleRoomId"].take();
-            tokio::join!(room.does(&room.host, "ready"), room.does(&room.player, "ready"));
+                room.emit_ok(&room.host, "startPrivateRoomBattle").await["battleRoomId"].take();
+            tokio::join!(room.emit_ok(&room.host, "ready"), room.emit_ok(&room.player, "ready"));
             room.host.message("TURN_ACTION").await;
-            room.does(&room.spectator, "joinSpectateBattle").await;
+            room.emit_ok(&room.spectator, "joinSpectateBattle").await;
         }
         room
     }
 
-    async fn does(&self, who: &Fighter, event: &str) -> Value {
-        who.client.ok(event, self.payload(event, &who.id).as_slice()).await
+    async fn emit_ok(&self, member: &TestPlayer, event: &str) -> Value {
+        member.client.ok(event, self.payload(event, &member.id).as_slice()).await
     }
 
     /// Returns a valid payload for the event. A payload that names a player names the host, or a player other than the
@@ -139,27 +142,28 @@ impl Room {
     }
 
     /// Whether the event has its intended effect for this sender.
-    async fn gives(&self, event: &str, sender: &str, client: &Client) -> bool {
+    async fn succeeds(&self, event: &str, sender: &str, client: &Client) -> bool {
         if matches!(event, "endAnimation" | "reportAnimationEnd") {
-            return self.lets_clocks_run(event, client).await;
+            return self.resumes_clocks(event, client).await;
         }
-        let ack = client.ask(event, self.payload(event, sender).as_slice()).await;
+        let ack = client.request(event, self.payload(event, sender).as_slice()).await;
         if event == "joinMatchmaking" {
-            client.ask("cancelMatchmaking", &[]).await;
+            client.request("cancelMatchmaking", &[]).await;
         }
         let nothing = [Value::Null, json!(false), json!([]), json!("disabled")];
         ack["status"] != "ERROR" && !nothing.contains(&ack["data"])
     }
 
     /// Ending an animation has no ack, so check its effect on the clock.
-    async fn lets_clocks_run(&self, event: &str, client: &Client) -> bool {
+    async fn resumes_clocks(&self, event: &str, client: &Client) -> bool {
         let runs = async || {
             // This ack arrives after all earlier battle events.
-            self.does(&self.host, "getPlayerTimerState").await;
-            let told = self.host.client.events("timerSnapshot").pop().expect("the host has a clock");
-            told.arg()["snapshots"][0]["hasActiveAnimations"] == false
+            self.emit_ok(&self.host, "getPlayerTimerState").await;
+            let snapshot =
+                self.host.client.events("timerSnapshot").pop().expect("the host has a clock");
+            snapshot.arg()["snapshots"][0]["hasActiveAnimations"] == false
         };
-        let end = [json!({"animationId": self.does(&self.host, "startAnimation").await})];
+        let end = [json!({"animationId": self.emit_ok(&self.host, "startAnimation").await})];
         assert!(!runs().await, "an animation pauses the clock");
         client.emit(event, &end).await;
         client.settle().await;
@@ -170,36 +174,39 @@ impl Room {
 }
 
 #[tokio::test]
-async fn each_event_gives_of_a_room_what_its_page_says() {
-    let Cast { server, callers, _relay } = Cast::start().await;
+async fn event_access_matches_the_docs() {
+    let AccessFixture { server, callers, _relay } = AccessFixture::start().await;
     let names = ["other guest", "other player", "admin"];
-    let mut strangers = Vec::new();
+    let mut outsiders = Vec::new();
     for caller in callers.iter().filter(|caller| names.contains(&caller.name)) {
-        let (Proof::Token(id), Some(token)) = (&caller.proof, caller.token()) else { continue };
-        strangers.push((id, Dial::player(&server, id).token(&token).open().await));
+        let (Credential::Token(id), Some(token)) = (&caller.credential, caller.token()) else {
+            continue;
+        };
+        outsiders.push((id, ClientBuilder::player(&server, id).token(&token).open().await));
     }
-    let mut table = Table::of("Event", names.into_iter().chain(["spectator", "player", "host"]));
+    let mut table =
+        AccessTable::new("Event", names.into_iter().chain(["spectator", "player", "host"]));
     for event in events(&server).await {
-        let mut room = Room::at(&server, stage(&event)).await;
-        let mut anybody = false;
-        for (id, client) in &strangers {
-            let gets = room.gives(&event, id, client).await;
-            table.note(&event, "", gets);
-            anybody |= gets;
-            client.ask("leavePrivateRoom", &[]).await;
+        let mut room = RoomFixture::in_stage(&server, stage(&event)).await;
+        let mut any_succeeded = false;
+        for (id, client) in &outsiders {
+            let succeeded = room.succeeds(&event, id, client).await;
+            table.record(&event, "", succeeded);
+            any_succeeded |= succeeded;
+            client.request("leavePrivateRoom", &[]).await;
         }
         let mut is_changed = false;
-        for place in 0..3 {
+        for index in 0..3 {
             if is_changed {
-                room = Room::at(&server, stage(&event)).await;
+                room = RoomFixture::in_stage(&server, stage(&event)).await;
             }
-            let member = [&room.spectator, &room.player, &room.host][place];
-            let gets = room.gives(&event, &member.id, &member.client).await;
-            table.note(&event, "", gets);
-            anybody |= gets;
-            is_changed = gets && stage(&event) != Stage::Fights;
+            let member = [&room.spectator, &room.player, &room.host][index];
+            let succeeded = room.succeeds(&event, &member.id, &member.client).await;
+            table.record(&event, "", succeeded);
+            any_succeeded |= succeeded;
+            is_changed = succeeded && stage(&event) != RoomStage::InBattle;
         }
-        assert!(anybody, "{event} needs a payload or a stage in this test");
+        assert!(any_succeeded, "{event} needs a payload or a stage in this test");
     }
-    table.assert_on_page();
+    table.assert_matches_docs();
 }

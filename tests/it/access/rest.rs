@@ -3,40 +3,40 @@
 use hyper::Method;
 use serde_json::{Value, json};
 
-use super::{Caller, Cast, Table};
+use super::{AccessFixture, AccessTable, Caller};
 use crate::harness::{Http, Server};
 
-async fn may(server: &Server, method: &Method, route: &str, caller: &Caller) -> bool {
+async fn is_allowed(server: &Server, method: &Method, route: &str, caller: &Caller) -> bool {
     let path = route
         .replace("{otherId}", "AAAAAAAAAAAAAAAAAAAAA")
         .replace("{ruleSetId}", "competitive_ruleset")
         .replace("{eloDifference}", "100");
     let path = path
         .split('/')
-        .map(|part| if part.starts_with('{') { caller.about.as_str() } else { part })
+        .map(|part| if part.starts_with('{') { caller.subject.as_str() } else { part })
         .collect::<Vec<_>>()
         .join("/");
     let body = json!({
-        "playerId": caller.about, "name": "Ann", "email": "new@game.example", "code": "000000", "purpose": "bind",
+        "playerId": caller.subject, "name": "Ann", "email": "new@game.example", "code": "000000", "purpose": "bind",
     });
     let path = if ["/explain", "/bans"].iter().any(|end| route.ends_with(end)) {
-        format!("{path}?playerId={}", caller.about)
+        format!("{path}?playerId={}", caller.subject)
     } else {
         path
     };
-    let request = caller.signs(Http::new(server, method.clone(), &path));
+    let request = caller.authorise(Http::new(server, method.clone(), &path));
     let request = if *method == Method::GET { request } else { request.json(&body) };
-    let answer = request.send().await;
-    assert!(answer.status.as_u16() < 500, "{method} {path}: {answer:?}");
-    !matches!(answer.status.as_u16(), 401 | 403)
+    let response = request.send().await;
+    assert!(response.status.as_u16() < 500, "{method} {path}: {response:?}");
+    !matches!(response.status.as_u16(), 401 | 403)
 }
 
 #[tokio::test]
-async fn each_route_lets_in_whom_its_page_says() {
-    let Cast { server, callers, _relay } = Cast::start().await;
+async fn rest_route_access_matches_the_docs() {
+    let AccessFixture { server, callers, _relay } = AccessFixture::start().await;
     let document: Value = Http::get(&server, "/api-docs.json").send().await.json();
     let paths = document["paths"].as_object().expect("the document has paths");
-    let mut table = Table::of("Route", callers.iter().map(|caller| caller.name));
+    let mut table = AccessTable::new("Route", callers.iter().map(|caller| caller.name));
     // Try the routes that unbind or erase the caller's own account last.
     let mut paths: Vec<_> = paths.iter().collect();
     paths.sort_by_key(|(path, _)| (path.ends_with("/data"), path.ends_with("/unbind")));
@@ -46,9 +46,13 @@ async fn each_route_lets_in_whom_its_page_says() {
                 continue;
             }
             for caller in &callers {
-                table.note(path, method.as_str(), may(&server, &method, path, caller).await);
+                table.record(
+                    path,
+                    method.as_str(),
+                    is_allowed(&server, &method, path, caller).await,
+                );
             }
         }
     }
-    table.assert_on_page();
+    table.assert_matches_docs();
 }

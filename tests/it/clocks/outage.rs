@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::{timer, turn_left};
-use crate::harness::cluster::Trio;
-use crate::harness::{Duel, Fighter, Server, eventually};
+use crate::harness::cluster::TestCluster;
+use crate::harness::{Duel, Server, TestPlayer, eventually};
 
 /// Length of the outage, which exceeds the timers that must not expire during it.
 const OUTAGE: Duration = Duration::from_secs(11);
@@ -19,19 +19,19 @@ fn total_left(timer: &Value) -> f64 {
 }
 
 /// Starts a battle between players on the two followers. Also returns the leader's index.
-async fn duel_beside_the_leader(trio: &Trio) -> (Duel, usize) {
+async fn duel_on_followers(trio: &TestCluster) -> (Duel, usize) {
     let leader = trio.leader(0).await;
-    let a = Fighter::new(&trio.nodes[(leader + 1) % 3], 0).await;
-    let b = Fighter::new(&trio.nodes[(leader + 2) % 3], 1).await;
+    let a = TestPlayer::new(&trio.nodes[(leader + 1) % 3], 0).await;
+    let b = TestPlayer::new(&trio.nodes[(leader + 2) % 3], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     (duel, leader)
 }
 
 #[tokio::test]
-async fn clocks_run_on_once_through_the_death_of_the_leader() {
-    let mut trio = Trio::start().await;
-    let (duel, leader) = duel_beside_the_leader(&trio).await;
+async fn clocks_keep_correct_time_across_leader_failure() {
+    let mut trio = TestCluster::start().await;
+    let (duel, leader) = duel_on_followers(&trio).await;
     let (before, since) = (timer(&duel.a).await, Instant::now());
     trio.nodes[leader].kill9();
     // This input needs a new leader.
@@ -40,16 +40,16 @@ async fn clocks_run_on_once_through_the_death_of_the_leader() {
     let passed = since.elapsed().as_secs_f64();
     let lost = turn_left(&before) - turn_left(&after);
     assert!((lost - passed).abs() < 0.5, "{lost} s on the clock in {passed} s");
-    let lost_in_all = total_left(&before) - total_left(&after);
-    assert!((lost - lost_in_all).abs() < 0.05, "both clocks run together: {lost} {lost_in_all}");
+    let lost_total = total_left(&before) - total_left(&after);
+    assert!((lost - lost_total).abs() < 0.05, "both clocks run together: {lost} {lost_total}");
     let theirs = timer(&duel.b).await;
     assert_eq!(theirs["state"], "paused", "B has chosen");
 }
 
 #[tokio::test]
-async fn an_animation_holds_the_clocks_through_the_death_of_the_leader_and_ends_after_it() {
-    let mut trio = Trio::start().await;
-    let (duel, leader) = duel_beside_the_leader(&trio).await;
+async fn animation_pauses_clocks_across_leader_failure() {
+    let mut trio = TestCluster::start().await;
+    let (duel, leader) = duel_on_followers(&trio).await;
     let animation = json!({"source": "skill_x", "expectedDuration": 15_000, "ownerId": duel.a.id});
     let id = duel.a.client.ok("startAnimation", &[animation]).await;
     let before = timer(&duel.b).await;
@@ -58,33 +58,35 @@ async fn an_animation_holds_the_clocks_through_the_death_of_the_leader_and_ends_
     let after = timer(&duel.a).await;
     assert!((turn_left(&after) - turn_left(&before)).abs() < 0.3, "{before} {after}");
     duel.a.client.emit("endAnimation", &[json!({"animationId": id})]).await;
-    let stood = turn_left(&after);
-    eventually("a running clock", || timer(&duel.a), |now| turn_left(now) < stood - 0.3).await;
+    let paused_at = turn_left(&after);
+    eventually("a running clock", || timer(&duel.a), |now| turn_left(now) < paused_at - 0.3).await;
 }
 
 #[tokio::test]
-async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_nor_of_a_grace() {
+async fn full_outage_does_not_consume_clocks_animations_or_grace() {
     // The grace period and the animation are shorter than startup, outage and reconnection together.
     let grace = |_, options: crate::harness::process::Options| {
         options.env("DISCONNECT_GRACE_PERIOD_TTL", "10")
     };
-    let mut trio = Trio::start_with(grace).await;
-    let (mut duel, _) = duel_beside_the_leader(&trio).await;
-    let running =
-        Duel::pair(Fighter::new(&trio.nodes[0], 2).await, Fighter::new(&trio.nodes[1], 3).await);
+    let mut trio = TestCluster::start_with(grace).await;
+    let (mut duel, _) = duel_on_followers(&trio).await;
+    let running = Duel::pair(
+        TestPlayer::new(&trio.nodes[0], 2).await,
+        TestPlayer::new(&trio.nodes[1], 3).await,
+    );
     let mut running = running.await;
     running.ready().await;
     let animation = json!({"source": "skill_x", "expectedDuration": 5_000, "ownerId": duel.a.id});
     duel.a.client.ok("startAnimation", &[animation]).await;
     let since = Instant::now();
     // Startup and requests can take any time on a busy host.
-    let fair = || -0.1..since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + SLACK;
+    let allowed_loss = || -0.1..since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + SLACK;
     let held = timer(&duel.b).await;
     // Player A of the first battle is disconnected when the cluster stops.
     let node = &trio.nodes[0];
     let elsewhere =
         std::mem::replace(&mut duel.a.client, crate::harness::connected_guest(node).await.1);
-    elsewhere.cut();
+    elsewhere.disconnect();
     duel.b.client.event("opponentDisconnected").await;
     let before = timer(&running.a).await;
 
@@ -95,9 +97,9 @@ async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_
     running.a.reconnect(&trio.nodes[2]).await;
     let after = timer(&running.a).await;
     let lost = turn_left(&before) - turn_left(&after);
-    assert!(fair().contains(&lost), "{lost} s: {before} {after}");
+    assert!(allowed_loss().contains(&lost), "{lost} s: {before} {after}");
     let lost = total_left(&before) - total_left(&after);
-    assert!(fair().contains(&lost), "{lost} s: {before} {after}");
+    assert!(allowed_loss().contains(&lost), "{lost} s: {before} {after}");
     eventually(
         "a running clock",
         || timer(&running.a),
@@ -111,7 +113,10 @@ async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_
     assert_eq!(state["status"], "On", "A's grace period did not expire during the outage");
     let now = timer(&duel.b).await;
     let lost = turn_left(&held) - turn_left(&now);
-    assert!(fair().contains(&lost), "paused by the animation, then running at most since the restart: {held} {now}");
+    assert!(
+        allowed_loss().contains(&lost),
+        "paused by the animation, then running at most since the restart: {held} {now}"
+    );
     eventually(
         "the clock to resume",
         || timer(&duel.b),

@@ -4,18 +4,18 @@
 use serde_json::{Value, json};
 
 use crate::harness::battle::messages;
-use crate::harness::cluster::Trio;
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Http, Server, eventually, guest};
+use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
 
 /// The request id that triggers the failpoint.
-const DOOMED: &str = "doomed";
+const CRASH_REQUEST_ID: &str = "doomed";
 
-/// Starts a cluster whose first node is the leader, and will die between committing the request [`DOOMED`] and replying
+/// Starts a cluster whose first node is the leader, and will die between committing the request [`CRASH_REQUEST_ID`] and replying
 /// to it.
-async fn doomed_leader() -> Trio {
-    let trio = Trio::start_with(|at, options: Options| match at {
-        0 => options.env("FAILPOINTS", &format!("committed=return({DOOMED})")),
+async fn start_with_crashing_leader() -> TestCluster {
+    let trio = TestCluster::start_with(|at, options: Options| match at {
+        0 => options.env("FAILPOINTS", &format!("committed=return({CRASH_REQUEST_ID})")),
         // The others start no election until they detect its death.
         _ => options.env("RAFT_ELECTION_MIN_MS", "40000").env("RAFT_ELECTION_MAX_MS", "60000"),
     });
@@ -24,24 +24,24 @@ async fn doomed_leader() -> Trio {
     trio
 }
 
-fn doomed() -> Value {
-    json!({"requestId": DOOMED})
+fn crash_request() -> Value {
+    json!({"requestId": CRASH_REQUEST_ID})
 }
 
 #[tokio::test]
-async fn a_join_that_the_leader_died_of_counts_once_when_it_is_retried_elsewhere() {
-    let mut trio = doomed_leader().await;
-    let early = Fighter::new(&trio.nodes[1], 0).await;
+async fn join_committed_before_leader_crash_applies_once_on_retry() {
+    let mut trio = start_with_crashing_leader().await;
+    let early = TestPlayer::new(&trio.nodes[1], 0).await;
     early.join().await;
-    let mut late = Fighter::new(&trio.nodes[0], 1).await;
-    let join = [late.team.clone(), doomed()];
+    let mut late = TestPlayer::new(&trio.nodes[0], 1).await;
+    let join = [late.team.clone(), crash_request()];
     late.client.emit_for_ack("joinMatchmaking", &join).await;
-    trio.nodes[0].died().await;
+    trio.nodes[0].wait_for_exit().await;
     assert!(late.client.events("matchSuccess").is_empty(), "the match was not delivered");
 
     late.reconnect(&trio.nodes[2]).await;
-    let answer = late.client.ok("joinMatchmaking", &join).await;
-    assert_eq!(answer, json!({"status": "QUEUED"}), "the original reply");
+    let reply = late.client.ok("joinMatchmaking", &join).await;
+    assert_eq!(reply, json!({"status": "QUEUED"}), "the original reply");
     let room = early.matched().await;
     let battle = late.state().await;
     assert_eq!(battle["players"].as_array().map(Vec::len), Some(2), "the battle exists");
@@ -56,16 +56,16 @@ async fn a_join_that_the_leader_died_of_counts_once_when_it_is_retried_elsewhere
 }
 
 #[tokio::test]
-async fn a_join_through_another_node_is_answered_once_though_the_leader_died_of_it() {
-    let mut trio = doomed_leader().await;
-    let early = Fighter::new(&trio.nodes[1], 0).await;
+async fn forwarded_join_is_acked_once_despite_leader_crash() {
+    let mut trio = start_with_crashing_leader().await;
+    let early = TestPlayer::new(&trio.nodes[1], 0).await;
     early.join().await;
-    let late = Fighter::new(&trio.nodes[2], 1).await;
-    let join = [late.team.clone(), doomed()];
+    let late = TestPlayer::new(&trio.nodes[2], 1).await;
+    let join = [late.team.clone(), crash_request()];
     let id = late.client.emit_for_ack("joinMatchmaking", &join).await;
-    trio.nodes[0].died().await;
-    let answer = late.client.ack(id, "joinMatchmaking").await;
-    assert_eq!(answer["data"], json!({"status": "QUEUED"}), "the new leader replies: {answer}");
+    trio.nodes[0].wait_for_exit().await;
+    let reply = late.client.ack(id, "joinMatchmaking").await;
+    assert_eq!(reply["data"], json!({"status": "QUEUED"}), "the new leader replies: {reply}");
     let room = early.matched().await;
     assert_eq!(late.matched().await, room);
     let duel = Duel { a: early, b: late, room };
@@ -76,16 +76,16 @@ async fn a_join_through_another_node_is_answered_once_though_the_leader_died_of_
 }
 
 #[tokio::test]
-async fn a_choice_that_the_leader_died_of_is_made_once_and_stands() {
-    let mut trio = doomed_leader().await;
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[1], 1).await;
+async fn choice_committed_before_leader_crash_applies_once() {
+    let mut trio = start_with_crashing_leader().await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let choice = duel.a.available_of("use-skill").await;
-    let submit = [choice.clone(), doomed()];
+    let submit = [choice.clone(), crash_request()];
     duel.a.client.emit_for_ack("submitPlayerSelection", &submit).await;
-    trio.nodes[0].died().await;
+    trio.nodes[0].wait_for_exit().await;
 
     // The turn ends before the retry, which must not count as a choice for the next turn.
     duel.b.attack().await;
@@ -94,28 +94,29 @@ async fn a_choice_that_the_leader_died_of_is_made_once_and_stands() {
     let used = turn.iter().filter(|message| message.kind == "SKILL_USE");
     assert_eq!(used.count(), 2, "both choices were played");
     duel.a.reconnect(&trio.nodes[2]).await;
-    let answer = duel.a.client.ok("submitPlayerSelection", &submit).await;
-    assert_eq!(answer, json!({"status": "ACTION_ACCEPTED"}), "the original reply");
-    duel.b.wait_until_asked(end.sequence).await;
+    let reply = duel.a.client.ok("submitPlayerSelection", &submit).await;
+    assert_eq!(reply, json!({"status": "ACTION_ACCEPTED"}), "the original reply");
+    duel.b.wait_for_prompt(end.sequence).await;
     let timer = duel.a.client.ok("getPlayerTimerState", &[json!({"playerId": duel.a.id})]).await;
     assert_eq!(timer["state"], "running", "no choice was made for the next turn");
 }
 
 #[tokio::test]
-async fn a_node_whose_consensus_has_panicked_ends_and_is_whole_when_it_is_back() {
-    let doomed = Server::with("FAILPOINTS", &format!("appended=return({DOOMED})"));
-    let told = &["consensus failpoint triggered", "consensus panicked", "openraft"];
-    let mut server = doomed.may_panic(told).start().await;
+async fn node_exits_on_a_consensus_panic_and_recovers_on_restart() {
+    let options = Server::with("FAILPOINTS", &format!("appended=return({CRASH_REQUEST_ID})"));
+    let expected_panics = &["consensus failpoint triggered", "consensus panicked", "openraft"];
+    let mut server = options.may_panic(expected_panics).start().await;
     let id = guest(&server).await;
-    let create = Http::post(&server, "/api/v1/auth/create-guest").header("idempotency-key", DOOMED);
-    let answer = create.exchange().await;
-    assert!(answer.is_ok_and(|answer| answer.status == 503), "the outcome is unknown");
+    let create = Http::post(&server, "/api/v1/auth/create-guest")
+        .header("idempotency-key", CRASH_REQUEST_ID);
+    let reply = create.exchange().await;
+    assert!(reply.is_ok_and(|reply| reply.status == 503), "the outcome is unknown");
     let log = server.log();
-    assert!(!server.died().await.success());
-    let why = log.find(|line| line.contains("this node cannot continue: consensus panicked"));
-    assert!(why.is_some(), "{}", log.tail());
+    assert!(!server.wait_for_exit().await.success());
+    let reason = log.find(|line| line.contains("this node cannot continue: consensus panicked"));
+    assert!(reason.is_some(), "{}", log.tail());
 
-    server.change("FAILPOINTS", "");
+    server.set_env("FAILPOINTS", "");
     server.restart().await;
     let known = Http::get(&server, &format!("/api/v1/auth/check-player/{id}")).send().await;
     assert_eq!(known.status, 200);

@@ -6,52 +6,52 @@ use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use crate::harness::cluster::Trio;
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::socket::Client;
-use crate::harness::{Duel, Fighter, Http, Server, eventually, guest};
+use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
 
 /// A node without a majority responds within 5 s (contract 3.3). The rest is allowance for latency.
-const ANSWER_MAX: Duration = Duration::from_secs(7);
+const ACK_TIMEOUT: Duration = Duration::from_secs(7);
 /// Timeout for REST responses. It only has to detect requests that wait indefinitely for a majority.
-const REST_ANSWER_MAX: Duration = Duration::from_secs(10);
+const REST_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[tokio::test]
-async fn a_follower_that_is_cut_off_refuses_keeps_its_sockets_and_recovers() {
-    cut_off(false).await;
+async fn partitioned_follower_rejects_keeps_sockets_and_recovers() {
+    assert_partition_behaviour(false).await;
 }
 
 #[tokio::test]
-async fn a_leader_that_is_cut_off_refuses_keeps_its_sockets_and_recovers() {
-    cut_off(true).await;
+async fn partitioned_leader_rejects_keeps_sockets_and_recovers() {
+    assert_partition_behaviour(true).await;
 }
 
-async fn cut_off(is_leader: bool) {
+async fn assert_partition_behaviour(is_leader: bool) {
     // No node is marked dead in this test; another test covers that.
-    let patient = |_, options: Options| options.env("NODE_GONE_AFTER_MS", "600000");
-    let (trio, links) = Trio::start_apart(patient).await;
+    let never_mark_dead = |_, options: Options| options.env("NODE_GONE_AFTER_MS", "600000");
+    let (trio, links) = TestCluster::start_with_links(never_mark_dead).await;
     let leader = trio.leader(0).await;
-    let alone = if is_leader { leader } else { (leader + 1) % 3 };
-    let [second, third] = [(alone + 1) % 3, (alone + 2) % 3];
-    let a = Fighter::new(&trio.nodes[alone], 0).await;
-    let b = Fighter::new(&trio.nodes[second], 1).await;
+    let isolated = if is_leader { leader } else { (leader + 1) % 3 };
+    let [second, third] = [(isolated + 1) % 3, (isolated + 2) % 3];
+    let a = TestPlayer::new(&trio.nodes[isolated], 0).await;
+    let b = TestPlayer::new(&trio.nodes[second], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
-    let queued = Fighter::new(&trio.nodes[alone], 2).await;
+    let queued = TestPlayer::new(&trio.nodes[isolated], 2).await;
     queued.join().await;
-    let joining = Fighter::new(&trio.nodes[alone], 3).await;
+    let joining = TestPlayer::new(&trio.nodes[isolated], 3).await;
     joining.client.settle().await;
     let choice = duel.a.available_of("use-skill").await;
 
-    links.isolate(alone);
+    links.isolate(isolated);
     let key = |id: &str| json!({"requestId": id});
     let join = [joining.team.clone(), key("join")];
     let submit = [choice, key("choice")];
     let (join_refused, choice_refused, cancel_refused, ()) = tokio::join!(
-        refusal(&joining.client, "joinMatchmaking", &join),
-        refusal(&duel.a.client, "submitPlayerSelection", &submit),
-        refusal(&queued.client, "cancelMatchmaking", &[]),
-        rest_is_answered(&trio.nodes[alone], &queued.id),
+        rejection(&joining.client, "joinMatchmaking", &join),
+        rejection(&duel.a.client, "submitPlayerSelection", &submit),
+        rejection(&queued.client, "cancelMatchmaking", &[]),
+        assert_rest_responds(&trio.nodes[isolated], &queued.id),
     );
     let texts = |code: &str, details: &str| (code.to_owned(), details.to_owned());
     assert_eq!(join_refused, texts("VALIDATION_ERROR", "Failed to add to matchmaking queue"));
@@ -72,64 +72,65 @@ async fn cut_off(is_leader: bool) {
     }
 
     links.heal();
-    insist(&joining.client, "joinMatchmaking", &join).await;
-    insist(&duel.a.client, "submitPlayerSelection", &submit).await;
+    retry_until_success(&joining.client, "joinMatchmaking", &join).await;
+    retry_until_success(&duel.a.client, "submitPlayerSelection", &submit).await;
     duel.a.message("TURN_END").await;
     duel.b.message("TURN_END").await;
     // The earlier cancellation had an unknown outcome, so repeat it.
-    insist(&queued.client, "cancelMatchmaking", &[]).await;
+    retry_until_success(&queued.client, "cancelMatchmaking", &[]).await;
     let waiting = || async { trio.stats(third).await["matchmaking"]["queueSize"].clone() };
     let matched = joining.client.events("matchSuccess").len();
-    let wanted = json!(1 - matched);
-    eventually("each ticket to be counted once", waiting, |queue| *queue == wanted).await;
+    let expected = json!(1 - matched);
+    eventually("each ticket to be counted once", waiting, |queue| *queue == expected).await;
 }
 
 #[tokio::test]
-async fn the_last_node_that_lives_answers_rest_in_time_and_serves_once_another_is_back() {
-    let mut trio = Trio::start().await;
+async fn last_live_node_responds_to_rest_in_time_and_recovers() {
+    let mut trio = TestCluster::start().await;
     let leader = trio.leader(0).await;
-    for alone in [leader, (leader + 1) % 3] {
-        let known = guest(&trio.nodes[alone]).await;
-        for dying in [(alone + 1) % 3, (alone + 2) % 3] {
+    for isolated in [leader, (leader + 1) % 3] {
+        let known = guest(&trio.nodes[isolated]).await;
+        for dying in [(isolated + 1) % 3, (isolated + 2) % 3] {
             trio.nodes[dying].kill9();
         }
-        rest_is_answered(&trio.nodes[alone], &known).await;
+        assert_rest_responds(&trio.nodes[isolated], &known).await;
         trio.restart_dead().await;
-        guest(&trio.nodes[alone]).await;
+        guest(&trio.nodes[isolated]).await;
     }
 }
 
 /// Asserts that without a majority, REST promptly rejects writes and reads that need the leader, and serves reads from
 /// local state.
-async fn rest_is_answered(node: &Server, known: &str) {
+async fn assert_rest_responds(node: &Server, known: &str) {
     let rename = json!({"playerId": known, "name": "Nobody"});
     let check = |id: &str| Http::get(node, &format!("/api/v1/auth/check-player/{id}"));
-    let refused = [
+    let rejected = [
         Http::post(node, "/api/v1/auth/create-guest"),
         Http::put(node, "/api/v1/auth/update-player-name").json(&rename),
         check("nobody-knows-this-one"),
     ];
-    let told = [check(known), Http::get(node, "/health"), Http::get(node, "/cluster/status")];
-    let answers = join_all(refused.into_iter().chain(told).map(Http::send));
-    let answers = timeout(REST_ANSWER_MAX, answers).await.expect("every request gets a response in time");
-    let (refused, told) = answers.split_at(3);
-    for answer in refused {
-        answer.assert_error(503, "CLUSTER_UNAVAILABLE", None);
-        assert_eq!(answer.header("retry-after"), "1");
+    let served = [check(known), Http::get(node, "/health"), Http::get(node, "/cluster/status")];
+    let responses = join_all(rejected.into_iter().chain(served).map(Http::send));
+    let responses =
+        timeout(REST_TIMEOUT, responses).await.expect("every request gets a response in time");
+    let (rejected, served) = responses.split_at(3);
+    for response in rejected {
+        response.assert_error(503, "CLUSTER_UNAVAILABLE", None);
+        assert_eq!(response.header("retry-after"), "1");
     }
-    assert_eq!([200; 3], [0, 1, 2].map(|at| told[at].status.as_u16()), "{told:?}");
+    assert_eq!([200; 3], [0, 1, 2].map(|at| served[at].status.as_u16()), "{served:?}");
 }
 
-async fn refusal(client: &Client, name: &str, args: &[Value]) -> (String, String) {
+async fn rejection(client: &Client, name: &str, args: &[Value]) -> (String, String) {
     let id = client.emit_for_ack(name, args).await;
-    let answer = client.ack_within(ANSWER_MAX, id, name).await;
-    assert_eq!(answer["status"], "ERROR", "{name}: {answer}");
-    let text = |key: &str| answer[key].as_str().unwrap_or_default().to_owned();
+    let response = client.ack_within(ACK_TIMEOUT, id, name).await;
+    assert_eq!(response["status"], "ERROR", "{name}: {response}");
+    let text = |key: &str| response[key].as_str().unwrap_or_default().to_owned();
     (text("code"), text("details"))
 }
 
 /// Retries a request until it succeeds, as clients do after a retryable error.
-async fn insist(client: &Client, name: &str, args: &[Value]) {
-    let ask = || client.ask(name, args);
-    eventually("success", ask, |answer| answer["status"] == "SUCCESS").await;
+async fn retry_until_success(client: &Client, name: &str, args: &[Value]) {
+    let request = || client.request(name, args);
+    eventually("success", request, |response| response["status"] == "SUCCESS").await;
 }

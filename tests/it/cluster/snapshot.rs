@@ -6,12 +6,12 @@ use std::slice;
 use serde_json::Value;
 
 use crate::harness::battle::{Message, messages};
-use crate::harness::cluster::Trio;
-use crate::harness::guests::{Callers, missing};
-use crate::harness::knowledge::assert_same_story;
+use crate::harness::cluster::TestCluster;
+use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::links::Links;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Http, Server, eventually, guest};
+use crate::harness::visibility::assert_same_messages;
+use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
 use crate::metrics::scrape;
 
 /// Entries between snapshots, and entries retained behind one. This is the minimum.
@@ -20,10 +20,10 @@ const ENTRIES: u64 = 100;
 const GUESTS: usize = 8_000;
 /// Bytes transferred by the middle of the third chunk.
 const MIDDLE_BYTES: usize = 600_000;
-const COMES: &str = "receiving a snapshot";
-const INSTALLED: &str = "installed a snapshot from a peer";
+const RECEIVING_MESSAGE: &str = "receiving a snapshot";
+const INSTALLED_MESSAGE: &str = "installed a snapshot from a peer";
 
-fn forgetful(options: Options) -> Options {
+fn short_log(options: Options) -> Options {
     options
         .env("RAFT_SNAPSHOT_ENTRIES", &ENTRIES.to_string())
         .env("RAFT_KEEP_ENTRIES", &ENTRIES.to_string())
@@ -32,25 +32,26 @@ fn forgetful(options: Options) -> Options {
 }
 
 /// Reads one of a node's Raft indexes from its metrics: `applied`, `purged` and so on.
-async fn upto(node: &Server, what: &str) -> u64 {
+async fn raft_index(node: &Server, what: &str) -> u64 {
     scrape(node).await.sum("serverv2_raft_index", &[("upto", what)]) as u64
 }
 
 /// Creates guests until both nodes have purged their logs beyond the given index.
-async fn forget(nodes: [&Server; 2], after: u64) {
-    let forgotten = || async {
+async fn purge_beyond(nodes: [&Server; 2], after: u64) {
+    let purged_indexes = || async {
         for number in 0..40 {
             guest(nodes[number % 2]).await;
         }
-        [upto(nodes[0], "purged").await, upto(nodes[1], "purged").await]
+        [raft_index(nodes[0], "purged").await, raft_index(nodes[1], "purged").await]
     };
-    eventually("purged logs", forgotten, |purged| purged.iter().all(|upto| *upto > after)).await;
+    eventually("purged logs", purged_indexes, |purged| purged.iter().all(|index| *index > after))
+        .await;
 }
 
 #[tokio::test]
-async fn a_snapshot_in_the_middle_of_battles_leaves_out_no_message_and_no_match() {
-    let start = Trio::start_apart(|_, options: Options| {
-        forgetful(options)
+async fn snapshot_during_battles_loses_no_message_or_match() {
+    let start = TestCluster::start_with_links(|_, options: Options| {
+        short_log(options)
             // No node is marked dead, so the sockets stay open.
             .env("NODE_GONE_AFTER_MS", "600000")
             // Turns time out for the partitioned players, so the battle continues without ending too soon.
@@ -58,125 +59,139 @@ async fn a_snapshot_in_the_middle_of_battles_leaves_out_no_message_and_no_match(
     });
     let (trio, links) = start.await;
     let leader = trio.leader(0).await;
-    let away = (leader + 1) % 3;
-    let [second, third] = [(away + 1) % 3, (away + 2) % 3];
-    let a = Fighter::new(&trio.nodes[away], 0).await;
-    let b = Fighter::new(&trio.nodes[second], 1).await;
+    let lagging = (leader + 1) % 3;
+    let [second, third] = [(lagging + 1) % 3, (lagging + 2) % 3];
+    let a = TestPlayer::new(&trio.nodes[lagging], 0).await;
+    let b = TestPlayer::new(&trio.nodes[second], 1).await;
     let duel = Duel::pair(a, b).await;
-    let both_there = Duel::paired(&trio.nodes[away]).await;
-    let waiting = Fighter::new(&trio.nodes[away], 2).await;
+    let local_duel = Duel::paired(&trio.nodes[lagging]).await;
+    let waiting = TestPlayer::new(&trio.nodes[lagging], 2).await;
     waiting.join().await;
     duel.ready().await;
-    both_there.ready().await;
+    local_duel.ready().await;
 
-    links.isolate(away);
-    let known = upto(&trio.nodes[leader], "written").await;
-    let partner = Fighter::new(&trio.nodes[third], 3).await;
+    links.isolate(lagging);
+    let known = raft_index(&trio.nodes[leader], "written").await;
+    let partner = TestPlayer::new(&trio.nodes[third], 3).await;
     partner.join().await;
     let room = partner.matched().await;
     let before = newest(&duel.b);
-    forget([&trio.nodes[second], &trio.nodes[third]], known).await;
+    purge_beyond([&trio.nodes[second], &trio.nodes[third]], known).await;
     let first = duel.b.message_after(before, "TURN_END").await;
     let without = duel.b.message_after(first.sequence, "TURN_END").await.sequence;
     assert!(newest(&duel.a) < without, "the partitioned player has not received the turn");
-    assert!(waiting.client.events("matchSuccess").is_empty(), "nor has the waiting player received the match");
+    assert!(
+        waiting.client.events("matchSuccess").is_empty(),
+        "nor has the waiting player received the match"
+    );
 
     links.heal();
-    let installed = || async { trio.nodes[away].says(INSTALLED) };
+    let installed = || async { trio.nodes[lagging].has_logged(INSTALLED_MESSAGE) };
     eventually("the lagging node to install a snapshot", installed, |installed| *installed).await;
     assert_eq!(waiting.matched().await, room);
     // That node's battles continue with turns that start after the snapshot was installed.
-    for fighter in [&duel.a, &both_there.a, &both_there.b] {
+    for fighter in [&duel.a, &local_duel.a, &local_duel.b] {
         let now = newest(fighter).max(without);
         let turn = fighter.message_after(now, "TURN_ACTION").await;
         fighter.message_after(turn.sequence, "TURN_END").await;
     }
     // Both players receive the same messages to the end, with no sequence number missing.
-    for (duel, leaves) in [(&duel, &duel.a), (&both_there, &both_there.b)] {
+    for (duel, leaves) in [(&duel, &duel.a), (&local_duel, &local_duel.b)] {
         leaves.submit(&leaves.surrender()).await;
         let (end, same) = tokio::join!(duel.a.message("BATTLE_END"), duel.b.message("BATTLE_END"));
         assert_eq!(end.data, same.data);
-        let stories = [messages(&duel.a.client), messages(&duel.b.client)];
+        let histories = [messages(&duel.a.client), messages(&duel.b.client)];
         let all: Vec<i64> = (0..=end.sequence).collect();
-        assert_eq!(stories.each_ref().map(|story| numbers(story)), [all.clone(), all]);
-        assert_same_story(&stories[0], &stories[1]);
+        assert_eq!(histories.each_ref().map(|received| numbers(received)), [all.clone(), all]);
+        assert_same_messages(&histories[0], &histories[1]);
     }
     assert_eq!(waiting.client.events("matchSuccess").len(), 1);
     let path = format!("/api/v1/auth/check-player/{}", partner.id);
-    assert_eq!(Http::get(&trio.nodes[away], &path).send().await.status, 200);
+    assert_eq!(Http::get(&trio.nodes[lagging], &path).send().await.status, 200);
 }
 
-fn numbers(story: &[Message]) -> Vec<i64> {
-    story.iter().map(|message| message.sequence).collect()
+fn numbers(received: &[Message]) -> Vec<i64> {
+    received.iter().map(|message| message.sequence).collect()
 }
 
 /// Returns the sequence number of the last message that a player has received.
-fn newest(fighter: &Fighter) -> i64 {
+fn newest(fighter: &TestPlayer) -> i64 {
     numbers(&messages(&fighter.client)).last().copied().unwrap_or(-1)
 }
 
 /// A cluster in which one node is halfway through receiving a snapshot, and the data that it must not lose.
-struct Amid {
-    trio: Trio,
+struct MidSnapshot {
+    trio: TestCluster,
     links: Links,
     leader: usize,
-    away: usize,
+    lagging: usize,
     third: usize,
-    told: Vec<String>,
+    acknowledged: Vec<String>,
     duel: Duel,
-    seen: Value,
+    battle_state: Value,
 }
 
-impl Amid {
-    async fn begin() -> Self {
-        let (mut trio, links) = Trio::start_apart(|_, options| forgetful(options)).await;
+impl MidSnapshot {
+    async fn start() -> Self {
+        let (mut trio, links) =
+            TestCluster::start_with_links(|_, options| short_log(options)).await;
         let leader = trio.leader(0).await;
-        let [away, third] = [(leader + 1) % 3, (leader + 2) % 3];
-        let callers = Callers::on(&trio.nodes, 16);
+        let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
+        let callers = GuestCreators::start(&trio.nodes, 16);
         for _ in 0..4 {
-            callers.more(GUESTS / 4).await;
+            callers.wait_for_more(GUESTS / 4).await;
         }
-        let mut told = callers.stop().await;
-        trio.nodes[away].kill9();
-        let known = upto(&trio.nodes[leader], "written").await;
+        let mut acknowledged = callers.stop().await;
+        trio.nodes[lagging].kill9();
+        let known = raft_index(&trio.nodes[leader], "written").await;
         // The stopped node misses this battle and these guests.
         let duel = Duel::started(&trio.nodes[third]).await;
         duel.attack_once(-1).await;
-        let late = Callers::on(slice::from_ref(&trio.nodes[third]), 1);
-        late.more(20).await;
-        told.extend(late.stop().await);
-        forget([&trio.nodes[leader], &trio.nodes[third]], known).await;
-        let seen = duel.a.state().await;
+        let late = GuestCreators::start(slice::from_ref(&trio.nodes[third]), 1);
+        late.wait_for_more(20).await;
+        acknowledged.extend(late.stop().await);
+        purge_beyond([&trio.nodes[leader], &trio.nodes[third]], known).await;
+        let battle_state = duel.a.state().await;
 
-        links.hold_after(MIDDLE_BYTES, away);
-        trio.nodes[away].start_again();
+        links.hold_after(MIDDLE_BYTES, lagging);
+        trio.nodes[lagging].start_again();
         links.held(1).await;
         // The node has already logged this, but its output is read with a delay.
-        let comes = || async { trio.nodes[away].says(COMES) };
-        eventually("a snapshot transfer to start", comes, |comes| *comes).await;
-        assert!(!trio.nodes[away].says(INSTALLED));
-        Self { trio, links, leader, away, third, told, duel, seen }
+        let receiving = || async { trio.nodes[lagging].has_logged(RECEIVING_MESSAGE) };
+        eventually("a snapshot transfer to start", receiving, |receiving| *receiving).await;
+        assert!(!trio.nodes[lagging].has_logged(INSTALLED_MESSAGE));
+        Self { trio, links, leader, lagging, third, acknowledged, duel, battle_state }
     }
 
     /// With all nodes running, asserts that the lagging node installed a complete snapshot and lacks no data.
     async fn assert_nothing_is_missing(mut self) {
         let nodes = &self.trio.nodes;
-        assert!(nodes[self.away].says(INSTALLED), "a ready node has installed the snapshot");
+        assert!(
+            nodes[self.lagging].has_logged(INSTALLED_MESSAGE),
+            "a ready node has installed the snapshot"
+        );
         let applied = || async {
-            let [one, two, three] = [0, 1, 2].map(|at| upto(&nodes[at], "applied"));
+            let [one, two, three] = [0, 1, 2].map(|at| raft_index(&nodes[at], "applied"));
             tokio::join!(one, two, three)
         };
-        eventually("all nodes to apply the same index", applied, |all| all.0 == all.1 && all.1 == all.2).await;
-        let some: Vec<String> = self.told.iter().step_by(8).cloned().collect();
-        let lost = missing(slice::from_ref(&nodes[self.away]), &some).await;
+        eventually("all nodes to apply the same index", applied, |all| {
+            all.0 == all.1 && all.1 == all.2
+        })
+        .await;
+        let some: Vec<String> = self.acknowledged.iter().step_by(8).cloned().collect();
+        let lost = missing(slice::from_ref(&nodes[self.lagging]), &some).await;
         assert!(lost.is_empty(), "{} of {} guests are lost", lost.len(), some.len());
 
-        self.duel.a.reconnect(&nodes[self.away]).await;
-        assert_eq!(self.duel.a.client.resume().await, self.seen, "the battle state is unchanged");
+        self.duel.a.reconnect(&nodes[self.lagging]).await;
+        assert_eq!(
+            self.duel.a.client.resume().await,
+            self.battle_state,
+            "the battle state is unchanged"
+        );
         self.duel.a.attack().await;
         self.duel.b.attack().await;
         let [here, there] = [&self.duel.a, &self.duel.b];
-        let after = self.seen["sequenceId"].as_i64().expect("a number");
+        let after = self.battle_state["sequenceId"].as_i64().expect("a number");
         let (turn, same) = tokio::join!(
             here.message_after(after, "TURN_END"),
             there.message_after(after, "TURN_END")
@@ -186,24 +201,24 @@ impl Amid {
 }
 
 #[tokio::test]
-async fn a_node_that_is_killed_amid_a_snapshot_gets_it_from_the_start_and_lacks_nothing() {
-    let mut amid = Amid::begin().await;
-    amid.trio.nodes[amid.away].kill9();
-    amid.links.heal();
-    amid.trio.nodes[amid.away].restart().await;
-    amid.assert_nothing_is_missing().await;
+async fn node_killed_mid_snapshot_receives_it_again_in_full() {
+    let mut fixture = MidSnapshot::start().await;
+    fixture.trio.nodes[fixture.lagging].kill9();
+    fixture.links.heal();
+    fixture.trio.nodes[fixture.lagging].restart().await;
+    fixture.assert_nothing_is_missing().await;
 }
 
 #[tokio::test]
-async fn a_leader_that_is_killed_amid_a_snapshot_is_succeeded_by_one_that_sends_it() {
-    let mut amid = Amid::begin().await;
-    amid.trio.nodes[amid.leader].kill9();
+async fn new_leader_resends_a_snapshot_after_the_old_one_is_killed() {
+    let mut fixture = MidSnapshot::start().await;
+    fixture.trio.nodes[fixture.leader].kill9();
     // Data still in the dead leader's socket buffers is lost too.
-    amid.links.break_held();
-    amid.links.heal();
+    fixture.links.break_held();
+    fixture.links.heal();
     // The lagging node is needed for a majority.
-    amid.trio.nodes[amid.away].until_ready().await;
-    assert_eq!(amid.trio.leader(amid.away).await, amid.third);
-    amid.trio.nodes[amid.leader].restart().await;
-    amid.assert_nothing_is_missing().await;
+    fixture.trio.nodes[fixture.lagging].until_ready().await;
+    assert_eq!(fixture.trio.leader(fixture.lagging).await, fixture.third);
+    fixture.trio.nodes[fixture.leader].restart().await;
+    fixture.assert_nothing_is_missing().await;
 }

@@ -4,16 +4,16 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::harness::cluster::Trio;
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Http, Server};
+use crate::harness::{Duel, Http, Server, TestPlayer};
 
 /// Gives each node its own wall clock, controlled by a file. Monotonic clocks are unaffected.
-fn with_own_clock(folder: &Path) -> impl Fn(usize, Options) -> Options {
+fn with_own_clock(dir: &Path) -> impl Fn(usize, Options) -> Options {
     let library = faketime();
     move |at, options| {
-        let file = clock_file(folder, at);
-        set_clock(folder, at, 0);
+        let file = clock_file(dir, at);
+        set_clock(dir, at, 0);
         options
             .env("LD_PRELOAD", &library)
             .env("FAKETIME_TIMESTAMP_FILE", &file)
@@ -25,18 +25,18 @@ fn with_own_clock(folder: &Path) -> impl Fn(usize, Options) -> Options {
 }
 
 fn faketime() -> String {
-    let folders = ["x86_64-linux-gnu", "aarch64-linux-gnu"];
-    let paths = folders.map(|folder| format!("/usr/lib/{folder}/faketime/libfaketimeMT.so.1"));
+    let dirs = ["x86_64-linux-gnu", "aarch64-linux-gnu"];
+    let paths = dirs.map(|dir| format!("/usr/lib/{dir}/faketime/libfaketimeMT.so.1"));
     let found = paths.into_iter().find(|path| Path::new(path).exists());
     found.expect("the faketime package is installed by `make setup`")
 }
 
-fn clock_file(folder: &Path, node: usize) -> String {
-    folder.join(format!("clock-{node}")).to_str().expect("the path is valid UTF-8").to_owned()
+fn clock_file(dir: &Path, node: usize) -> String {
+    dir.join(format!("clock-{node}")).to_str().expect("the path is valid UTF-8").to_owned()
 }
 
-fn set_clock(folder: &Path, node: usize, seconds: i64) {
-    let file = clock_file(folder, node);
+fn set_clock(dir: &Path, node: usize, seconds: i64) {
+    let file = clock_file(dir, node);
     // Replace the file atomically, because the node may read it at any time.
     let new = format!("{file}.new");
     std::fs::write(&new, format!("{seconds:+}s\n")).expect("write the clock file");
@@ -44,7 +44,7 @@ fn set_clock(folder: &Path, node: usize, seconds: i64) {
 }
 
 /// Returns a node's wall clock time, in seconds since midnight.
-async fn shown(node: &Server) -> i64 {
+async fn wall_time(node: &Server) -> i64 {
     let health = Http::get(node, "/health").send().await.json();
     let time = health["timestamp"].as_str().expect("a time").to_owned();
     let (_, time) = time.split_once('T').expect("date and time");
@@ -55,44 +55,44 @@ async fn shown(node: &Server) -> i64 {
 /// Returns how many seconds a node's clock is ahead of another's.
 async fn ahead(node: &Server, other: &Server) -> i64 {
     const DAY: i64 = 24 * 60 * 60;
-    (shown(node).await - shown(other).await + DAY + DAY / 2).rem_euclid(DAY) - DAY / 2
+    (wall_time(node).await - wall_time(other).await + DAY + DAY / 2).rem_euclid(DAY) - DAY / 2
 }
 
 /// Returns a player's remaining total time, in seconds.
-async fn left(of: &Fighter, asked: &Fighter) -> f64 {
-    let timer = asked.client.ok("getPlayerTimerState", &[json!({"playerId": of.id})]).await;
+async fn left(player: &TestPlayer, via: &TestPlayer) -> f64 {
+    let timer = via.client.ok("getPlayerTimerState", &[json!({"playerId": player.id})]).await;
     assert_eq!(timer["state"], "running", "{timer}");
     timer["remainingTotalTime"].as_f64().unwrap_or_else(|| panic!("{timer}"))
 }
 
 #[tokio::test]
-async fn a_leader_whose_clock_jumps_changes_no_players_time() {
-    let folder = tempfile::tempdir().expect("create a temporary directory");
-    let mut trio = Trio::start_with(with_own_clock(folder.path())).await;
+async fn leader_clock_jump_does_not_affect_player_time() {
+    let dir = tempfile::tempdir().expect("create a temporary directory");
+    let mut trio = TestCluster::start_with(with_own_clock(dir.path())).await;
     let leader = trio.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    let a = Fighter::new(&trio.nodes[second], 0).await;
-    let b = Fighter::new(&trio.nodes[third], 1).await;
+    let a = TestPlayer::new(&trio.nodes[second], 0).await;
+    let b = TestPlayer::new(&trio.nodes[third], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     let mut asked = -1;
     for jump in [120, -120] {
-        set_clock(folder.path(), leader, jump);
+        set_clock(dir.path(), leader, jump);
         let off = ahead(&trio.nodes[leader], &trio.nodes[second]).await;
         assert!((off - jump).abs() <= 2, "its clock is {off} s ahead");
         // The leader stamps these entries. By its wall clock, the 100 s turn limit and the 110 s total would both have
         // expired.
         asked = duel.attack_once(asked).await;
-        for (of, asked) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
-            let left = left(of, asked).await;
+        for (player, asked) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
+            let left = left(player, asked).await;
             assert!(left > 60.0, "{left} s of 110 remain");
         }
     }
     // The next leader continues from the same log time.
     trio.nodes[leader].kill9();
     asked = duel.attack_once(asked).await;
-    for (of, by) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
-        let left = left(of, by).await;
+    for (player, via) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
+        let left = left(player, via).await;
         assert!(left > 60.0, "{left} s of 110 remain");
     }
     let chosen: Vec<Value> = duel.b.available().await;

@@ -3,11 +3,11 @@
 use hyper::StatusCode;
 use serde_json::json;
 
-use super::{BIND, check, code, post, refusal, with_code};
-use crate::harness::cluster::Trio;
+use super::{BIND, check, code, failed_start, post, with_code};
+use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::Database;
 use crate::harness::process::Options;
-use crate::harness::{Dial, Http, guest, jwt};
+use crate::harness::{ClientBuilder, Http, guest, jwt};
 
 /// The Node server's schema, with its own constraint names, a trigger, rows and extra columns.
 const EXISTING: &str = include_str!("existing.sql");
@@ -21,13 +21,14 @@ fn rows(database: &Database) -> String {
 }
 
 #[tokio::test]
-async fn an_existing_schema_is_adopted_with_all_its_rows() {
+async fn existing_schema_is_adopted_with_all_its_rows() {
     let database = Database::fresh().await;
     database.sql(EXISTING);
     let before = rows(&database);
     assert!(before.contains(ANN) && before.contains("ann@game.example"), "{before}");
     let functions = "select count(*) from pg_proc where proname = 'search_players'";
-    let server = database.used_by(Options::default()).env("JWT_SECRET", jwt::SECRET).start().await;
+    let server =
+        database.configure(Options::default()).env("JWT_SECRET", jwt::SECRET).start().await;
     assert_eq!(rows(&database), before);
     assert_eq!(database.sql(functions), "1", "the existing function is kept");
     assert_eq!(database.sql("select search_players('x')"), "existing", "and is unchanged");
@@ -43,27 +44,27 @@ async fn an_existing_schema_is_adopted_with_all_its_rows() {
     );
     assert_eq!(ann["data"]["createdAt"], "2025-06-20T08:00:00.000+00:00");
     let token = jwt::access(ANN, "AAAAAAAAAAAAAAAAAAAAA");
-    Dial::player(&server, ANN).token(&token).open().await.settle().await;
+    ClientBuilder::player(&server, ANN).token(&token).open().await.settle().await;
     let bound = Http::get(&server, "/api/v1/email/check-binding?email=ann@game.example").send();
     assert_eq!(bound.await.json(), json!({"bound": true, "playerId": ANN, "playerName": "Ann"}));
     let bob = post(&server, BIND, &with_code("bob@game.example", "123456", BOB)).await;
     assert_eq!(bob.status, StatusCode::OK, "{bob:?}");
     assert_eq!(bob.json()["player"]["created_at"], "2025-06-21T08:00:00+00:00");
     assert_eq!(bob.json()["player"]["metadata"], json!({"skin": "red"}));
-    let kept = "select level, is_registered, metadata ->> 'skin' from players where id = ";
-    assert_eq!(database.sql(&format!("{kept}'{BOB}'")), "7|t|red");
+    let query = "select level, is_registered, metadata ->> 'skin' from players where id = ";
+    assert_eq!(database.sql(&format!("{query}'{BOB}'")), "7|t|red");
 
     // New players are stored like the existing ones.
     let id = guest(&server).await;
-    assert_eq!(database.sql(&format!("{kept}'{id}'")), "1|f|");
+    assert_eq!(database.sql(&format!("{query}'{id}'")), "1|f|");
 }
 
 #[tokio::test]
-async fn a_table_that_lacks_columns_gets_them() {
+async fn missing_columns_are_added() {
     let database = Database::fresh().await;
     database.sql("create table players (id text primary key, name text not null)");
     database.sql(&format!("insert into players values ('{ANN}', 'Ann')"));
-    let server = database.used_by(Options::default()).start().await;
+    let server = database.configure(Options::default()).start().await;
     assert_eq!(check(&server, ANN).await.json()["data"]["playerName"], "Ann");
     let code = code(&server, &database, "ann@game.example", ANN).await;
     let bound = post(&server, BIND, &with_code("ann@game.example", &code, ANN)).await;
@@ -74,11 +75,11 @@ async fn a_table_that_lacks_columns_gets_them() {
 }
 
 #[tokio::test]
-async fn two_players_with_one_address_are_told_to_the_operator_and_not_touched() {
+async fn duplicate_email_addresses_fail_startup_without_changes() {
     let database = Database::fresh().await;
     database.sql("create table players (id text primary key, name text not null, email text)");
     database.sql("insert into players values ('a', 'Ann', 'x@x.co'), ('b', 'Bob', 'x@x.co')");
-    let (code, text) = refusal(database.used_by(Options::default())).await;
+    let (code, text) = failed_start(database.configure(Options::default())).await;
     assert_eq!(code, Some(1), "{text}");
     assert!(text.contains("cannot create the tables") && text.contains("23505"), "{text}");
     assert_eq!(database.sql("select * from players order by id"), "a|Ann|x@x.co\nb|Bob|x@x.co");
@@ -86,9 +87,9 @@ async fn two_players_with_one_address_are_told_to_the_operator_and_not_touched()
 }
 
 #[tokio::test]
-async fn three_nodes_make_the_tables_at_once_and_a_newer_programs_are_left_alone() {
+async fn concurrent_migration_works_and_newer_schema_is_rejected() {
     let database = Database::fresh().await;
-    let mut trio = Trio::start_with(|_, options| database.used_by(options)).await;
+    let mut trio = TestCluster::start_with(|_, options| database.configure(options)).await;
     let steps = "select version, success from serverv2.migrations order by version";
     assert_eq!(database.sql(steps), "1|t\n2|t\n3|t");
     assert_eq!(database.sql("select count(*) from serverv2.identity"), "1");
@@ -101,14 +102,14 @@ async fn three_nodes_make_the_tables_at_once_and_a_newer_programs_are_left_alone
     trio.nodes[1].terminate().await;
     trio.nodes[1].start_again();
     let log = trio.nodes[1].log();
-    assert_eq!(trio.nodes[1].died().await.code(), Some(1));
+    assert_eq!(trio.nodes[1].wait_for_exit().await.code(), Some(1));
     assert!(log.find(|line| line.contains("a newer version")).is_some(), "{}", log.tail());
 }
 
 #[tokio::test]
-async fn tables_of_ours_hold_what_the_contract_wants_of_them() {
+async fn created_tables_enforce_the_contract_constraints() {
     let database = Database::fresh().await;
-    let server = database.used_by(Options::default()).start().await;
+    let server = database.configure(Options::default()).start().await;
     let (one, other) = (guest(&server).await, guest(&server).await);
     let players = |columns: &str, values: &str| {
         format!("insert into players (id, {columns}) values ('x', {values})")

@@ -2,26 +2,26 @@
 
 use hyper::StatusCode;
 
-use super::rights::url_of_a_player;
+use super::privileges::limited_user_url;
 use super::{BIND, check, code, post, with_code};
-use crate::harness::cluster::Trio;
-use crate::harness::door::Door;
+use crate::harness::cluster::TestCluster;
+use crate::harness::fault_proxy::FaultProxy;
 use crate::harness::pgbouncer::PgBouncer;
 use crate::harness::postgres::Database;
 use crate::harness::process::Options;
-use crate::harness::{Answer, Http, Server, eventually, guest};
+use crate::harness::{Http, HttpResponse, Server, eventually, guest};
 
-const CROWD: usize = 30;
+const CONCURRENT_GUESTS: usize = 30;
 
 /// Creates guests concurrently, retrying on 503, which can happen on a busy host.
-async fn crowd(server: &Server) -> Vec<Answer> {
+async fn create_concurrently(server: &Server) -> Vec<HttpResponse> {
     let create = || Http::post(server, "/api/v1/auth/create-guest").send();
-    let created = || eventually("a guest", create, |answer| answer.status != 503);
-    futures::future::join_all((0..CROWD).map(|_| created())).await
+    let created = || eventually("a guest", create, |response| response.status != 503);
+    futures::future::join_all((0..CONCURRENT_GUESTS).map(|_| created())).await
 }
 
 /// The error that Supabase's pooler returns when it is full. From any other server, this code means an internal error.
-fn full() -> Vec<u8> {
+fn pooler_full_error() -> Vec<u8> {
     let fields =
         "SFATAL\0VFATAL\0CXX000\0M(EMAXCONNSESSION) max clients reached in session mode\0\0";
     let length = u32::try_from(fields.len() + 4).expect("the message is short");
@@ -29,63 +29,63 @@ fn full() -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_cluster_plays_through_pgbouncer_in_both_modes() {
+async fn cluster_works_through_pgbouncer_in_both_modes() {
     for settings in ["", "pool_mode = transaction\ndefault_pool_size = 3"] {
         let database = Database::fresh().await;
-        let pooler = PgBouncer::before(&database, settings).await;
-        let seen = pooler.database(&database);
+        let pooler = PgBouncer::in_front_of(&database, settings).await;
+        let pooled = pooler.database(&database);
         // Three nodes create the tables concurrently, and together have more connections than the pooler.
         let max = |options: Options| options.env("DATABASE_CONNECTIONS_MAX", "5");
-        let trio = Trio::start_with(|_, options| max(seen.used_by(options))).await;
-        let crowds = trio.nodes.iter().map(crowd);
-        for answer in futures::future::join_all(crowds).await.into_iter().flatten() {
-            assert_eq!(answer.status, StatusCode::OK, "{settings}: {answer:?}");
+        let trio = TestCluster::start_with(|_, options| max(pooled.configure(options))).await;
+        let batches = trio.nodes.iter().map(create_concurrently);
+        for response in futures::future::join_all(batches).await.into_iter().flatten() {
+            assert_eq!(response.status, StatusCode::OK, "{settings}: {response:?}");
         }
         // A request that got a 503 may still have created its guest.
         let created: usize = database.sql("select count(*) from players").parse().expect("a count");
-        assert!(created >= CROWD * trio.nodes.len(), "{settings}: {created}");
+        assert!(created >= CONCURRENT_GUESTS * trio.nodes.len(), "{settings}: {created}");
 
         let id = guest(&trio.nodes[0]).await;
         let code = code(&trio.nodes[1], &database, "ann@game.example", &id).await;
         let bound = post(&trio.nodes[2], BIND, &with_code("ann@game.example", &code, &id)).await;
         assert_eq!(bound.status, StatusCode::OK, "{settings}: {bound:?}");
         // No session state is left on pooled connections.
-        assert_eq!(seen.sql("show statement_timeout"), "0", "{settings}");
-        assert_eq!(seen.sql("select count(*) from pg_prepared_statements"), "0", "{settings}");
+        assert_eq!(pooled.sql("show statement_timeout"), "0", "{settings}");
+        assert_eq!(pooled.sql("select count(*) from pg_prepared_statements"), "0", "{settings}");
     }
 }
 
 #[tokio::test]
-async fn a_node_makes_do_with_the_connections_that_it_is_given() {
+async fn node_works_under_a_low_connection_limit() {
     let database = Database::fresh().await;
-    drop(database.used_by(Options::default()).start().await);
-    let url = url_of_a_player(&database);
+    drop(database.configure(Options::default()).start().await);
+    let url = limited_user_url(&database);
     let name = database.sql("select current_database()");
     database.sql(&format!("alter database {name} connection limit 2"));
     let server = Server::with("DATABASE_URL", &url).start().await;
-    for answer in crowd(&server).await {
-        assert_eq!(answer.status, StatusCode::OK, "{answer:?}");
+    for response in create_concurrently(&server).await {
+        assert_eq!(response.status, StatusCode::OK, "{response:?}");
     }
 }
 
 #[tokio::test]
-async fn a_full_pooler_is_told_as_not_now_and_ends_no_start() {
+async fn full_pooler_returns_503_and_does_not_prevent_startup() {
     let database = Database::fresh().await;
-    let door = Door::to(database.port).await;
-    let url = format!("{}?sslmode=disable", database.through(door.port).url);
+    let proxy = FaultProxy::to(database.port).await;
+    let url = format!("{}?sslmode=disable", database.through(proxy.port).url);
     let mut server = Server::with("DATABASE_URL", &url).start().await;
     let id = guest(&server).await;
-    door.refuse_with(Some(full()));
-    door.close_all();
-    eventually("no connection", || async { door.open() }, |open| *open == 0).await;
-    let refused = check(&server, &id).await;
-    refused.assert_error(503, "DATABASE_UNAVAILABLE", None);
-    assert_eq!(refused.header("retry-after"), "1");
+    proxy.reject_with(Some(pooler_full_error()));
+    proxy.close_all();
+    eventually("no connection", || async { proxy.open() }, |open| *open == 0).await;
+    let response = check(&server, &id).await;
+    response.assert_error(503, "DATABASE_UNAVAILABLE", None);
+    assert_eq!(response.header("retry-after"), "1");
 
     server.kill9();
     server.restart().await;
     check(&server, &id).await.assert_error(503, "DATABASE_UNAVAILABLE", None);
-    door.refuse_with(None);
+    proxy.reject_with(None);
     let found = || async { check(&server, &id).await.status };
     eventually("the player", found, |status| *status == StatusCode::OK).await;
 }

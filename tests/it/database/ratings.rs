@@ -24,13 +24,13 @@ fn row(database: &Database, player: &str) -> String {
 }
 
 /// Waits until a player's row has the expected values.
-async fn has(database: &Database, player: &str, expected: &str) {
-    let look = || async { row(database, player) };
-    eventually("the rating in the table", look, |row| row == expected).await;
+async fn wait_for_row(database: &Database, player: &str, expected: &str) {
+    let read_row = || async { row(database, player) };
+    eventually("the rating in the table", read_row, |row| row == expected).await;
 }
 
 #[tokio::test]
-async fn a_table_with_rows_is_adopted_and_its_players_count_with_those_who_play_here() {
+async fn existing_ratings_are_adopted_and_ranked_with_new_ones() {
     let database = Database::fresh().await;
     database.sql(include_str!("existing.sql"));
     database.sql(TABLE);
@@ -38,7 +38,7 @@ async fn a_table_with_rows_is_adopted_and_its_players_count_with_those_who_play_
         "insert into player_elo_ratings (player_id, rule_set_id, elo_rating, games_played, wins, losses, highest_elo) \
          values ('{ANN}', '{CASUAL}', 1500, 40, 30, 10, 1550)"
     ));
-    let server = database.used_by(Options::default()).start().await;
+    let server = database.configure(Options::default()).start().await;
     let ann = elo(&server, &format!("player/{ANN}/{CASUAL}")).await;
     assert_eq!(
         [&ann["elo_rating"], &ann["games_played"], &ann["highest_elo"], &ann["rank"]],
@@ -52,19 +52,22 @@ async fn a_table_with_rows_is_adopted_and_its_players_count_with_those_who_play_
         let winner = elo(&server, &format!("player/{}/{CASUAL}", duel.b.id)).await;
         assert_eq!([&winner["elo_rating"], &winner["rank"]], [&json!(1216), &json!(2)]);
         let board = elo(&server, &format!("leaderboard/{CASUAL}")).await;
-        let places = board["data"].as_array().expect("a list").iter();
-        let places: Vec<_> =
-            places.map(|place| place["player_id"].as_str().expect("an id")).collect();
-        assert_eq!(places, [ANN, &duel.b.id, &duel.a.id], "{board}");
+        let entries = board["data"].as_array().expect("a list").iter();
+        let entries: Vec<_> =
+            entries.map(|entry| entry["player_id"].as_str().expect("an id")).collect();
+        assert_eq!(entries, [ANN, &duel.b.id, &duel.a.id], "{board}");
         assert_eq!(board["total"], 3);
-        let numbers = elo(&server, &format!("statistics/{CASUAL}")).await;
-        assert_eq!([&numbers["total_players"], &numbers["highest_elo"]], [&json!(3), &json!(1500)]);
+        let statistics = elo(&server, &format!("statistics/{CASUAL}")).await;
         assert_eq!(
-            [&numbers["average_elo"], &numbers["total_games"]],
+            [&statistics["total_players"], &statistics["highest_elo"]],
+            [&json!(3), &json!(1500)]
+        );
+        assert_eq!(
+            [&statistics["average_elo"], &statistics["total_games"]],
             [&json!(1300.0), &json!(42)]
         );
-        has(&database, &duel.b.id, "1216|1|1|1216").await;
-        has(&database, &duel.a.id, "1184|1|0|1200").await;
+        wait_for_row(&database, &duel.b.id, "1216|1|1|1216").await;
+        wait_for_row(&database, &duel.a.id, "1184|1|0|1200").await;
     }
     assert_eq!(row(&database, ANN), "1500|40|30|1550", "the existing row is unchanged");
     let function = "select count(*) from get_elo_leaderboard('casual_standard_ruleset')";
@@ -72,10 +75,10 @@ async fn a_table_with_rows_is_adopted_and_its_players_count_with_those_who_play_
 }
 
 #[tokio::test]
-async fn a_battle_that_ends_while_the_database_is_away_is_written_when_it_is_back() {
+async fn rating_is_written_after_database_outage() {
     let mut postgres = Postgres::start().await;
     let database = postgres.database();
-    let mut server = database.used_by(Options::default()).start().await;
+    let mut server = database.configure(Options::default()).start().await;
     let duel = Duel::started(&server).await;
     postgres.kill();
     surrender(&duel.a, &duel.b).await;
@@ -85,38 +88,38 @@ async fn a_battle_that_ends_while_the_database_is_away_is_written_when_it_is_bac
     server.restart().await;
     assert_eq!(elo(&server, &winner).await["elo_rating"], 1216);
     postgres.start_again().await;
-    has(&database, &duel.b.id, "1216|1|1|1216").await;
-    has(&database, &duel.a.id, "1184|1|0|1200").await;
+    wait_for_row(&database, &duel.b.id, "1216|1|1|1216").await;
+    wait_for_row(&database, &duel.a.id, "1184|1|0|1200").await;
 }
 
 #[tokio::test]
-async fn a_node_that_dies_before_the_log_knows_writes_the_same_again() {
+async fn rating_write_is_repeated_after_crash_before_commit() {
     let database = Database::fresh().await;
     let mut server = database
-        .used_by(Options::default())
+        .configure(Options::default())
         .env("FAILPOINTS", "ratings-written=1*pause")
         .start()
         .await;
     let duel = Duel::started(&server).await;
     surrender(&duel.a, &duel.b).await;
-    has(&database, &duel.b.id, "1216|1|1|1216").await;
+    wait_for_row(&database, &duel.b.id, "1216|1|1|1216").await;
     server.kill9();
     // The write is repeated after the restart, and must not overwrite a newer row.
     let newer = "update player_elo_ratings set elo_rating = 1300, highest_elo = 1300, games_played = 9, wins = 9, \
                  updated_at = now() + interval '1 hour' where player_id = ";
     database.sql(&format!("{newer}'{}'", duel.b.id));
     database.sql(&format!("delete from player_elo_ratings where player_id = '{}'", duel.a.id));
-    server.change("FAILPOINTS", "");
+    server.set_env("FAILPOINTS", "");
     server.restart().await;
-    has(&database, &duel.a.id, "1184|1|0|1200").await;
+    wait_for_row(&database, &duel.a.id, "1184|1|0|1200").await;
     assert_eq!(row(&database, &duel.b.id), "1300|9|9|1300");
 }
 
 #[tokio::test]
-async fn who_first_plays_here_while_the_database_is_away_keeps_what_it_knows_of_him() {
+async fn first_battle_during_outage_keeps_existing_rating() {
     let mut postgres = Postgres::start().await;
     let database = postgres.database();
-    let server = database.used_by(Options::default()).start().await;
+    let server = database.configure(Options::default()).start().await;
     let duel = Duel::started(&server).await;
     // As if the database had been unreachable when the player queued.
     database.sql(&format!(
@@ -128,8 +131,8 @@ async fn who_first_plays_here_while_the_database_is_away_keeps_what_it_knows_of_
     postgres.kill();
     surrender(&duel.a, &duel.b).await;
     postgres.start_again().await;
-    has(&database, &duel.a.id, "1184|1|0|1200").await;
-    has(&database, &duel.b.id, "1516|41|31|1550").await;
+    wait_for_row(&database, &duel.a.id, "1184|1|0|1200").await;
+    wait_for_row(&database, &duel.b.id, "1516|41|31|1550").await;
     let rating = elo(&server, &format!("player/{}/{CASUAL}", duel.b.id)).await;
     assert_eq!([&rating["elo_rating"], &rating["games_played"]], [&json!(1516), &json!(41)]);
     let games = elo(&server, &format!("player/{}/{CASUAL}/history", duel.b.id)).await;

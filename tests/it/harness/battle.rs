@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 
-use super::socket::{Client, Dial, Event};
+use super::socket::{Client, ClientBuilder, Event};
 use super::{Server, guest, team};
 
 /// A battle message as received by one viewer.
@@ -37,7 +37,7 @@ impl Message {
     }
 
     /// Returns whether the message prompts the given player for a choice.
-    pub(crate) fn asks(&self, player: &str) -> bool {
+    pub(crate) fn prompts(&self, player: &str) -> bool {
         match self.kind.as_str() {
             "TURN_ACTION" | "FORCED_SWITCH" => self.data["player"]
                 .as_array()
@@ -54,25 +54,25 @@ pub(crate) fn messages(client: &Client) -> Vec<Message> {
 }
 
 /// A test player with a team and a connection.
-pub(crate) struct Fighter {
+pub(crate) struct TestPlayer {
     pub(crate) id: String,
     pub(crate) session: String,
     pub(crate) team: Value,
     pub(crate) client: Client,
 }
 
-impl Fighter {
+impl TestPlayer {
     /// Creates a guest and connects it with its own session id.
     pub(crate) async fn new(server: &Server, team: usize) -> Self {
         let id = guest(server).await;
         let session = format!("session-of-{}", &id[..8]);
-        let client = Dial::player(server, &id).session(&session).open().await;
+        let client = ClientBuilder::player(server, &id).session(&session).open().await;
         Self { team: team::schema(team, &id), id, session, client }
     }
 
     /// Reconnects with the same session id. Everything that the previous connection received is discarded.
     pub(crate) async fn reconnect(&mut self, server: &Server) {
-        self.client = Dial::player(server, &self.id).session(&self.session).open().await;
+        self.client = ClientBuilder::player(server, &self.id).session(&self.session).open().await;
     }
 
     /// Joins the queue and asserts success.
@@ -99,24 +99,26 @@ impl Fighter {
     }
 
     /// Waits for a prompt to this player after message `after`, and returns its sequence number.
-    pub(crate) async fn wait_until_asked(&self, after: i64) -> i64 {
-        let asked = self
-            .wait_message("that prompts for a choice", |m| m.sequence > after && m.asks(&self.id))
+    pub(crate) async fn wait_for_prompt(&self, after: i64) -> i64 {
+        let prompt = self
+            .wait_message("that prompts for a choice", |m| {
+                m.sequence > after && m.prompts(&self.id)
+            })
             .await;
-        asked.sequence
+        prompt.sequence
     }
 
     /// Waits for the first message that matches the predicate.
     pub(crate) async fn wait_message(
         &self,
         what: &str,
-        wanted: impl Fn(&Message) -> bool,
+        predicate: impl Fn(&Message) -> bool,
     ) -> Message {
         self.client
             .wait(&format!("message {what}"), |records| {
                 let events =
                     super::socket::events(records).filter(|event| event.name == "battleEvent");
-                events.filter_map(Message::read).find(|message| wanted(message))
+                events.filter_map(Message::read).find(|message| predicate(message))
             })
             .await
     }
@@ -156,39 +158,40 @@ impl Fighter {
     }
 
     /// Asserts that the state built from deltas equals the state that the server returns (row 16).
-    pub(crate) async fn assert_in_step(&self) {
-        let mut said = self.state().await;
-        let sequence =
-            said["sequenceId"].as_i64().expect("the state of a started battle has a sequence id");
+    pub(crate) async fn assert_state_in_sync(&self) {
+        let mut fetched = self.state().await;
+        let sequence = fetched["sequenceId"]
+            .as_i64()
+            .expect("the state of a started battle has a sequence id");
         let mut patched = Value::clone(&*self.client.state_after(sequence).await);
-        for state in [&mut said, &mut patched] {
+        for state in [&mut fetched, &mut patched] {
             state.as_object_mut().expect("a state is an object").remove("sequenceId");
         }
-        if let Some(where_) = difference(&patched, &said, "state") {
-            panic!("patched and fetched states differ after message {sequence}: {where_}");
+        if let Some(mismatch) = difference(&patched, &fetched, "state") {
+            panic!("patched and fetched states differ after message {sequence}: {mismatch}");
         }
     }
 
     /// Makes a random choice at every prompt after message `after`, until the battle ends. `asked` means that a choice
     /// is already pending. Returns the `BATTLE_END` message.
-    pub(crate) async fn play(&self, seed: u64, after: i64, asked: bool) -> Message {
+    pub(crate) async fn play(&self, seed: u64, after: i64, is_prompted: bool) -> Message {
         let mut rng = StdRng::seed_from_u64(seed);
         let mut seen = after;
-        if asked {
+        if is_prompted {
             self.choose(&mut rng).await;
         }
         loop {
             let next = self
                 .wait_message("that prompts for a choice or ends the battle", |message| {
                     message.sequence > seen
-                        && (message.kind == "BATTLE_END" || message.asks(&self.id))
+                        && (message.kind == "BATTLE_END" || message.prompts(&self.id))
                 })
                 .await;
             seen = next.sequence;
             if next.kind == "BATTLE_END" {
                 return next;
             }
-            self.assert_in_step().await;
+            self.assert_state_in_sync().await;
             self.choose(&mut rng).await;
         }
     }
@@ -196,39 +199,40 @@ impl Fighter {
     /// Makes a random choice, usually a skill.
     pub(crate) async fn choose(&self, rng: &mut StdRng) {
         let available = self.available().await;
-        let of = |kind: &str| -> Vec<&Value> {
+        let of_type = |kind: &str| -> Vec<&Value> {
             available.iter().filter(|choice| choice["type"] == kind).collect()
         };
-        let (skills, switches) = (of("use-skill"), of("switch-pet"));
+        let (skills, switches) = (of_type("use-skill"), of_type("switch-pet"));
         let choice = match (skills.as_slice(), switches.as_slice()) {
-            ([], []) => of("do-nothing").first().copied(),
+            ([], []) => of_type("do-nothing").first().copied(),
             ([], switches) => switches.choose(rng).copied(),
             (_, switches) if !switches.is_empty() && rng.random_ratio(1, 8) => {
                 switches.choose(rng).copied()
             }
             (skills, _) => skills.choose(rng).copied(),
         };
-        let choice =
-            choice.unwrap_or_else(|| panic!("prompted for a choice, but only {available:?} is available"));
+        let choice = choice.unwrap_or_else(|| {
+            panic!("prompted for a choice, but only {available:?} is available")
+        });
         self.submit(choice).await;
     }
 }
 
 /// Two players in one room. `a` queued first.
 pub(crate) struct Duel {
-    pub(crate) a: Fighter,
-    pub(crate) b: Fighter,
+    pub(crate) a: TestPlayer,
+    pub(crate) b: TestPlayer,
     pub(crate) room: String,
 }
 
 impl Duel {
     /// Creates and matches two guests with different teams of three.
     pub(crate) async fn paired(server: &Server) -> Self {
-        Self::pair(Fighter::new(server, 0).await, Fighter::new(server, 1).await).await
+        Self::pair(TestPlayer::new(server, 0).await, TestPlayer::new(server, 1).await).await
     }
 
     /// Queues the two players and waits until they are matched.
-    pub(crate) async fn pair(a: Fighter, b: Fighter) -> Self {
+    pub(crate) async fn pair(a: TestPlayer, b: TestPlayer) -> Self {
         a.join().await;
         b.join().await;
         let room = a.matched().await;
@@ -267,8 +271,16 @@ impl Duel {
     }
 
     /// Plays the battle to its end and returns both players' `BATTLE_END` messages.
-    pub(crate) async fn play(&self, seed: u64, after: i64, asked: bool) -> (Message, Message) {
-        tokio::join!(self.a.play(seed, after, asked), self.b.play(seed + 1, after, asked))
+    pub(crate) async fn play(
+        &self,
+        seed: u64,
+        after: i64,
+        is_prompted: bool,
+    ) -> (Message, Message) {
+        tokio::join!(
+            self.a.play(seed, after, is_prompted),
+            self.b.play(seed + 1, after, is_prompted)
+        )
     }
 }
 

@@ -13,7 +13,7 @@ use super::process::Options;
 use super::{DEADLINE, Http, Server, eventually};
 
 fn three_ports() -> Vec<Port> {
-    (0..3).map(|_| Port::take()).collect()
+    (0..3).map(|_| Port::reserve()).collect()
 }
 
 /// Returns the options for the node at index `at`. `address` gives the address at which one node reaches another.
@@ -35,7 +35,7 @@ fn node(at: usize, ports: &[Port], address: impl Fn(usize, usize) -> String) -> 
         .env("CLUSTER_SECRET", "a secret of three nodes")
 }
 
-async fn all(starting: Vec<JoinHandle<Server>>) -> Vec<Server> {
+async fn join_started(starting: Vec<JoinHandle<Server>>) -> Vec<Server> {
     let mut nodes = Vec::new();
     for node in starting {
         nodes.push(node.await.expect("the node starts"));
@@ -44,7 +44,7 @@ async fn all(starting: Vec<JoinHandle<Server>>) -> Vec<Server> {
 }
 
 /// A three-node cluster, started with `run`.
-pub(crate) struct Trio {
+pub(crate) struct TestCluster {
     pub(crate) nodes: Vec<Server>,
     ports: Vec<Port>,
     /// Peer ports of the nodes that joined later.
@@ -52,12 +52,12 @@ pub(crate) struct Trio {
 }
 
 /// A node that can join: its options, and the `id=address` argument that adds it.
-pub(crate) struct Newcomer {
+pub(crate) struct JoiningNode {
     pub(crate) options: Options,
-    pub(crate) place: String,
+    pub(crate) member_spec: String,
 }
 
-impl Trio {
+impl TestCluster {
     pub(crate) async fn start() -> Self {
         Self::start_with(|_, options| options).await
     }
@@ -72,27 +72,29 @@ impl Trio {
         let ports = three_ports();
         let address = |_, to: usize| format!("127.0.0.1:{}", ports[to].number);
         let starting = (0..3).map(|at| tokio::spawn(change(at, node(at, &ports, address)).start()));
-        let nodes = all(starting.collect()).await;
+        let nodes = join_started(starting.collect()).await;
         Self { nodes, ports, joined: Vec::new() }
     }
 
     /// Like `start_with`, but connects the nodes through links that can be partitioned.
-    pub(crate) async fn start_apart(change: impl Fn(usize, Options) -> Options) -> (Self, Links) {
-        Self::start_far_apart(0..0, change).await
+    pub(crate) async fn start_with_links(
+        change: impl Fn(usize, Options) -> Options,
+    ) -> (Self, Links) {
+        Self::start_with_latency(0..0, change).await
     }
 
-    /// Like `start_apart`, with a one-way latency in the given range of milliseconds.
-    pub(crate) async fn start_far_apart(
-        length_ms: std::ops::Range<u64>,
+    /// Like `start_with_links`, with a one-way latency in the given range of milliseconds.
+    pub(crate) async fn start_with_latency(
+        latency_ms: std::ops::Range<u64>,
         change: impl Fn(usize, Options) -> Options,
     ) -> (Self, Links) {
         let ports = three_ports();
         let numbers: Vec<u16> = ports.iter().map(|port| port.number).collect();
         let links = Links::to(&numbers).await;
-        links.stretch(length_ms);
+        links.set_latency(latency_ms);
         let address = |from, to| links.address(from, to).to_owned();
         let starting = (0..3).map(|at| tokio::spawn(change(at, node(at, &ports, address)).start()));
-        let nodes = all(starting.collect()).await;
+        let nodes = join_started(starting.collect()).await;
         (Self { nodes, ports, joined: Vec::new() }, links)
     }
 
@@ -119,14 +121,14 @@ impl Trio {
     }
 
     /// Prepares a node that can join with the given id. Its `PEERS` lists only itself and node 2.
-    pub(crate) fn newcomer(&mut self, id: usize) -> Newcomer {
-        let port = Port::take();
+    pub(crate) fn joining_node(&mut self, id: usize) -> JoiningNode {
+        let port = Port::reserve();
         let address = format!("127.0.0.1:{}", port.number);
-        let place = format!("{id}={address}");
-        let peers = format!("2=127.0.0.1:{},{place}", self.ports[1].number);
+        let member_spec = format!("{id}={address}");
+        let peers = format!("2=127.0.0.1:{},{member_spec}", self.ports[1].number);
         let options = self.options(0).env("NODE_ID", &id.to_string()).env("PEERS", &peers);
         self.joined.push(port);
-        Newcomer { options: options.env("PEER_BIND", &address), place }
+        JoiningNode { options: options.env("PEER_BIND", &address), member_spec }
     }
 
     /// Returns a node's peer port.
@@ -141,7 +143,9 @@ impl Trio {
                 .as_u64()
         };
         let leader = eventually("leader", status, Option::is_some).await;
-        usize::try_from(leader.expect("a leader was just reported")).expect("the node id fits in usize") - 1
+        usize::try_from(leader.expect("a leader was just reported"))
+            .expect("the node id fits in usize")
+            - 1
     }
 
     /// Returns each node's current Raft term, which increases with every election.

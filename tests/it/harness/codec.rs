@@ -33,7 +33,7 @@ pub(crate) const PONG: &str = "3";
 
 /// Decodes one text frame from the server.
 pub(crate) fn decode(text: &str) -> Result<Frame, String> {
-    let bad = |why: &str| format!("{why}: {text}");
+    let bad = |reason: &str| format!("{reason}: {text}");
     let json =
         |rest: &str| serde_json::from_str::<Value>(rest).map_err(|error| bad(&error.to_string()));
     let (kind, rest) = text.split_at_checked(1).ok_or_else(|| bad("empty frame"))?;
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_of_the_contract_are_read_as_it_says() {
+    fn contract_frames_are_decoded() {
         assert_eq!(decode(r#"0{"sid":"x"}"#), Ok(Frame::Open(json!({"sid": "x"}))));
         assert_eq!(decode("2"), Ok(Frame::Ping));
         assert_eq!(decode(r#"40{"sid":"s"}"#), Ok(Frame::Connected(json!({"sid": "s"}))));
@@ -107,14 +107,14 @@ mod tests {
     }
 
     #[test]
-    fn frames_that_no_client_understands_are_errors() {
+    fn malformed_frames_are_errors() {
         for text in ["", "4", "9", "42{}", "42[1]", "43[1]", "42[", "45-"] {
             assert!(decode(text).is_err(), "{text:?} was accepted");
         }
     }
 
     #[test]
-    fn an_event_carries_its_ack_id_only_when_asked() {
+    fn event_has_ack_id_only_when_requested() {
         assert_eq!(event("getState", &[], Some(0)), r#"420["getState"]"#);
         assert_eq!(event("pong", &[], None), r#"42["pong"]"#);
         assert_eq!(event("x", &[json!({"a": 1})], Some(7)), r#"427["x",{"a":1}]"#);

@@ -24,7 +24,7 @@ pub(crate) struct Http {
 
 /// An HTTP response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: StatusCode,
     pub(crate) headers: hyper::HeaderMap,
     pub(crate) body: Bytes,
@@ -73,7 +73,7 @@ impl Http {
     }
 
     /// Sends the request and reads the whole response.
-    pub(crate) async fn send(self) -> Answer {
+    pub(crate) async fn send(self) -> HttpResponse {
         let what = format!("{} {}", self.method, self.path);
         tokio::time::timeout(DEADLINE, self.exchange())
             .await
@@ -82,7 +82,9 @@ impl Http {
     }
 
     /// Like [`Http::send`], but returns an error if the server closes the connection.
-    pub(crate) async fn exchange(self) -> Result<Answer, Box<dyn std::error::Error + Send + Sync>> {
+    pub(crate) async fn exchange(
+        self,
+    ) -> Result<HttpResponse, Box<dyn std::error::Error + Send + Sync>> {
         let stream = TcpStream::connect(self.address).await?;
         stream.set_nodelay(true)?;
         let (mut sender, connection) =
@@ -99,15 +101,16 @@ impl Http {
         let (parts, body) = response.into_parts();
         let body = body.collect().await?.to_bytes();
         connection.abort();
-        Ok(Answer { status: parts.status, headers: parts.headers, body })
+        Ok(HttpResponse { status: parts.status, headers: parts.headers, body })
     }
 }
 
-impl Answer {
+impl HttpResponse {
     /// Parses the body as JSON.
     pub(crate) fn json(&self) -> Value {
-        serde_json::from_slice(&self.body)
-            .unwrap_or_else(|error| panic!("{error} in the response {} {:?}", self.status, self.body))
+        serde_json::from_slice(&self.body).unwrap_or_else(|error| {
+            panic!("{error} in the response {} {:?}", self.status, self.body)
+        })
     }
 
     /// Returns a header's value, or an empty string if it is absent.

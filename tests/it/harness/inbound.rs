@@ -30,7 +30,7 @@ pub(crate) enum Record {
     /// The ack for an event that the client sent.
     Ack { id: u64, args: Vec<Value> },
     /// The connection closed.
-    Closed { why: String },
+    Closed { reason: String },
 }
 
 /// A received event.
@@ -55,8 +55,8 @@ impl Event {
 /// Everything received on one connection.
 pub(super) struct Inbound {
     pub(super) records: Mutex<Vec<Record>>,
-    pub(super) grown: watch::Sender<usize>,
-    pub(super) answers_pings: AtomicBool,
+    pub(super) record_count: watch::Sender<usize>,
+    pub(super) replies_to_pings: AtomicBool,
     /// The battle state after each message, with its sequence number. Includes the full state from a reconnect.
     pub(super) states: Mutex<Vec<(i64, Arc<Value>)>>,
     /// Whether `states` starts from a full state instead of from the battle's first message.
@@ -77,8 +77,8 @@ impl Inbound {
     pub(super) fn new() -> Self {
         Self {
             records: Mutex::default(),
-            grown: watch::Sender::default(),
-            answers_pings: AtomicBool::new(true),
+            record_count: watch::Sender::default(),
+            replies_to_pings: AtomicBool::new(true),
             states: Mutex::default(),
             has_base: AtomicBool::new(false),
             base_ack: AtomicU64::new(u64::MAX),
@@ -91,7 +91,7 @@ impl Inbound {
         mut source: SplitStream<Stream>,
         out: mpsc::Sender<Message>,
     ) {
-        let why = loop {
+        let reason = loop {
             match source.next().await {
                 None => break "end of stream".to_owned(),
                 Some(Err(error)) => break error.to_string(),
@@ -111,27 +111,27 @@ impl Inbound {
                     }
                     Ok(Frame::Refused(text)) => self.push(Record::Refused(text)),
                     Ok(Frame::Ack(id, args)) => {
-                        if let (true, [answer]) =
+                        if let (true, [ack]) =
                             (id == self.base_ack.load(Ordering::Relaxed), args.as_slice())
                         {
-                            self.set_base(&answer["data"]);
+                            self.set_base(&ack["data"]);
                         }
                         self.push(Record::Ack { id, args });
                     }
                     Ok(Frame::Event(name, args)) => {
-                        if name == "ping" && self.answers_pings.load(Ordering::Relaxed) {
+                        if name == "ping" && self.replies_to_pings.load(Ordering::Relaxed) {
                             let _ = out.send(Message::text(codec::event("pong", &[], None))).await;
                         }
-                        if let Err(why) = self.event(name, args, &text) {
-                            break why;
+                        if let Err(reason) = self.event(name, args, &text) {
+                            break reason;
                         }
                     }
-                    Err(why) => break why,
+                    Err(reason) => break reason,
                 },
                 Some(Ok(_)) => {}
             }
         };
-        self.push(Record::Closed { why });
+        self.push(Record::Closed { reason });
     }
 
     fn event(&self, name: String, args: Vec<Value>, raw: &str) -> Result<(), String> {
@@ -142,8 +142,8 @@ impl Inbound {
             "battleEvent" if event.arg()["sequenceId"].is_i64() => {
                 let sequence = event.arg()["sequenceId"].as_i64().expect("just checked");
                 event.state = self
-                    .patched(sequence, event.arg().get("stateDelta"))
-                    .map_err(|why| format!("{why}: {raw}"))?;
+                    .apply_delta(sequence, event.arg().get("stateDelta"))
+                    .map_err(|reason| format!("{reason}: {raw}"))?;
             }
             "battleReconnect" => {
                 if let Some(full) = event.arg().get("fullBattleState") {
@@ -158,7 +158,11 @@ impl Inbound {
 
     /// Applies a message's delta and returns the new state. Returns `None` if there is no state to patch, as on a
     /// reconnected socket that has not received the full state yet.
-    fn patched(&self, sequence: i64, delta: Option<&Value>) -> Result<Option<Arc<Value>>, String> {
+    fn apply_delta(
+        &self,
+        sequence: i64,
+        delta: Option<&Value>,
+    ) -> Result<Option<Arc<Value>>, String> {
         let mut states = self.states.lock();
         // A new battle starts from an empty state, regardless of any earlier battle.
         let last = states.last().filter(|_| sequence > 0).cloned();
@@ -179,7 +183,7 @@ impl Inbound {
         };
         if let Some(delta) = delta {
             patch::apply(Arc::make_mut(&mut state), delta)
-                .map_err(|why| format!("the delta does not apply: {why}"))?;
+                .map_err(|reason| format!("the delta does not apply: {reason}"))?;
         }
         states.push((sequence, state.clone()));
         Ok(Some(state))
@@ -194,6 +198,6 @@ impl Inbound {
     fn push(&self, record: Record) {
         let mut records = self.records.lock();
         records.push(record);
-        self.grown.send_replace(records.len());
+        self.record_count.send_replace(records.len());
     }
 }

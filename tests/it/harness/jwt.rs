@@ -34,7 +34,8 @@ pub(crate) fn signed(secret: &str, claims: &Value) -> String {
     let header = json!({"alg": "HS256", "typ": "JWT"});
     let part = |value: &Value| base64url(value.to_string().as_bytes());
     let message = format!("{}.{}", part(&header), part(claims));
-    let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC accepts keys of any length");
+    let mac =
+        Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC accepts keys of any length");
     let signature = mac.chain_update(&message).finalize().into_bytes();
     format!("{message}.{}", base64url(&signature))
 }
@@ -47,7 +48,10 @@ pub(crate) fn id(token: &str) -> String {
 }
 
 pub(crate) fn now() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after the Unix epoch").as_secs()
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .expect("the clock is after the Unix epoch")
+        .as_secs()
 }
 
 const DIGITS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -68,12 +72,12 @@ fn base64url(bytes: &[u8]) -> String {
 
 fn from_base64url(text: &str) -> Vec<u8> {
     let bits = text.chars().map(|char| DIGITS.find(char).expect("a base64url digit") as u32);
-    let (mut bytes, mut waiting, mut count) = (Vec::new(), 0u32, 0);
+    let (mut bytes, mut buffer, mut count) = (Vec::new(), 0u32, 0);
     for six in bits {
-        (waiting, count) = (waiting << 6 | six, count + 6);
+        (buffer, count) = (buffer << 6 | six, count + 6);
         if count >= 8 {
             count -= 8;
-            bytes.push((waiting >> count & 255) as u8);
+            bytes.push((buffer >> count & 255) as u8);
         }
     }
     bytes

@@ -19,7 +19,7 @@ pub(crate) struct Log(Arc<LogInner>);
 #[derive(Default)]
 struct LogInner {
     lines: Mutex<Vec<String>>,
-    grown: watch::Sender<usize>,
+    line_count: watch::Sender<usize>,
 }
 
 impl Log {
@@ -33,16 +33,16 @@ impl Log {
         thread::spawn(move || {
             for line in BufReader::new(from).split(b'\n').map_while(Result::ok) {
                 log.lines.lock().push(String::from_utf8_lossy(&line).into_owned());
-                log.grown.send_modify(|lines| *lines += 1);
+                log.line_count.send_modify(|lines| *lines += 1);
             }
             log.lines.lock().push(format!("(end of {name})"));
-            log.grown.send_modify(|lines| *lines += 1);
+            log.line_count.send_modify(|lines| *lines += 1);
         })
     }
 
     /// Returns the first line that matches the predicate.
-    pub(crate) fn find(&self, wanted: impl Fn(&str) -> bool) -> Option<String> {
-        self.0.lines.lock().iter().find(|line| wanted(line)).cloned()
+    pub(crate) fn find(&self, matcher: impl Fn(&str) -> bool) -> Option<String> {
+        self.0.lines.lock().iter().find(|line| matcher(line)).cloned()
     }
 
     /// Returns the number of lines that contain `text`.
@@ -56,19 +56,19 @@ impl Log {
         lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n")
     }
 
-    /// Waits for a line for which `wanted` returns a value, and returns that value.
-    pub(super) async fn wait<T>(&self, what: &str, wanted: impl Fn(&str) -> Option<T>) -> T {
-        let mut grown = self.0.grown.subscribe();
+    /// Waits for a line for which `matcher` returns a value, and returns that value.
+    pub(super) async fn wait<T>(&self, what: &str, matcher: impl Fn(&str) -> Option<T>) -> T {
+        let mut line_count = self.0.line_count.subscribe();
         let found = async {
             loop {
-                grown.borrow_and_update();
-                if let Some(found) = self.0.lines.lock().iter().find_map(|line| wanted(line)) {
+                line_count.borrow_and_update();
+                if let Some(found) = self.0.lines.lock().iter().find_map(|line| matcher(line)) {
                     return Some(found);
                 }
                 if self.find(|line| line == "(end of out)").is_some() {
                     return None;
                 }
-                grown.changed().await.expect("the log outlives its reader");
+                line_count.changed().await.expect("the log outlives its reader");
             }
         };
         match tokio::time::timeout(DEADLINE, found).await {

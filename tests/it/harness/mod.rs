@@ -5,17 +5,17 @@
 pub(crate) mod battle;
 pub(crate) mod cluster;
 pub(crate) mod codec;
+mod cpu_permits;
 #[path = "../../faults/disk.rs"]
 pub(crate) mod disk;
-pub(crate) mod door;
+pub(crate) mod fault_proxy;
 pub(crate) mod guests;
 mod http;
 mod inbound;
 pub(crate) mod jwt;
-pub(crate) mod knowledge;
 #[path = "../../faults/library.rs"]
 mod library;
-pub(crate) mod light;
+pub(crate) mod light_player;
 pub(crate) mod links;
 mod log;
 pub(crate) mod names;
@@ -30,23 +30,23 @@ pub(crate) mod process;
 pub(crate) mod raw;
 pub(crate) mod redis;
 pub(crate) mod relay;
-pub(crate) mod roamers;
+pub(crate) mod roaming_players;
 pub(crate) mod sentinels;
 pub(crate) mod socket;
 pub(crate) mod team;
-mod turns;
+pub(crate) mod visibility;
 
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::Instant;
 
-pub(crate) use battle::{Duel, Fighter};
-pub(crate) use http::{Answer, Http};
+pub(crate) use battle::{Duel, TestPlayer};
+pub(crate) use cpu_permits::cpu_permit;
+pub(crate) use http::{Http, HttpResponse};
 pub(crate) use process::Server;
-pub(crate) use raw::Raw;
-pub(crate) use socket::{Client, Dial};
-pub(crate) use turns::turn;
+pub(crate) use raw::RawSocket;
+pub(crate) use socket::{Client, ClientBuilder};
 
 /// Timeout for anything that should happen promptly. It is generous, so that tests pass on slow hosts.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
@@ -60,38 +60,38 @@ pub(crate) fn raise_open_files() {
 
 /// Creates a guest over REST and returns its id.
 pub(crate) async fn guest(server: &Server) -> String {
-    let answer = Http::post(server, "/api/v1/auth/create-guest").send().await;
-    assert_eq!(answer.status, 200, "{answer:?}");
-    answer.json()["data"]["playerId"].as_str().expect("a guest has an id").to_owned()
+    let response = Http::post(server, "/api/v1/auth/create-guest").send().await;
+    assert_eq!(response.status, 200, "{response:?}");
+    response.json()["data"]["playerId"].as_str().expect("a guest has an id").to_owned()
 }
 
 /// Creates a guest and connects it without a session id.
 pub(crate) async fn connected_guest(server: &Server) -> (String, Client) {
     let id = guest(server).await;
-    let client = Dial::player(server, &id).open().await;
+    let client = ClientBuilder::player(server, &id).open().await;
     (id, client)
 }
 
-/// Polls `ask` until its result satisfies `wanted`.
+/// Polls `poll` until its result satisfies `predicate`.
 pub(crate) async fn eventually<T, F>(
     what: &str,
-    ask: impl FnMut() -> F,
-    wanted: impl Fn(&T) -> bool,
+    poll: impl FnMut() -> F,
+    predicate: impl Fn(&T) -> bool,
 ) -> T
 where
     F: Future<Output = T>,
     T: std::fmt::Debug,
 {
-    within(DEADLINE, Instant::now(), what, ask, wanted).await
+    within(DEADLINE, Instant::now(), what, poll, predicate).await
 }
 
 /// Like `eventually`, but with a time limit measured from `since`. Use it to check timing guarantees.
 pub(crate) async fn within<T, F>(
-    promised: Duration,
+    limit: Duration,
     since: Instant,
     what: &str,
-    mut ask: impl FnMut() -> F,
-    wanted: impl Fn(&T) -> bool,
+    mut poll: impl FnMut() -> F,
+    predicate: impl Fn(&T) -> bool,
 ) -> T
 where
     F: Future<Output = T>,
@@ -100,11 +100,11 @@ where
     loop {
         // Measure before polling, so that the time the poll takes does not count against the limit.
         let waited = since.elapsed();
-        let answer = ask().await;
-        if wanted(&answer) {
-            return answer;
+        let result = poll().await;
+        if predicate(&result) {
+            return result;
         }
-        assert!(waited < promised, "no {what} within {promised:?}; last result {answer:?}");
+        assert!(waited < limit, "no {what} within {limit:?}; last result {result:?}");
         tokio::time::sleep(Duration::from_millis(60)).await;
     }
 }

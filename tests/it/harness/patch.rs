@@ -44,8 +44,7 @@ fn apply_key(object: &mut Map<String, Value>, key: &str, change: &Value) -> Resu
         }
         return Ok(());
     }
-    let inner =
-        object.get_mut(key).ok_or_else(|| format!("nested change of missing key {key}"))?;
+    let inner = object.get_mut(key).ok_or_else(|| format!("nested change of missing key {key}"))?;
     apply(inner, change).map_err(|why| format!("{key}: {why}"))
 }
 
@@ -95,8 +94,7 @@ fn apply_array(items: &mut Vec<Value>, fields: &Map<String, Value>) -> Result<()
         items.insert(at, element);
     }
     for (at, change) in modified {
-        let element =
-            items.get_mut(at).ok_or_else(|| format!("change of missing element {at}"))?;
+        let element = items.get_mut(at).ok_or_else(|| format!("change of missing element {at}"))?;
         apply(element, change).map_err(|why| format!("[{at}]: {why}"))?;
     }
     Ok(())
@@ -123,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn array_indexes_of_removals_count_in_the_old_array_and_all_others_in_the_new_one() {
+    fn removals_use_old_indexes_and_other_changes_use_new_ones() {
         let state = json!(["a", "b", "c", {"n": 1}]);
         let delta = json!({"_t": "a", "_0": ["a", 0, 0], "_2": ["c", 0, 0], "0": ["z"], "2": {"n": [1, 2]}});
         assert_eq!(patched(state, &delta), json!(["z", "b", {"n": 2}]));
@@ -136,13 +134,13 @@ mod tests {
     }
 
     #[test]
-    fn old_values_are_not_looked_at() {
+    fn old_values_are_ignored() {
         assert_eq!(patched(json!({"a": 9}), &json!({"a": ["other", 2]})), json!({"a": 2}));
         assert_eq!(patched(json!({"a": 9}), &json!({"a": [3]})), json!({"a": 3}));
     }
 
     #[test]
-    fn a_delta_that_points_nowhere_is_an_error() {
+    fn delta_for_missing_value_is_an_error() {
         for (mut state, delta) in [
             (json!({}), json!({"a": {"b": [1]}})),
             (json!([]), json!({"_t": "a", "_0": [1, 0, 0]})),

@@ -4,25 +4,25 @@ use std::process::{Child, Command, Stdio};
 
 use super::eventually;
 use super::ports::Port;
-use super::postgres::{Database, PASSWORD, as_somebody, give};
+use super::postgres::{Database, PASSWORD, as_unprivileged_user, chown_to_postgres};
 
 /// A running pooler. It is killed when this is dropped.
 pub(crate) struct PgBouncer {
     child: Child,
     port: Port,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
 impl PgBouncer {
     /// Starts a pooler in front of this database, with `settings` appended to its configuration.
-    pub(crate) async fn before(database: &Database, settings: &str) -> Self {
-        let (folder, port) = (tempfile::tempdir().expect("create a directory"), Port::take());
+    pub(crate) async fn in_front_of(database: &Database, settings: &str) -> Self {
+        let (dir, port) = (tempfile::tempdir().expect("create a directory"), Port::reserve());
         let write = |name: &str, text: &str| {
-            let path = folder.path().join(name);
+            let path = dir.path().join(name);
             std::fs::write(&path, text).expect("write the configuration");
-            give(&path);
+            chown_to_postgres(&path);
         };
-        give(folder.path());
+        chown_to_postgres(dir.path());
         write("users.txt", &format!("\"owner\" \"{PASSWORD}\"\n"));
         let (server, listen) = (database.port, port.number);
         let text = format!(
@@ -31,20 +31,20 @@ impl PgBouncer {
              auth_file = users.txt\n{settings}\n"
         );
         write("pgbouncer.ini", &text);
-        let log = std::fs::File::create(folder.path().join("log")).expect("create the log file");
+        let log = std::fs::File::create(dir.path().join("log")).expect("create the log file");
         let mut command = Command::new("/usr/sbin/pgbouncer");
-        let child = as_somebody(&mut command)
+        let child = as_unprivileged_user(&mut command)
             .arg("pgbouncer.ini")
-            .current_dir(folder.path())
+            .current_dir(dir.path())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log)
             .spawn()
             .expect("`make setup` installs PgBouncer");
-        let this = Self { child, port, _folder: folder };
-        let through = this.database(database);
-        let answers = || async { through.try_sql("select 1").is_ok() };
-        eventually("a response through PgBouncer", answers, |answers| *answers).await;
+        let this = Self { child, port, _dir: dir };
+        let pooled = this.database(database);
+        let is_up = || async { pooled.try_sql("select 1").is_ok() };
+        eventually("a response through PgBouncer", is_up, |is_up| *is_up).await;
         this
     }
 

@@ -6,19 +6,19 @@ use super::{Http, Server};
 const SEPARATOR: char = '\u{1e}';
 
 /// A polling session.
-pub(crate) struct Polling<'a> {
+pub(crate) struct PollingClient<'a> {
     server: &'a Server,
     /// The Engine.IO session id, which is also the socket id.
     pub(crate) session: String,
 }
 
-impl<'a> Polling<'a> {
+impl<'a> PollingClient<'a> {
     /// Opens a session. `query` must end in `&`.
     pub(crate) async fn open(server: &'a Server, query: &str) -> Self {
         let path = format!("/socket.io/?{query}EIO=4&transport=polling");
-        let answer = Http::get(server, &path).send().await;
+        let response = Http::get(server, &path).send().await;
         let open: serde_json::Value =
-            serde_json::from_slice(&answer.body[1..]).expect("the first packet is the handshake");
+            serde_json::from_slice(&response.body[1..]).expect("the first packet is the handshake");
         Self { server, session: open["sid"].as_str().expect("a session has an id").to_owned() }
     }
 
@@ -38,19 +38,19 @@ impl<'a> Polling<'a> {
 
     /// Polls once. Returns `None` if the session no longer exists.
     pub(crate) async fn poll(&self) -> Option<Vec<String>> {
-        let answer = Http::get(self.server, &self.path()).send().await;
-        let body = String::from_utf8_lossy(&answer.body).into_owned();
-        answer.status.is_success().then(|| body.split(SEPARATOR).map(str::to_owned).collect())
+        let response = Http::get(self.server, &self.path()).send().await;
+        let body = String::from_utf8_lossy(&response.body).into_owned();
+        response.status.is_success().then(|| body.split(SEPARATOR).map(str::to_owned).collect())
     }
 
-    /// Polls until a packet starts with `wanted`, replying to the application's heartbeat meanwhile.
-    pub(crate) async fn poll_until(&self, wanted: &str) {
+    /// Polls until a packet starts with `prefix`, replying to the application's heartbeat meanwhile.
+    pub(crate) async fn poll_until(&self, prefix: &str) {
         loop {
             let packets = self.poll().await.expect("the session is still open");
             if packets.iter().any(|packet| packet.starts_with(r#"42["ping""#)) {
                 self.post(&[r#"42["pong"]"#]).await;
             }
-            if packets.iter().any(|packet| packet.starts_with(wanted)) {
+            if packets.iter().any(|packet| packet.starts_with(prefix)) {
                 return;
             }
         }

@@ -12,13 +12,13 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    pub(crate) fn take() -> Self {
-        let folder = std::env::temp_dir().join("serverv2-test-ports");
-        std::fs::create_dir_all(&folder).expect("create the directory for port locks");
+    pub(crate) fn reserve() -> Self {
+        let dir = std::env::temp_dir().join("serverv2-test-ports");
+        std::fs::create_dir_all(&dir).expect("create the directory for port locks");
         let first = PORTS.start + u16::try_from(std::process::id() % 10_000).expect("fits in u16");
         let mut candidates = (first..PORTS.end).chain(PORTS.start..first);
         let free = candidates.find_map(|number| {
-            let lock = File::create(folder.join(number.to_string())).ok()?;
+            let lock = File::create(dir.join(number.to_string())).ok()?;
             lock.try_lock().ok()?;
             TcpListener::bind(("127.0.0.1", number)).ok()?;
             Some(Self { number, _lock: lock })

@@ -23,7 +23,7 @@ const OWNER: &str = "owner";
 
 /// A PostgreSQL server.
 pub(crate) struct Postgres {
-    folder: PathBuf,
+    dir: PathBuf,
     port: Port,
     server: Option<Child>,
     guard: Child,
@@ -38,13 +38,13 @@ impl Postgres {
 
     /// Creates the directory, reserves a port, and starts the cleanup guard.
     fn prepare() -> Self {
-        let folder = made_folder();
+        let dir = create_temp_dir();
         // The guard cleans up once its pipe closes, which happens when this process exits.
         let script = "read -r _; test -f \"$0/data/postmaster.pid\" && \
             kill -s QUIT \"$(head -n 1 \"$0/data/postmaster.pid\")\"; sleep 1; rm -rf -- \"$0\"";
         let guard = Command::new("/bin/sh")
             .args(["-c", script])
-            .arg(&folder)
+            .arg(&dir)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
@@ -52,28 +52,28 @@ impl Postgres {
             .spawn()
             .expect("start the guard");
         let databases = AtomicUsize::new(0);
-        Self { folder, port: Port::take(), server: None, guard, databases }
+        Self { dir, port: Port::reserve(), server: None, guard, databases }
     }
 
     /// Starts a dedicated server with these `postgresql.conf` settings.
     pub(crate) async fn start_with(settings: &[&str]) -> Self {
         let mut this = Self::prepare();
-        let folder = &this.folder;
-        let password = folder.join("password");
+        let dir = &this.dir;
+        let password = dir.join("password");
         std::fs::write(&password, PASSWORD).expect("write the password");
-        give(&password);
-        let made = as_owner("initdb")
+        chown_to_postgres(&password);
+        let output = postgres_command("initdb")
             .args(["--no-sync", "--encoding=UTF8", "--locale=C", "--auth=scram-sha-256"])
             .args(["--username", OWNER, "--pwfile"])
             .arg(&password)
             .arg("--pgdata")
-            .arg(folder.join("data"))
-            .current_dir(folder)
+            .arg(dir.join("data"))
+            .current_dir(dir)
             .output()
             .expect("initdb is installed by `make setup`");
-        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         for setting in settings {
-            let path = folder.join("data/postgresql.conf");
+            let path = dir.join("data/postgresql.conf");
             let text = std::fs::read_to_string(&path).expect("initdb created postgresql.conf");
             std::fs::write(&path, format!("{text}\n{setting}\n")).expect("write postgresql.conf");
         }
@@ -83,7 +83,7 @@ impl Postgres {
 
     /// Returns the data directory.
     pub(crate) fn data(&self) -> PathBuf {
-        self.folder.join("data")
+        self.dir.join("data")
     }
 
     /// Returns the port.
@@ -94,8 +94,8 @@ impl Postgres {
     /// Starts the server, for example after [`Self::kill`].
     pub(crate) async fn start_again(&mut self) {
         assert!(self.server.is_none(), "the server is already running");
-        let log = std::fs::File::create(self.folder.join("log")).expect("create the log file");
-        let server = as_owner("postgres")
+        let log = std::fs::File::create(self.dir.join("log")).expect("create the log file");
+        let server = postgres_command("postgres")
             .arg("-D")
             .arg(self.data())
             .args([
@@ -107,7 +107,7 @@ impl Postgres {
                 "listen_addresses=127.0.0.1",
             ])
             .args(["-c", "fsync=off", "-c", "max_connections=200", "-c", "shared_buffers=16MB"])
-            .current_dir(&self.folder)
+            .current_dir(&self.dir)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log)
@@ -115,24 +115,24 @@ impl Postgres {
             .spawn()
             .expect("start postgres");
         self.server = Some(server);
-        let answers = || async { self.psql("postgres", "select 1").is_ok() };
-        eventually("a response from PostgreSQL", answers, |answers| *answers).await;
+        let is_up = || async { self.psql("postgres", "select 1").is_ok() };
+        eventually("a response from PostgreSQL", is_up, |is_up| *is_up).await;
     }
 
     /// Stops the server immediately, dropping its client connections.
     pub(crate) fn kill(&mut self) {
-        self.end("QUIT");
+        self.stop_with("QUIT");
     }
 
-    fn end(&mut self, by: &str) {
+    fn stop_with(&mut self, signal_name: &str) {
         let mut server = self.server.take().expect("the server is running");
-        signal(by, server.id());
+        signal(signal_name, server.id());
         server.wait().expect("wait for the child process");
     }
 
     /// Shuts the server down cleanly, notifying its clients.
     pub(crate) fn stop(&mut self) {
-        self.end("INT");
+        self.stop_with("INT");
     }
 
     /// Starts the server as a read-only standby, after [`Self::stop`].
@@ -147,7 +147,8 @@ impl Postgres {
         let mut copy = Self::prepare();
         let mut command = Command::new("cp");
         let data = copy.data();
-        let copied = as_somebody(&mut command).arg("-a").args([self.data(), data]).status();
+        let copied =
+            as_unprivileged_user(&mut command).arg("-a").args([self.data(), data]).status();
         assert!(copied.expect("run cp").success(), "the data can be copied");
         copy.start_again().await;
         copy
@@ -174,14 +175,14 @@ impl Drop for Postgres {
             let _ = server.wait();
         }
         if std::thread::panicking() {
-            let log = std::fs::read_to_string(self.folder.join("log")).unwrap_or_default();
+            let log = std::fs::read_to_string(self.dir.join("log")).unwrap_or_default();
             let lines: Vec<&str> = log.lines().collect();
             let end = &lines[lines.len().saturating_sub(20)..];
             eprintln!("--- end of PostgreSQL's log\n{}", end.join("\n"));
         }
         let _ = self.guard.kill();
         let _ = self.guard.wait();
-        let _ = std::fs::remove_dir_all(&self.folder);
+        let _ = std::fs::remove_dir_all(&self.dir);
     }
 }
 
@@ -199,7 +200,7 @@ impl Database {
     pub(crate) async fn fresh() -> Self {
         static SHARED: OnceLock<Postgres> = OnceLock::new();
         static STARTING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-        let _turn = STARTING.lock().await;
+        let _guard = STARTING.lock().await;
         if SHARED.get().is_none() {
             let started = Postgres::start().await;
             assert!(SHARED.set(started).is_ok(), "the shared server is started only once");
@@ -208,7 +209,7 @@ impl Database {
     }
 
     /// Configures a server to store its accounts in this database.
-    pub(crate) fn used_by(&self, options: Options) -> Options {
+    pub(crate) fn configure(&self, options: Options) -> Options {
         options.env("DATABASE_URL", &self.url)
     }
 
@@ -245,15 +246,15 @@ fn psql(port: u16, database: &str, sql: &str) -> Result<String, String> {
 }
 
 /// Returns a command for a program of the newest installed PostgreSQL, which runs as a non-root user.
-fn as_owner(program: &str) -> Command {
+fn postgres_command(program: &str) -> Command {
     let mut command = Command::new(bin().join(program));
-    as_somebody(&mut command).env_clear().env("PATH", "/usr/bin:/bin").env("LC_ALL", "C");
+    as_unprivileged_user(&mut command).env_clear().env("PATH", "/usr/bin:/bin").env("LC_ALL", "C");
     command
 }
 
 /// Makes a command run as the `postgres` user if the tests run as root.
-pub(crate) fn as_somebody(command: &mut Command) -> &mut Command {
-    match somebody() {
+pub(crate) fn as_unprivileged_user(command: &mut Command) -> &mut Command {
+    match unprivileged_user() {
         Some((uid, gid)) => command.uid(uid).gid(gid),
         None => command,
     }
@@ -269,7 +270,7 @@ fn bin() -> PathBuf {
 }
 
 /// Returns the uid and gid of the `postgres` user, if the tests run as root.
-fn somebody() -> Option<(u32, u32)> {
+fn unprivileged_user() -> Option<(u32, u32)> {
     let id = |args: &[&str]| -> u32 {
         let output = Command::new("id").args(args).output().expect("run id");
         let text = String::from_utf8_lossy(&output.stdout).trim().to_owned();
@@ -278,16 +279,16 @@ fn somebody() -> Option<(u32, u32)> {
     (id(&["-u"]) == 0).then(|| (id(&["-u", "postgres"]), id(&["-g", "postgres"])))
 }
 
-fn made_folder() -> PathBuf {
-    let folder = tempfile::Builder::new().prefix("serverv2-postgres-").tempdir();
-    let folder = folder.expect("create a temporary directory").keep();
-    give(&folder);
-    folder
+fn create_temp_dir() -> PathBuf {
+    let dir = tempfile::Builder::new().prefix("serverv2-postgres-").tempdir();
+    let dir = dir.expect("create a temporary directory").keep();
+    chown_to_postgres(&dir);
+    dir
 }
 
 /// Changes a path's owner to the user that PostgreSQL runs as.
-pub(crate) fn give(path: &Path) {
-    if let Some((uid, gid)) = somebody() {
+pub(crate) fn chown_to_postgres(path: &Path) {
+    if let Some((uid, gid)) = unprivileged_user() {
         chown(path, Some(uid), Some(gid)).expect("change the owner");
     }
 }

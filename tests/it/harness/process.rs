@@ -33,7 +33,7 @@ pub(crate) struct Options {
     env: Vec<(String, String)>,
     args: Vec<String>,
     /// Whether to use a disk that can lose unsynced writes.
-    mortal_disk: bool,
+    power_loss_disk: bool,
     /// Panics whose message contains one of these strings are left to the caller.
     may_panic: &'static [&'static str],
     /// Whether to use a disk with fault injection.
@@ -46,14 +46,14 @@ pub(crate) struct Options {
 
 impl Options {
     /// Puts the data directory on a disk that supports [`Server::roll_back_disk`].
-    pub(crate) fn on_mortal_disk(mut self) -> Self {
-        self.mortal_disk = true;
+    pub(crate) fn on_power_loss_disk(mut self) -> Self {
+        self.power_loss_disk = true;
         self
     }
 
-    /// Tolerates panics whose message contains one of these strings. The caller checks for them with [`Server::says`].
-    pub(crate) fn may_panic(mut self, telling: &'static [&'static str]) -> Self {
-        self.may_panic = telling;
+    /// Tolerates panics whose message contains one of these strings. The caller checks for them with [`Server::has_logged`].
+    pub(crate) fn may_panic(mut self, pattern: &'static [&'static str]) -> Self {
+        self.may_panic = pattern;
         self
     }
 
@@ -100,9 +100,9 @@ impl Options {
     }
 
     /// Returns a server that is not started yet, on an existing directory.
-    pub(crate) fn on(self, folder: tempfile::TempDir) -> Server {
-        let disk = self.mortal_disk.then(PowerCut::new);
-        Server { options: self, folder, disk, faulty: None, process: None }
+    pub(crate) fn with_dir(self, dir: tempfile::TempDir) -> Server {
+        let disk = self.power_loss_disk.then(PowerCut::new);
+        Server { options: self, dir, disk, faulty: None, process: None }
     }
 
     /// Runs another build of the server.
@@ -120,28 +120,28 @@ impl Options {
 
     /// Starts the server without waiting for it to become ready.
     pub(crate) fn launch(self) -> Server {
-        let folder = tempfile::tempdir().expect("create a temporary directory");
-        let disk = self.mortal_disk.then(PowerCut::new);
+        let dir = tempfile::tempdir().expect("create a temporary directory");
+        let disk = self.power_loss_disk.then(PowerCut::new);
         let faulty = self.faulty_disk.then(FaultyDisk::new);
-        let mut server = Server { options: self, folder, disk, faulty, process: None };
+        let mut server = Server { options: self, dir, disk, faulty, process: None };
         server.start_again();
         server
     }
 
     /// Runs a server whose startup must fail, and returns its output.
-    pub(crate) async fn run_to_end(self) -> Output {
+    pub(crate) async fn run_to_exit(self) -> Output {
         let command = if self.production { "run" } else { "dev" };
         let mut args = vec![command, "--port", "0", "--data-dir", "."];
         args.extend(self.args.iter().map(String::as_str));
         let env: Vec<_> = self.env.iter().map(|(name, value)| (&**name, &**value)).collect();
-        run_to_end(&args, &env).await
+        run_to_exit(&args, &env).await
     }
 }
 
 /// A server process and its data directory.
 pub(crate) struct Server {
     options: Options,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
     disk: Option<PowerCut>,
     faulty: Option<FaultyDisk>,
     process: Option<Process>,
@@ -169,8 +169,8 @@ impl Server {
     }
 
     /// Returns the data directory.
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
     /// Returns the process id.
@@ -182,8 +182,10 @@ impl Server {
     pub(crate) fn resident_kib(&self) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()))
             .expect("the server is running");
-        let line =
-            status.lines().find(|line| line.starts_with("VmRSS:")).expect("the kernel reports VmRSS");
+        let line = status
+            .lines()
+            .find(|line| line.starts_with("VmRSS:"))
+            .expect("the kernel reports VmRSS");
         line.split_whitespace().nth(1).and_then(|kib| kib.parse().ok()).expect("VmRSS is a number")
     }
 
@@ -196,19 +198,19 @@ impl Server {
     }
 
     /// Waits for a log line that contains this text. It may arrive after the corresponding response.
-    pub(crate) async fn tells(&self, text: &str) {
-        let is_said = async || self.says(text);
-        eventually(&format!("log line with {text:?}"), is_said, |is_said| *is_said).await;
+    pub(crate) async fn wait_for_log(&self, text: &str) {
+        let is_logged = async || self.has_logged(text);
+        eventually(&format!("log line with {text:?}"), is_logged, |is_logged| *is_logged).await;
     }
 
     /// Returns whether any log line so far contains this text.
-    pub(crate) fn says(&self, text: &str) -> bool {
+    pub(crate) fn has_logged(&self, text: &str) -> bool {
         self.process().log.find(|line| line.contains(text)).is_some()
     }
 
     /// Returns whether the server has logged a panic since it was started.
     pub(crate) fn has_panicked(&self) -> bool {
-        self.says(PANIC)
+        self.has_logged(PANIC)
     }
 
     /// Returns the last log lines.
@@ -219,7 +221,7 @@ impl Server {
 
     /// Returns whether the process has exited by itself.
     #[allow(dead_code, reason = "only used by the soak test")]
-    pub(crate) fn has_ended(&mut self) -> bool {
+    pub(crate) fn has_exited(&mut self) -> bool {
         let process = self.process.as_mut().expect("the server was started");
         process.child.try_wait().expect("poll the child process").is_some()
     }
@@ -243,7 +245,7 @@ impl Server {
     /// rolled back.
     pub(crate) fn roll_back_disk(&self) -> usize {
         assert!(self.process.is_none(), "the server is still running");
-        self.disk.as_ref().expect("the disk supports power loss").roll_back(self.folder.path())
+        self.disk.as_ref().expect("the disk supports power loss").roll_back(self.dir.path())
     }
 
     /// Returns the fault-injecting disk of the data directory.
@@ -260,11 +262,11 @@ impl Server {
     /// Waits until the server prints its `READY` line.
     pub(crate) async fn until_ready(&mut self) {
         let process = self.process.as_mut().expect("the server is running");
-        process.ready = process.log.wait("the READY line", ready_in).await;
+        process.ready = process.log.wait("the READY line", parse_ready).await;
     }
 
     /// Changes a setting for the next start.
-    pub(crate) fn change(&mut self, name: &str, value: &str) {
+    pub(crate) fn set_env(&mut self, name: &str, value: &str) {
         self.options.env.push((name.to_owned(), value.to_owned()));
     }
 
@@ -276,29 +278,29 @@ impl Server {
     /// Starts the server again without waiting for it to become ready.
     pub(crate) fn start_again(&mut self) {
         assert!(self.process.is_none(), "the server is still running");
-        let folder = self.folder.path();
-        let mortal = self.disk.iter().flat_map(|disk| disk.env(folder));
-        let faulty = self.faulty.iter().flat_map(|disk| disk.env(folder));
+        let dir = self.dir.path();
+        let power_loss = self.disk.iter().flat_map(|disk| disk.env(dir));
+        let faulty = self.faulty.iter().flat_map(|disk| disk.env(dir));
         let mut disk: BTreeMap<_, PathBuf> = BTreeMap::new();
-        for (name, value) in faulty.chain(mortal) {
+        for (name, value) in faulty.chain(power_loss) {
             // Fault injection comes first, so that a failed write does not reach the disk.
             let both =
                 disk.get(name).map(|first| format!("{}:{}", first.display(), value.display()));
             disk.insert(name, both.map_or(value, PathBuf::from));
         }
-        self.process = Some(Process::launch(&self.options, folder, disk));
+        self.process = Some(Process::launch(&self.options, dir, disk));
     }
 
     /// Starts a replacement with the same settings and an empty directory. The old process must be dead.
-    pub(crate) fn start_afresh(&mut self) {
-        self.folder = tempfile::tempdir().expect("create a temporary directory");
+    pub(crate) fn start_with_empty_dir(&mut self) {
+        self.dir = tempfile::tempdir().expect("create a temporary directory");
         self.start_again();
     }
 
     /// Swaps the data directories of two servers. Both must be dead.
-    pub(crate) fn swap_folders(&mut self, other: &mut Self) {
+    pub(crate) fn swap_dirs(&mut self, other: &mut Self) {
         assert!(!self.is_running() && !other.is_running(), "a server is still using its directory");
-        std::mem::swap(&mut self.folder, &mut other.folder);
+        std::mem::swap(&mut self.dir, &mut other.dir);
     }
 
     /// Sends SIGTERM and waits for the server to exit. The shutdown must be clean.
@@ -311,18 +313,18 @@ impl Server {
     }
 
     /// Waits until the server exits by itself.
-    pub(crate) async fn died(&mut self) -> ExitStatus {
+    pub(crate) async fn wait_for_exit(&mut self) -> ExitStatus {
         self.ended().await.1
     }
 
     async fn ended(&mut self) -> (Process, ExitStatus) {
         let mut process = self.process.take().expect("the server is running");
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             if let Some(status) = process.child.try_wait().expect("poll the child process") {
                 return (process, status);
             }
-            assert!(began.elapsed() < DEADLINE, "still running\n{}", process.log.tail());
+            assert!(started.elapsed() < DEADLINE, "still running\n{}", process.log.tail());
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -343,10 +345,10 @@ impl Server {
 }
 
 /// Runs the binary until it exits and returns its output, for example to test invalid settings.
-pub(crate) async fn run_to_end(args: &[&str], env: &[(&str, &str)]) -> Output {
-    let folder = tempfile::tempdir().expect("create a temporary directory");
+pub(crate) async fn run_to_exit(args: &[&str], env: &[(&str, &str)]) -> Output {
+    let dir = tempfile::tempdir().expect("create a temporary directory");
     let mut command = Command::new(BINARY);
-    command.args(args).current_dir(folder.path()).env_clear().envs(env.iter().copied());
+    command.args(args).current_dir(dir.path()).env_clear().envs(env.iter().copied());
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let child = command.spawn().expect("start the server binary");
     let pid = child.id();
@@ -369,7 +371,7 @@ pub(crate) fn signal(name: &str, pid: u32) {
 }
 
 /// Parses the machine-readable line that a server prints at startup: `READY {"http": URL, …}`.
-fn ready_in(line: &str) -> Option<Value> {
+fn parse_ready(line: &str) -> Option<Value> {
     serde_json::from_str(line.strip_prefix("READY ")?).ok()
 }
 
@@ -390,19 +392,19 @@ struct Process {
 }
 
 impl Process {
-    fn launch(options: &Options, folder: &Path, disk: BTreeMap<&str, PathBuf>) -> Self {
+    fn launch(options: &Options, dir: &Path, disk: BTreeMap<&str, PathBuf>) -> Self {
         let binary = options.binary.as_deref().unwrap_or_else(|| Path::new(BINARY));
-        let is_free = options.limits.is_empty();
-        let mut command = Command::new(if is_free { binary } else { Path::new("/bin/sh") });
-        if !is_free {
+        let has_no_limits = options.limits.is_empty();
+        let mut command = Command::new(if has_no_limits { binary } else { Path::new("/bin/sh") });
+        if !has_no_limits {
             let limits = options.limits.join(" && ulimit ");
             command.args(["-c", &format!("ulimit {limits} && exec \"$0\" \"$@\"")]).arg(binary);
         }
         command.arg(if options.production { "run" } else { "dev" });
-        command.args(["--port", "0", "--data-dir"]).arg(folder).args(&options.args);
+        command.args(["--port", "0", "--data-dir"]).arg(dir).args(&options.args);
         // Skip the drain delays, unless a test sets them.
-        let hasty = [("DRAIN_NOTICE", "0"), ("DRAIN_PERIOD", "0")];
-        command.current_dir(folder).env_clear().envs(hasty);
+        let no_drain = [("DRAIN_NOTICE", "0"), ("DRAIN_PERIOD", "0")];
+        command.current_dir(dir).env_clear().envs(no_drain);
         command.envs(options.env.iter().cloned()).envs(disk);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
         let mut child = command.spawn().expect("start the server binary");
@@ -442,7 +444,8 @@ impl Drop for Process {
             return;
         }
         let is_expected = |line: &str| {
-            line.contains(PANIC_CAUGHT) || self.may_panic.iter().any(|telling| line.contains(telling))
+            line.contains(PANIC_CAUGHT)
+                || self.may_panic.iter().any(|pattern| line.contains(pattern))
         };
         if let Some(line) = self.log.find(|line| line.contains(PANIC) && !is_expected(line)) {
             panic!("the server panicked: {line}\n{}", self.log.tail());

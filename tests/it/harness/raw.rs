@@ -39,9 +39,9 @@ pub(crate) async fn try_dial(
 }
 
 /// A WebSocket client that enforces no protocol rules.
-pub(crate) struct Raw(Stream);
+pub(crate) struct RawSocket(Stream);
 
-impl Raw {
+impl RawSocket {
     /// Opens the transport only.
     pub(crate) async fn open(server: &Server, player: &str) -> Self {
         Self(dial(server.address(), Ipv4Addr::LOCALHOST, &format!("playerId={player}&")).await)
@@ -108,11 +108,15 @@ impl Raw {
     }
 
     /// Waits for a text frame.
-    pub(crate) async fn text_where(&mut self, what: &str, wanted: impl Fn(&str) -> bool) -> String {
+    pub(crate) async fn text_where(
+        &mut self,
+        what: &str,
+        predicate: impl Fn(&str) -> bool,
+    ) -> String {
         let reading = async {
             loop {
                 match self.0.next().await {
-                    Some(Ok(Message::Text(text))) if wanted(&text) => return text.to_string(),
+                    Some(Ok(Message::Text(text))) if predicate(&text) => return text.to_string(),
                     Some(Ok(_)) => {}
                     other => panic!("expected {what}, got {other:?}"),
                 }
@@ -124,7 +128,7 @@ impl Raw {
     }
 
     /// Reads until the connection closes. Returns false if it is still open at the deadline.
-    pub(crate) async fn is_cut_within(&mut self, deadline: Duration) -> bool {
+    pub(crate) async fn is_disconnected_within(&mut self, deadline: Duration) -> bool {
         let reading = async { while let Some(Ok(_)) = self.0.next().await {} };
         tokio::time::timeout(deadline, reading).await.is_ok()
     }

@@ -16,11 +16,11 @@ use super::process::signal;
 /// The password of servers that require one. Tests check that it does not appear in logs or responses.
 pub(crate) const PASSWORD: &str = "nobody-may-read-that";
 /// Timeout for the tests' own Redis client.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A Redis server.
 pub(crate) struct Redis {
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
     port: Port,
     args: Vec<String>,
     /// The URL that the tests' own client uses.
@@ -50,11 +50,11 @@ impl Redis {
     }
 
     fn prepare(args: &[&str]) -> Self {
-        let folder = tempfile::tempdir().expect("create a temporary directory");
-        let port = Port::take();
+        let dir = tempfile::tempdir().expect("create a temporary directory");
+        let port = Port::reserve();
         let url = format!("redis://127.0.0.1:{}", port.number);
         let args = args.iter().map(|arg| (*arg).to_owned()).collect();
-        Self { folder, port, args, url, process: None }
+        Self { dir, port, args, url, process: None }
     }
 
     /// Returns the port.
@@ -76,27 +76,27 @@ impl Redis {
     /// Starts the server again. It is empty unless it has saved data.
     pub(crate) async fn start_again(&mut self) {
         self.launch();
-        let answers = || async { self.try_ask::<String>(&redis::cmd("PING")).is_ok() };
-        eventually("a response from Redis", answers, |answers| *answers).await;
+        let is_up = || async { self.try_query::<String>(&redis::cmd("PING")).is_ok() };
+        eventually("a response from Redis", is_up, |is_up| *is_up).await;
     }
 
     /// Starts the server without waiting for it to respond.
     pub(crate) fn launch(&mut self) {
         assert!(self.process.is_none(), "the server is already running");
-        let log = std::fs::File::create(self.folder.path().join("log")).expect("create the log file");
+        let log = std::fs::File::create(self.dir.path().join("log")).expect("create the log file");
         let mut command = Command::new("redis-server");
         command
             .args(["--port", &self.port.number.to_string(), "--bind", "127.0.0.1", "--save", ""])
             .args(["--appendonly", "no", "--dir"])
-            .arg(self.folder.path())
+            .arg(self.dir.path())
             .args(&self.args)
             .stdout(log);
-        self.process = Some(guarded(&mut command));
+        self.process = Some(spawn_guarded(&mut command));
     }
 
     /// Kills the server.
     pub(crate) fn kill(&mut self) {
-        end(self.process.take().expect("the server is running"));
+        kill_guarded(self.process.take().expect("the server is running"));
     }
 
     /// Pauses the server. It still accepts connections, but never responds.
@@ -111,20 +111,20 @@ impl Redis {
 
     /// Sets `maxmemory`, above which the server rejects writes. 0 means no limit.
     pub(crate) fn limit_memory(&self, bytes: usize) {
-        let () = self.ask(redis::cmd("CONFIG").arg("SET").arg("maxmemory").arg(bytes));
+        let () = self.query(redis::cmd("CONFIG").arg("SET").arg("maxmemory").arg(bytes));
     }
 
     /// Runs a command directly against this server, and returns the reply.
     #[track_caller]
-    pub(crate) fn ask<T: FromRedisValue>(&self, command: &Cmd) -> T {
-        self.try_ask(command).unwrap_or_else(|error| panic!("{error}"))
+    pub(crate) fn query<T: FromRedisValue>(&self, command: &Cmd) -> T {
+        self.try_query(command).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Like [`Self::ask`], but returns an error instead of panicking.
-    pub(crate) fn try_ask<T: FromRedisValue>(&self, command: &Cmd) -> redis::RedisResult<T> {
+    /// Like [`Self::query`], but returns an error instead of panicking.
+    pub(crate) fn try_query<T: FromRedisValue>(&self, command: &Cmd) -> redis::RedisResult<T> {
         let mut connection =
-            Client::open(self.url.as_str())?.get_connection_with_timeout(PATIENCE)?;
-        connection.set_read_timeout(Some(PATIENCE))?;
+            Client::open(self.url.as_str())?.get_connection_with_timeout(TIMEOUT)?;
+        connection.set_read_timeout(Some(TIMEOUT))?;
         command.query(&mut connection)
     }
 }
@@ -135,14 +135,14 @@ impl Drop for Redis {
             self.kill();
         }
         if std::thread::panicking() {
-            let log = std::fs::read_to_string(self.folder.path().join("log")).unwrap_or_default();
+            let log = std::fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
             eprintln!("--- Redis's log\n{log}");
         }
     }
 }
 
 /// Spawns a process, and a guard that kills it when the test process exits.
-pub(super) fn guarded(command: &mut Command) -> (Child, Child) {
+pub(super) fn spawn_guarded(command: &mut Command) -> (Child, Child) {
     let started = command.stdin(Stdio::null()).stderr(Stdio::null()).process_group(0).spawn();
     let child = started.expect("redis-server is installed by `make setup`");
     let guard = Command::new("/bin/sh")
@@ -155,7 +155,7 @@ pub(super) fn guarded(command: &mut Command) -> (Child, Child) {
 }
 
 /// Kills a process and its guard.
-pub(super) fn end((mut child, mut guard): (Child, Child)) {
+pub(super) fn kill_guarded((mut child, mut guard): (Child, Child)) {
     // Kill the guard first, so that it cannot signal a reused process id.
     let _ = guard.kill();
     let _ = guard.wait();
@@ -164,26 +164,26 @@ pub(super) fn end((mut child, mut guard): (Child, Child)) {
 }
 
 /// Starts a server that can join a Redis Cluster, and returns it with its cluster bus port.
-async fn of_cluster() -> (Redis, Port) {
-    let bus = Port::take();
+async fn start_cluster_node() -> (Redis, Port) {
+    let bus = Port::reserve();
     let args = ["--cluster-enabled", "yes", "--cluster-port", &bus.number.to_string()];
     (Redis::start_with(&args).await, bus)
 }
 
 /// A Redis Cluster of three masters, without replicas.
-pub(crate) struct ThreeMasters {
+pub(crate) struct RedisCluster {
     pub(crate) masters: Vec<Redis>,
     buses: Vec<Port>,
 }
 
-impl ThreeMasters {
+impl RedisCluster {
     /// Starts the servers and forms the cluster.
     pub(crate) async fn start() -> Self {
         let mut masters = Vec::new();
         for _ in 0..3 {
-            masters.push(of_cluster().await);
+            masters.push(start_cluster_node().await);
         }
-        let made = Command::new("redis-cli")
+        let output = Command::new("redis-cli")
             .args(["--cluster", "create"])
             .args(
                 masters
@@ -193,31 +193,31 @@ impl ThreeMasters {
             .args(["--cluster-replicas", "0", "--cluster-yes"])
             .output()
             .expect("redis-cli is installed by `make setup`");
-        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stdout));
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
         let (masters, buses) = masters.into_iter().unzip();
         let cluster = Self { masters, buses };
-        cluster.all_say("INFO", |said| said.contains("cluster_state:ok")).await;
+        cluster.wait_for_all("INFO", |reply| reply.contains("cluster_state:ok")).await;
         cluster
     }
 
     /// Adds a server, which has no keys yet.
     pub(crate) async fn grow(&mut self) {
-        let (server, bus) = of_cluster().await;
+        let (server, bus) = start_cluster_node().await;
         let mut meet = redis::cmd("CLUSTER");
         meet.arg("MEET").arg("127.0.0.1").arg(server.port()).arg(bus.number);
-        let () = self.masters[0].ask(&meet);
+        let () = self.masters[0].query(&meet);
         self.masters.push(server);
         self.buses.push(bus);
         let count = self.masters.len();
-        self.all_say("NODES", |said| said.matches(" connected").count() == count).await;
-        self.all_say("INFO", |said| said.contains("cluster_state:ok")).await;
+        self.wait_for_all("NODES", |reply| reply.matches(" connected").count() == count).await;
+        self.wait_for_all("INFO", |reply| reply.contains("cluster_state:ok")).await;
     }
 
     /// Waits until every master's reply to `CLUSTER <what>` satisfies the predicate.
-    async fn all_say(&self, what: &str, is_so: impl Fn(&str) -> bool) {
+    async fn wait_for_all(&self, subcommand: &str, predicate: impl Fn(&str) -> bool) {
         for master in &self.masters {
-            let said = || async { master.ask::<String>(redis::cmd("CLUSTER").arg(what)) };
-            eventually("a complete cluster", said, |said| is_so(said)).await;
+            let reply = || async { master.query::<String>(redis::cmd("CLUSTER").arg(subcommand)) };
+            eventually("a complete cluster", reply, |reply| predicate(reply)).await;
         }
     }
 
@@ -234,9 +234,11 @@ impl ThreeMasters {
     }
 
     /// Returns the master that owns this key's slot.
-    pub(crate) fn of(&self, key: &str) -> &Redis {
-        let asks = redis::cmd("EXISTS").arg(key).to_owned();
+    pub(crate) fn master_for(&self, key: &str) -> &Redis {
+        let exists = redis::cmd("EXISTS").arg(key).to_owned();
         let mut masters = self.masters.iter();
-        masters.find(|master| master.try_ask::<u64>(&asks).is_ok()).expect("a master has its slot")
+        masters
+            .find(|master| master.try_query::<u64>(&exists).is_ok())
+            .expect("a master has its slot")
     }
 }

@@ -14,27 +14,27 @@ use super::eventually;
 use super::process::Options;
 
 /// A running relay. It stops when this is dropped or the test process exits.
-pub(crate) struct Relay {
+pub(crate) struct SmtpRelay {
     child: Child,
     port: u16,
-    mails: Arc<Mutex<Vec<Value>>>,
+    emails: Arc<Mutex<Vec<Value>>>,
 }
 
-impl Relay {
+impl SmtpRelay {
     /// Starts a relay that accepts every email.
     pub(crate) async fn start() -> Self {
         Self::launch(&[]).await
     }
 
     /// Starts a relay that rejects every recipient.
-    pub(crate) async fn that_refuses() -> Self {
+    pub(crate) async fn start_rejecting() -> Self {
         Self::launch(&["refuse"]).await
     }
 
     /// Starts a relay with these arguments. See `tests/py/relay.py`.
     pub(crate) async fn launch(args: &[&str]) -> Self {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/py");
-        let python: PathBuf = folder.join(".venv/bin/python");
+        let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/py");
+        let python: PathBuf = dir.join(".venv/bin/python");
         assert!(
             python.exists(),
             "`make setup` installs what this test needs: {}",
@@ -43,26 +43,28 @@ impl Relay {
         let mut child = Command::new(python)
             .args(["-B", "relay.py"])
             .args(args)
-            .current_dir(folder)
+            .current_dir(dir)
             // The relay exits when its stdin closes, which happens when this process exits.
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
             .expect("start the relay");
         let out = child.stdout.take().expect("stdout is piped");
-        let (port, mails) = (Arc::new(Mutex::new(None)), Arc::<Mutex<Vec<Value>>>::default());
-        let (found, taken) = (port.clone(), mails.clone());
+        let (port, emails) = (Arc::new(Mutex::new(None)), Arc::<Mutex<Vec<Value>>>::default());
+        let (found, received) = (port.clone(), emails.clone());
         thread::spawn(move || {
             for line in BufReader::new(out).lines().map_while(Result::ok) {
                 match line.strip_prefix("PORT ") {
                     Some(number) => *found.lock() = number.parse::<u16>().ok(),
-                    None => taken.lock().push(serde_json::from_str(&line).expect("an email as JSON")),
+                    None => {
+                        received.lock().push(serde_json::from_str(&line).expect("an email as JSON"))
+                    }
                 }
             }
         });
         let listening = || async { *port.lock() };
         let port = eventually("the relay's port", listening, Option::is_some).await;
-        Self { child, port: port.expect("awaited above"), mails }
+        Self { child, port: port.expect("awaited above"), emails }
     }
 
     /// Returns the port.
@@ -72,7 +74,7 @@ impl Relay {
 
     /// Configures a server to send through this relay. Disables the request rate limit, so only the limits on codes
     /// apply.
-    pub(crate) fn used_by(&self, options: Options) -> Options {
+    pub(crate) fn configure(&self, options: Options) -> Options {
         options
             .env("RATE_LIMIT_EMAIL", "0")
             .env("EMAIL_PROVIDER", "smtp")
@@ -83,8 +85,8 @@ impl Relay {
     /// Returns the newest email to this address, waiting for one if necessary.
     pub(crate) async fn mail_to(&self, address: &str) -> Value {
         let newest = || async {
-            let mails = self.mails.lock();
-            mails.iter().rev().find(|mail| mail["to"] == address).cloned()
+            let emails = self.emails.lock();
+            emails.iter().rev().find(|mail| mail["to"] == address).cloned()
         };
         eventually("an email", newest, Option::is_some).await.expect("awaited above")
     }
@@ -103,11 +105,11 @@ impl Relay {
 
     /// Returns the number of emails accepted.
     pub(crate) fn count(&self) -> usize {
-        self.mails.lock().len()
+        self.emails.lock().len()
     }
 }
 
-impl Drop for Relay {
+impl Drop for SmtpRelay {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

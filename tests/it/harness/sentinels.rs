@@ -6,7 +6,7 @@ use redis::{Client, Cmd, FromRedisValue};
 
 use super::eventually;
 use super::ports::Port;
-use super::redis::{Redis, end, guarded};
+use super::redis::{Redis, kill_guarded, spawn_guarded};
 
 /// The name of the monitored master.
 pub(crate) const NAME: &str = "mymaster";
@@ -14,9 +14,9 @@ pub(crate) const NAME: &str = "mymaster";
 /// A group of Sentinels. They stop when this is dropped or the test process exits.
 pub(crate) struct Sentinels {
     all: Vec<Sentinel>,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
     /// The credentials that precede the host in their URLs.
-    who: String,
+    credentials: String,
 }
 
 struct Sentinel {
@@ -32,52 +32,56 @@ impl Sentinels {
         count: usize,
         replicas: usize,
         lines: &str,
-        who: &str,
+        credentials: &str,
     ) -> Self {
-        let folder = tempfile::tempdir().expect("create a temporary directory");
+        let dir = tempfile::tempdir().expect("create a temporary directory");
         let port = primary.port();
         let start = |_| {
-            let own = Port::take();
-            let path = folder.path().join(format!("{}.conf", own.number));
+            let sentinel_port = Port::reserve();
+            let path = dir.path().join(format!("{}.conf", sentinel_port.number));
             let settings = format!(
                 "port {}\nbind 127.0.0.1\nsentinel monitor {NAME} 127.0.0.1 {port} {}\n\
                  sentinel down-after-milliseconds {NAME} 500\nsentinel failover-timeout {NAME} 3000\n{lines}\n",
-                own.number,
+                sentinel_port.number,
                 count / 2 + 1,
             );
             std::fs::write(&path, settings).expect("write the configuration");
             let mut command = Command::new("redis-server");
             command.arg(&path).arg("--sentinel").stdout(Stdio::null());
-            Sentinel { port: own, process: Some(guarded(&mut command)) }
+            Sentinel { port: sentinel_port, process: Some(spawn_guarded(&mut command)) }
         };
         let all = (0..count).map(start).collect();
-        let sentinels = Self { all, _folder: folder, who: who.to_owned() };
-        let mut about = redis::cmd("SENTINEL");
-        about.arg("MASTER").arg(NAME);
+        let sentinels = Self { all, _dir: dir, credentials: credentials.to_owned() };
+        let mut master_info = redis::cmd("SENTINEL");
+        master_info.arg("MASTER").arg(NAME);
         for at in 0..count {
-            let told = || async {
-                let told: Vec<String> = sentinels.ask(at, &about).unwrap_or_default();
+            let reply = || async {
+                let reply: Vec<String> = sentinels.query(at, &master_info).unwrap_or_default();
                 let number = |name: &str| {
-                    let at = told.iter().position(|it| it == name)?;
-                    told.get(at + 1)?.parse::<usize>().ok()
+                    let at = reply.iter().position(|it| it == name)?;
+                    reply.get(at + 1)?.parse::<usize>().ok()
                 };
                 (number("num-other-sentinels"), number("num-slaves"))
             };
             let all = (Some(count - 1), Some(replicas));
-            eventually("Sentinel discovery", told, |told| *told == all).await;
+            eventually("Sentinel discovery", reply, |reply| *reply == all).await;
         }
         sentinels
     }
 
     /// Runs a command against one Sentinel.
-    pub(crate) fn ask<T: FromRedisValue>(&self, at: usize, command: &Cmd) -> redis::RedisResult<T> {
-        let url = format!("redis://{}127.0.0.1:{}", self.who, self.all[at].port.number);
+    pub(crate) fn query<T: FromRedisValue>(
+        &self,
+        at: usize,
+        command: &Cmd,
+    ) -> redis::RedisResult<T> {
+        let url = format!("redis://{}127.0.0.1:{}", self.credentials, self.all[at].port.number);
         command.query(&mut Client::open(url)?.get_connection()?)
     }
 
     /// Kills one Sentinel.
     pub(crate) fn kill(&mut self, at: usize) {
-        end(self.all[at].process.take().expect("the Sentinel is running"));
+        kill_guarded(self.all[at].process.take().expect("the Sentinel is running"));
     }
 
     /// Returns the Sentinels' hosts, as they follow the credentials in `REDIS_URL`.
@@ -89,6 +93,6 @@ impl Sentinels {
 
 impl Drop for Sentinels {
     fn drop(&mut self) {
-        self.all.iter_mut().filter_map(|it| it.process.take()).for_each(end);
+        self.all.iter_mut().filter_map(|it| it.process.take()).for_each(kill_guarded);
     }
 }

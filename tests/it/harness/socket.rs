@@ -2,7 +2,7 @@
 //!
 //! It records everything that it receives, in order. It replies to Engine.IO pings, replies to the application's `ping`
 //! unless silenced, and patches its copy of the battle state with each `battleEvent`, as real clients do. It stays
-//! below the server's rate limit. Tests that need to misbehave use [`super::raw::Raw`].
+//! below the server's rate limit. Tests that need to misbehave use [`super::raw::RawSocket`].
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -24,19 +24,19 @@ use super::raw::{Stream, dial};
 use super::{DEADLINE, Server};
 
 /// Minimum interval between events. It stays below a socket's limit of 20 per second with a burst of 60.
-const PACE: Duration = Duration::from_millis(55);
+const SEND_INTERVAL: Duration = Duration::from_millis(55);
 const BURST: u32 = 45;
 
 /// Builder for a client connection.
 #[derive(Clone)]
-pub(crate) struct Dial {
+pub(crate) struct ClientBuilder {
     address: SocketAddr,
     query: String,
     token: Option<String>,
     from: Ipv4Addr,
 }
 
-impl Dial {
+impl ClientBuilder {
     /// Connects as this player without a session id, as the seed client does.
     pub(crate) fn player(server: &Server, player: &str) -> Self {
         Self::query(server, &format!("playerId={player}&"))
@@ -53,7 +53,7 @@ impl Dial {
     }
 
     /// Adds the player's id to the query.
-    pub(crate) fn of_player(mut self, player: &str) -> Self {
+    pub(crate) fn with_player(mut self, player: &str) -> Self {
         self.query = format!("playerId={player}&{}", self.query);
         self
     }
@@ -85,15 +85,15 @@ impl Dial {
     pub(crate) async fn try_open(self) -> Result<Client, String> {
         let client = Client::start(dial(self.address, self.from, &self.query).await);
         client.send(codec::connect(self.token.as_deref())).await;
-        let answer = client.wait("reply to CONNECT", |records| {
+        let reply = client.wait("reply to CONNECT", |records| {
             records.iter().find_map(|record| match record {
                 Record::Connected { .. } => Some(Ok(())),
                 Record::Refused(text) => Some(Err(text.clone())),
-                Record::Closed { why } => Some(Err(why.clone())),
+                Record::Closed { reason } => Some(Err(reason.clone())),
                 _ => None,
             })
         });
-        answer.await.map(|()| client)
+        reply.await.map(|()| client)
     }
 }
 
@@ -130,20 +130,20 @@ impl Client {
 
     /// Emits an event without requesting an ack.
     pub(crate) async fn emit(&self, name: &str, args: &[Value]) {
-        self.pace().await;
+        self.throttle().await;
         self.send(codec::event(name, args, None)).await;
     }
 
     /// Emits an event and returns the id of its ack.
     pub(crate) async fn emit_for_ack(&self, name: &str, args: &[Value]) -> u64 {
-        self.pace().await;
+        self.throttle().await;
         let id = self.next_ack.fetch_add(1, Ordering::Relaxed);
         self.send(codec::event(name, args, Some(id))).await;
         id
     }
 
     /// Emits an event and returns the single argument of its ack.
-    pub(crate) async fn ask(&self, name: &str, args: &[Value]) -> Value {
+    pub(crate) async fn request(&self, name: &str, args: &[Value]) -> Value {
         let id = self.emit_for_ack(name, args).await;
         self.ack(id, name).await
     }
@@ -168,7 +168,7 @@ impl Client {
     }
 
     /// Like [`Client::ack`], but returns `None` if the connection closes first.
-    pub(crate) async fn ack_or_end(&self, id: u64) -> Option<Value> {
+    pub(crate) async fn ack_or_close(&self, id: u64) -> Option<Value> {
         let found = self.wait("ack or end of the connection", |records| {
             records.iter().find_map(|record| match record {
                 Record::Ack { id: of, args } if *of == id => Some(args.first().cloned()),
@@ -179,27 +179,27 @@ impl Client {
         found.await
     }
 
-    /// Like [`Client::ask`], but returns `None` if the connection closes first.
-    pub(crate) async fn ask_or_end(&self, name: &str, args: &[Value]) -> Option<Value> {
+    /// Like [`Client::request`], but returns `None` if the connection closes first.
+    pub(crate) async fn request_or_close(&self, name: &str, args: &[Value]) -> Option<Value> {
         let id = self.emit_for_ack(name, args).await;
-        self.ack_or_end(id).await
+        self.ack_or_close(id).await
     }
 
     /// Emits an event, asserts that it succeeds, and returns the ack's data, or `Null` if there is none.
     pub(crate) async fn ok(&self, name: &str, args: &[Value]) -> Value {
-        let answer = self.ask(name, args).await;
-        assert_eq!(answer["status"], "SUCCESS", "{name} {args:?}: {answer}");
-        answer["data"].clone()
+        let reply = self.request(name, args).await;
+        assert_eq!(reply["status"], "SUCCESS", "{name} {args:?}: {reply}");
+        reply["data"].clone()
     }
 
     /// Emits an event, asserts that it is rejected, and returns the error code and details.
-    pub(crate) async fn refused(&self, name: &str, args: &[Value]) -> (String, String) {
-        let answer = self.ask(name, args).await;
-        assert_eq!(answer["status"], "ERROR", "{name} {args:?}: {answer}");
-        let text = |key: &str| answer[key].as_str().unwrap_or_default().to_owned();
+    pub(crate) async fn rejected(&self, name: &str, args: &[Value]) -> (String, String) {
+        let reply = self.request(name, args).await;
+        assert_eq!(reply["status"], "ERROR", "{name} {args:?}: {reply}");
+        let text = |key: &str| reply[key].as_str().unwrap_or_default().to_owned();
         let code = text("code");
         let stable = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
-        assert!(!code.is_empty() && code.chars().all(stable), "not a stable code: {answer}");
+        assert!(!code.is_empty() && code.chars().all(stable), "not a stable code: {reply}");
         (code, text("details"))
     }
 
@@ -215,7 +215,7 @@ impl Client {
         what: &str,
         mut find: impl FnMut(&[Record]) -> Option<T>,
     ) -> T {
-        let mut grown = self.inbound.grown.subscribe();
+        let mut grown = self.inbound.record_count.subscribe();
         let found = async {
             loop {
                 grown.borrow_and_update();
@@ -239,10 +239,14 @@ impl Client {
         }
     }
 
-    /// Waits for the first event with this name that satisfies `wanted`.
-    pub(crate) async fn event_where(&self, name: &str, wanted: impl Fn(&Event) -> bool) -> Event {
+    /// Waits for the first event with this name that satisfies `predicate`.
+    pub(crate) async fn event_where(
+        &self,
+        name: &str,
+        predicate: impl Fn(&Event) -> bool,
+    ) -> Event {
         self.wait(&format!("event {name}"), |records| {
-            events(records).find(|event| event.name == name && wanted(event)).cloned()
+            events(records).find(|event| event.name == name && predicate(event)).cloned()
         })
         .await
     }
@@ -265,7 +269,7 @@ impl Client {
     /// Waits until the connection closes, and returns the reason.
     pub(crate) async fn closed_within(&self, deadline: Duration) -> String {
         self.wait_within(deadline, "end of the connection", |records| match records.last() {
-            Some(Record::Closed { why }) => Some(why.clone()),
+            Some(Record::Closed { reason }) => Some(reason.clone()),
             _ => None,
         })
         .await
@@ -288,7 +292,7 @@ impl Client {
 
     /// Stops replying to `ping`.
     pub(crate) fn go_silent(&self) {
-        self.inbound.answers_pings.store(false, Ordering::Relaxed);
+        self.inbound.replies_to_pings.store(false, Ordering::Relaxed);
     }
 
     /// Fetches and returns the state of a running battle, and applies later deltas to it, as a reconnecting client
@@ -297,9 +301,9 @@ impl Client {
         let id = self.next_ack.fetch_add(1, Ordering::Relaxed);
         self.inbound.base_ack.store(id, Ordering::Relaxed);
         self.send(codec::event("getState", &[], Some(id))).await;
-        let answer = self.ack(id, "getState").await;
-        assert_eq!(answer["status"], "SUCCESS", "{answer}");
-        answer["data"].clone()
+        let reply = self.ack(id, "getState").await;
+        assert_eq!(reply["status"], "SUCCESS", "{reply}");
+        reply["data"].clone()
     }
 
     /// Waits for the message with this sequence number, and returns the client's state after it.
@@ -322,13 +326,13 @@ impl Client {
         let _ = self.out.send(Message::Close(None)).await;
         let _ = tokio::time::timeout(
             Duration::from_secs(2),
-            self.inbound.grown.subscribe().wait_for(|_| self.is_closed()),
+            self.inbound.record_count.subscribe().wait_for(|_| self.is_closed()),
         )
         .await;
     }
 
     /// Drops the connection without a close handshake.
-    pub(crate) fn cut(self) {
+    pub(crate) fn disconnect(self) {
         drop(self);
     }
 
@@ -345,12 +349,12 @@ impl Client {
         format!("last of {} records:\n{}", records.len(), lines.join("\n"))
     }
 
-    async fn pace(&self) {
+    async fn throttle(&self) {
         let wait = {
             let mut tokens = self.tokens.lock();
-            let earned = tokens.1.elapsed().as_secs_f64() / PACE.as_secs_f64();
+            let earned = tokens.1.elapsed().as_secs_f64() / SEND_INTERVAL.as_secs_f64();
             *tokens = ((tokens.0 + earned).min(f64::from(BURST)) - 1.0, Instant::now());
-            if tokens.0 < 0.0 { PACE.mul_f64(-tokens.0) } else { Duration::ZERO }
+            if tokens.0 < 0.0 { SEND_INTERVAL.mul_f64(-tokens.0) } else { Duration::ZERO }
         };
         tokio::time::sleep(wait).await;
     }

@@ -17,7 +17,7 @@ pub(crate) fn schema(number: usize, owner: &str) -> Value {
     let teams = teams();
     let pets = teams[number % teams.len()].as_array().expect("a team is a list");
     let team: Vec<Value> =
-        pets.iter().enumerate().map(|(slot, pet)| finish(pet, slot, owner)).collect();
+        pets.iter().enumerate().map(|(slot, pet)| complete_pet(pet, slot, owner)).collect();
     json!({"name": format!("Tester {}", &owner[..6]), "id": owner, "team": team})
 }
 
@@ -30,7 +30,7 @@ fn teams() -> Vec<Value> {
     serde_json::from_str(TEAMS).expect("teams.json is a list of teams")
 }
 
-fn finish(pet: &Value, slot: usize, owner: &str) -> Value {
+fn complete_pet(pet: &Value, slot: usize, owner: &str) -> Value {
     let mut pet = pet.clone();
     let all = |value: u32| json!({"hp": value, "atk": value, "def": value, "spa": value, "spd": value, "spe": value});
     pet["name"] = json!(secret_name(slot, owner));

@@ -6,24 +6,24 @@ use std::path::Path;
 
 use hyper::Method;
 
-use super::{on_folder, settled};
-use crate::control::{operate, refused, said};
-use crate::harness::cluster::Trio;
-use crate::harness::guests::{Callers, missing};
+use super::{run_on_dir, wait_until_applied};
+use crate::control::{failure_output, run_cli, success_output};
+use crate::harness::cluster::TestCluster;
+use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::jwt::{SECRET, access};
 use crate::harness::ports::Port;
-use crate::harness::process::{Options, run_to_end};
-use crate::harness::{Duel, Fighter, Http, Server, eventually, guest};
-use crate::members::{cluster, listens};
+use crate::harness::process::{Options, run_to_exit};
+use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
+use crate::members::{cluster, wait_until_listening};
 use crate::reports::surrender;
-use crate::tokens::{by, verify};
+use crate::tokens::{request_with_token, verify};
 
 fn path(file: &Path) -> &str {
     file.to_str().expect("the temporary path is valid UTF-8")
 }
 
 /// Returns options for a standalone node with the same JWT secret as the three-node cluster.
-fn lone(node: u64) -> Options {
+fn standalone(node: u64) -> Options {
     Options::default()
         .production()
         .env("NODE_ID", &node.to_string())
@@ -35,52 +35,65 @@ fn lone(node: u64) -> Options {
 
 /// Restores the backup into a new data directory and returns a server for it, not yet started.
 async fn restored(file: &Path, node: u64, options: Options) -> Server {
-    let folder = tempfile::tempdir().expect("create a temporary directory");
+    let dir = tempfile::tempdir().expect("create a temporary directory");
     let id = node.to_string();
-    let text =
-        said(&on_folder(folder.path(), &["restore", "--from", path(file), "--node-id", &id]).await);
+    let text = success_output(
+        &run_on_dir(dir.path(), &["restore", "--from", path(file), "--node-id", &id]).await,
+    );
     assert!(text.contains(&format!("the data directory of node {node}")), "{text}");
-    options.on(folder)
+    options.with_dir(dir)
 }
 
 #[tokio::test]
-async fn a_backup_of_a_live_cluster_starts_a_new_one_and_its_battles_go_on() {
-    let trio = Trio::start().await;
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[1], 1).await;
+async fn backup_of_running_cluster_restores_with_battles_intact() {
+    let trio = TestCluster::start().await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel.attack_once(-1).await;
     duel.a.attack().await;
-    let mut waiting = Fighter::new(&trio.nodes[2], 2).await;
+    let mut waiting = TestPlayer::new(&trio.nodes[2], 2).await;
     waiting.join().await;
     let before = duel.b.state().await;
-    settled(&trio.nodes).await;
+    wait_until_applied(&trio.nodes).await;
 
     // Back up under load, through a follower. The backup must contain everything acknowledged before it started.
-    let callers = Callers::on(&trio.nodes, 1);
-    callers.more(100).await;
+    let callers = GuestCreators::start(&trio.nodes, 1);
+    callers.wait_for_more(100).await;
     let early = callers.stop().await;
-    let callers = Callers::on(&trio.nodes, 4);
-    callers.more(50).await;
-    let place = tempfile::tempdir().expect("create a temporary directory");
-    let file = place.path().join("one.backup");
+    let callers = GuestCreators::start(&trio.nodes, 4);
+    callers.wait_for_more(50).await;
+    let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+    let file = temp_dir.path().join("one.backup");
     let backup = ["backup", "--to", path(&file)];
     let node = (trio.leader(0).await + 1) % 3;
-    let text = said(&operate(&trio.nodes[node], &backup).await);
+    let text = success_output(&run_cli(&trio.nodes[node], &backup).await);
     assert!(text.contains("cluster \"serverv2\" as of"), "{text}");
-    callers.more(50).await;
-    let told = callers.stop().await;
-    assert_eq!(missing(&trio.nodes, &told).await, Vec::<String>::new(), "the backup must not affect concurrent writes");
+    callers.wait_for_more(50).await;
+    let acknowledged = callers.stop().await;
+    assert_eq!(
+        missing(&trio.nodes, &acknowledged).await,
+        Vec::<String>::new(),
+        "the backup must not affect concurrent writes"
+    );
     assert_eq!(fs::metadata(&file).expect("the backup file exists").mode() & 0o777, 0o600);
     let size = fs::metadata(&file).expect("the backup file exists").len();
-    let again = refused(&operate(&trio.nodes[0], &backup).await);
+    let again = failure_output(&run_cli(&trio.nodes[0], &backup).await);
     assert!(again.contains("the file already exists"), "{again}");
-    assert_eq!(fs::metadata(&file).expect("the backup file exists").len(), size, "the existing file must be unchanged");
-    assert_eq!(fs::read_dir(place.path()).expect("list the directory").count(), 1, "no temporary file may remain");
+    assert_eq!(
+        fs::metadata(&file).expect("the backup file exists").len(),
+        size,
+        "the existing file must be unchanged"
+    );
+    assert_eq!(
+        fs::read_dir(temp_dir.path()).expect("list the directory").count(),
+        1,
+        "no temporary file may remain"
+    );
 
     // Restore with the id of an original member, while the original cluster keeps running.
-    let mut server = restored(&file, 2, lone(2)).await;
+    let mut server = restored(&file, 2, standalone(2)).await;
     server.restart().await;
     duel.a.reconnect(&server).await;
     duel.b.reconnect(&server).await;
@@ -88,11 +101,11 @@ async fn a_backup_of_a_live_cluster_starts_a_new_one_and_its_battles_go_on() {
     duel.a.client.resume().await;
     duel.b.attack().await;
     let turn = duel.b.message("TURN_END").await.sequence;
-    let asked = duel.b.wait_until_asked(turn).await;
-    duel.a.wait_until_asked(turn).await;
+    let asked = duel.b.wait_for_prompt(turn).await;
+    duel.a.wait_for_prompt(turn).await;
     waiting.reconnect(&server).await;
     waiting.join().await;
-    let late = Fighter::new(&server, 3).await;
+    let late = TestPlayer::new(&server, 3).await;
     late.join().await;
     assert_eq!(waiting.matched().await, late.matched().await, "the ticket must be restored");
     assert_eq!(missing(std::slice::from_ref(&server), &early).await, Vec::<String>::new());
@@ -110,93 +123,98 @@ async fn a_backup_of_a_live_cluster_starts_a_new_one_and_its_battles_go_on() {
 }
 
 #[tokio::test]
-async fn a_restored_cluster_knows_who_logged_out_and_what_was_fought_and_grows() {
-    let trio = Trio::start().await;
+async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
+    let trio = TestCluster::start().await;
     let id = guest(&trio.nodes[0]).await;
     let [left, stayed] = ["left", "stayed"].map(|token| access(&id, token));
-    let logout = by(&left, &trio.nodes[0], Method::POST, "/api/v1/auth/logout").send().await;
+    let logout =
+        request_with_token(&left, &trio.nodes[0], Method::POST, "/api/v1/auth/logout").send().await;
     assert_eq!(logout.status, 200);
     let duel = Duel::paired(&trio.nodes[1]).await;
     duel.ready().await;
     duel.attack_once(-1).await;
     surrender(&duel.a, &duel.b).await;
-    settled(&trio.nodes).await;
+    wait_until_applied(&trio.nodes).await;
     let battles = format!("/api/v1/players/{}/battles", duel.a.id);
     let report = Http::get(&trio.nodes[0], &battles).send().await.json()["data"][0].clone();
     assert_eq!(report["battle_result"], "player_b_wins", "{report}");
 
     let place = tempfile::tempdir().expect("create a temporary directory");
     let file = place.path().join("one.backup");
-    said(&operate(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
+    success_output(&run_cli(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
     drop(trio);
-    let ports = [Port::take(), Port::take(), Port::take()];
+    let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
     // The old nodes' ids cannot be reused, except for the one that the directory is restored for.
     let at = |id: usize| format!("127.0.0.1:{}", ports[id % 3].number);
-    let node = |id: usize| lone(id as u64).env("PEER_BIND", &at(id));
+    let node = |id: usize| standalone(id as u64).env("PEER_BIND", &at(id));
     let mut first = restored(&file, 1, node(1)).await;
     first.restart().await;
     let peers = |id: usize| format!("1={},{id}={}", at(1), at(id));
     let mut nodes = [5, 6].map(|id| node(id).env("PEERS", &peers(id)).launch());
     for (joining, id) in nodes.iter_mut().zip(5..) {
         let place = format!("{id}={}", at(id));
-        listens(&place).await;
+        wait_until_listening(&place).await;
         cluster(&first, &["add", &place]).await;
         joining.until_ready().await;
         cluster(&first, &["promote", &id.to_string()]).await;
     }
     first.kill9();
     for node in &nodes {
-        let counts = || async { (verify(&left, node).await, verify(&stayed, node).await) };
-        eventually("rejection of only the revoked token", counts, |counts| *counts == (401, 200)).await;
+        let statuses = || async { (verify(&left, node).await, verify(&stayed, node).await) };
+        eventually("rejection of only the revoked token", statuses, |statuses| {
+            *statuses == (401, 200)
+        })
+        .await;
         assert_eq!(Http::get(node, &battles).send().await.json()["data"][0], report);
     }
     Duel::paired(&nodes[0]).await.ready().await;
 }
 
 #[tokio::test]
-async fn a_folder_that_is_not_empty_is_not_restored_into() {
+async fn restore_into_non_empty_dir_is_rejected() {
     let node = Server::start().await;
-    let place = tempfile::tempdir().expect("create a temporary directory");
-    let file = place.path().join("one.backup");
-    said(&operate(&node, &["backup", "--to", path(&file)]).await);
+    let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+    let file = temp_dir.path().join("one.backup");
+    success_output(&run_cli(&node, &["backup", "--to", path(&file)]).await);
     let restore = ["restore", "--from", path(&file)];
-    let text = refused(&on_folder(node.folder(), &restore).await);
+    let text = failure_output(&run_on_dir(node.dir(), &restore).await);
     assert!(text.contains("is not empty") || text.contains("in use"), "{text}");
-    let text = refused(&on_folder(place.path(), &restore).await);
+    let text = failure_output(&run_on_dir(temp_dir.path(), &restore).await);
     assert!(text.contains("contains one.backup"), "{text}");
     let server = restored(&file, 1, Options::default()).await;
-    let text = refused(&on_folder(server.folder(), &restore).await);
+    let text = failure_output(&run_on_dir(server.dir(), &restore).await);
     assert!(text.contains("is not empty"), "{text}");
 }
 
 #[tokio::test]
-async fn a_folder_is_restored_for_the_node_that_an_environment_file_names() {
+async fn restore_uses_node_id_from_env_file() {
     let node = Server::start().await;
-    let place = tempfile::tempdir().expect("create a temporary directory");
-    let file = place.path().join("one.backup");
-    said(&operate(&node, &["backup", "--to", path(&file)]).await);
-    let new = place.path().join("new");
+    let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+    let file = temp_dir.path().join("one.backup");
+    success_output(&run_cli(&node, &["backup", "--to", path(&file)]).await);
+    let new = temp_dir.path().join("new");
     let restore = ["restore", "--from", path(&file), "--data-dir", path(&new)];
     let peers = ("PEERS", "'2=game2:18102; 3 = game3:18102'\r");
-    let unlisted = run_to_end(&restore, &[("NODE_ID", "\"1\""), peers]).await;
+    let unlisted = run_to_exit(&restore, &[("NODE_ID", "\"1\""), peers]).await;
     assert_eq!(unlisted.status.code(), Some(2));
-    let why = String::from_utf8_lossy(&unlisted.stderr);
-    assert!(why.contains("PEERS lists no node 1: 2=game2:18102,3=game3:18102"), "{why}");
-    let text = said(&run_to_end(&restore, &[("NODE_ID", "\"3\"\r"), peers]).await);
+    let stderr = String::from_utf8_lossy(&unlisted.stderr);
+    assert!(stderr.contains("PEERS lists no node 1: 2=game2:18102,3=game3:18102"), "{stderr}");
+    let text = success_output(&run_to_exit(&restore, &[("NODE_ID", "\"3\"\r"), peers]).await);
     assert!(text.contains("the data directory of node 3"), "{text}");
 }
 
 #[tokio::test]
-async fn a_backup_that_is_cut_or_changed_makes_no_folder() {
+async fn truncated_or_corrupt_backup_creates_no_dir() {
     let node = Server::start().await;
-    let callers = Callers::on(std::slice::from_ref(&node), 2);
-    callers.more(100).await;
+    let callers = GuestCreators::start(std::slice::from_ref(&node), 2);
+    callers.wait_for_more(100).await;
     callers.stop().await;
-    let place = tempfile::tempdir().expect("create a temporary directory");
-    let (file, broken) = (place.path().join("one.backup"), place.path().join("broken.backup"));
-    said(&operate(&node, &["backup", "--to", path(&file)]).await);
+    let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+    let (file, broken) =
+        (temp_dir.path().join("one.backup"), temp_dir.path().join("broken.backup"));
+    success_output(&run_cli(&node, &["backup", "--to", path(&file)]).await);
     let whole = fs::read(&file).expect("read the backup");
-    let new = place.path().join("new");
+    let new = temp_dir.path().join("new");
     let restore = ["restore", "--from", path(&broken)];
     for twentieth in 0..20 {
         let at = whole.len() * twentieth / 20;
@@ -204,32 +222,39 @@ async fn a_backup_that_is_cut_or_changed_makes_no_folder() {
         flipped[at] ^= 4;
         for bytes in [&whole[..at], &flipped] {
             fs::write(&broken, bytes).expect("write the corrupt backup");
-            let text = refused(&on_folder(&new, &restore).await);
-            assert!(text.contains("cannot restore the backup ") && text.contains("broken.backup: "), "{text}");
+            let text = failure_output(&run_on_dir(&new, &restore).await);
+            assert!(
+                text.contains("cannot restore the backup ") && text.contains("broken.backup: "),
+                "{text}"
+            );
             assert!(!new.exists(), "no directory may be created");
         }
     }
 }
 
 #[tokio::test]
-async fn new_behaviour_waits_for_the_operator_and_then_forgets_nodes_that_left() {
+async fn departed_nodes_are_removed_only_after_manual_upgrade() {
     let old = |_, options: Options| options.env("SERVERV2_PRETEND_LEVEL", "1");
-    let trio = Trio::start_with(old).await;
-    let place = tempfile::tempdir().expect("create a temporary directory");
-    let file = place.path().join("one.backup");
-    said(&operate(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
-    let options = lone(7).env("NODE_GONE_AFTER_MS", "1500").env("FAILPOINTS", "crowded=return");
+    let trio = TestCluster::start_with(old).await;
+    let temp_dir = tempfile::tempdir().expect("create a temporary directory");
+    let file = temp_dir.path().join("one.backup");
+    success_output(&run_cli(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
+    let options =
+        standalone(7).env("NODE_GONE_AFTER_MS", "1500").env("FAILPOINTS", "crowded=return");
     let mut server = restored(&file, 7, options).await;
     server.restart().await;
-    let due = || async { server.says("`serverv2 cluster upgrade` to enable it") };
-    eventually("log line that an upgrade is available", due, |said| *said).await;
-    let gone = || async { server.says("marked an unresponsive node dead") };
-    eventually("log line that the old nodes are marked dead", gone, |said| *said).await;
-    assert!(!server.says("forgot a removed node"), "an older build could not decode that command");
-    let text = said(&operate(&server, &["cluster", "upgrade"]).await);
+    let due = || async { server.has_logged("`serverv2 cluster upgrade` to enable it") };
+    eventually("log line that an upgrade is available", due, |logged| *logged).await;
+    let gone = || async { server.has_logged("marked an unresponsive node dead") };
+    eventually("log line that the old nodes are marked dead", gone, |logged| *logged).await;
+    assert!(
+        !server.has_logged("forgot a removed node"),
+        "an older build could not decode that command"
+    );
+    let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("feature level from 1 to 7"), "{text}");
-    let forgotten = || async { server.says("forgot a removed node") };
-    eventually("removal of the old nodes", forgotten, |said| *said).await;
-    let text = said(&operate(&server, &["cluster", "upgrade"]).await);
+    let forgotten = || async { server.has_logged("forgot a removed node") };
+    eventually("removal of the old nodes", forgotten, |logged| *logged).await;
+    let text = success_output(&run_cli(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("is already 7"), "{text}");
 }

@@ -6,35 +6,41 @@
 
 use std::path::PathBuf;
 
-use crate::control::{operate, refused, said};
-use crate::harness::cluster::Trio;
+use crate::control::{failure_output, run_cli, success_output};
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, eventually};
+use crate::harness::{Duel, TestPlayer, eventually};
 
 const PRETEND: &str = "SERVERV2_PRETEND_LEVEL";
 
 /// Prevents nodes from being marked dead because the test host is busy. Nodes that stop announce it themselves.
-fn present(options: Options) -> Options {
+fn without_dead_node_timeout(options: Options) -> Options {
     options.env("NODE_GONE_AFTER_MS", "600000")
 }
 
 /// Starts two old nodes and a new one, then upgrades the old ones one at a time during a battle.
-async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
-    let mixed = |at, options| if at < 2 { old(present(options)) } else { present(options) };
-    let mut trio = Trio::start_with(mixed).await;
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[2], 1).await;
+async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
+    let mixed = |at, options| {
+        if at < 2 {
+            old(without_dead_node_timeout(options))
+        } else {
+            without_dead_node_timeout(options)
+        }
+    };
+    let mut trio = TestCluster::start_with(mixed).await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[2], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let mut asked = duel.attack_once(-1).await;
-    let text = refused(&operate(&trio.nodes[2], &["cluster", "upgrade"]).await);
+    let text = failure_output(&run_cli(&trio.nodes[2], &["cluster", "upgrade"]).await);
     assert!(text.contains("supports feature level"), "{text}");
     assert!(text.contains(", not 7: upgrade it first"), "{text}");
 
     for at in 0..2 {
         let elsewhere = 1 - at;
         assert!(trio.nodes[at].terminate().await.success());
-        trio.nodes[at].change(PRETEND, "");
+        trio.nodes[at].set_env(PRETEND, "");
         trio.nodes[at].upgrade();
         trio.nodes[at].restart().await;
         duel.a.reconnect(&trio.nodes[elsewhere]).await;
@@ -44,49 +50,49 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
         duel.a.attack().await;
         duel.b.attack().await;
         let turn = duel.b.message_after(asked, "TURN_END").await.sequence;
-        asked = duel.b.wait_until_asked(turn).await;
-        duel.a.wait_until_asked(turn).await;
+        asked = duel.b.wait_for_prompt(turn).await;
+        duel.a.wait_for_prompt(turn).await;
     }
     let leader = trio.leader(2).await;
-    let due = || async { trio.nodes[leader].says("`serverv2 cluster upgrade` to enable it") };
-    eventually("log line that an upgrade is available", due, |said| *said).await;
+    let due = || async { trio.nodes[leader].has_logged("`serverv2 cluster upgrade` to enable it") };
+    eventually("log line that an upgrade is available", due, |logged| *logged).await;
     let (end, same) = duel.play(3, asked, true).await;
     assert_eq!(end.data, same.data);
     trio
 }
 
 /// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
-async fn raised(trio: &mut Trio) {
-    let text = said(&operate(&trio.nodes[0], &["cluster", "upgrade"]).await);
+async fn raise_level_and_reject_old_node(trio: &mut TestCluster) {
+    let text = success_output(&run_cli(&trio.nodes[0], &["cluster", "upgrade"]).await);
     assert!(text.contains("raised the feature level") && text.contains(" to 7:"), "{text}");
     // Kill the node: a graceful shutdown would write a command that the older build cannot decode from its own Raft
     // log.
     trio.nodes[1].kill9();
-    trio.nodes[1].change(PRETEND, "2");
+    trio.nodes[1].set_env(PRETEND, "2");
     trio.nodes[1].start_again();
-    let refused = || async {
-        [0, 2].map(|at| trio.nodes[at].says("it supports feature level 2")).contains(&true)
+    let is_rejected = || async {
+        [0, 2].map(|at| trio.nodes[at].has_logged("it supports feature level 2")).contains(&true)
     };
-    eventually("rejection of the old node", refused, |said| *said).await;
+    eventually("rejection of the old node", is_rejected, |logged| *logged).await;
     assert!(trio.nodes[1].log().find(|line| line.starts_with("READY")).is_none());
     Duel::paired(&trio.nodes[0]).await.ready().await;
     trio.nodes[1].kill9();
-    trio.nodes[1].change(PRETEND, "");
+    trio.nodes[1].set_env(PRETEND, "");
     trio.nodes[1].restart().await;
     Duel::paired(&trio.nodes[1]).await.ready().await;
 }
 
 #[tokio::test]
-async fn old_nodes_become_new_ones_one_by_one_under_a_battle_and_then_none_gets_in() {
+async fn rolling_upgrade_keeps_battle_running_then_rejects_old_nodes() {
     let mut trio = upgrade_one_by_one(|options| options.env(PRETEND, "1")).await;
-    raised(&mut trio).await;
+    raise_level_and_reject_old_node(&mut trio).await;
 }
 
 #[tokio::test]
 #[ignore = "requires another build of the server: `make mixed PREVIOUS=<commit>`"]
-async fn a_real_older_build_becomes_this_one_node_by_node_under_a_battle() {
+async fn rolling_upgrade_from_real_older_build_keeps_battle_running() {
     let binary = std::env::var_os("SERVERV2_PREVIOUS").expect("SERVERV2_PREVIOUS names a binary");
     let binary = PathBuf::from(binary);
     let mut trio = upgrade_one_by_one(|options| options.binary(&binary)).await;
-    raised(&mut trio).await;
+    raise_level_and_reject_old_node(&mut trio).await;
 }

@@ -4,50 +4,52 @@ use futures::FutureExt;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use super::{Trials, poor, try_each};
+use super::{LimitChecks, run_checks, with_memory_limit};
 use crate::harness::process::Options;
-use crate::harness::{Client, DEADLINE, Dial, Duel, Server, guest, raise_open_files, team};
+use crate::harness::{
+    Client, ClientBuilder, DEADLINE, Duel, Server, guest, raise_open_files, team,
+};
 
-pub(super) const TRIALS: Trials = &[
-    ("Choice", |server, most| choices(server, most).boxed()),
-    ("`source` of an animation", |server, most| sources(server, most).boxed()),
-    ("Concurrent animations", |server, most| animations(server, most).boxed()),
-    ("Sessions of a player", |server, most| sessions(server, most).boxed()),
+pub(super) const CHECKS: LimitChecks = &[
+    ("Choice", |server, max| choices(server, max).boxed()),
+    ("`source` of an animation", |server, max| sources(server, max).boxed()),
+    ("Concurrent animations", |server, max| animations(server, max).boxed()),
+    ("Sessions of a player", |server, max| sessions(server, max).boxed()),
 ];
 
-pub(super) const CROWDS: Trials = &[
-    ("Spectators of one battle on one node", |server, most| spectators(server, most).boxed()),
-    ("Battles with spectators on one node", |server, most| galleries(server, most).boxed()),
+pub(super) const SPECTATOR_CHECKS: LimitChecks = &[
+    ("Spectators of one battle on one node", |server, max| spectators(server, max).boxed()),
+    ("Battles with spectators on one node", |server, max| spectated_battles(server, max).boxed()),
 ];
 
 /// Returns options with event rate limits too high to interfere.
-fn generous() -> Options {
+fn high_rate_limits() -> Options {
     let options = Server::with("SOCKET_EVENTS_PER_SECOND", "10000");
-    poor(options.env("SOCKET_EVENTS_BURST", "10000"))
+    with_memory_limit(options.env("SOCKET_EVENTS_BURST", "10000"))
 }
 
 #[tokio::test]
-async fn a_player_may_do_what_the_page_says_and_no_more() {
-    try_each(&generous().start().await, TRIALS).await;
+async fn player_limits_match_documentation() {
+    run_checks(&high_rate_limits().start().await, CHECKS).await;
 }
 
 #[tokio::test]
-async fn a_node_shows_battles_to_as_many_as_the_page_says() {
+async fn spectator_limits_match_documentation() {
     raise_open_files();
-    try_each(&generous().start().await, CROWDS).await;
+    run_checks(&high_rate_limits().start().await, SPECTATOR_CHECKS).await;
 }
 
-async fn choices(server: &Server, most: usize) {
+async fn choices(server: &Server, max: usize) {
     let duel = Duel::started(server).await;
-    let around = json!({"type": "use-skill", "skill": "", "target": "self"}).to_string().len();
+    let overhead = json!({"type": "use-skill", "skill": "", "target": "self"}).to_string().len();
     let choose = |bytes: usize| {
-        let (skill, player) = ("s".repeat(bytes - around), &duel.a.id);
+        let (skill, player) = ("s".repeat(bytes - overhead), &duel.a.id);
         let choice =
             json!({"type": "use-skill", "player": player, "skill": skill, "target": "self"});
-        async { duel.a.client.ask("submitPlayerSelection", &[choice]).await["details"].clone() }
+        async { duel.a.client.request("submitPlayerSelection", &[choice]).await["details"].clone() }
     };
-    assert_eq!(choose(most).await, "Unknown skill");
-    assert_eq!(choose(most + 1).await, "INVALID_SELECTION_DATA");
+    assert_eq!(choose(max).await, "Unknown skill");
+    assert_eq!(choose(max + 1).await, "INVALID_SELECTION_DATA");
 }
 
 async fn animate(client: &Client, owner: &str, source: &str) -> Value {
@@ -55,38 +57,40 @@ async fn animate(client: &Client, owner: &str, source: &str) -> Value {
     client.ok("startAnimation", &[animation]).await
 }
 
-async fn sources(server: &Server, most: usize) {
+async fn sources(server: &Server, max: usize) {
     let duel = Duel::started(server).await;
-    let begin = async |bytes: usize| animate(&duel.a.client, &duel.a.id, &"s".repeat(bytes)).await;
-    let [taken, refused] = [begin(most).await, begin(most + 1).await];
-    assert!(taken != "disabled" && refused == "disabled", "{taken}, {refused}");
+    let start_animation =
+        async |bytes: usize| animate(&duel.a.client, &duel.a.id, &"s".repeat(bytes)).await;
+    let [accepted, rejected] = [start_animation(max).await, start_animation(max + 1).await];
+    assert!(accepted != "disabled" && rejected == "disabled", "{accepted}, {rejected}");
 }
 
-async fn animations(server: &Server, most: usize) {
+async fn animations(server: &Server, max: usize) {
     let duel = Duel::started(server).await;
-    for _ in 0..most {
+    for _ in 0..max {
         assert_ne!(animate(&duel.a.client, &duel.a.id, "skill").await, "disabled");
     }
     assert_eq!(animate(&duel.b.client, &duel.b.id, "skill").await, "disabled");
 }
 
-async fn sessions(server: &Server, most: usize) {
+async fn sessions(server: &Server, max: usize) {
     let id = guest(server).await;
-    let dial = |number: usize| Dial::player(server, &id).session(&format!("{number}")).open();
-    let first = join_all((0..most).map(dial)).await;
+    let dial =
+        |number: usize| ClientBuilder::player(server, &id).session(&format!("{number}")).open();
+    let first = join_all((0..max).map(dial)).await;
     join_all(first.iter().map(Client::settle)).await;
-    dial(most).await.closed_within(DEADLINE).await;
+    dial(max).await.closed_within(DEADLINE).await;
     join_all(first.iter().map(Client::settle)).await;
 }
 
 /// Opens this many sockets with as few players as the session limit allows.
 async fn crowd(server: &Server, count: usize) -> Vec<(String, Client)> {
-    let most = super::most("Sessions of a player");
+    let max = super::limit("Sessions of a player");
     let mut crowd = Vec::new();
     while crowd.len() < count {
         let id = guest(server).await;
-        let some = (0..most.min(count - crowd.len())).map(|number| {
-            let dial = Dial::player(server, &id).session(&format!("{number}"));
+        let some = (0..max.min(count - crowd.len())).map(|number| {
+            let dial = ClientBuilder::player(server, &id).session(&format!("{number}"));
             async { (id.clone(), dial.open().await) }
         });
         crowd.extend(join_all(some).await);
@@ -94,17 +98,18 @@ async fn crowd(server: &Server, count: usize) -> Vec<(String, Client)> {
     crowd
 }
 
-async fn watches(client: &Client, room: &str) -> bool {
-    client.ask("joinSpectateBattle", &[json!({"battleRoomId": room})]).await["status"] == "SUCCESS"
+async fn spectate(client: &Client, room: &str) -> bool {
+    client.request("joinSpectateBattle", &[json!({"battleRoomId": room})]).await["status"]
+        == "SUCCESS"
 }
 
-async fn spectators(server: &Server, most: usize) {
+async fn spectators(server: &Server, max: usize) {
     let duel = Duel::started(server).await;
-    let crowd = crowd(server, most + 1).await;
+    let crowd = crowd(server, max + 1).await;
     let (last, others) = crowd.split_last().expect("there is at least one socket");
-    let watching = join_all(others.iter().map(|(_, client)| watches(client, &duel.room))).await;
+    let watching = join_all(others.iter().map(|(_, client)| spectate(client, &duel.room))).await;
     assert!(watching.iter().all(|watches| *watches));
-    assert!(!watches(&last.1, &duel.room).await, "a spectator above the limit must be rejected");
+    assert!(!spectate(&last.1, &duel.room).await, "a spectator above the limit must be rejected");
 }
 
 /// Pairs two sessions while no other is queued, and returns their room.
@@ -116,11 +121,11 @@ async fn battle(one: &(String, Client), other: &(String, Client)) -> String {
     found.arg()["data"]["roomId"].as_str().expect("a match has a room").to_owned()
 }
 
-async fn galleries(server: &Server, most: usize) {
-    let (ones, others) = tokio::join!(crowd(server, most + 1), crowd(server, most + 1));
-    let spectators = crowd(server, most + 1).await;
+async fn spectated_battles(server: &Server, max: usize) {
+    let (ones, others) = tokio::join!(crowd(server, max + 1), crowd(server, max + 1));
+    let spectators = crowd(server, max + 1).await;
     for (at, (_, spectator)) in spectators.iter().enumerate() {
         let room = battle(&ones[at], &others[at]).await;
-        assert_eq!(watches(spectator, &room).await, at < most, "battle {at}");
+        assert_eq!(spectate(spectator, &room).await, at < max, "battle {at}");
     }
 }

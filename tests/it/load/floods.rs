@@ -9,17 +9,20 @@ use serde_json::json;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use super::{Battles, one_more, patient_trio};
-use crate::harness::cluster::Trio;
-use crate::harness::polling::Polling;
-use crate::harness::{Http, Raw, Server, guest, raise_open_files, turn};
+use super::{Battles, assert_serves_new_client, trio_with_long_election_timeout};
+use crate::harness::cluster::TestCluster;
+use crate::harness::polling::PollingClient;
+use crate::harness::{Http, RawSocket, Server, cpu_permit, guest, raise_open_files};
 
 /// Maximum lasting memory growth per node from all floods together.
 const GROWTH_KIB_MAX: u64 = 160 * 1024;
-const ASK: &str = r#"420["getServerState"]"#;
+const STATE_EVENT: &str = r#"420["getServerState"]"#;
 /// Events and the prefixes of their acks.
-const ASKED: [(&str, &str); 3] =
-    [(ASK, "430["), (r#"421["joinMatchmaking",{}]"#, "431["), (r#"422["getState"]"#, "432[")];
+const EVENTS_AND_ACKS: [(&str, &str); 3] = [
+    (STATE_EVENT, "430["),
+    (r#"421["joinMatchmaking",{}]"#, "431["),
+    (r#"422["getState"]"#, "432["),
+];
 const PING: &str = r#"42["ping""#;
 
 type Flood = for<'a> fn(&'a Server) -> BoxFuture<'a, ()>;
@@ -33,36 +36,36 @@ const FLOODS: &[Flood] = &[
     |server| polling_bodies(server).boxed(),
     |server| accounts(server).boxed(),
     |server| unknown_namespaces(server).boxed(),
-    |server| deaf_sockets(server).boxed(),
+    |server| non_reading_sockets(server).boxed(),
     |server| half_open_handshakes(server).boxed(),
     |server| slow_requests(server).boxed(),
 ];
 
 #[tokio::test]
-async fn fifty_battles_are_untouched_by_floods_of_each_kind() {
-    let _turn = turn().await;
+async fn fifty_battles_are_unaffected_by_floods() {
+    let _turn = cpu_permit().await;
     raise_open_files();
-    let trio = patient_trio().await;
+    let trio = trio_with_long_election_timeout().await;
     let terms = trio.terms().await;
     let before: Vec<u64> = trio.nodes.iter().map(Server::resident_kib).collect();
-    let battles = Battles::begin(&trio, 50).await;
+    let battles = Battles::start(&trio, 50).await;
     flood_while(&trio, &battles).await;
-    battles.all_end_by_play().await;
+    battles.assert_all_complete().await;
     assert_eq!(trio.terms().await, terms, "an election occurred");
     for (node, before) in trio.nodes.iter().zip(before) {
-        one_more(node).await;
+        assert_serves_new_client(node).await;
         let after = node.resident_kib();
         assert!(after < before + GROWTH_KIB_MAX, "memory grew from {before} to {after} KiB");
     }
 }
 
 /// Runs all floods until the battles end. Each starts on a different node and moves to the next after each pass.
-async fn flood_while(trio: &Trio, battles: &Battles) {
+async fn flood_while(trio: &TestCluster, battles: &Battles) {
     let floods = FLOODS.iter().enumerate().map(|(first, flood)| async move {
         let mut node = first;
         loop {
             flood(&trio.nodes[node % trio.nodes.len()]).await;
-            if !battles.go_on() {
+            if !battles.are_running() {
                 return;
             }
             node += 1;
@@ -74,40 +77,40 @@ async fn flood_while(trio: &Trio, battles: &Battles) {
 async fn connects_and_disconnects(server: &Server) {
     let id = guest(server).await;
     for _ in 0..10 {
-        join_all((0..10).map(|_| Raw::connect(server, &id))).await;
+        join_all((0..10).map(|_| RawSocket::connect(server, &id))).await;
     }
 }
 
 async fn events_of_one_socket(server: &Server) {
-    let mut raw = Raw::connect(server, &guest(server).await).await;
+    let mut raw = RawSocket::connect(server, &guest(server).await).await;
     for _ in 0..10_000 {
-        if !raw.send(ASK).await {
+        if !raw.send(STATE_EVENT).await {
             return;
         }
     }
 }
 
 async fn sockets_below_their_limit(server: &Server) {
-    let ask = || async {
-        let mut raw = Raw::connect(server, &guest(server).await).await;
-        for (event, answer) in ASKED.iter().cycle().take(20) {
+    let run_socket = || async {
+        let mut raw = RawSocket::connect(server, &guest(server).await).await;
+        for (event, ack) in EVENTS_AND_ACKS.iter().cycle().take(20) {
             assert!(raw.send(event).await, "a socket within its rate limit must stay connected");
             // Send one event at a time, because a CPU-starved server would otherwise read several at once. Keep
             // replying to pings while waiting.
-            let told = |text: &str| text.starts_with(answer) || text.starts_with(PING);
-            while raw.text_where("an ack or a ping", told).await.starts_with(PING) {
+            let is_expected = |text: &str| text.starts_with(ack) || text.starts_with(PING);
+            while raw.text_where("an ack or a ping", is_expected).await.starts_with(PING) {
                 raw.send(r#"42["pong"]"#).await;
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    join_all((0..30).map(|_| ask())).await;
+    join_all((0..30).map(|_| run_socket())).await;
 }
 
 async fn huge_messages(server: &Server) {
     let id = guest(server).await;
     for bytes in [900_000, 3_900_000, 5_000_000] {
-        let mut raw = Raw::connect(server, &id).await;
+        let mut raw = RawSocket::connect(server, &id).await;
         raw.send(&format!(r#"420["joinMatchmaking","{}"]"#, "x".repeat(bytes))).await;
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
@@ -117,7 +120,7 @@ async fn polling_bodies(server: &Server) {
     let id = guest(server).await;
     let body = format!(r#"420["joinMatchmaking","{}"]"#, "x".repeat(1_000_000));
     for _ in 0..4 {
-        let polling = Polling::connect(server, &format!("playerId={id}&")).await;
+        let polling = PollingClient::connect(server, &format!("playerId={id}&")).await;
         for _ in 0..4 {
             polling.post(&[&body]).await;
         }
@@ -130,8 +133,8 @@ async fn accounts(server: &Server) {
     let path = "/api/v1/auth/update-player-name";
     let round = || async {
         guest(server).await;
-        let answer = Http::new(server, Method::PUT, path).json(&rename).send().await;
-        assert_eq!(answer.status, 200);
+        let response = Http::new(server, Method::PUT, path).json(&rename).send().await;
+        assert_eq!(response.status, 200);
     };
     for _ in 0..10 {
         join_all((0..8).map(|_| round())).await;
@@ -141,7 +144,7 @@ async fn accounts(server: &Server) {
 async fn unknown_namespaces(server: &Server) {
     let id = guest(server).await;
     for _ in 0..10 {
-        let mut raw = Raw::open(server, &id).await;
+        let mut raw = RawSocket::open(server, &id).await;
         for namespace in 0..50 {
             raw.send(&format!("40/unknown-{namespace},")).await;
             raw.send(&format!(r#"42/unknown-{namespace},["getState"]"#)).await;
@@ -150,11 +153,11 @@ async fn unknown_namespaces(server: &Server) {
     }
 }
 
-async fn deaf_sockets(server: &Server) {
-    let dialing = (0..20).map(|_| async { Raw::connect(server, &guest(server).await).await });
-    let mut deaf = join_all(dialing).await;
+async fn non_reading_sockets(server: &Server) {
+    let dialing = (0..20).map(|_| async { RawSocket::connect(server, &guest(server).await).await });
+    let mut sockets = join_all(dialing).await;
     for _ in 0..50 {
-        for raw in &mut deaf {
+        for raw in &mut sockets {
             raw.send(r#"420["getState"]"#).await;
         }
     }

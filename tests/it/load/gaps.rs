@@ -7,45 +7,49 @@ use futures::future::join_all;
 use hyper::Method;
 use tokio::sync::Mutex;
 
-use super::behind::fight_twice;
-use crate::harness::cluster::Trio;
+use super::slow_workers::play_two_battles;
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Server};
-use crate::tokens::{Holder, by, is_cut, is_dismissed, wanting_tokens};
+use crate::harness::{Duel, Server, TestPlayer};
+use crate::tokens::{
+    GuestTokens, assert_connection_lost, assert_disconnected_by_server, request_with_token,
+    require_tokens,
+};
 
 const DUELS: usize = 6;
 
 /// Starts three nodes whose effect feeds drop effects at this rate.
-async fn gappy_trio(how_often: &str) -> Trio {
-    let armed = format!("feed={how_often}return");
-    Trio::start_with(|_, options: Options| options.env("FAILPOINTS", &armed)).await
+async fn trio_with_feed_gaps(rate: &str) -> TestCluster {
+    let armed = format!("feed={rate}return");
+    TestCluster::start_with(|_, options: Options| options.env("FAILPOINTS", &armed)).await
 }
 
-async fn assert_nobody_notices(nodes: &[Server]) {
+async fn assert_all_events_are_delivered(nodes: &[Server]) {
     let mut duels = Vec::new();
     for at in 0..DUELS {
         let [one, other] = [at, at + 1].map(|at| &nodes[at % nodes.len()]);
-        duels.push(Duel::pair(Fighter::new(one, 0).await, Fighter::new(other, 1).await).await);
+        duels
+            .push(Duel::pair(TestPlayer::new(one, 0).await, TestPlayer::new(other, 1).await).await);
     }
     let queue = Mutex::new(());
-    join_all(duels.into_iter().map(|duel| fight_twice(duel, &queue))).await;
+    join_all(duels.into_iter().map(|duel| play_two_battles(duel, &queue))).await;
 }
 
 #[tokio::test]
-async fn players_of_nodes_that_miss_a_third_of_all_effects_are_told_everything_once_and_in_order() {
-    assert_nobody_notices(&gappy_trio("30%").await.nodes).await;
+async fn events_arrive_once_and_in_order_when_a_third_of_effects_are_dropped() {
+    assert_all_events_are_delivered(&trio_with_feed_gaps("30%").await.nodes).await;
 }
 
 #[tokio::test]
-async fn players_of_a_node_that_misses_all_effects_are_told_everything_once_and_in_order() {
+async fn events_arrive_once_and_in_order_when_all_effects_are_dropped() {
     let server = Server::with("FAILPOINTS", "feed=return").start().await;
-    assert_nobody_notices(slice::from_ref(&server)).await;
+    assert_all_events_are_delivered(slice::from_ref(&server)).await;
 }
 
 #[tokio::test]
-async fn sessions_that_were_ended_unseen_and_tokens_that_were_revoked_unseen_lose_their_sockets() {
-    let server = wanting_tokens(Options::default()).env("FAILPOINTS", "feed=return").start().await;
-    let (ann, bob) = (Holder::of(&server).await, Holder::of(&server).await);
+async fn ended_sessions_and_revoked_tokens_disconnect_despite_feed_gaps() {
+    let server = require_tokens(Options::default()).env("FAILPOINTS", "feed=return").start().await;
+    let (ann, bob) = (GuestTokens::create(&server).await, GuestTokens::create(&server).await);
     let first = ann.dial(&server).session("tab-1").open().await;
     let second = ann.dial(&server).session("tab-2").open().await;
     let other = bob.dial(&server).open().await;
@@ -53,11 +57,15 @@ async fn sessions_that_were_ended_unseen_and_tokens_that_were_revoked_unseen_los
         client.settle().await;
     }
     let one = format!("/api/v1/sessions/{}/tab-1", ann.id);
-    assert_eq!(by(&ann.access, &server, Method::DELETE, &one).send().await.status, 200);
-    is_cut(&first).await;
+    assert_eq!(
+        request_with_token(&ann.access, &server, Method::DELETE, &one).send().await.status,
+        200
+    );
+    assert_connection_lost(&first).await;
     second.settle().await;
-    let logout = by(&bob.access, &server, Method::POST, "/api/v1/auth/logout").send().await;
+    let logout =
+        request_with_token(&bob.access, &server, Method::POST, "/api/v1/auth/logout").send().await;
     assert_eq!(logout.status, 200);
-    is_dismissed(&other).await;
+    assert_disconnected_by_server(&other).await;
     second.settle().await;
 }

@@ -1,18 +1,18 @@
 //! Tests of growing and shrinking a cluster, replacing nodes and transferring leadership.
 
-use super::{cluster, join, listens, status, voters};
-use crate::harness::cluster::Trio;
-use crate::harness::guests::{Callers, missing};
+use super::{cluster, join, status, voters, wait_until_listening};
+use crate::harness::cluster::TestCluster;
+use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::ports::Port;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Http, eventually};
+use crate::harness::{Duel, Http, TestPlayer, eventually};
 
 #[tokio::test]
-async fn a_cluster_grows_to_five_and_shrinks_again_and_no_battle_and_no_answer_is_lost() {
-    let mut trio = Trio::start().await;
-    let callers = Callers::on(&trio.nodes, 1);
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[2], 1).await;
+async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
+    let mut trio = TestCluster::start().await;
+    let callers = GuestCreators::start(&trio.nodes, 1);
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[2], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let mut asked = duel.attack_once(-1).await;
@@ -29,7 +29,7 @@ async fn a_cluster_grows_to_five_and_shrinks_again_and_no_battle_and_no_answer_i
     assert!(cluster(&five, &["promote", "5"]).await.contains("nothing to do"));
     assert_eq!(voters(&trio.nodes[1]).await, [1, 2, 3, 4, 5]);
     asked = duel.attack_once(asked).await;
-    callers.more(20).await;
+    callers.wait_for_more(20).await;
 
     // A leader that is removed transfers leadership first.
     cluster(&trio.nodes[2], &["transfer-leader", "1"]).await;
@@ -39,13 +39,13 @@ async fn a_cluster_grows_to_five_and_shrinks_again_and_no_battle_and_no_answer_i
     assert_eq!(status(&four).await["removed"], serde_json::json!([1, 2]));
     let (end, same) = duel.play(5, asked, true).await;
     assert_eq!(end.data, same.data, "both players must see the same end");
-    let told = callers.stop().await;
-    assert_eq!(missing(&[four, five], &told).await, Vec::<String>::new());
+    let acknowledged = callers.stop().await;
+    assert_eq!(missing(&[four, five], &acknowledged).await, Vec::<String>::new());
 }
 
 #[tokio::test]
-async fn a_lone_node_becomes_three_and_each_finds_the_others_by_the_membership() {
-    let ports = [Port::take(), Port::take(), Port::take()];
+async fn single_node_grows_to_three_that_find_peers_by_membership() {
+    let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
     let at = |id: usize| format!("127.0.0.1:{}", ports[id - 1].number);
     let node = |id: usize| {
         Options::default()
@@ -62,15 +62,16 @@ async fn a_lone_node_becomes_three_and_each_finds_the_others_by_the_membership()
     // The third node's settings do not mention the first.
     let mut third = node(3).env("PEERS", &peers(2, 3)).launch();
     for (id, joining) in [(2, &mut second), (3, &mut third)] {
-        let place = format!("{id}={}", at(id));
-        listens(&place).await;
-        cluster(&first, &["add", &place]).await;
+        let peer = format!("{id}={}", at(id));
+        wait_until_listening(&peer).await;
+        cluster(&first, &["add", &peer]).await;
         joining.until_ready().await;
         cluster(&first, &["promote", &id.to_string()]).await;
     }
     assert_eq!(voters(&third).await, [1, 2, 3]);
     first.kill9();
-    let duel = Duel::pair(Fighter::new(&second, 0).await, Fighter::new(&third, 1).await).await;
+    let duel =
+        Duel::pair(TestPlayer::new(&second, 0).await, TestPlayer::new(&third, 1).await).await;
     duel.ready().await;
     // The first node's own settings still list no peers.
     first.restart().await;
@@ -79,15 +80,15 @@ async fn a_lone_node_becomes_three_and_each_finds_the_others_by_the_membership()
 }
 
 #[tokio::test]
-async fn the_lead_goes_to_whom_the_operator_says() {
-    let trio = Trio::start().await;
+async fn transfer_leader_moves_leadership_to_requested_node() {
+    let trio = TestCluster::start().await;
     for to in [2, 3, 1] {
-        let said = cluster(&trio.nodes[0], &["transfer-leader", &to.to_string()]).await;
-        assert!(said.contains(&format!("node {to} is the leader")), "{said}");
+        let output = cluster(&trio.nodes[0], &["transfer-leader", &to.to_string()]).await;
+        assert!(output.contains(&format!("node {to} is the leader")), "{output}");
         assert_eq!(trio.leader(0).await, to - 1);
     }
-    let said = cluster(&trio.nodes[1], &["transfer-leader", "1"]).await;
-    assert!(said.contains("nothing to do"), "{said}");
+    let output = cluster(&trio.nodes[1], &["transfer-leader", "1"]).await;
+    assert!(output.contains("nothing to do"), "{output}");
     cluster(&trio.nodes[1], &["transfer-leader"]).await;
     assert_ne!(trio.leader(0).await, 0);
     let table = cluster(&trio.nodes[2], &["status"]).await;
@@ -97,16 +98,16 @@ async fn the_lead_goes_to_whom_the_operator_says() {
 }
 
 #[tokio::test]
-async fn a_learner_that_dies_is_counted_out_and_a_demoted_voter_goes_on_serving() {
-    let mut trio = Trio::start().await;
+async fn dead_learner_is_marked_dead_and_demoted_voter_keeps_serving() {
+    let mut trio = TestCluster::start().await;
     let mut four = join(&mut trio, 4, 0).await;
     let healthy = || async { trio.stats(0).await["instances"]["healthy"].as_u64() };
     eventually("count of four healthy nodes", healthy, |healthy| *healthy == Some(4)).await;
     four.kill9();
     eventually("count of three healthy nodes", healthy, |healthy| *healthy == Some(3)).await;
     let leader = trio.leader(0).await;
-    let said = cluster(&trio.nodes[0], &["demote", &(leader + 1).to_string()]).await;
-    assert!(said.contains("is a learner"), "{said}");
+    let output = cluster(&trio.nodes[0], &["demote", &(leader + 1).to_string()]).await;
+    assert!(output.contains("is a learner"), "{output}");
     assert_eq!(voters(&trio.nodes[0]).await.len(), 2);
     assert_eq!(Http::get(&trio.nodes[leader], "/ready").send().await.status, 200);
     let duel = Duel::paired(&trio.nodes[leader]).await;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A parsed metrics page.
 #[derive(Debug)]
-pub(crate) struct Page {
+pub(crate) struct MetricsPage {
     pub(crate) text: String,
     pub(crate) samples: Vec<Sample>,
     kinds: BTreeMap<String, String>,
@@ -30,7 +30,8 @@ impl Sample {
         let value = value.parse().unwrap_or_else(|_| panic!("invalid number: {line}"));
         let (name, labels) = match series.split_once('{') {
             Some((name, rest)) => {
-                let inside = rest.strip_suffix('}').unwrap_or_else(|| panic!("unclosed label set: {line}"));
+                let inside =
+                    rest.strip_suffix('}').unwrap_or_else(|| panic!("unclosed label set: {line}"));
                 (name, labels(inside))
             }
             None => (series, Vec::new()),
@@ -42,22 +43,22 @@ impl Sample {
     }
 }
 
-impl Page {
+impl MetricsPage {
     /// Parses a page, and panics on any violation of the format.
     pub(crate) fn parse(text: &str) -> Self {
         assert!(text.ends_with('\n'), "the page must end with a newline");
         let mut page = Self { text: text.to_owned(), samples: Vec::new(), kinds: BTreeMap::new() };
-        let mut helped = BTreeSet::new();
+        let mut with_help = BTreeSet::new();
         let mut current = String::new();
         for line in text.lines() {
             if let Some(help) = line.strip_prefix("# HELP ") {
                 let (name, words) = help.split_once(' ').expect("HELP has a text");
-                assert!(helped.insert(name.to_owned()), "duplicate {line}");
+                assert!(with_help.insert(name.to_owned()), "duplicate {line}");
                 assert!(!words.trim().is_empty(), "{line}");
             } else if let Some(kind) = line.strip_prefix("# TYPE ") {
                 let (name, kind) = kind.split_once(' ').expect("TYPE has a type");
                 assert!(["counter", "gauge", "histogram"].contains(&kind), "{line}");
-                assert!(helped.contains(name), "HELP must precede {line}");
+                assert!(with_help.contains(name), "HELP must precede {line}");
                 let before = page.kinds.insert(name.to_owned(), kind.to_owned());
                 assert_eq!(before, None, "duplicate {line}");
                 assert_eq!(kind == "counter", name.ends_with("_total"), "{line}");
@@ -65,7 +66,8 @@ impl Page {
             } else {
                 let sample = Sample::parse(line);
                 let suffix = sample.name.strip_prefix(&current);
-                let suffix = suffix.unwrap_or_else(|| panic!("{line} does not belong to {current}"));
+                let suffix =
+                    suffix.unwrap_or_else(|| panic!("{line} does not belong to {current}"));
                 let suffixes: &[&str] = match page.kinds[&current].as_str() {
                     "histogram" => &["_bucket", "_sum", "_count"],
                     _ => &[""],
@@ -84,7 +86,7 @@ impl Page {
     }
 
     /// Returns the samples with this name that have at least these labels.
-    pub(crate) fn of<'a>(
+    pub(crate) fn matching<'a>(
         &'a self,
         name: &'a str,
         labels: &'a [(&'a str, &'a str)],
@@ -97,7 +99,7 @@ impl Page {
 
     /// Returns the sum of the matching samples, or 0 if there are none.
     pub(crate) fn sum(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
-        self.of(name, labels).map(|sample| sample.value).sum()
+        self.matching(name, labels).map(|sample| sample.value).sum()
     }
 
     fn check(&self) {
@@ -116,7 +118,10 @@ impl Page {
             }
         }
         for ((name, labels), buckets) in histograms {
-            assert!(buckets.is_sorted(), "bounds and counts of {name}{labels:?} must increase: {buckets:?}");
+            assert!(
+                buckets.is_sorted(),
+                "bounds and counts of {name}{labels:?} must increase: {buckets:?}"
+            );
             let last = *buckets.last().expect("a histogram has at least one bucket");
             let counts = self.samples.iter().filter(|sample| {
                 sample.name == format!("{name}_count")
@@ -146,11 +151,13 @@ fn labels(mut inside: &str) -> Vec<(String, String)> {
         let end = loop {
             match chars.next().expect("a label value has a closing quote") {
                 (at, '"') => break at,
-                (_, '\\') => match chars.next().expect("a backslash is followed by a character").1 {
-                    'n' => value.push('\n'),
-                    it @ ('"' | '\\') => value.push(it),
-                    it => panic!("invalid escape character {it}"),
-                },
+                (_, '\\') => {
+                    match chars.next().expect("a backslash is followed by a character").1 {
+                        'n' => value.push('\n'),
+                        it @ ('"' | '\\') => value.push(it),
+                        it => panic!("invalid escape character {it}"),
+                    }
+                }
                 (_, it) => value.push(it),
             }
         };

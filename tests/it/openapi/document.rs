@@ -7,22 +7,22 @@ use jsonschema::Validator;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::docs::close;
-use crate::harness::{Answer, Http, Server};
+use crate::docs::forbid_extra_keys;
+use crate::harness::{Http, HttpResponse, Server};
 
 /// The OpenAPI document, and the documented responses that have been observed.
-pub(super) struct Document {
+pub(super) struct OpenApiDocument {
     pub(super) all: Value,
-    heard: Mutex<BTreeSet<(String, u16)>>,
+    observed: Mutex<BTreeSet<(String, u16)>>,
 }
 
-impl Document {
-    pub(super) async fn of(server: &Server) -> Self {
-        let answer = Http::get(server, "/api-docs.json").send().await;
-        assert_eq!((answer.status.as_u16(), answer.header("content-type")), (200, JSON));
-        let mut all = answer.json();
-        close(&mut all);
-        Self { all, heard: Mutex::default() }
+impl OpenApiDocument {
+    pub(super) async fn fetch(server: &Server) -> Self {
+        let response = Http::get(server, "/api-docs.json").send().await;
+        assert_eq!((response.status.as_u16(), response.header("content-type")), (200, JSON));
+        let mut all = response.json();
+        forbid_extra_keys(&mut all);
+        Self { all, observed: Mutex::default() }
     }
 
     /// Returns all operations, in the form `GET /health`.
@@ -38,54 +38,54 @@ impl Document {
     /// Returns the documented path that matches a request path, preferring the one with the fewest parameters.
     fn path(&self, path: &str) -> &str {
         let path = path.split('?').next().unwrap();
-        let is_one = |described: &str| {
-            let (described, path) = (described.split('/'), path.split('/'));
-            described.clone().count() == path.clone().count()
-                && described.zip(path).all(|(one, other)| one.starts_with('{') || one == other)
+        let is_match = |documented: &str| {
+            let (documented, path) = (documented.split('/'), path.split('/'));
+            documented.clone().count() == path.clone().count()
+                && documented.zip(path).all(|(one, other)| one.starts_with('{') || one == other)
         };
         let paths = self.all["paths"].as_object().unwrap().keys();
-        let found = paths.filter(|described| is_one(described));
+        let found = paths.filter(|documented| is_match(documented));
         found.min_by_key(|found| found.matches('{').count()).unwrap_or_else(|| panic!("{path}"))
     }
 
     /// Sends a request and validates the response against the document.
-    pub(super) async fn ask(
+    pub(super) async fn send_and_validate(
         &self,
         server: &Server,
         method: Method,
         path: &str,
-        more: Asked<'_>,
-    ) -> Answer {
+        extras: RequestExtras<'_>,
+    ) -> HttpResponse {
         let mut request = Http::new(server, method.clone(), path);
-        if let Some(token) = more.token {
+        if let Some(token) = extras.token {
             request = request.header("authorization", &format!("Bearer {token}"));
         }
-        if let Some((name, value)) = more.header {
+        if let Some((name, value)) = extras.header {
             request = request.header(name, value);
         }
-        if let Some(body) = more.body {
+        if let Some(body) = extras.body {
             request = request.text(body);
         }
-        let answer = request.send().await;
-        self.assert_fits(&method, path, &answer);
-        answer
+        let response = request.send().await;
+        self.assert_conforms(&method, path, &response);
+        response
     }
 
-    fn assert_fits(&self, method: &Method, path: &str, answer: &Answer) {
+    fn assert_conforms(&self, method: &Method, path: &str, response: &HttpResponse) {
         let path = self.path(path);
-        let status = answer.status.as_u16();
+        let status = response.status.as_u16();
         let what = format!("{method} {path} {status}");
         let operation = &self.all["paths"][path][method.as_str().to_lowercase()];
-        let described = &operation["responses"][status.to_string()];
-        assert!(described.is_object(), "{what} is not documented: {answer:?}");
-        let kind = answer.header("content-type").split(';').next().unwrap();
-        let content = &described["content"][kind];
-        assert!(content.is_object(), "{what} is not documented as {kind}: {answer:?}");
-        for header in described["headers"].as_object().into_iter().flat_map(|all| all.keys()) {
-            assert!(answer.headers.contains_key(header), "{what} has no {header}: {answer:?}");
+        let documented = &operation["responses"][status.to_string()];
+        assert!(documented.is_object(), "{what} is not documented: {response:?}");
+        let kind = response.header("content-type").split(';').next().unwrap();
+        let content = &documented["content"][kind];
+        assert!(content.is_object(), "{what} is not documented as {kind}: {response:?}");
+        for header in documented["headers"].as_object().into_iter().flat_map(|all| all.keys()) {
+            assert!(response.headers.contains_key(header), "{what} has no {header}: {response:?}");
         }
         if kind == "application/json" {
-            let value = answer.json();
+            let value = response.json();
             let schema =
                 json!({"components": self.all["components"], "allOf": [content["schema"]]});
             let validator = Validator::new(&schema).expect("the schema is valid");
@@ -93,16 +93,19 @@ impl Document {
                 validator.iter_errors(&value).map(|error| error.to_string()).collect();
             assert!(errors.is_empty(), "{what}: {errors:#?}\n{value:#}");
             if let Some(code) = value["code"].as_str() {
-                let codes = described["description"].as_str().unwrap();
-                assert!(codes.contains(&format!("`{code}`")), "{what} does not document the code {code}");
+                let codes = documented["description"].as_str().unwrap();
+                assert!(
+                    codes.contains(&format!("`{code}`")),
+                    "{what} does not document the code {code}"
+                );
             }
         }
-        self.heard.lock().insert((format!("{method} {path}"), status));
+        self.observed.lock().insert((format!("{method} {path}"), status));
     }
 
-    pub(super) fn heard(&self, status: u16) -> BTreeSet<String> {
-        let heard = self.heard.lock();
-        heard.iter().filter(|(_, one)| *one == status).map(|(what, _)| what.clone()).collect()
+    pub(super) fn observed(&self, status: u16) -> BTreeSet<String> {
+        let observed = self.observed.lock();
+        observed.iter().filter(|(_, one)| *one == status).map(|(what, _)| what.clone()).collect()
     }
 }
 
@@ -110,24 +113,24 @@ pub(super) const JSON: &str = "application/json; charset=utf-8";
 
 /// Optional parts of a request.
 #[derive(Default)]
-pub(super) struct Asked<'a> {
+pub(super) struct RequestExtras<'a> {
     pub(super) token: Option<&'a str>,
     pub(super) header: Option<(&'static str, &'a str)>,
     pub(super) body: Option<String>,
 }
 
-pub(super) fn bare() -> Asked<'static> {
-    Asked::default()
+pub(super) fn bare() -> RequestExtras<'static> {
+    RequestExtras::default()
 }
 
-pub(super) fn by(token: &str) -> Asked<'_> {
-    Asked { token: Some(token), ..bare() }
+pub(super) fn with_token(token: &str) -> RequestExtras<'_> {
+    RequestExtras { token: Some(token), ..bare() }
 }
 
-pub(super) fn with(body: &Value) -> Asked<'static> {
-    Asked { body: Some(body.to_string()), ..bare() }
+pub(super) fn with_json(body: &Value) -> RequestExtras<'static> {
+    RequestExtras { body: Some(body.to_string()), ..bare() }
 }
 
-pub(super) fn said(text: &str) -> Asked<'static> {
-    Asked { body: Some(text.to_owned()), ..bare() }
+pub(super) fn with_text(text: &str) -> RequestExtras<'static> {
+    RequestExtras { body: Some(text.to_owned()), ..bare() }
 }

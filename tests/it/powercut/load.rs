@@ -14,57 +14,57 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::teams::team;
-use crate::harness::disk::Disk;
-use crate::harness::guests::Callers;
-use crate::harness::{Fighter, Http, Server, eventually};
+use crate::harness::disk::DiskCondition;
+use crate::harness::guests::GuestCreators;
+use crate::harness::{Http, Server, TestPlayer, eventually};
 use crate::metrics::scrape;
 
 /// Number of guest-creating tasks per node.
-const CALLERS: usize = 6;
+const GUEST_TASKS: usize = 6;
 /// Number of players who queue at once. An entry holds 19 teams, and some requests are still in transit when it is
 /// batched.
 const CROWD: usize = 34;
 /// Number of groups per node that queue just before the power cut. The players of a group queue one by one.
-const ROWS: usize = 4;
+const LATE_GROUPS: usize = 4;
 /// Number of players in such a group.
-const LATE: usize = 4;
+const LATE_GROUP_SIZE: usize = 4;
 /// Duration of each fsync. It gives a busy host time to receive most of a crowd's requests.
-const SLOW_MS: u32 = 60;
+const FSYNC_MS: u32 = 60;
 
 /// Entry counts by size class: 200 B, 24 KiB and 256 KiB.
-pub(super) type Sizes = [u64; 3];
+pub(super) type EntryCounts = [u64; 3];
 /// Bounds of the size classes in bytes: exclusive lower, inclusive upper.
-const CLASSES: [(f64, f64); 3] =
+const SIZE_CLASSES: [(f64, f64); 3] =
     [(0.0, 256.0), (24.0 * 1024.0, 32.0 * 1024.0), (240.0 * 1024.0, 256.0 * 1024.0)];
 
 /// Returns the number of entries of each size class that a node has persisted.
-async fn sizes(node: &Server) -> Sizes {
+async fn sizes(node: &Server) -> EntryCounts {
     let page = scrape(node).await;
     let upto = |bound: f64| {
-        let buckets = page.of("serverv2_log_entry_size_bytes_bucket", &[]);
-        let of = |le: &str| le.parse::<f64>().is_ok_and(|le| le == bound);
-        let mut buckets = buckets.filter(|bucket| bucket.label("le").is_some_and(of));
+        let buckets = page.matching("serverv2_log_entry_size_bytes_bucket", &[]);
+        let has_bound = |le: &str| le.parse::<f64>().is_ok_and(|le| le == bound);
+        let mut buckets = buckets.filter(|bucket| bucket.label("le").is_some_and(has_bound));
         buckets.next().map_or(0, |bucket| bucket.value as u64)
     };
-    CLASSES.map(|(above, most)| upto(most) - upto(above))
+    SIZE_CLASSES.map(|(above, most)| upto(most) - upto(above))
 }
 
 /// The operations that were acknowledged.
-pub(super) struct Told {
+pub(super) struct Acknowledged {
     pub(super) guests: Vec<String>,
     /// Players whose `joinMatchmaking` was acked. They are still connected if their node is alive.
-    pub(super) queued: Vec<Fighter>,
+    pub(super) queued: Vec<TestPlayer>,
 }
 
 /// A player who joins the queue.
 struct Joiner {
-    fighter: Fighter,
+    fighter: TestPlayer,
     is_queued: bool,
 }
 
 impl Joiner {
     async fn new(node: &Server) -> Self {
-        let mut fighter = Fighter::new(node, 0).await;
+        let mut fighter = TestPlayer::new(node, 0).await;
         fighter.team = team(&fighter.id);
         Self { fighter, is_queued: false }
     }
@@ -72,7 +72,7 @@ impl Joiner {
     /// Joins the queue, possibly again. Returns `false` if the connection is closed.
     async fn join(&mut self) -> bool {
         let team = std::slice::from_ref(&self.fighter.team);
-        let ack = self.fighter.client.ask_or_end("joinMatchmaking", team).await;
+        let ack = self.fighter.client.request_or_close("joinMatchmaking", team).await;
         self.is_queued |=
             ack.as_ref().is_some_and(|ack| ack["data"] == json!({"status": "QUEUED"}));
         ack.is_some()
@@ -84,60 +84,66 @@ async fn joiners(node: &Server, count: usize) -> Vec<Joiner> {
 }
 
 /// The running workload.
-pub(super) struct Load {
-    callers: Callers,
+pub(super) struct Workload {
+    guest_creators: GuestCreators,
     joining: JoinSet<Vec<Joiner>>,
     /// Signals the late groups to start.
     late: watch::Sender<bool>,
     stop: Arc<AtomicBool>,
-    before: Vec<Sizes>,
+    before: Vec<EntryCounts>,
 }
 
-impl Load {
+impl Workload {
     /// Starts the workload. The crowd connects to the node with index `crowded`.
-    pub(super) async fn on(nodes: &[Server], crowded: usize) -> Self {
+    pub(super) async fn start(nodes: &[Server], crowded: usize) -> Self {
         for node in nodes {
             // A node that has just restarted may briefly have no leader.
-            let ask = || Http::post(node, "/api/v1/auth/create-guest").send();
-            eventually("new guest", ask, |answer| answer.status == 200).await;
+            let create_guest = || Http::post(node, "/api/v1/auth/create-guest").send();
+            eventually("new guest", create_guest, |response| response.status == 200).await;
         }
         let (late, stop) = (watch::Sender::new(false), Arc::<AtomicBool>::default());
         let mut joining = JoinSet::new();
         let crowd = joiners(&nodes[crowded], CROWD).await;
         let pair = joiners(&nodes[crowded], 2).await;
-        let rows = nodes.iter().flat_map(|node| [node; ROWS]);
-        let rows = join_all(rows.map(|node| joiners(node, LATE))).await;
+        let rows = nodes.iter().flat_map(|node| [node; LATE_GROUPS]);
+        let rows = join_all(rows.map(|node| joiners(node, LATE_GROUP_SIZE))).await;
         let before = join_all(nodes.iter().map(sizes)).await;
-        nodes.iter().for_each(|node| node.disk().becomes(Disk::Slow(SLOW_MS)));
+        nodes.iter().for_each(|node| node.disk().set_condition(DiskCondition::Slow(FSYNC_MS)));
         joining.spawn(join_together([crowd, pair], stop.clone()));
         for row in rows {
             joining.spawn(join_one_by_one(row, late.subscribe(), stop.clone()));
         }
-        Self { callers: Callers::on(nodes, CALLERS), joining, late, stop, before }
+        Self {
+            guest_creators: GuestCreators::start(nodes, GUEST_TASKS),
+            joining,
+            late,
+            stop,
+            before,
+        }
     }
 
     /// Waits until every node has written entries of every size, then starts the late groups.
-    pub(super) async fn until_all_sizes(&self, nodes: &[Server]) -> Sizes {
+    pub(super) async fn wait_for_all_sizes(&self, nodes: &[Server]) -> EntryCounts {
         let new = || async {
             let now = join_all(nodes.iter().map(sizes)).await;
             let grown = now.iter().zip(&self.before);
             grown.map(|(now, before)| [0, 1, 2].map(|at| now[at] - before[at])).collect::<Vec<_>>()
         };
-        let of_each = |new: &Vec<Sizes>| new.iter().flatten().all(|count| *count > 0);
-        let written = eventually("entries of all sizes on all nodes", new, of_each).await;
+        let has_all_sizes = |new: &Vec<EntryCounts>| new.iter().flatten().all(|count| *count > 0);
+        let written = eventually("entries of all sizes on all nodes", new, has_all_sizes).await;
         self.late.send_replace(true);
         [0, 1, 2].map(|at| written.iter().map(|sizes| sizes[at]).sum())
     }
 
     /// Stops the workload, restores normal disk speed and returns what was acknowledged.
-    pub(super) async fn stop(self, nodes: &[Server]) -> Told {
-        nodes.iter().for_each(|node| node.disk().becomes(Disk::Healthy));
+    pub(super) async fn stop(self, nodes: &[Server]) -> Acknowledged {
+        nodes.iter().for_each(|node| node.disk().set_condition(DiskCondition::Healthy));
         self.stop.store(true, Ordering::Relaxed);
         self.late.send_replace(true);
-        let guests = self.callers.stop().await;
+        let guests = self.guest_creators.stop().await;
         let joiners = self.joining.join_all().await.into_iter().flatten();
         let queued = joiners.filter(|joiner| joiner.is_queued).map(|joiner| joiner.fighter);
-        Told { guests, queued: queued.collect() }
+        Acknowledged { guests, queued: queued.collect() }
     }
 }
 

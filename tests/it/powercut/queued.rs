@@ -12,14 +12,14 @@ use tokio::time::Instant;
 
 use super::teams::PETS;
 use crate::harness::team::secret_name;
-use crate::harness::{Client, DEADLINE, Dial, Fighter, Server};
+use crate::harness::{Client, ClientBuilder, DEADLINE, Server, TestPlayer};
 
 /// How long to keep looking for a player who appears to be missing.
-const PATIENCE: Duration = Duration::from_secs(5);
-const PAUSE: Duration = Duration::from_millis(60);
+const TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_millis(60);
 
 /// Result of looking up a player.
-enum Found {
+enum TicketLookup {
     Queued,
     Missing(String),
     /// It could not be determined whether the player had a ticket.
@@ -27,71 +27,71 @@ enum Found {
 }
 
 /// Returns a description of each of the given players who is missing.
-pub(super) async fn not_queued(nodes: &[Server], players: &[Fighter]) -> Vec<String> {
+pub(super) async fn not_queued(nodes: &[Server], players: &[TestPlayer]) -> Vec<String> {
     let (mut missing, mut clients) = (Vec::new(), Vec::new());
     for (number, player) in players.iter().enumerate() {
         let node = &nodes[number % nodes.len()];
-        if let Found::Missing(why) = find(node, player, &mut clients).await {
-            missing.push(format!("{} was queued: {why}", player.id));
+        if let TicketLookup::Missing(reason) = find(node, player, &mut clients).await {
+            missing.push(format!("{} was queued: {reason}", player.id));
         }
     }
     missing
 }
 
-async fn find(node: &Server, player: &Fighter, clients: &mut Vec<Client>) -> Found {
-    let began = Instant::now();
+async fn find(node: &Server, player: &TestPlayer, clients: &mut Vec<Client>) -> TicketLookup {
+    let started = Instant::now();
     loop {
-        let dial = Dial::player(node, &player.id).session(&player.session);
+        let dial = ClientBuilder::player(node, &player.id).session(&player.session);
         let found = match dial.try_open().await {
             Ok(client) => {
-                let found = look(&client, player).await;
+                let found = look_up(&client, player).await;
                 clients.push(client);
                 found
             }
-            Err(why) if why == "PLAYER_NOT_FOUND" => return Found::Missing(why),
+            Err(reason) if reason == "PLAYER_NOT_FOUND" => return TicketLookup::Missing(reason),
             Err(_) => None,
         };
         match found {
-            Some(Found::Missing(_)) if began.elapsed() < PATIENCE => {}
+            Some(TicketLookup::Missing(_)) if started.elapsed() < TIMEOUT => {}
             Some(found) => return found,
-            None => assert!(began.elapsed() < DEADLINE, "no response about {}", player.id),
+            None => assert!(started.elapsed() < DEADLINE, "no response about {}", player.id),
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
 /// Looks up the player. Returns `None` if there is no usable response.
-async fn look(client: &Client, player: &Fighter) -> Option<Found> {
-    let state = client.ask_or_end("getState", &[]).await?;
+async fn look_up(client: &Client, player: &TestPlayer) -> Option<TicketLookup> {
+    let state = client.request_or_close("getState", &[]).await?;
     match state["details"].as_str() {
-        _ if has_whole_team(&state, player) => Some(Found::Queued),
-        Some("BATTLE_NOT_FOUND") => take_ticket(client).await,
+        _ if has_whole_team(&state, player) => Some(TicketLookup::Queued),
+        Some("BATTLE_NOT_FOUND") => cancel_ticket(client).await,
         Some(_) => None,
-        None => Some(Found::Missing(state.to_string())),
+        None => Some(TicketLookup::Missing(state.to_string())),
     }
 }
 
-fn has_whole_team(state: &Value, player: &Fighter) -> bool {
+fn has_whole_team(state: &Value, player: &TestPlayer) -> bool {
     let state = state.to_string();
     (0..PETS).all(|slot| state.contains(&secret_name(slot, &player.id)))
 }
 
 /// Cancels the player's ticket. If there was one, the queue gets shorter.
-async fn take_ticket(client: &Client) -> Option<Found> {
-    let before = queue(client).await?;
-    let cancelled = client.ask_or_end("cancelMatchmaking", &[]).await;
-    let is_done = |answer: &Value| answer["data"] == json!({"status": "CANCELED"});
+async fn cancel_ticket(client: &Client) -> Option<TicketLookup> {
+    let before = queue_length(client).await?;
+    let cancelled = client.request_or_close("cancelMatchmaking", &[]).await;
+    let is_done = |ack: &Value| ack["data"] == json!({"status": "CANCELED"});
     if !cancelled.as_ref().is_some_and(is_done) {
-        return Some(Found::Unknown);
+        return Some(TicketLookup::Unknown);
     }
-    match queue(client).await {
-        Some(after) if after < before => Some(Found::Queued),
-        Some(_) => Some(Found::Missing("neither a battle nor a ticket".to_owned())),
-        None => Some(Found::Unknown),
+    match queue_length(client).await {
+        Some(after) if after < before => Some(TicketLookup::Queued),
+        Some(_) => Some(TicketLookup::Missing("neither a battle nor a ticket".to_owned())),
+        None => Some(TicketLookup::Unknown),
     }
 }
 
-async fn queue(client: &Client) -> Option<u64> {
-    let counts = client.ask_or_end("getServerState", &[]).await?;
+async fn queue_length(client: &Client) -> Option<u64> {
+    let counts = client.request_or_close("getServerState", &[]).await?;
     Some(counts["data"]["matchmakingQueue"].as_u64().expect("the server state has a queue length"))
 }

@@ -19,35 +19,35 @@ pub(super) struct LongPack(tempfile::TempDir);
 
 impl LongPack {
     pub(super) fn new() -> Self {
-        let folder = tempfile::tempdir().expect("create the packs directory");
-        let pack = folder.path().join("long");
+        let dir = tempfile::tempdir().expect("create the packs directory");
+        let pack = dir.path().join("long");
         let species = format!(
             "- {{id: {}, element: Fire, ability: [{}], emblem: [{}],\n   \
              baseStats: {{hp: 90, atk: 90, def: 90, spa: 80, spd: 70, spe: 70}}}}\n",
-            long("pet_"),
-            long("mark_ability_"),
-            long("mark_emblem_"),
+            long_id("pet_"),
+            long_id("mark_ability_"),
+            long_id("mark_emblem_"),
         );
         let skill = format!(
             "- {{id: {}, element: Fire, category: Physical, target: opponent, power: 9, rage: 0, \
              accuracy: 100}}\n",
-            long("skill_"),
+            long_id("skill_"),
         );
         std::fs::create_dir(&pack).expect("create the pack's directory");
         for (file, text) in [("pack.json", MANIFEST), ("p.yaml", &species), ("s.yaml", &skill)] {
             std::fs::write(pack.join(file), text).expect("write a file of the pack");
         }
-        Self(folder)
+        Self(dir)
     }
 
     /// Returns the path to use for `PACKS_DIR`.
-    pub(super) fn folder(&self) -> &Path {
+    pub(super) fn dir(&self) -> &Path {
         self.0.path()
     }
 }
 
-fn long(beginning: &str) -> String {
-    beginning.chars().chain(std::iter::repeat('🐉')).take(ID_CHARS).collect()
+fn long_id(prefix: &str) -> String {
+    prefix.chars().chain(std::iter::repeat('🐉')).take(ID_CHARS).collect()
 }
 
 /// Returns a `PlayerSchema` that uses this pack.
@@ -55,9 +55,9 @@ pub(super) fn team(owner: &str) -> Value {
     let all = |value: u32| json!({"hp": value, "atk": value, "def": value, "spa": value, "spd": value, "spe": value});
     let pet = |slot| {
         json!({
-            "name": secret_name(slot, owner), "species": long("pet_"), "level": 100, "evs": all(85),
-            "ivs": all(31), "nature": "Hardy", "skills": vec![long("skill_"); 5],
-            "ability": long("mark_ability_"), "emblem": long("mark_emblem_"),
+            "name": secret_name(slot, owner), "species": long_id("pet_"), "level": 100, "evs": all(85),
+            "ivs": all(31), "nature": "Hardy", "skills": vec![long_id("skill_"); 5],
+            "ability": long_id("mark_ability_"), "emblem": long_id("mark_emblem_"),
         })
     };
     let pets: Vec<Value> = (0..PETS).map(pet).collect();

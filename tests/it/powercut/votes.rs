@@ -17,9 +17,9 @@ use tokio::task::JoinHandle;
 use crate::harness::{Http, Server};
 
 /// Interval for polling a node.
-const PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Timeout for an election.
-const ELECTION_MAX: Duration = Duration::from_secs(2);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A Raft vote, ordered as Raft orders votes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,19 +36,19 @@ impl Vote {
 
 /// The votes that one node has reported since polling started.
 #[derive(Clone, Debug, Default)]
-struct Said {
+struct ReportedVotes {
     vote: Vote,
     term: u64,
     /// Votes under which the node was the leader.
     led: BTreeSet<Vote>,
-    wrong: Vec<String>,
+    violations: Vec<String>,
 }
 
-impl Said {
-    fn hear(&mut self, raft: &Value) {
+impl ReportedVotes {
+    fn record(&mut self, raft: &Value) {
         let vote = Vote::read(&raft["vote"]["term"], &raft["vote"]["node"]);
         if vote < self.vote {
-            self.wrong.push(format!("vote regressed from {:?} to {vote:?}", self.vote));
+            self.violations.push(format!("vote regressed from {:?} to {vote:?}", self.vote));
         }
         self.vote = self.vote.max(vote);
         self.term = self.term.max(raft["term"].as_u64().unwrap_or_default());
@@ -59,29 +59,30 @@ impl Said {
 }
 
 /// Polls the status of one process.
-struct Listener {
-    said: Arc<Mutex<Said>>,
+struct VotePoller {
+    reported: Arc<Mutex<ReportedVotes>>,
     task: JoinHandle<()>,
 }
 
-impl Listener {
-    fn to(node: SocketAddr) -> Self {
-        let said = Arc::<Mutex<Said>>::default();
-        let heard = said.clone();
+impl VotePoller {
+    fn start(node: SocketAddr) -> Self {
+        let reported = Arc::<Mutex<ReportedVotes>>::default();
+        let shared = reported.clone();
         let task = tokio::spawn(async move {
-            while let Ok(answer) = Http::to(node, Method::GET, "/cluster/status").exchange().await {
+            while let Ok(response) = Http::to(node, Method::GET, "/cluster/status").exchange().await
+            {
                 // The request fails while the node is stopping.
-                if answer.status.is_success() {
-                    heard.lock().hear(&answer.json()["raft"]);
+                if response.status.is_success() {
+                    shared.lock().record(&response.json()["raft"]);
                 }
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
-        Self { said, task }
+        Self { reported, task }
     }
 }
 
-impl Drop for Listener {
+impl Drop for VotePoller {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -89,41 +90,41 @@ impl Drop for Listener {
 
 /// Tracks the votes of a set of nodes across restarts.
 #[derive(Default)]
-pub(super) struct Votes {
-    listeners: Vec<Listener>,
+pub(super) struct VoteTracker {
+    pollers: Vec<VotePoller>,
     /// Number of times that each node has died.
     deaths: Vec<usize>,
     /// The leader under each vote, as its node index and restart count.
     led: BTreeMap<Vote, (usize, usize)>,
     /// Number of recovered votes that were checked.
-    pub(super) found: usize,
+    pub(super) recovered: usize,
     /// The violations found.
-    pub(super) wrong: Vec<String>,
+    pub(super) violations: Vec<String>,
 }
 
-impl Votes {
+impl VoteTracker {
     /// Starts polling the running nodes.
-    pub(super) fn listen(&mut self, nodes: &[Server]) {
+    pub(super) fn start_polling(&mut self, nodes: &[Server]) {
         self.deaths.resize(nodes.len(), 0);
-        self.listeners = nodes.iter().map(|node| Listener::to(node.address())).collect();
+        self.pollers = nodes.iter().map(|node| VotePoller::start(node.address())).collect();
     }
 
-    /// Waits until a node reports a vote newer than any before, and then for `moment`. Returns the number of nodes with
+    /// Waits until a node reports a vote newer than any before, and then for `delay`. Returns the number of nodes with
     /// a newer vote, which may legitimately be zero.
-    pub(super) async fn until_newer(&self, moment: Duration) -> usize {
-        let newest = || self.listeners.iter().map(|listener| listener.said.lock().vote).max();
-        let (before, began) = (newest(), Instant::now());
-        while newest() == before && began.elapsed() < ELECTION_MAX {
+    pub(super) async fn wait_for_newer_vote(&self, delay: Duration) -> usize {
+        let newest = || self.pollers.iter().map(|poller| poller.reported.lock().vote).max();
+        let (before, started) = (newest(), Instant::now());
+        while newest() == before && started.elapsed() < ELECTION_TIMEOUT {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        tokio::time::sleep(moment).await;
-        self.listeners.iter().filter(|listener| Some(listener.said.lock().vote) > before).count()
+        tokio::time::sleep(delay).await;
+        self.pollers.iter().filter(|poller| Some(poller.reported.lock().vote) > before).count()
     }
 
     /// Returns the index of the most recent leader.
     pub(super) fn leader(&self) -> usize {
-        let newest = |at: &usize| self.listeners[*at].said.lock().led.last().copied();
-        (0..self.listeners.len()).max_by_key(newest).expect("there are nodes")
+        let newest = |at: &usize| self.pollers[*at].reported.lock().led.last().copied();
+        (0..self.pollers.len()).max_by_key(newest).expect("there are nodes")
     }
 
     /// Returns the number of terms with several leaders, which is allowed.
@@ -134,32 +135,35 @@ impl Votes {
 
     /// Compares the reported votes with those that the killed nodes recovered. All nodes must be running again.
     pub(super) fn check(&mut self, nodes: &[Server], died: &[usize]) {
-        for (at, listener) in std::mem::take(&mut self.listeners).iter().enumerate() {
-            let said = listener.said.lock().clone();
-            let mut wrong = said.wrong;
-            for vote in said.led {
-                let life = (at, self.deaths[at]);
-                let first = *self.led.entry(vote).or_insert(life);
-                if first != life {
-                    wrong.push(format!("{first:?} and {life:?} led under {vote:?}"));
+        for (at, poller) in std::mem::take(&mut self.pollers).iter().enumerate() {
+            let reported = poller.reported.lock().clone();
+            let mut violations = reported.violations;
+            for vote in reported.led {
+                let incarnation = (at, self.deaths[at]);
+                let first = *self.led.entry(vote).or_insert(incarnation);
+                if first != incarnation {
+                    violations.push(format!("{first:?} and {incarnation:?} led under {vote:?}"));
                 }
             }
             if died.contains(&at) {
                 self.deaths[at] += 1;
-                let found = found(&nodes[at]);
-                if found < said.vote || found.term < said.term {
-                    let (vote, term) = (said.vote, said.term);
-                    wrong.push(format!("reported {vote:?} and term {term}, but recovered {found:?}"));
+                let recovered = recovered(&nodes[at]);
+                if recovered < reported.vote || recovered.term < reported.term {
+                    let (vote, term) = (reported.vote, reported.term);
+                    violations.push(format!(
+                        "reported {vote:?} and term {term}, but recovered {recovered:?}"
+                    ));
                 }
-                self.found += 1;
+                self.recovered += 1;
             }
-            self.wrong.extend(wrong.into_iter().map(|what| format!("node {}: {what}", at + 1)));
+            self.violations
+                .extend(violations.into_iter().map(|what| format!("node {}: {what}", at + 1)));
         }
     }
 }
 
 /// Returns the vote that a node logged as recovered at startup.
-fn found(node: &Server) -> Vote {
+fn recovered(node: &Server) -> Vote {
     let line = node.log().find(|line| line.contains("opened the data directory"));
     let line = line.expect("the node logs its recovered state");
     let line: Value = serde_json::from_str(&line).expect("the log line is JSON");

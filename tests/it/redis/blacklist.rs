@@ -4,15 +4,19 @@ use std::collections::BTreeMap;
 
 use hyper::Method;
 
-use super::several::Servers;
-use crate::harness::cluster::Trio;
+use super::redis_cluster::RedisDeployment;
+use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::redis::{Redis, ThreeMasters};
+use crate::harness::redis::{Redis, RedisCluster};
 use crate::harness::{eventually, jwt};
-use crate::tokens::{Holder, by, is_dismissed, refresh, refusal, verify, wanting_tokens};
+use crate::tokens::{
+    GuestTokens, assert_disconnected_by_server, handshake_rejection, refresh, request_with_token,
+    require_tokens, verify,
+};
 
-async fn trio(redis: &Redis) -> Trio {
-    Trio::start_with(|_, options| wanting_tokens(options).env("REDIS_URL", redis.url())).await
+async fn trio(redis: &Redis) -> TestCluster {
+    TestCluster::start_with(|_, options| require_tokens(options).env("REDIS_URL", redis.url()))
+        .await
 }
 
 fn key(token: &str) -> String {
@@ -21,28 +25,30 @@ fn key(token: &str) -> String {
 
 /// Returns the blacklist entry of a revoked token, as other services read it.
 pub(super) fn revoked(redis: &Redis, token: &str) -> BTreeMap<String, String> {
-    redis.ask(redis::cmd("HGETALL").arg(key(token)))
+    redis.query(redis::cmd("HGETALL").arg(key(token)))
 }
 
-async fn until_revoked(redis: &Redis, token: &str) {
-    let there = || async { revoked(redis, token) };
-    let told = eventually("blacklist entry", there, |told| !told.is_empty()).await;
-    assert_eq!(told["jti"], jwt::id(token));
-    assert!(told["expiry"].parse::<u64>().ok() > told["revokedAt"].parse::<u64>().ok());
-    let expires: i64 = redis.ask(redis::cmd("PTTL").arg(key(token)));
+async fn wait_until_revoked(redis: &Redis, token: &str) {
+    let read_entry = || async { revoked(redis, token) };
+    let entry = eventually("blacklist entry", read_entry, |entry| !entry.is_empty()).await;
+    assert_eq!(entry["jti"], jwt::id(token));
+    assert!(entry["expiry"].parse::<u64>().ok() > entry["revokedAt"].parse::<u64>().ok());
+    let expires: i64 = redis.query(redis::cmd("PTTL").arg(key(token)));
     assert!(expires > 0, "{expires}");
 }
 
 #[tokio::test]
-async fn a_logout_is_told_to_other_services_also_when_their_redis_was_away_or_has_lost_it() {
+async fn logout_is_published_even_after_redis_outage_or_data_loss() {
     let mut redis = Redis::start().await;
     let trio = trio(&redis).await;
-    let (ann, bob) = (Holder::of(&trio.nodes[0]).await, Holder::of(&trio.nodes[1]).await);
-    let logout = |holder: &Holder, at: usize| {
-        by(&holder.access, &trio.nodes[at], Method::POST, "/api/v1/auth/logout").send()
+    let (ann, bob) =
+        (GuestTokens::create(&trio.nodes[0]).await, GuestTokens::create(&trio.nodes[1]).await);
+    let logout = |holder: &GuestTokens, at: usize| {
+        request_with_token(&holder.access, &trio.nodes[at], Method::POST, "/api/v1/auth/logout")
+            .send()
     };
     assert_eq!(logout(&ann, 1).await.status, 200);
-    until_revoked(&redis, &ann.access).await;
+    wait_until_revoked(&redis, &ann.access).await;
 
     redis.kill();
     assert_eq!(logout(&bob, 2).await.status, 200, "logout does not wait for Redis");
@@ -50,86 +56,87 @@ async fn a_logout_is_told_to_other_services_also_when_their_redis_was_away_or_ha
         assert_eq!(verify(&bob.access, node).await, 401, "the revocation applies without Redis");
     }
     redis.start_again().await;
-    until_revoked(&redis, &bob.access).await;
-    until_revoked(&redis, &ann.access).await;
+    wait_until_revoked(&redis, &bob.access).await;
+    wait_until_revoked(&redis, &ann.access).await;
 }
 
 /// Revokes a token as another service would.
-fn revoke(redis: &impl Servers, token: &str) {
+fn revoke(redis: &impl RedisDeployment, token: &str) {
     let key = key(token);
     let fields = [("jti", jwt::id(token).as_str()), ("reason", "kicked")]
         .map(|(name, value)| [name, value].map(str::to_owned));
-    let () = redis.about(&key, redis::cmd("HSET").arg(&key).arg(fields.concat()));
+    let () = redis.run_for_key(&key, redis::cmd("HSET").arg(&key).arg(fields.concat()));
 }
 
 #[tokio::test]
-async fn who_is_connected_is_dismissed_everywhere_when_another_service_revokes_his_token() {
+async fn external_revocation_disconnects_sockets_on_all_nodes() {
     let mut redis = Redis::start().await;
     let trio = trio(&redis).await;
-    let (ann, bob) = (Holder::of(&trio.nodes[0]).await, Holder::of(&trio.nodes[0]).await);
-    let mut of_ann = Vec::new();
-    let mut of_bob = Vec::new();
+    let (ann, bob) =
+        (GuestTokens::create(&trio.nodes[0]).await, GuestTokens::create(&trio.nodes[0]).await);
+    let mut ann_clients = Vec::new();
+    let mut bob_clients = Vec::new();
     for node in &trio.nodes {
-        of_ann.push(ann.dial(node).session(&format!("at-{}", node.pid())).open().await);
-        of_bob.push(bob.dial(node).session(&format!("at-{}", node.pid())).open().await);
+        ann_clients.push(ann.dial(node).session(&format!("at-{}", node.pid())).open().await);
+        bob_clients.push(bob.dial(node).session(&format!("at-{}", node.pid())).open().await);
     }
-    for client in of_ann.iter().chain(&of_bob) {
+    for client in ann_clients.iter().chain(&bob_clients) {
         client.settle().await;
     }
     revoke(&redis, &ann.access);
-    for client in &of_ann {
-        is_dismissed(client).await;
+    for client in &ann_clients {
+        assert_disconnected_by_server(client).await;
     }
     redis.kill();
     for node in &trio.nodes {
-        let known = || verify(&ann.access, node);
-        eventually("rejection without Redis", known, |status| *status == 401).await;
+        let check = || verify(&ann.access, node);
+        eventually("rejection without Redis", check, |status| *status == 401).await;
     }
-    for client in &of_bob {
+    for client in &bob_clients {
         client.settle().await;
     }
 
     redis.start_again().await;
     redis.pause();
-    for client in &of_bob {
+    for client in &bob_clients {
         client.settle().await;
     }
     redis.unpause();
     revoke(&redis, &bob.access);
-    for client in &of_bob {
-        is_dismissed(client).await;
+    for client in &bob_clients {
+        assert_disconnected_by_server(client).await;
     }
 }
 
 #[tokio::test]
-async fn who_is_connected_is_dismissed_also_where_a_redis_cluster_has_the_blacklist() {
-    let redis = ThreeMasters::start().await;
-    let server = wanting_tokens(Options::default()).env("REDIS_URL", &redis.url()).start().await;
-    let (ann, bob) = (Holder::of(&server).await, Holder::of(&server).await);
+async fn external_revocation_disconnects_sockets_with_redis_cluster() {
+    let redis = RedisCluster::start().await;
+    let server = require_tokens(Options::default()).env("REDIS_URL", &redis.url()).start().await;
+    let (ann, bob) = (GuestTokens::create(&server).await, GuestTokens::create(&server).await);
     let clients = (ann.dial(&server).open().await, bob.dial(&server).open().await);
     clients.0.settle().await;
     clients.1.settle().await;
     revoke(&redis, &ann.access);
-    is_dismissed(&clients.0).await;
+    assert_disconnected_by_server(&clients.0).await;
     clients.1.settle().await;
 }
 
 #[tokio::test]
-async fn what_another_service_has_revoked_counts_nowhere_any_more_with_and_without_redis() {
+async fn external_revocation_applies_on_all_nodes_even_without_redis() {
     let mut redis = Redis::start().await;
     let trio = trio(&redis).await;
-    let ann = Holder::of(&trio.nodes[0]).await;
+    let ann = GuestTokens::create(&trio.nodes[0]).await;
     for node in &trio.nodes {
         assert_eq!(verify(&ann.access, node).await, 200);
     }
     revoke(&redis, &ann.access);
-    let at_the_first = || verify(&ann.access, &trio.nodes[0]);
-    eventually("rejection", at_the_first, |status| *status == 401).await;
+    let check_first_node = || verify(&ann.access, &trio.nodes[0]);
+    eventually("rejection", check_first_node, |status| *status == 401).await;
     redis.kill();
     for node in &trio.nodes {
-        let known = || verify(&ann.access, node);
-        eventually("rejection without Redis", known, |status| *status == 401).await;
-        assert_eq!(refusal(ann.dial(node)).await, "TOKEN_BLACKLISTED");
+        let check = || verify(&ann.access, node);
+        eventually("rejection without Redis", check, |status| *status == 401).await;
+        assert_eq!(handshake_rejection(ann.dial(node)).await, "TOKEN_BLACKLISTED");
         assert_eq!(refresh(&ann.refresh, node).await.0, 401);
     }
 }

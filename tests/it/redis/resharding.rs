@@ -8,125 +8,129 @@ use std::time::Duration;
 use redis::{Cmd, cmd};
 use tokio::time::{Instant, sleep};
 
-use super::connection::until as until_it_is;
-use super::seen::until;
+use super::connection::wait_for_status as until_it_is;
+use super::snapshot::wait_for_mirror;
 use crate::harness::process::Options;
-use crate::harness::redis::{Redis, ThreeMasters};
-use crate::harness::{Duel, Fighter, Http, Server, eventually};
+use crate::harness::redis::{Redis, RedisCluster};
+use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
 
 const QUEUE: &str = "arcadia:matchmaking:queue";
 
 /// A slot migration.
-struct Move<'a> {
+struct SlotMigration<'a> {
     slot: u64,
     from: &'a Redis,
     to: &'a Redis,
 }
 
-impl Move<'_> {
-    fn about(&self, what: &str) -> Cmd {
+impl SlotMigration<'_> {
+    fn command(&self, subcommand: &str) -> Cmd {
         let mut command = cmd("CLUSTER");
-        command.arg(what).arg(self.slot);
+        command.arg(subcommand).arg(self.slot);
         command
     }
 
     /// Starts the migration. From now on, a key may be on either server.
-    fn begin(&self) {
-        let id = |redis: &Redis| redis.ask::<String>(cmd("CLUSTER").arg("MYID"));
-        let () = self.to.ask(self.about("SETSLOT").arg("IMPORTING").arg(id(self.from)));
-        let () = self.from.ask(self.about("SETSLOT").arg("MIGRATING").arg(id(self.to)));
+    fn start(&self) {
+        let id = |redis: &Redis| redis.query::<String>(cmd("CLUSTER").arg("MYID"));
+        let () = self.to.query(self.command("SETSLOT").arg("IMPORTING").arg(id(self.from)));
+        let () = self.from.query(self.command("SETSLOT").arg("MIGRATING").arg(id(self.to)));
     }
 
     /// Migrates the keys one by one, and announces the slot's new owner to all servers.
-    fn end(&self, cluster: &ThreeMasters) {
+    fn finish(&self, cluster: &RedisCluster) {
         while let [key, ..] =
-            &self.from.ask::<Vec<String>>(self.about("GETKEYSINSLOT").arg(1_000))[..]
+            &self.from.query::<Vec<String>>(self.command("GETKEYSINSLOT").arg(1_000))[..]
         {
             let mut command = cmd("MIGRATE");
             command.arg("127.0.0.1").arg(self.to.port()).arg(key).arg(0).arg(5_000);
             // The key may have expired in the meantime.
-            let _: String = self.from.ask(&command);
+            let _: String = self.from.query(&command);
         }
-        let id: String = self.to.ask(cmd("CLUSTER").arg("MYID"));
+        let id: String = self.to.query(cmd("CLUSTER").arg("MYID"));
         let others = cluster.masters.iter().filter(|it| it.port() != self.to.port());
         for server in [self.to].into_iter().chain(others) {
-            let () = server.ask(self.about("SETSLOT").arg("NODE").arg(&id));
+            let () = server.query(self.command("SETSLOT").arg("NODE").arg(&id));
         }
     }
 }
 
 fn slot_of(redis: &Redis, key: &str) -> u64 {
-    redis.ask(cmd("CLUSTER").arg("KEYSLOT").arg(key))
+    redis.query(cmd("CLUSTER").arg("KEYSLOT").arg(key))
 }
 
 /// Starts a node with a Redis timeout long enough for a busy host.
-async fn beside(cluster: &ThreeMasters) -> Server {
+async fn start_node(cluster: &RedisCluster) -> Server {
     let options = Options::default().env("REDIS_URL", &cluster.url());
     options.env("REDIS_TIMEOUT_MS", "1000").start().await
 }
 
-async fn goes_on(server: &Server) {
+async fn assert_no_outage(server: &Server) {
     assert_eq!(Http::get(server, "/ready").send().await.status, 200);
     assert_eq!(server.log().count("Redis is unreachable"), 0);
 }
 
 #[tokio::test]
-async fn a_slot_that_stays_half_moved_makes_no_redis_away() {
-    let cluster = ThreeMasters::start().await;
-    let server = beside(&cluster).await;
-    let waiting = Fighter::new(&server, 0).await;
+async fn half_migrated_slot_does_not_mark_redis_unreachable() {
+    let cluster = RedisCluster::start().await;
+    let server = start_node(&cluster).await;
+    let waiting = TestPlayer::new(&server, 0).await;
     waiting.join().await;
-    until(&cluster, &[&waiting], &[]).await;
+    wait_for_mirror(&cluster, &[&waiting], &[]).await;
     waiting.client.ok("cancelMatchmaking", &[]).await;
-    until(&cluster, &[], &[]).await;
+    wait_for_mirror(&cluster, &[], &[]).await;
 
     // The queue's set is empty and so does not exist, but its fence does. Neither server accepts a command on both
     // keys.
-    let from = cluster.of(QUEUE);
-    let to = cluster.masters.iter().find(|it| it.port() != from.port()).expect("there are three masters");
-    let moving = Move { slot: slot_of(from, QUEUE), from, to };
-    moving.begin();
+    let from = cluster.master_for(QUEUE);
+    let to = cluster
+        .masters
+        .iter()
+        .find(|it| it.port() != from.port())
+        .expect("there are three masters");
+    let moving = SlotMigration { slot: slot_of(from, QUEUE), from, to };
+    moving.start();
     waiting.join().await;
-    let began = Instant::now();
-    while began.elapsed() < Duration::from_secs(3) {
+    let started = Instant::now();
+    while started.elapsed() < Duration::from_secs(3) {
         until_it_is(&server, "healthy").await;
         sleep(Duration::from_millis(20)).await;
     }
-    goes_on(&server).await;
-    moving.end(&cluster);
-    until(&cluster, &[&waiting], &[]).await;
-    goes_on(&server).await;
+    assert_no_outage(&server).await;
+    moving.finish(&cluster);
+    wait_for_mirror(&cluster, &[&waiting], &[]).await;
+    assert_no_outage(&server).await;
 }
 
 #[tokio::test]
-async fn a_server_that_is_given_its_first_slot_is_written_to_before_it_has_all_of_it() {
-    let mut cluster = ThreeMasters::start().await;
-    let server = beside(&cluster).await;
-    let waiting = Fighter::new(&server, 0).await;
-    until(&cluster, &[], &[]).await;
+async fn new_server_receives_writes_during_its_first_migration() {
+    let mut cluster = RedisCluster::start().await;
+    let server = start_node(&cluster).await;
+    let waiting = TestPlayer::new(&server, 0).await;
+    wait_for_mirror(&cluster, &[], &[]).await;
     cluster.grow().await;
     let key = format!("arcadia:matchmaking:player:{}", waiting.id);
-    let moving = Move {
-        slot: slot_of(cluster.of(&key), &key),
-        from: cluster.of(&key),
+    let moving = SlotMigration {
+        slot: slot_of(cluster.master_for(&key), &key),
+        from: cluster.master_for(&key),
         to: &cluster.masters[3],
     };
-    moving.begin();
+    moving.start();
     waiting.join().await;
-    let keys = || async { moving.to.ask::<u64>(&moving.about("COUNTKEYSINSLOT")) };
+    let keys = || async { moving.to.query::<u64>(&moving.command("COUNTKEYSINSLOT")) };
     eventually("the ticket on the new server", keys, |keys| *keys > 0).await;
-    moving.end(&cluster);
-    until(&cluster, &[&waiting], &[]).await;
-    goes_on(&server).await;
+    moving.finish(&cluster);
+    wait_for_mirror(&cluster, &[&waiting], &[]).await;
+    assert_no_outage(&server).await;
 }
 
 #[tokio::test]
-async fn the_mirror_is_whole_when_its_slots_have_moved_to_a_new_server_meanwhile() {
-    let mut cluster = ThreeMasters::start().await;
-    let server = beside(&cluster).await;
+async fn mirror_is_complete_after_slots_move_to_new_server() {
+    let mut cluster = RedisCluster::start().await;
+    let server = start_node(&cluster).await;
     let duel = Duel::started(&server).await;
-    let players = futures::future::join_all((0..8).map(|_| Fighter::new(&server, 2))).await;
-    until(&cluster, &[], &[(&duel, "active")]).await;
+    let players = futures::future::join_all((0..8).map(|_| TestPlayer::new(&server, 2))).await;
+    wait_for_mirror(&cluster, &[], &[(&duel, "active")]).await;
     cluster.grow().await;
 
     let cluster = Arc::new(cluster);
@@ -135,13 +139,13 @@ async fn the_mirror_is_whole_when_its_slots_have_moved_to_a_new_server_meanwhile
         let to = &moves.masters[3];
         let mut count = 0;
         for from in &moves.masters[..3] {
-            let keys: Vec<String> = from.ask(cmd("KEYS").arg("*"));
+            let keys: Vec<String> = from.query(cmd("KEYS").arg("*"));
             let slots: BTreeSet<u64> = keys.iter().map(|key| slot_of(from, key)).collect();
             for slot in slots {
-                let moving = Move { slot, from, to };
-                moving.begin();
+                let moving = SlotMigration { slot, from, to };
+                moving.start();
                 std::thread::sleep(Duration::from_millis(30));
-                moving.end(&moves);
+                moving.finish(&moves);
                 count += 1;
             }
         }
@@ -158,8 +162,8 @@ async fn the_mirror_is_whole_when_its_slots_have_moved_to_a_new_server_meanwhile
     let moved = moving.await.expect("all slots have moved");
     assert!(moved > 10, "{moved}");
     players[0].join().await;
-    let seen = until(&*cluster, &[&players[0]], &[(&duel, "active")]).await;
+    let seen = wait_for_mirror(&*cluster, &[&players[0]], &[(&duel, "active")]).await;
     assert_eq!(seen.connections.len(), players.len() + 2);
-    goes_on(&server).await;
+    assert_no_outage(&server).await;
     until_it_is(&server, "healthy").await;
 }

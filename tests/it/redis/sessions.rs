@@ -7,29 +7,29 @@ use std::collections::BTreeMap;
 
 use hyper::Method;
 
-use super::several::Servers;
+use super::redis_cluster::RedisDeployment;
+use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::harness::process::Options;
 use crate::harness::redis::Redis;
 use crate::harness::{Server, eventually, jwt};
-use crate::kept::{Kept, wherever_players_are_kept};
-use crate::tokens::{Holder, by, refresh, verify, wanting_tokens};
+use crate::tokens::{GuestTokens, refresh, request_with_token, require_tokens, verify};
 
 type Fields = BTreeMap<String, String>;
 
 /// Maximum number of mirrored logins per player (contract 1.8).
-const SHOWN: usize = 5;
+const MIRRORED_MAX: usize = 5;
 
 /// A player's mirrored logins by session id, and the newest one.
 #[derive(Debug, Clone, PartialEq)]
-struct Told {
+struct MirroredLogins {
     newest: Fields,
     logins: BTreeMap<String, Fields>,
 }
 
-impl Told {
-    fn of(redis: &impl Servers, player: &str) -> Self {
+impl MirroredLogins {
+    fn read(redis: &impl RedisDeployment, player: &str) -> Self {
         let read = |key: &str| {
-            let mut fields: Fields = redis.about(key, redis::cmd("HGETALL").arg(key));
+            let mut fields: Fields = redis.run_for_key(key, redis::cmd("HGETALL").arg(key));
             fields.remove("fence");
             fields
         };
@@ -40,7 +40,7 @@ impl Told {
     }
 
     /// Whether the newest login equals its entry in the list. The two keys are written separately.
-    fn agrees(&self) -> bool {
+    fn is_consistent(&self) -> bool {
         let name = self.newest.get("sessionId");
         name.and_then(|name| self.logins.get(name)) == Some(&self.newest)
     }
@@ -50,13 +50,21 @@ impl Told {
     }
 }
 
-async fn until(redis: &Redis, player: &str, what: &str, wanted: impl Fn(&Told) -> bool) -> Told {
-    let told = || async { Told::of(redis, player) };
-    eventually(what, told, |told| wanted(told) && (told.agrees() || told.newest.is_empty())).await
+async fn wait_for_logins(
+    redis: &Redis,
+    player: &str,
+    what: &str,
+    wanted: impl Fn(&MirroredLogins) -> bool,
+) -> MirroredLogins {
+    let mirrored = || async { MirroredLogins::read(redis, player) };
+    eventually(what, mirrored, |mirrored| {
+        wanted(mirrored) && (mirrored.is_consistent() || mirrored.newest.is_empty())
+    })
+    .await
 }
 
 fn options(redis: &Redis) -> Options {
-    wanting_tokens(Options::default()).env("REDIS_URL", redis.url())
+    require_tokens(Options::default()).env("REDIS_URL", redis.url())
 }
 
 /// Creates another login for this player, by using a Node server refresh token from an unknown family.
@@ -69,76 +77,91 @@ async fn login(player: &str, number: usize, server: &Server) -> (String, String)
 }
 
 #[tokio::test]
-async fn a_sixth_login_pushes_the_oldest_out_and_whoever_comes_back_is_shown_again() {
+async fn sixth_login_evicts_oldest_and_refresh_restores_it() {
     let redis = Redis::start().await;
     let server = options(&redis).start().await;
-    let ann = Holder::of(&server).await;
-    let first = until(&redis, &ann.id, "the first login", |told| told.logins.len() == 1).await;
+    let ann = GuestTokens::create(&server).await;
+    let first =
+        wait_for_logins(&redis, &ann.id, "the first login", |mirrored| mirrored.logins.len() == 1)
+            .await;
     let first = first.names()[0].to_owned();
     let mut names = vec![first.clone()];
-    for number in 1..SHOWN {
+    for number in 1..MIRRORED_MAX {
         login(&ann.id, number, &server).await;
-        let told = |told: &Told| told.logins.len() == number + 1;
-        let told = until(&redis, &ann.id, "one more login", told).await;
-        assert!(names.iter().all(|name| told.logins.contains_key(name)), "{told:?} {names:?}");
-        names = told.names().into_iter().map(str::to_owned).collect();
+        let mirrored = |mirrored: &MirroredLogins| mirrored.logins.len() == number + 1;
+        let mirrored = wait_for_logins(&redis, &ann.id, "one more login", mirrored).await;
+        assert!(
+            names.iter().all(|name| mirrored.logins.contains_key(name)),
+            "{mirrored:?} {names:?}"
+        );
+        names = mirrored.names().into_iter().map(str::to_owned).collect();
     }
-    login(&ann.id, SHOWN, &server).await;
+    login(&ann.id, MIRRORED_MAX, &server).await;
     // The oldest login is removed before the new one is added.
-    let without_first =
-        |told: &Told| !told.logins.contains_key(&first) && told.logins.len() == SHOWN;
-    let told = until(&redis, &ann.id, "the first login to be evicted", without_first).await;
-    assert!(told.newest["sessionId"].starts_with("family-5"), "{told:?}");
+    let without_first = |mirrored: &MirroredLogins| {
+        !mirrored.logins.contains_key(&first) && mirrored.logins.len() == MIRRORED_MAX
+    };
+    let mirrored =
+        wait_for_logins(&redis, &ann.id, "the first login to be evicted", without_first).await;
+    assert!(mirrored.newest["sessionId"].starts_with("family-5"), "{mirrored:?}");
     let left: Fields =
-        redis.ask(redis::cmd("HGETALL").arg(format!("arcadia:session:{}:{first}", ann.id)));
+        redis.query(redis::cmd("HGETALL").arg(format!("arcadia:session:{}:{first}", ann.id)));
     assert_eq!(left.keys().collect::<Vec<_>>(), ["fence"], "only the fence remains");
     assert_eq!(verify(&ann.access, &server).await, 200, "an evicted login is still valid");
 
     let (status, _) = refresh(&ann.refresh, &server).await;
     assert_eq!(status, 200);
-    let with_first =
-        |told: &Told| told.newest.get("sessionId") == Some(&first) && told.logins.len() == SHOWN;
-    let told = until(&redis, &ann.id, "the first login to be the newest of five", with_first).await;
-    assert!(!told.names().iter().any(|name| name.starts_with("family-1")), "the next oldest login is evicted");
+    let with_first = |mirrored: &MirroredLogins| {
+        mirrored.newest.get("sessionId") == Some(&first) && mirrored.logins.len() == MIRRORED_MAX
+    };
+    let mirrored =
+        wait_for_logins(&redis, &ann.id, "the first login to be the newest of five", with_first)
+            .await;
+    assert!(
+        !mirrored.names().iter().any(|name| name.starts_with("family-1")),
+        "the next oldest login is evicted"
+    );
 }
 
 #[tokio::test]
-async fn a_flush_loses_no_login_and_expiries_are_as_before() {
+async fn logins_and_their_ttls_are_restored_after_flush() {
     let redis = Redis::start().await;
     let server = options(&redis).start().await;
-    let ann = Holder::of(&server).await;
-    for number in 1..=SHOWN {
+    let ann = GuestTokens::create(&server).await;
+    for number in 1..=MIRRORED_MAX {
         login(&ann.id, number, &server).await;
     }
-    let whole = |told: &Told| {
-        told.logins.len() == SHOWN
-            && told.newest.get("sessionId").is_some_and(|it| it.starts_with("family-5"))
+    let whole = |mirrored: &MirroredLogins| {
+        mirrored.logins.len() == MIRRORED_MAX
+            && mirrored.newest.get("sessionId").is_some_and(|it| it.starts_with("family-5"))
     };
-    let before = until(&redis, &ann.id, "five logins", whole).await;
-    let expires = |told: &Told| -> Vec<i64> {
+    let before = wait_for_logins(&redis, &ann.id, "five logins", whole).await;
+    let expires = |mirrored: &MirroredLogins| -> Vec<i64> {
         let ttl = |name: &String| {
-            redis.ask(redis::cmd("PTTL").arg(format!("arcadia:session:{}:{name}", ann.id)))
+            redis.query(redis::cmd("PTTL").arg(format!("arcadia:session:{}:{name}", ann.id)))
         };
-        told.logins.keys().map(ttl).collect()
+        mirrored.logins.keys().map(ttl).collect()
     };
-    let lives = expires(&before);
-    let () = redis.ask(&redis::cmd("FLUSHALL"));
-    let after = until(&redis, &ann.id, "the same logins", whole).await;
+    let ttls = expires(&before);
+    let () = redis.query(&redis::cmd("FLUSHALL"));
+    let after = wait_for_logins(&redis, &ann.id, "the same logins", whole).await;
     // These logins were never refreshed, so their creation times can be restored too.
     assert_eq!(after, before);
-    for (life, before) in expires(&after).into_iter().zip(lives) {
-        assert!(life > 0 && life.abs_diff(before) < 60_000, "{life} after, {before} before");
+    for (ttl_ms, before) in expires(&after).into_iter().zip(ttls) {
+        assert!(ttl_ms > 0 && ttl_ms.abs_diff(before) < 60_000, "{ttl_ms} after, {before} before");
     }
 }
 
 #[tokio::test]
-async fn a_login_tells_when_it_began_and_where_its_player_is() {
+async fn login_has_creation_time_and_players_instance() {
     let redis = Redis::start().await;
     let server = options(&redis).start().await;
-    let ann = Holder::of(&server).await;
-    let one = |told: &Told| told.logins.len() == 1 && told.newest.contains_key("createdAt");
-    let told = until(&redis, &ann.id, "a login", one).await;
-    let login = told.newest.clone();
+    let ann = GuestTokens::create(&server).await;
+    let one = |mirrored: &MirroredLogins| {
+        mirrored.logins.len() == 1 && mirrored.newest.contains_key("createdAt")
+    };
+    let mirrored = wait_for_logins(&redis, &ann.id, "a login", one).await;
+    let login = mirrored.newest.clone();
     assert_eq!(login["instanceId"], "", "the player is not connected");
     assert_eq!((&login["createdAt"], &*login["metadata"]), (&login["lastAccessed"], "{}"));
     let token: Vec<&str> = ["accessToken", "refreshToken"]
@@ -148,70 +171,100 @@ async fn a_login_tells_when_it_began_and_where_its_player_is() {
     assert!(token.is_empty(), "tokens are only mirrored if the setting is enabled");
 
     let client = ann.dial(&server).open().await;
-    let here = |told: &Told| told.newest.get("instanceId").is_some_and(|it| it == "node-1");
-    until(&redis, &ann.id, "the player's instance id", here).await;
+    let here = |mirrored: &MirroredLogins| {
+        mirrored.newest.get("instanceId").is_some_and(|it| it == "node-1")
+    };
+    wait_for_logins(&redis, &ann.id, "the player's instance id", here).await;
     drop(client);
-    let gone = |told: &Told| told.newest.get("instanceId").is_some_and(String::is_empty);
-    until(&redis, &ann.id, "the instance id to be cleared", gone).await;
+    let gone =
+        |mirrored: &MirroredLogins| mirrored.newest.get("instanceId").is_some_and(String::is_empty);
+    wait_for_logins(&redis, &ann.id, "the instance id to be cleared", gone).await;
 
     // Wait until the timestamp, which has a resolution of one second, changes.
     tokio::time::sleep(std::time::Duration::from_millis(1_100)).await;
     assert_eq!(refresh(&ann.refresh, &server).await.0, 200);
-    let refreshed = |told: &Told| told.newest.get("accessJti") != login.get("accessJti");
-    let told = until(&redis, &ann.id, "the next tokens", refreshed).await;
-    assert_eq!(told.newest["createdAt"], login["createdAt"], "the login is the same");
-    assert!(told.newest["lastAccessed"] > login["lastAccessed"], "{told:?}");
+    let refreshed =
+        |mirrored: &MirroredLogins| mirrored.newest.get("accessJti") != login.get("accessJti");
+    let mirrored = wait_for_logins(&redis, &ann.id, "the next tokens", refreshed).await;
+    assert_eq!(mirrored.newest["createdAt"], login["createdAt"], "the login is the same");
+    assert!(mirrored.newest["lastAccessed"] > login["lastAccessed"], "{mirrored:?}");
     self::login(&ann.id, 7, &server).await;
-    let other = |told: &Told| told.newest.get("sessionId") != login.get("sessionId");
-    let told = until(&redis, &ann.id, "another login", other).await;
-    assert!(told.newest["createdAt"] > login["createdAt"], "the new login was created later: {told:?}");
+    let other =
+        |mirrored: &MirroredLogins| mirrored.newest.get("sessionId") != login.get("sessionId");
+    let mirrored = wait_for_logins(&redis, &ann.id, "another login", other).await;
+    assert!(
+        mirrored.newest["createdAt"] > login["createdAt"],
+        "the new login was created later: {mirrored:?}"
+    );
 
     let guest = Options::default().env("REDIS_URL", redis.url()).env("REDIS_KEY_PREFIX", "b:");
     let guests = guest.start().await;
     let (id, client) = crate::harness::connected_guest(&guests).await;
     let connection = format!("b:player:connections:{id}");
-    let there = || async { redis.keys(&connection).len() };
-    eventually("a connection", there, |there| *there == 1).await;
+    let key_count = || async { redis.keys(&connection).len() };
+    eventually("a connection", key_count, |key_count| *key_count == 1).await;
     drop(client);
-    let left = || async { redis.ask::<Fields>(redis::cmd("HGETALL").arg(&connection)) };
+    let left = || async { redis.query::<Fields>(redis::cmd("HGETALL").arg(&connection)) };
     eventually("the connection to be removed", left, |left| left.len() == 1).await;
-    assert_eq!(redis.keys("b:session:*"), [""; 0], "a player without a login leaves no session key");
+    assert_eq!(
+        redis.keys("b:session:*"),
+        [""; 0],
+        "a player without a login leaves no session key"
+    );
 }
 
-wherever_players_are_kept! {
-    tokens_are_told_only_where_a_setting_says_so_and_are_gone_with_it
+for_each_account_storage! {
+    tokens_are_mirrored_only_while_the_setting_is_enabled
 }
 
-async fn tokens_are_told_only_where_a_setting_says_so_and_are_gone_with_it(kept: Kept) {
+async fn tokens_are_mirrored_only_while_the_setting_is_enabled(store: AccountStorage) {
     let redis = Redis::start().await;
-    let telling = kept.by(options(&redis)).env("REDIS_SESSION_TOKENS", "true");
-    let mut server = telling.start().await;
-    assert!(server.says("REDIS_SESSION_TOKENS is true: anyone"), "enabling the setting logs a warning");
-    let ann = Holder::of(&server).await;
-    let told = |access: String| move |told: &Told| told.newest.get("accessToken") == Some(&access);
-    let login = until(&redis, &ann.id, "the tokens", told(ann.access.clone())).await;
-    assert_eq!(login.newest["refreshToken"], ann.refresh, "the same token that the player received");
+    let with_tokens = store.configure(options(&redis)).env("REDIS_SESSION_TOKENS", "true");
+    let mut server = with_tokens.start().await;
+    assert!(
+        server.has_logged("REDIS_SESSION_TOKENS is true: anyone"),
+        "enabling the setting logs a warning"
+    );
+    let ann = GuestTokens::create(&server).await;
+    let mirrored = |access: String| {
+        move |mirrored: &MirroredLogins| mirrored.newest.get("accessToken") == Some(&access)
+    };
+    let login = wait_for_logins(&redis, &ann.id, "the tokens", mirrored(ann.access.clone())).await;
+    assert_eq!(
+        login.newest["refreshToken"], ann.refresh,
+        "the same token that the player received"
+    );
 
     let (_, pair) = refresh(&ann.refresh, &server).await;
     let access = pair["accessToken"].as_str().unwrap().to_owned();
-    let next = until(&redis, &ann.id, "the next tokens", told(access.clone())).await;
+    let next = wait_for_logins(&redis, &ann.id, "the next tokens", mirrored(access.clone())).await;
     assert_eq!(next.newest["refreshToken"], pair["refreshToken"].as_str().unwrap());
     assert_eq!(verify(&next.newest["accessToken"], &server).await, 200);
-    let () = redis.ask(&redis::cmd("FLUSHALL"));
-    let again = until(&redis, &ann.id, "the same after a flush", told(access.clone())).await;
+    let () = redis.query(&redis::cmd("FLUSHALL"));
+    let again =
+        wait_for_logins(&redis, &ann.id, "the same after a flush", mirrored(access.clone())).await;
     assert_eq!(again.newest["refreshToken"], next.newest["refreshToken"]);
-    assert!(!server.says(&access) && !server.says(&ann.refresh), "no token appears in the logs");
+    assert!(
+        !server.has_logged(&access) && !server.has_logged(&ann.refresh),
+        "no token appears in the logs"
+    );
 
     server.kill9();
-    server.change("REDIS_SESSION_TOKENS", "false");
+    server.set_env("REDIS_SESSION_TOKENS", "false");
     server.restart().await;
-    let without = |told: &Told| {
-        told.newest.contains_key("accessJti") && !told.newest.contains_key("accessToken")
+    let without = |mirrored: &MirroredLogins| {
+        mirrored.newest.contains_key("accessJti") && !mirrored.newest.contains_key("accessToken")
     };
-    let told = until(&redis, &ann.id, "a login without tokens", without).await;
-    assert!(told.logins.values().all(|login| !login.contains_key("refreshToken")), "{told:?}");
-    let logout = by(&access, &server, Method::POST, "/api/v1/auth/logout").send().await;
+    let mirrored = wait_for_logins(&redis, &ann.id, "a login without tokens", without).await;
+    assert!(
+        mirrored.logins.values().all(|login| !login.contains_key("refreshToken")),
+        "{mirrored:?}"
+    );
+    let logout =
+        request_with_token(&access, &server, Method::POST, "/api/v1/auth/logout").send().await;
     assert_eq!(logout.status, 200);
-    until(&redis, &ann.id, "no login", |told| told.newest.is_empty() && told.logins.is_empty())
-        .await;
+    wait_for_logins(&redis, &ann.id, "no login", |mirrored| {
+        mirrored.newest.is_empty() && mirrored.logins.is_empty()
+    })
+    .await;
 }

@@ -3,32 +3,35 @@
 
 use serde_json::{Value, json};
 
-use super::deaths::assert_reported_once;
-use super::{assert_whole_story, counts, get, last_report, only_report, stats, surrender};
-use crate::harness::cluster::Trio;
+use super::crashes::assert_reported_once;
+use super::{assert_complete_report, counts, get, last_report, only_report, stats, surrender};
+use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::{Database, Postgres};
 use crate::harness::process::Options;
-use crate::harness::{Duel, Fighter, Http, Server, eventually};
+use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
 use crate::metrics::scrape;
 
 /// Failpoint that pauses after a report is written to the database, before that is recorded in the Raft log.
-const WRITTEN: (&str, &str) = ("FAILPOINTS", "report-written=1*pause");
+const PAUSE_AFTER_WRITE: (&str, &str) = ("FAILPOINTS", "report-written=1*pause");
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
 const BOB: &str = "0aB1cD2eF3gH4iJ5kL6mN";
-const FOUGHT: &str = "2f1c9d3e-0000-4000-8000-000000000002";
+const REPORT_ID: &str = "2f1c9d3e-0000-4000-8000-000000000002";
 
 async fn gauge(server: &Server, name: &str) -> u64 {
     scrape(server).await.sum(name, &[]) as u64
 }
 
 /// Returns a node's count of ended battles whose reports are not written yet.
-async fn waiting(server: &Server) -> u64 {
+async fn count_pending_reports(server: &Server) -> u64 {
     gauge(server, "serverv2_cluster_battle_reports_pending").await
 }
 
 async fn until_written(server: &Server) {
-    let waiting = || waiting(server);
-    eventually("no pending reports", waiting, |waiting| *waiting == 0).await;
+    let count_pending_reports = || count_pending_reports(server);
+    eventually("no pending reports", count_pending_reports, |count_pending_reports| {
+        *count_pending_reports == 0
+    })
+    .await;
 }
 
 /// Asserts that every report exists once, is closed, and is counted once for each of its players.
@@ -41,20 +44,20 @@ fn assert_rows(database: &Database, battles: usize) {
 }
 
 #[tokio::test]
-async fn what_ends_while_the_database_is_away_is_written_when_it_is_back() {
+async fn battles_ended_during_an_outage_are_written_afterwards() {
     let mut postgres = Postgres::start().await;
     let database = postgres.database();
-    let server = database.used_by(Options::default()).start().await;
+    let server = database.configure(Options::default()).start().await;
     let begun = Duel::started(&server).await;
     let id = only_report(&server, &begun.a.id).await["id"].as_str().expect("an id").to_owned();
     // This pair's battle starts and ends during the outage.
-    let (a, b) = (Fighter::new(&server, 0).await, Fighter::new(&server, 1).await);
+    let (a, b) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
 
     postgres.kill();
     surrender(&begun.a, &begun.b).await;
-    let whole = Duel::pair(a, b).await;
-    whole.ready().await;
-    surrender(&whole.a, &whole.b).await;
+    let during_outage = Duel::pair(a, b).await;
+    during_outage.ready().await;
+    surrender(&during_outage.a, &during_outage.b).await;
     for path in [
         "/battles".to_owned(),
         format!("/battles/{id}"),
@@ -64,14 +67,14 @@ async fn what_ends_while_the_database_is_away_is_written_when_it_is_back() {
         "/players?search=a".to_owned(),
         "/statistics".to_owned(),
     ] {
-        let answer = Http::get(&server, &format!("/api/v1{path}")).send().await;
-        assert_eq!(answer.status, 503, "{path}: {answer:?}");
-        assert_eq!(answer.header("retry-after"), "1");
-        let body = answer.json();
+        let response = Http::get(&server, &format!("/api/v1{path}")).send().await;
+        assert_eq!(response.status, 503, "{path}: {response:?}");
+        assert_eq!(response.header("retry-after"), "1");
+        let body = response.json();
         assert_eq!(body["code"], "DATABASE_UNAVAILABLE", "{path}: {body}");
         assert!(body["error"].is_string() && body["message"].is_string(), "{body}");
     }
-    assert_eq!(waiting(&server).await, 2, "both reports are pending in the Raft log");
+    assert_eq!(count_pending_reports(&server).await, 2, "both reports are pending in the Raft log");
     let reachable = || async {
         let health = Http::get(&server, "/health").send().await.json();
         health["cluster"]["details"]["database"]["reachable"].clone()
@@ -83,15 +86,15 @@ async fn what_ends_while_the_database_is_away_is_written_when_it_is_back() {
     eventually("the database", reachable, |reachable| *reachable == json!(true)).await;
     until_written(&server).await;
     assert_eq!(gauge(&server, "serverv2_database_away").await, 0);
-    for duel in [&begun, &whole] {
-        assert_reported_alike(&server, duel).await;
+    for duel in [&begun, &during_outage] {
+        assert_reported(&server, duel).await;
     }
     assert_rows(&database, 2);
 }
 
-async fn assert_reported_alike(server: &Server, duel: &Duel) {
+async fn assert_reported(server: &Server, duel: &Duel) {
     let report = last_report(server, &duel.a.id).await;
-    assert_whole_story(&report);
+    assert_complete_report(&report);
     assert_eq!(report["winner_id"], json!(duel.b.id));
     assert_eq!(report["metadata"], json!({"battleId": duel.room}));
     only_report(server, &duel.a.id).await;
@@ -100,19 +103,19 @@ async fn assert_reported_alike(server: &Server, duel: &Duel) {
 }
 
 #[tokio::test]
-async fn reports_outlive_the_node_that_waits_for_the_database() {
+async fn pending_reports_survive_a_restart() {
     let mut postgres = Postgres::start().await;
     let database = postgres.database();
-    let mut server = database.used_by(Options::default()).start().await;
+    let mut server = database.configure(Options::default()).start().await;
     let duel = Duel::started(&server).await;
     postgres.kill();
     surrender(&duel.a, &duel.b).await;
     server.kill9();
     server.restart().await;
-    assert_eq!(waiting(&server).await, 1);
+    assert_eq!(count_pending_reports(&server).await, 1);
     postgres.start_again().await;
     until_written(&server).await;
-    assert_reported_alike(&server, &duel).await;
+    assert_reported(&server, &duel).await;
     assert_rows(&database, 1);
 }
 
@@ -125,16 +128,20 @@ async fn until_in_database(database: &Database, battles: &str) {
 }
 
 #[tokio::test]
-async fn a_node_that_dies_before_the_log_knows_writes_and_counts_nothing_twice() {
+async fn crash_after_database_write_does_not_duplicate_the_report() {
     let database = Database::fresh().await;
-    let mut server = database.used_by(Options::default()).env(WRITTEN.0, WRITTEN.1).start().await;
+    let mut server = database
+        .configure(Options::default())
+        .env(PAUSE_AFTER_WRITE.0, PAUSE_AFTER_WRITE.1)
+        .start()
+        .await;
     let duel = Duel::started(&server).await;
     surrender(&duel.a, &duel.b).await;
     until_in_database(&database, "1").await;
     let row = database.sql("select * from battle_records");
-    assert_eq!(waiting(&server).await, 1);
+    assert_eq!(count_pending_reports(&server).await, 1);
     server.kill9();
-    server.change(WRITTEN.0, "");
+    server.set_env(PAUSE_AFTER_WRITE.0, "");
     server.restart().await;
     until_written(&server).await;
     assert_eq!(database.sql("select * from battle_records"), row, "the row is not written again");
@@ -143,15 +150,15 @@ async fn a_node_that_dies_before_the_log_knows_writes_and_counts_nothing_twice()
 }
 
 #[tokio::test]
-async fn another_node_goes_on_where_a_home_died_with_its_report_written() {
+async fn another_node_finishes_a_report_after_the_coordinator_dies() {
     let database = Database::fresh().await;
-    let start = Trio::start_with(|at, options: Options| {
-        let options = database.used_by(options).env("NODE_GONE_AFTER_MS", "1500");
-        if at == 0 { options.env(WRITTEN.0, WRITTEN.1) } else { options }
+    let start = TestCluster::start_with(|at, options: Options| {
+        let options = database.configure(options).env("NODE_GONE_AFTER_MS", "1500");
+        if at == 0 { options.env(PAUSE_AFTER_WRITE.0, PAUSE_AFTER_WRITE.1) } else { options }
     });
     let mut trio = start.await;
-    let a = Fighter::new(&trio.nodes[0], 0).await;
-    let b = Fighter::new(&trio.nodes[1], 1).await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     surrender(&duel.a, &duel.b).await;
@@ -162,62 +169,62 @@ async fn another_node_goes_on_where_a_home_died_with_its_report_written() {
     }
     assert_rows(&database, 1);
     assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
-    trio.nodes[0].change(WRITTEN.0, "");
+    trio.nodes[0].set_env(PAUSE_AFTER_WRITE.0, "");
     trio.nodes[0].restart().await;
     until_written(&trio.nodes[0]).await;
     assert_rows(&database, 1);
 }
 
 #[tokio::test]
-async fn a_report_that_the_database_refuses_keeps_no_other_back_and_is_written_in_the_end() {
+async fn rejected_report_blocks_no_others_and_is_retried() {
     let database = Database::fresh().await;
-    let mut server = database.used_by(Options::default()).start().await;
-    let refused = Duel::started(&server).await;
+    let mut server = database.configure(Options::default()).start().await;
+    let rejected = Duel::started(&server).await;
     database.sql(&format!(
         "alter table battle_records add constraint whim check (winner_id <> '{}')",
-        refused.b.id
+        rejected.b.id
     ));
-    surrender(&refused.a, &refused.b).await;
+    surrender(&rejected.a, &rejected.b).await;
     let other = Duel::started(&server).await;
     surrender(&other.a, &other.b).await;
-    assert_reported_alike(&server, &other).await;
-    let says = || async { server.says("constraint whim") };
-    eventually("a log line with the reason", says, |says| *says).await;
-    assert_eq!(waiting(&server).await, 1);
+    assert_reported(&server, &other).await;
+    let logged = || async { server.has_logged("constraint whim") };
+    eventually("a log line with the reason", logged, |logged| *logged).await;
+    assert_eq!(count_pending_reports(&server).await, 1);
     database.sql("alter table battle_records drop constraint whim");
     // A restarted node retries immediately.
     server.kill9();
     server.restart().await;
     until_written(&server).await;
-    assert_reported_alike(&server, &refused).await;
+    assert_reported(&server, &rejected).await;
     assert_rows(&database, 2);
 }
 
 #[tokio::test]
-async fn rows_of_an_adopted_database_are_shown_as_they_are() {
+async fn rows_of_an_adopted_database_are_served_unchanged() {
     let database = Database::fresh().await;
     database.sql(include_str!("../database/existing.sql"));
     database.sql(&format!(
         "insert into battle_records (id, player_a_id, player_a_name, player_b_id, player_b_name, started_at, \
          ended_at, duration_seconds, winner_id, battle_result, end_reason, battle_messages, metadata, created_at) \
-         values ('{FOUGHT}', '{BOB}', 'Bob', '{ANN}', 'Ann', date_trunc('second', now()) - interval '200 s', \
+         values ('{REPORT_ID}', '{BOB}', 'Bob', '{ANN}', 'Ann', date_trunc('second', now()) - interval '200 s', \
          date_trunc('second', now()), 200, '{ANN}', 'player_b_wins', 'all_pet_fainted', \
          '[{{\"type\": \"BATTLE_END\"}}]', '{{\"battleId\": \"r\", \"ladder\": 3}}', '2025-06-20 08:00Z')"
     ));
-    let server = database.used_by(Options::default()).start().await;
-    let report = get(&server, &format!("/battles/{FOUGHT}")).await;
-    let right = json!({
-        "id": FOUGHT, "player_a_id": BOB, "player_a_name": "Bob", "player_b_id": ANN,
+    let server = database.configure(Options::default()).start().await;
+    let report = get(&server, &format!("/battles/{REPORT_ID}")).await;
+    let expected = json!({
+        "id": REPORT_ID, "player_a_id": BOB, "player_a_name": "Bob", "player_b_id": ANN,
         "player_b_name": "Ann", "duration_seconds": 200, "winner_id": ANN,
         "battle_result": "player_b_wins", "end_reason": "all_pet_fainted",
         "battle_messages": [{"type": "BATTLE_END"}], "final_state": {},
         "metadata": {"battleId": "r", "ladder": 3}, "created_at": "2025-06-20T08:00:00+00:00",
         "started_at": report["started_at"], "ended_at": report["ended_at"],
     });
-    assert_eq!(report, right);
+    assert_eq!(report, expected);
     let of_ann = get(&server, &format!("/players/{ANN}/battles")).await;
     assert_eq!((&of_ann["total"], &of_ann["has_more"]), (&json!(2), &json!(false)));
-    let row = of_ann["data"].as_array().expect("a list").iter().find(|row| row["id"] == FOUGHT);
+    let row = of_ann["data"].as_array().expect("a list").iter().find(|row| row["id"] == REPORT_ID);
     let row = row.expect("the report is in the list");
     assert_eq!((&row["opponent_id"], &row["is_winner"]), (&json!(BOB), &json!(true)));
     assert_eq!(counts(&stats(&server, ANN).await), [1, 1, 0, 0].map(Some));
@@ -235,18 +242,18 @@ async fn rows_of_an_adopted_database_are_shown_as_they_are() {
     for odd in ["%00", "%27", "a%5Cb"] {
         assert_eq!(get(&server, &format!("/players?search={odd}")).await["data"], json!([]));
         assert_eq!(get(&server, &format!("/players/{odd}/battles")).await["total"], 0);
-        let answer = Http::get(&server, &format!("/api/v1/battles/{odd}")).send().await;
-        assert_eq!(answer.status, 404, "{odd}");
+        let response = Http::get(&server, &format!("/api/v1/battles/{odd}")).send().await;
+        assert_eq!(response.status, 404, "{odd}");
     }
 }
 
 #[tokio::test]
-async fn a_row_left_open_is_closed_as_abandoned_and_none_whose_battle_runs() {
+async fn stale_open_rows_are_abandoned_but_running_battles_are_not() {
     let database = Database::fresh().await;
     database.sql(include_str!("../database/existing.sql"));
     database.sql("update battle_records set started_at = now() - interval '1 hour'");
     let options = Server::with("BATTLE_ABANDONED_AFTER", "2s");
-    let server = database.used_by(options).start().await;
+    let server = database.configure(options).start().await;
     let duel = Duel::started(&server).await;
     let older = "select count(*) from battle_records \
         where ended_at is null and started_at < now() - interval '3 s'";
@@ -267,6 +274,10 @@ async fn a_row_left_open_is_closed_as_abandoned_and_none_whose_battle_runs() {
     eventually("another closed row", closed, |rows| rows == "2").await;
     assert_eq!(database.sql(older), "1");
     surrender(&duel.a, &duel.b).await;
-    assert_reported_alike(&server, &duel).await;
-    assert_eq!(stats(&server, BOB).await, Value::Null, "an abandoned battle has no winner or loser");
+    assert_reported(&server, &duel).await;
+    assert_eq!(
+        stats(&server, BOB).await,
+        Value::Null,
+        "an abandoned battle has no winner or loser"
+    );
 }

@@ -3,16 +3,16 @@
 use serde_json::{Value, json};
 
 use super::{counts, get, only_report, reports_of, stats, surrender};
-use crate::harness::{Duel, Fighter, Server, eventually};
-use crate::kept::{Kept, wherever_players_are_kept};
+use crate::account_storage::{AccountStorage, for_each_account_storage};
+use crate::harness::{Duel, Server, TestPlayer, eventually};
 
-wherever_players_are_kept! {
+for_each_account_storage! {
     lists_are_paged_newest_first
-    old_reports_are_deleted_and_statistics_stay
+    old_reports_are_deleted_and_statistics_are_kept
 }
 
 /// Plays another battle between the two players, which the first one loses.
-async fn again(a: Fighter, b: Fighter) -> (Fighter, Fighter) {
+async fn play_rematch(a: TestPlayer, b: TestPlayer) -> (TestPlayer, TestPlayer) {
     let last = a.client.events("matchSuccess").len();
     a.join().await;
     b.join().await;
@@ -30,14 +30,14 @@ async fn again(a: Fighter, b: Fighter) -> (Fighter, Fighter) {
     (a, b)
 }
 
-async fn lists_are_paged_newest_first(kept: Kept) {
-    let server = kept.start().await;
-    let (mut a, mut b) = (Fighter::new(&server, 0).await, Fighter::new(&server, 1).await);
+async fn lists_are_paged_newest_first(store: AccountStorage) {
+    let server = store.start().await;
+    let (mut a, mut b) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
     for _ in 0..5 {
         // Use new sockets, because sequence numbers restart with each battle.
         a.reconnect(&server).await;
         b.reconnect(&server).await;
-        (a, b) = again(a, b).await;
+        (a, b) = play_rematch(a, b).await;
     }
     // A database receives the end of a battle with a short delay.
     let all = || async { reports_of(&server, &a.id).await };
@@ -66,8 +66,8 @@ async fn lists_are_paged_newest_first(kept: Kept) {
     );
 }
 
-async fn old_reports_are_deleted_and_statistics_stay(kept: Kept) {
-    let server = kept.by(Server::with("BATTLE_REPORT_RETENTION", "4s")).start().await;
+async fn old_reports_are_deleted_and_statistics_are_kept(store: AccountStorage) {
+    let server = store.configure(Server::with("BATTLE_REPORT_RETENTION", "4s")).start().await;
     let duel = Duel::started(&server).await;
     surrender(&duel.a, &duel.b).await;
     let id = only_report(&server, &duel.a.id).await["id"].clone();

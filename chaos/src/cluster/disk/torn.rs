@@ -14,11 +14,11 @@ use rand_chacha::ChaCha8Rng;
 /// Sector size. Disks write whole sectors, but the layers above them can tear at any byte.
 const SECTOR: u64 = 512;
 /// Size of a record in the write journal: inode, offset and length.
-const RECORD: usize = 24;
+const RECORD_BYTES: usize = 24;
 
 /// An unsynced write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Write {
+pub(super) struct UnsyncedWrite {
     /// Path relative to the data directory.
     file: PathBuf,
     at: u64,
@@ -26,41 +26,43 @@ pub(super) struct Write {
 }
 
 /// Returns the dead process's unsynced writes, in order.
-pub(super) fn unsynced(image: &Path, folder: &Path) -> io::Result<Vec<Write>> {
+pub(super) fn unsynced(image: &Path, dir: &Path) -> io::Result<Vec<UnsyncedWrite>> {
     let order = fs::read(image.join("writes").join("order"))?;
     let mut pending: Vec<[u64; 3]> = Vec::new();
-    for record in order.chunks_exact(RECORD) {
+    for record in order.chunks_exact(RECORD_BYTES) {
         let mut numbers = record.chunks_exact(8).map(|it| it.try_into().map(u64::from_ne_bytes));
         let mut number = || numbers.next().and_then(Result::ok).unwrap_or_default();
         let (inode, at, length) = (number(), number(), number());
         if length == 0 {
-            pending.retain(|[of, ..]| *of != inode);
+            pending.retain(|[file_inode, ..]| *file_inode != inode);
         } else {
             pending.push([inode, at, length]);
         }
     }
     let mut files = Vec::new();
-    files_below(folder, &mut files)?;
+    files_below(dir, &mut files)?;
     let mut writes = Vec::new();
     for [inode, at, length] in pending {
         // Skip files that have been unlinked: none of their data is restored.
-        let Some((_, path)) = files.iter().find(|(of, _)| *of == inode) else { continue };
+        let Some((_, path)) = files.iter().find(|(file_inode, _)| *file_inode == inode) else {
+            continue;
+        };
         let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
         let read = File::open(path)?.read_at(&mut bytes, at)?;
         bytes.truncate(read);
-        let file = path.strip_prefix(folder).unwrap_or(path).to_owned();
-        writes.push(Write { file, at, bytes });
+        let file = path.strip_prefix(dir).unwrap_or(path).to_owned();
+        writes.push(UnsyncedWrite { file, at, bytes });
     }
     Ok(writes)
 }
 
-fn files_below(folder: &Path, files: &mut Vec<(u64, PathBuf)>) -> io::Result<()> {
-    for item in fs::read_dir(folder)? {
-        let (path, about) = item.and_then(|item| Ok((item.path(), item.metadata()?)))?;
-        if about.is_dir() {
+fn files_below(dir: &Path, files: &mut Vec<(u64, PathBuf)>) -> io::Result<()> {
+    for item in fs::read_dir(dir)? {
+        let (path, metadata) = item.and_then(|item| Ok((item.path(), item.metadata()?)))?;
+        if metadata.is_dir() {
             files_below(&path, files)?;
-        } else if about.is_file() {
-            files.push((about.ino(), path));
+        } else if metadata.is_file() {
+            files.push((metadata.ino(), path));
         }
     }
     Ok(())
@@ -68,15 +70,15 @@ fn files_below(folder: &Path, files: &mut Vec<(u64, PathBuf)>) -> io::Result<()>
 
 /// Writes a prefix of the last tearable write into a directory that has been rolled back. Returns a description of it.
 pub(super) fn tear(
-    folder: &Path,
-    writes: &[Write],
+    dir: &Path,
+    writes: &[UnsyncedWrite],
     rng: &mut ChaCha8Rng,
 ) -> io::Result<Option<String>> {
     for (number, write) in writes.iter().enumerate().rev() {
-        let Some(cut) = place_to_cut(folder, write, rng)? else { continue };
+        let Some(cut) = choose_tear_offset(dir, write, rng)? else { continue };
         let of_file = writes[..number].iter().filter(|before| before.file == write.file);
         let with_former = rng.random_bool(0.5);
-        let file = File::options().write(true).open(folder.join(&write.file))?;
+        let file = File::options().write(true).open(dir.join(&write.file))?;
         let mut former = 0;
         for before in of_file.filter(|_| with_former) {
             file.write_all_at(&before.bytes, before.at)?;
@@ -84,15 +86,20 @@ pub(super) fn tear(
         }
         file.write_all_at(&write.bytes[..cut], write.at)?;
         let (name, at, whole) = (write.file.display(), write.at, write.bytes.len());
-        let told = format!("{cut} of {whole} bytes at {at} of {name}, after {former} earlier writes");
-        return Ok(Some(told));
+        let description =
+            format!("{cut} of {whole} bytes at {at} of {name}, after {former} earlier writes");
+        return Ok(Some(description));
     }
     Ok(None)
 }
 
 /// Chooses how many bytes survive, so that some but not all of the changed bytes are kept.
-fn place_to_cut(folder: &Path, write: &Write, rng: &mut ChaCha8Rng) -> io::Result<Option<usize>> {
-    let Ok(file) = File::open(folder.join(&write.file)) else { return Ok(None) };
+fn choose_tear_offset(
+    dir: &Path,
+    write: &UnsyncedWrite,
+    rng: &mut ChaCha8Rng,
+) -> io::Result<Option<usize>> {
+    let Ok(file) = File::open(dir.join(&write.file)) else { return Ok(None) };
     let mut before = vec![0; write.bytes.len()];
     let read = file.read_at(&mut before, write.at)?;
     let differs = |at: &usize| *at >= read || before[*at] != write.bytes[*at];
@@ -101,8 +108,8 @@ fn place_to_cut(folder: &Path, write: &Write, rng: &mut ChaCha8Rng) -> io::Resul
     let anywhere: Vec<usize> = (first + 1..=last).collect();
     let is_between_sectors = |cut: &&usize| (write.at + **cut as u64).is_multiple_of(SECTOR);
     let between: Vec<usize> = anywhere.iter().filter(is_between_sectors).copied().collect();
-    let places = if between.is_empty() || rng.random_bool(0.5) { anywhere } else { between };
-    Ok((!places.is_empty()).then(|| places[rng.random_range(0..places.len())]))
+    let offsets = if between.is_empty() || rng.random_bool(0.5) { anywhere } else { between };
+    Ok((!offsets.is_empty()).then(|| offsets[rng.random_range(0..offsets.len())]))
 }
 
 #[cfg(test)]
@@ -114,37 +121,38 @@ mod tests {
     const BEFORE: [u8; 10] = [1; 10];
 
     /// Creates a directory with one file, and returns both.
-    fn folder() -> (tempfile::TempDir, PathBuf) {
-        let folder = tempfile::tempdir().expect("create a directory");
-        let file = folder.path().join("db");
+    fn dir() -> (tempfile::TempDir, PathBuf) {
+        let dir = tempfile::tempdir().expect("create a directory");
+        let file = dir.path().join("db");
         fs::write(&file, BEFORE).expect("write a file");
-        (folder, file)
+        (dir, file)
     }
 
     #[test]
-    fn only_what_was_not_synced_can_be_torn() {
-        let ((image, _), (folder, file)) = (folder(), folder());
+    fn only_unsynced_writes_can_be_torn() {
+        let ((image, _), (directory, file)) = (dir(), dir());
         let inode = fs::metadata(&file).expect("the file exists").ino();
         let order = [[inode, 0, 4], [inode, 0, 0], [inode, 4, 2], [inode + 1, 0, 9], [inode, 6, 9]];
         let order: Vec<u8> =
             order.into_iter().flatten().flat_map(|it: u64| it.to_ne_bytes()).collect();
         fs::create_dir(image.path().join("writes")).expect("create a directory");
         fs::write(image.path().join("writes").join("order"), order).expect("write a file");
-        let writes = unsynced(image.path(), folder.path()).expect("read the unsynced writes");
-        let told: Vec<_> = writes.iter().map(|it| (it.at, it.bytes.len())).collect();
-        assert_eq!(told, [(4, 2), (6, 4)]);
+        let writes = unsynced(image.path(), directory.path()).expect("read the unsynced writes");
+        let ranges: Vec<_> = writes.iter().map(|it| (it.at, it.bytes.len())).collect();
+        assert_eq!(ranges, [(4, 2), (6, 4)]);
     }
 
     #[test]
-    fn of_a_torn_write_some_of_what_is_new_is_there_and_not_all() {
+    fn torn_write_keeps_some_but_not_all_new_bytes() {
         for seed in 0..50 {
-            let (folder, path) = folder();
-            let write = |at, bytes: &[u8]| Write { file: "db".into(), at, bytes: bytes.to_vec() };
+            let (directory, path) = dir();
+            let write =
+                |at, bytes: &[u8]| UnsyncedWrite { file: "db".into(), at, bytes: bytes.to_vec() };
             let writes = [write(0, &[2]), write(8, &[1, 3, 3, 3]), write(4, &[1; 4])];
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            let told = tear(folder.path(), &writes, &mut rng).expect("tear a write");
+            let description = tear(directory.path(), &writes, &mut rng).expect("tear a write");
             assert!(
-                told.is_some_and(|told| told.contains("of 4 bytes at 8")),
+                description.is_some_and(|description| description.contains("of 4 bytes at 8")),
                 "the last write changes nothing"
             );
             let after = fs::read(path).expect("the file exists");

@@ -4,7 +4,7 @@
 //! stays open, and the data arrives once the link is healed. A dead process's port refuses connections, as it would
 //! without the proxy, because the proxy's listener is closed before the process is killed.
 
-mod carrying;
+mod forwarding;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -16,194 +16,207 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use self::carrying::carry;
-use super::{Condition, End, Fabric, Way};
-use crate::broken::Broken;
+use self::forwarding::forward;
+use super::{Endpoint, Link, LinkCondition, NetworkBackend};
+use crate::broken::HarnessError;
 use crate::cluster::disk;
 use crate::cluster::host::Host;
-use crate::cluster::ports::Port;
+use crate::cluster::ports::ReservedPort;
 
 /// Delay before retrying a failed bind.
-const BIND_AGAIN: Duration = Duration::from_millis(20);
+const BIND_RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// Base of the nodes' source addresses. The last octet is the node's index.
-const SOURCES: Ipv4Addr = Ipv4Addr::new(127, 0, 77, 0);
+const SOURCE_BASE: Ipv4Addr = Ipv4Addr::new(127, 0, 77, 0);
 
 /// The faults currently in effect.
 #[derive(Default)]
-struct Weather {
-    conditions: BTreeMap<Way, Condition>,
+struct LinkFaults {
+    conditions: BTreeMap<Link, LinkCondition>,
     /// Endpoints whose process is dead.
-    shut: BTreeSet<End>,
+    shut: BTreeSet<Endpoint>,
 }
 
 /// State shared by all proxies.
 #[derive(Default)]
-struct Net {
-    weather: watch::Sender<Weather>,
+struct ProxyState {
+    faults: watch::Sender<LinkFaults>,
     /// Bytes affected by faults, per link.
-    hindered: Mutex<BTreeMap<Way, u64>>,
+    affected_bytes: Mutex<BTreeMap<Link, u64>>,
 }
 
 /// The proxies of a cluster. Dropping this stops them.
 pub(crate) struct Proxies {
-    net: Arc<Net>,
-    entrances: BTreeMap<(End, End), Port>,
+    net: Arc<ProxyState>,
+    listen_ports: BTreeMap<(Endpoint, Endpoint), ReservedPort>,
     /// Per endpoint, a port shared by all nodes. The source address identifies the connecting node.
-    shared: BTreeMap<End, Port>,
+    shared: BTreeMap<Endpoint, ReservedPort>,
     /// Whether nodes connect from their own source addresses.
-    told_apart: bool,
+    has_source_addresses: bool,
     _proxies: JoinSet<()>,
 }
 
 impl Proxies {
     /// Creates proxies between all nodes, and from each node to Redis. `targets` gives each endpoint's real port.
-    pub(crate) fn between(targets: &[(End, u16)]) -> Result<Self, Broken> {
-        let net = Arc::<Net>::default();
-        let (mut entrances, mut shared) = (BTreeMap::new(), BTreeMap::new());
+    pub(crate) fn between(targets: &[(Endpoint, u16)]) -> Result<Self, HarnessError> {
+        let net = Arc::<ProxyState>::default();
+        let (mut listen_ports, mut shared) = (BTreeMap::new(), BTreeMap::new());
         let mut proxies = JoinSet::new();
-        for (from, _) in targets.iter().filter(|(from, _)| *from != End::Redis) {
+        for (from, _) in targets.iter().filter(|(from, _)| *from != Endpoint::Redis) {
             for (to, port) in targets {
-                let entrance = Port::take()?;
-                proxies.spawn(proxy(entrance.number, *port, Some(*from), *to, net.clone()));
-                entrances.insert((*from, *to), entrance);
+                let listen_port = ReservedPort::reserve()?;
+                proxies.spawn(proxy(listen_port.number, *port, Some(*from), *to, net.clone()));
+                listen_ports.insert((*from, *to), listen_port);
             }
         }
-        for (to, port) in targets.iter().filter(|(to, _)| *to != End::Redis) {
-            let entrance = Port::take()?;
-            proxies.spawn(proxy(entrance.number, *port, None, *to, net.clone()));
-            shared.insert(*to, entrance);
+        for (to, port) in targets.iter().filter(|(to, _)| *to != Endpoint::Redis) {
+            let listen_port = ReservedPort::reserve()?;
+            proxies.spawn(proxy(listen_port.number, *port, None, *to, net.clone()));
+            shared.insert(*to, listen_port);
         }
-        let told_apart = disk::is_possible();
-        Ok(Self { net, entrances, shared, told_apart, _proxies: proxies })
+        let has_source_addresses = disk::is_supported();
+        Ok(Self { net, listen_ports, shared, has_source_addresses, _proxies: proxies })
     }
 }
 
-impl Fabric for Proxies {
-    fn host(&self, end: End) -> Host {
-        let source = source(end).filter(|_| self.told_apart);
-        source.map_or_else(Host::this_machine, Host::calling_from)
+impl NetworkBackend for Proxies {
+    fn host(&self, end: Endpoint) -> Host {
+        let source = source(end).filter(|_| self.has_source_addresses);
+        source.map_or_else(Host::local, Host::with_source_address)
     }
 
-    fn knows_callers(&self) -> bool {
-        self.told_apart
+    fn identifies_sources(&self) -> bool {
+        self.has_source_addresses
     }
 
-    fn address(&self, from: End, to: End) -> Result<String, Broken> {
-        let port = self.entrances.get(&(from, to));
-        let port = port.ok_or_else(|| Broken::new("find a link", format!("{from} to {to}")))?;
+    fn address(&self, from: Endpoint, to: Endpoint) -> Result<String, HarnessError> {
+        let port = self.listen_ports.get(&(from, to));
+        let port =
+            port.ok_or_else(|| HarnessError::new("find a link", format!("{from} to {to}")))?;
         Ok(port.address())
     }
 
-    fn shared_address(&self, to: End) -> Result<String, Broken> {
+    fn shared_address(&self, to: Endpoint) -> Result<String, HarnessError> {
         let port = self.shared.get(&to);
-        let port = port.ok_or_else(|| Broken::new("find a link", format!("to {to}")))?;
+        let port = port.ok_or_else(|| HarnessError::new("find a link", format!("to {to}")))?;
         Ok(port.address())
     }
 
-    fn set(&self, ways: &[Way], condition: Condition) {
-        self.net.weather.send_modify(|weather| {
-            weather.conditions.extend(ways.iter().map(|way| (*way, condition)));
+    fn set(&self, links: &[Link], condition: LinkCondition) {
+        self.net.faults.send_modify(|faults| {
+            faults.conditions.extend(links.iter().map(|link| (*link, condition)));
         });
     }
 
-    fn heal(&self, ways: &[Way]) {
-        self.net.weather.send_modify(|weather| {
-            for way in ways {
-                weather.conditions.remove(way);
+    fn heal(&self, links: &[Link]) {
+        self.net.faults.send_modify(|faults| {
+            for link in links {
+                faults.conditions.remove(link);
             }
         });
     }
 
-    fn heal_all(&self) -> Result<(), Broken> {
-        self.net.weather.send_modify(|weather| weather.conditions.clear());
+    fn heal_all(&self) -> Result<(), HarnessError> {
+        self.net.faults.send_modify(|faults| faults.conditions.clear());
         Ok(())
     }
 
-    fn shut(&self, end: End, is_dead: bool) {
-        self.net.weather.send_modify(|weather| {
+    fn set_refusing(&self, end: Endpoint, is_dead: bool) {
+        self.net.faults.send_modify(|faults| {
             if is_dead {
-                weather.shut.insert(end)
+                faults.shut.insert(end)
             } else {
-                weather.shut.remove(&end)
+                faults.shut.remove(&end)
             };
         });
     }
 
-    fn hindered(&self, ways: &[Way]) -> u64 {
-        let hindered = self.net.hindered.lock();
-        ways.iter().filter_map(|way| hindered.get(way)).sum()
+    fn affected_traffic(&self, links: &[Link]) -> u64 {
+        let hindered = self.net.affected_bytes.lock();
+        links.iter().filter_map(|link| hindered.get(link)).sum()
     }
 }
 
 /// Returns an endpoint's source address. Redis has none, because it opens no connections.
-fn source(end: End) -> Option<Ipv4Addr> {
-    let End::Node(at) = end else { return None };
-    let [a, b, c, _] = SOURCES.octets();
+fn source(end: Endpoint) -> Option<Ipv4Addr> {
+    let Endpoint::Node(at) = end else { return None };
+    let [a, b, c, _] = SOURCE_BASE.octets();
     Some(Ipv4Addr::new(a, b, c, u8::try_from(at).ok()?))
 }
 
 /// Returns the node that has this source address, if any.
-fn caller_at(address: IpAddr) -> Option<End> {
+fn caller_at(address: IpAddr) -> Option<Endpoint> {
     let IpAddr::V4(address) = address else { return None };
-    let end = End::Node(address.octets()[3].into());
+    let end = Endpoint::Node(address.octets()[3].into());
     (source(end) == Some(address)).then_some(end)
 }
 
 /// Proxies connections on one port. If `from` is `None`, the source address identifies the client.
-async fn proxy(entrance: u16, target: u16, from: Option<End>, to: End, net: Arc<Net>) {
-    let mut weather = net.weather.subscribe();
-    let mut carried = JoinSet::new();
+async fn proxy(
+    listen_port: u16,
+    target: u16,
+    from: Option<Endpoint>,
+    to: Endpoint,
+    net: Arc<ProxyState>,
+) {
+    let mut faults = net.faults.subscribe();
+    let mut connections = JoinSet::new();
     loop {
         // The sender outlives the proxies.
-        let open = weather.wait_for(|weather| !weather.shut.contains(&to)).await.is_ok();
-        let listener = TcpListener::bind(("127.0.0.1", entrance)).await;
+        let open = faults.wait_for(|faults| !faults.shut.contains(&to)).await.is_ok();
+        let listener = TcpListener::bind(("127.0.0.1", listen_port)).await;
         let (true, Ok(listener)) = (open, listener) else {
-            tokio::time::sleep(BIND_AGAIN).await;
+            tokio::time::sleep(BIND_RETRY_DELAY).await;
             continue;
         };
         loop {
             let accepted = tokio::select! {
                 accepted = listener.accept() => accepted,
-                _ = weather.wait_for(|weather| weather.shut.contains(&to)) => break,
+                _ = faults.wait_for(|faults| faults.shut.contains(&to)) => break,
             };
-            while carried.try_join_next().is_some() {}
+            while connections.try_join_next().is_some() {}
             let Ok((caller, address)) = accepted else { continue };
             let net = net.clone();
             // An unidentified client uses the endpoint's link to itself, which never has faults.
-            let way = Way { from: from.or_else(|| caller_at(address.ip())).unwrap_or(to), to };
-            carried.spawn(async move {
+            let link = Link { from: from.or_else(|| caller_at(address.ip())).unwrap_or(to), to };
+            connections.spawn(async move {
                 // Ignore errors: the connection just breaks, as it would without the proxy.
-                let _ = meet(caller, target, way, &net).await;
+                let _ = proxy_connection(caller, target, link, &net).await;
             });
         }
     }
 }
 
-async fn meet(caller: TcpStream, target: u16, way: Way, net: &Net) -> std::io::Result<()> {
-    net.pass(way, 0).await;
+async fn proxy_connection(
+    caller: TcpStream,
+    target: u16,
+    link: Link,
+    net: &ProxyState,
+) -> std::io::Result<()> {
+    net.wait_until_unblocked(link, 0).await;
     let callee = TcpStream::connect(("127.0.0.1", target)).await?;
-    carry(caller, callee, way, net).await
+    forward(caller, callee, link, net).await
 }
 
-impl Net {
-    fn condition(&self, way: Way) -> Condition {
-        self.weather.borrow().conditions.get(&way).copied().unwrap_or_default()
+impl ProxyState {
+    fn condition(&self, link: Link) -> LinkCondition {
+        self.faults.borrow().conditions.get(&link).copied().unwrap_or_default()
     }
 
     /// Waits while the link is blocked.
-    async fn pass(&self, way: Way, bytes: usize) {
-        if self.condition(way).cut {
-            self.note(way, bytes.max(1));
-            let mut weather = self.weather.subscribe();
-            let is_cut = |weather: &Weather| weather.conditions.get(&way).is_some_and(|it| it.cut);
-            let _ = weather.wait_for(|weather| !is_cut(weather)).await;
+    async fn wait_until_unblocked(&self, link: Link, bytes: usize) {
+        if self.condition(link).blocked {
+            self.count_affected(link, bytes.max(1));
+            let mut faults = self.faults.subscribe();
+            let is_blocked =
+                |faults: &LinkFaults| faults.conditions.get(&link).is_some_and(|it| it.blocked);
+            let _ = faults.wait_for(|faults| !is_blocked(faults)).await;
         }
     }
 
-    fn note(&self, way: Way, bytes: usize) {
+    fn count_affected(&self, link: Link, bytes: usize) {
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
-        *self.hindered.lock().entry(way).or_default() += bytes;
+        *self.affected_bytes.lock().entry(link).or_default() += bytes;
     }
 }
 
@@ -213,16 +226,17 @@ mod tests {
 
     use tokio::net::TcpSocket;
 
-    use super::super::both;
+    use super::super::both_directions;
     use super::*;
 
-    const SOON: Duration = Duration::from_secs(5);
-    const A: End = End::Node(0);
-    const B: End = End::Node(1);
+    const TIMEOUT: Duration = Duration::from_secs(5);
+    const A: Endpoint = Endpoint::Node(0);
+    const B: Endpoint = Endpoint::Node(1);
 
     /// Sets up two endpoints, the second of which is an echo server.
-    async fn echo() -> (Proxies, TcpStream, Port) {
-        let (ours, theirs) = (Port::take().expect("a port"), Port::take().expect("a port"));
+    async fn echo() -> (Proxies, TcpStream, ReservedPort) {
+        let (ours, theirs) =
+            (ReservedPort::reserve().expect("a port"), ReservedPort::reserve().expect("a port"));
         let listener = listen(&theirs).await;
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
@@ -239,16 +253,16 @@ mod tests {
     }
 
     /// Binds a reserved port, with retries: a process being spawned can briefly hold the socket that probed the port.
-    async fn listen(port: &Port) -> TcpListener {
+    async fn listen(port: &ReservedPort) -> TcpListener {
         let listening = async {
             loop {
                 match TcpListener::bind(port.address()).await {
                     Ok(listener) => return listener,
-                    Err(_) => tokio::time::sleep(BIND_AGAIN).await,
+                    Err(_) => tokio::time::sleep(BIND_RETRY_DELAY).await,
                 }
             }
         };
-        tokio::time::timeout(SOON, listening).await.expect("the port is reserved")
+        tokio::time::timeout(TIMEOUT, listening).await.expect("the port is reserved")
     }
 
     async fn dial(address: &str) -> TcpStream {
@@ -256,55 +270,62 @@ mod tests {
             loop {
                 match TcpStream::connect(address).await {
                     Ok(stream) => return stream,
-                    Err(_) => tokio::time::sleep(BIND_AGAIN).await,
+                    Err(_) => tokio::time::sleep(BIND_RETRY_DELAY).await,
                 }
             }
         };
-        tokio::time::timeout(SOON, dialling).await.expect("the proxy listens in time")
+        tokio::time::timeout(TIMEOUT, dialling).await.expect("the proxy listens in time")
     }
 
-    async fn comes_back(stream: &mut TcpStream, within: Duration) -> bool {
+    async fn is_echoed(stream: &mut TcpStream, within: Duration) -> bool {
         let mut byte = [0];
         tokio::time::timeout(within, stream.read_exact(&mut byte)).await.is_ok_and(|it| it.is_ok())
     }
 
     #[tokio::test]
-    async fn what_is_sent_over_a_cut_way_waits_and_arrives_when_it_is_healed() {
+    async fn blocked_link_holds_data_until_healed() {
         let (links, mut stream, _port) = echo().await;
         stream.write_all(b"1").await.expect("sent");
-        assert!(comes_back(&mut stream, SOON).await, "the link is healthy");
-        for way in both(A, B) {
-            links.set(&[way], Condition { cut: true, ..Condition::default() });
+        assert!(is_echoed(&mut stream, TIMEOUT).await, "the link is healthy");
+        for link in both_directions(A, B) {
+            links.set(&[link], LinkCondition { blocked: true, ..LinkCondition::default() });
             stream.write_all(b"2").await.expect("the write succeeds on a blocked link");
-            assert!(!comes_back(&mut stream, Duration::from_millis(150)).await, "{way:?}");
-            assert!(links.hindered(&[way]) > 0, "the held bytes are counted");
-            links.heal(&[way]);
-            assert!(comes_back(&mut stream, SOON).await, "{way:?}");
+            assert!(!is_echoed(&mut stream, Duration::from_millis(150)).await, "{link:?}");
+            assert!(links.affected_traffic(&[link]) > 0, "the held bytes are counted");
+            links.heal(&[link]);
+            assert!(is_echoed(&mut stream, TIMEOUT).await, "{link:?}");
         }
     }
 
     #[tokio::test]
-    async fn a_slow_way_delays_each_direction_by_its_own_time() {
+    async fn slow_link_delays_each_direction_independently() {
         let (links, mut stream, _port) = echo().await;
-        let slow = Condition { delay: Duration::from_millis(60), ..Condition::default() };
-        links.set(&[Way { from: A, to: B }], slow);
-        let began = tokio::time::Instant::now();
+        let slow = LinkCondition { delay: Duration::from_millis(60), ..LinkCondition::default() };
+        links.set(&[Link { from: A, to: B }], slow);
+        let started_at = tokio::time::Instant::now();
         stream.write_all(b"1").await.expect("sent");
-        assert!(comes_back(&mut stream, SOON).await);
-        let once = began.elapsed();
+        assert!(is_echoed(&mut stream, TIMEOUT).await);
+        let once = started_at.elapsed();
         assert!(once >= Duration::from_millis(60), "{once:?}");
-        links.set(&both(A, B), slow);
-        let began = tokio::time::Instant::now();
+        links.set(&both_directions(A, B), slow);
+        let started_at = tokio::time::Instant::now();
         stream.write_all(b"2").await.expect("sent");
-        assert!(comes_back(&mut stream, SOON).await);
-        assert!(began.elapsed() >= Duration::from_millis(120), "{:?}", began.elapsed());
+        assert!(is_echoed(&mut stream, TIMEOUT).await);
+        assert!(started_at.elapsed() >= Duration::from_millis(120), "{:?}", started_at.elapsed());
     }
 
     #[tokio::test]
-    async fn who_calls_at_a_shared_address_is_known_by_the_address_that_the_call_comes_from() {
+    async fn shared_address_identifies_clients_by_source_address() {
         let (links, _stream, _port) = echo().await;
-        links.set(&[Way { from: A, to: B }], Condition { cut: true, ..Condition::default() });
-        let shared = links.shared_address(B).expect("the shared address exists").parse().expect("an address");
+        links.set(
+            &[Link { from: A, to: B }],
+            LinkCondition { blocked: true, ..LinkCondition::default() },
+        );
+        let shared = links
+            .shared_address(B)
+            .expect("the shared address exists")
+            .parse()
+            .expect("an address");
         let call = async |from: Ipv4Addr| {
             let socket = TcpSocket::new_v4().expect("a socket");
             socket.bind((from, 0).into()).expect("all of 127.0.0.0/8 is local");
@@ -313,26 +334,29 @@ mod tests {
             stream
         };
         let mut from_a = call(source(A).expect("nodes have a source address")).await;
-        assert!(comes_back(&mut call(Ipv4Addr::LOCALHOST).await, SOON).await, "other sources are unaffected");
-        assert!(!comes_back(&mut from_a, Duration::from_millis(150)).await, "the link is blocked");
+        assert!(
+            is_echoed(&mut call(Ipv4Addr::LOCALHOST).await, TIMEOUT).await,
+            "other sources are unaffected"
+        );
+        assert!(!is_echoed(&mut from_a, Duration::from_millis(150)).await, "the link is blocked");
         links.heal_all().expect("healed");
-        assert!(comes_back(&mut from_a, SOON).await);
+        assert!(is_echoed(&mut from_a, TIMEOUT).await);
     }
 
     #[tokio::test]
-    async fn the_port_of_a_dead_process_refuses_until_it_lives_again() {
+    async fn dead_process_port_refuses_connections_until_restart() {
         let (links, _stream, _port) = echo().await;
         let address = links.address(A, B).expect("the link exists");
-        links.shut(B, true);
+        links.set_refusing(B, true);
         let refuses = async {
             while TcpStream::connect(&address).await.is_ok() {
-                tokio::time::sleep(BIND_AGAIN).await;
+                tokio::time::sleep(BIND_RETRY_DELAY).await;
             }
         };
-        tokio::time::timeout(SOON, refuses).await.expect("the port refuses connections in time");
-        links.shut(B, false);
+        tokio::time::timeout(TIMEOUT, refuses).await.expect("the port refuses connections in time");
+        links.set_refusing(B, false);
         let mut stream = dial(&address).await;
         stream.write_all(b"1").await.expect("sent");
-        assert!(comes_back(&mut stream, SOON).await);
+        assert!(is_echoed(&mut stream, TIMEOUT).await);
     }
 }

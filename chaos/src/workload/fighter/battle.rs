@@ -8,25 +8,26 @@ use rand::seq::IndexedRandom as _;
 use serde_json::{Value, json};
 
 use super::Fighter;
-use crate::record::{Call, Class, Heard};
-use crate::workload::hand::Done;
+use crate::record::{Call, OutcomeClass, ServerEvent};
+use crate::workload::test_client::OpResult;
 
 /// Choice type for surrendering. Every game allows it, but scripted games do not list it as a choice.
 const SURRENDER: &str = "surrender";
 
 impl Fighter {
     pub(super) async fn get_ready(&mut self) {
-        let (player, session) = self.visit.whom();
+        let (player, session) = self.visit.ids();
         let room = self.room.clone().unwrap_or_default();
-        let call = Call::Ready { player, session, room, request: self.visit.hand.request() };
-        let done = self.visit.ask(call, ("ready", None), Value::clone).await;
-        match done.class {
-            Class::Ok => self.is_ready = true,
-            Class::Info => self.visit.hand.again().await,
+        let call =
+            Call::Ready { player, session, room, request: self.visit.client.new_request_id() };
+        let result = self.visit.emit(call, ("ready", None), Value::clone).await;
+        match result.class {
+            OutcomeClass::Ok => self.is_ready = true,
+            OutcomeClass::Info => self.visit.client.back_off().await,
             // There is no battle to be ready for. An event explains why, or already has.
-            Class::Fail => {
+            OutcomeClass::Fail => {
                 self.is_ready = true;
-                self.ended |= is_over(&done);
+                self.ended |= is_over(&result);
             }
         }
     }
@@ -34,114 +35,120 @@ impl Fighter {
     pub(super) async fn battle_message(&mut self, message: &Value) {
         let Some(sequence) = message["sequenceId"].as_i64() else { return };
         let kind = message["type"].as_str().unwrap_or_default().to_owned();
-        let asks = asks(&kind, &message["data"], &self.visit.guest.player);
+        let is_prompted = prompts_player(&kind, &message["data"], &self.visit.guest.player);
         let room = self.room.clone().unwrap_or_default();
-        self.visit.note(heard(room, sequence, message));
-        self.see(|sight| sight.message(message));
-        if asks {
-            self.visit.hand.think(self.temper.thinks_ms.0..self.temper.thinks_ms.1).await;
-            if self.visit.hand.chance(self.temper.leaves_and_returns) {
-                self.visit.go_elsewhere();
+        self.visit.record_event(battle_event(room, sequence, message));
+        self.record_view(|sight| sight.apply_message(message));
+        if is_prompted {
+            self.visit.client.think(self.behaviour.thinks_ms.0..self.behaviour.thinks_ms.1).await;
+            if self.visit.client.with_probability(self.behaviour.leaves_and_returns) {
+                self.visit.switch_node();
                 return;
             }
-            self.choose_if_asked().await;
-            if self.visit.hand.chance(0.05) {
+            self.choose_if_prompted().await;
+            if self.visit.client.with_probability(0.05) {
                 self.state().await;
             }
         }
     }
 
     /// Fetches the available choices and submits one, if there are any.
-    pub(super) async fn choose_if_asked(&mut self) {
-        if let Some((choice, request)) = self.unanswered.take() {
+    pub(super) async fn choose_if_prompted(&mut self) {
+        if let Some((choice, request)) = self.pending_choice.take() {
             // The choice has an unknown outcome, so retry the same request on the current node.
             self.submit(&choice, request).await;
         }
-        let (player, session) = self.visit.whom();
+        let (player, session) = self.visit.ids();
         let call = Call::Choices { player, session };
         let offered = parking_lot::Mutex::new(Vec::new());
         let read = |data: &Value| {
             *offered.lock() = data.as_array().cloned().unwrap_or_default();
             json!(offered.lock().len())
         };
-        let done = self.visit.ask(call, ("getAvailableSelection", None), read).await;
-        if is_over(&done) {
+        let result = self.visit.emit(call, ("getAvailableSelection", None), read).await;
+        if is_over(&result) {
             self.ended = true;
         }
         let offered = offered.into_inner();
         let Some(choice) = self.pick(&offered) else { return };
-        let request = self.visit.hand.request();
-        let done = self.submit(&choice, request.clone()).await;
+        let request = self.visit.client.new_request_id();
+        let result = self.submit(&choice, request.clone()).await;
         // A surrender is only rejected once the battle is over. This is the only signal for a player that was
         // disconnected at the end.
-        self.ended |= self.has_own_rules()
+        self.ended |= self.has_scripted_rules()
             && choice["type"] == SURRENDER
-            && done.code.ends_with("INVALID_SELECTION");
-        if done.is_ok() && self.visit.hand.chance(self.temper.retries) {
+            && result.code.ends_with("INVALID_SELECTION");
+        if result.is_ok() && self.visit.client.with_probability(self.behaviour.retries) {
             self.submit(&choice, request).await;
         }
-        let mut accepted = done.is_ok();
-        while accepted && self.visit.hand.chance(self.temper.changes_mind) {
-            accepted = self.change_his_mind(&offered).await;
+        let mut accepted = result.is_ok();
+        while accepted && self.visit.client.with_probability(self.behaviour.changes_mind) {
+            accepted = self.replace_choice(&offered).await;
         }
     }
 
     /// Submits a replacement for the last choice, which may arrive after the turn or the battle has ended. Returns
     /// false if it was not accepted.
-    async fn change_his_mind(&mut self, offered: &[Value]) -> bool {
-        let (least, longest) = self.temper.thinks_ms;
-        self.visit.hand.think(least..longest).await;
+    async fn replace_choice(&mut self, offered: &[Value]) -> bool {
+        let (least, longest) = self.behaviour.thinks_ms;
+        self.visit.client.think(least..longest).await;
         let Some(choice) = self.pick(offered) else { return false };
-        let request = self.visit.hand.request();
+        let request = self.visit.client.new_request_id();
         self.submit(&choice, request).await.is_ok()
     }
 
     fn pick(&mut self, offered: &[Value]) -> Option<Value> {
-        if self.has_own_rules() {
+        if self.has_scripted_rules() {
             // Some games are long, so always surrender at the end of a run.
-            let gives_up = self.is_stopping()
-                || (!offered.is_empty() && self.visit.hand.chance(self.temper.surrenders / 4.0));
-            let choice = offered.choose(&mut self.visit.hand.rng).cloned();
-            return if gives_up { Some(json!({ "type": SURRENDER })) } else { choice };
+            let surrenders = self.is_stopping()
+                || (!offered.is_empty()
+                    && self.visit.client.with_probability(self.behaviour.surrenders / 4.0));
+            let choice = offered.choose(&mut self.visit.client.rng).cloned();
+            return if surrenders { Some(json!({ "type": SURRENDER })) } else { choice };
         }
         let (last, rest) = offered.split_last()?;
-        let gives_up = rest.is_empty() || self.visit.hand.rng.random_bool(self.temper.surrenders);
-        let choice = if gives_up { last } else { rest.choose(&mut self.visit.hand.rng)? };
+        let surrenders =
+            rest.is_empty() || self.visit.client.rng.random_bool(self.behaviour.surrenders);
+        let choice = if surrenders { last } else { rest.choose(&mut self.visit.client.rng)? };
         Some(choice.clone())
     }
 
-    async fn submit(&mut self, choice: &Value, request: String) -> Done {
-        let (player, session) = self.visit.whom();
+    async fn submit(&mut self, choice: &Value, request: String) -> OpResult {
+        let (player, session) = self.visit.ids();
         let room = self.room.clone().unwrap_or_default();
         let shown = choice["type"].as_str().map_or_else(|| choice.to_string(), str::to_owned);
         let call = Call::Submit { player, session, room, choice: shown, request: request.clone() };
         let event = ("submitPlayerSelection", Some(choice));
-        let done = self.visit.ask(call, event, Value::clone).await;
-        if done.class == Class::Info {
-            self.unanswered = Some((choice.clone(), request));
+        let result = self.visit.emit(call, event, Value::clone).await;
+        if result.class == OutcomeClass::Info {
+            self.pending_choice = Some((choice.clone(), request));
         }
-        done
+        result
     }
 }
 
 /// Converts a battle message into its history event.
-pub(in crate::workload) fn heard(room: String, sequence: i64, message: &Value) -> Heard {
+pub(in crate::workload) fn battle_event(
+    room: String,
+    sequence: i64,
+    message: &Value,
+) -> ServerEvent {
     let kind = message["type"].as_str().unwrap_or_default().to_owned();
     let winner = message["data"]["winner"].as_str().filter(|_| kind == "BATTLE_END");
     let winner = winner.map(str::to_owned);
-    Heard::Battle { room, sequence, kind, story: story(message), winner }
+    ServerEvent::Battle { room, sequence, kind, story: hasher(message), winner }
 }
 
 /// Returns a digest of the parts of a message that must be identical for all viewers.
-pub(crate) fn story(message: &Value) -> String {
-    let mut story = DefaultHasher::new();
+pub(crate) fn hasher(message: &Value) -> String {
+    let mut hasher = DefaultHasher::new();
     let kind = message["type"].as_str().unwrap_or_default();
-    (kind, message["battleId"].as_str(), message["data"].to_string()).hash(&mut story);
-    format!("{:016x}", story.finish())
+    (kind, message["battleId"].as_str(), message["data"].to_string()).hash(&mut hasher);
+    format!("{:016x}", hasher.finish())
 }
 
 /// Whether a message prompts this player to choose.
-fn asks(kind: &str, data: &Value, player: &str) -> bool {
+fn prompts_player(kind: &str, data: &Value, player: &str) -> bool {
     match kind {
         "TURN_ACTION" | "FORCED_SWITCH" => {
             data["player"].as_array().is_some_and(|players| players.contains(&json!(player)))
@@ -152,7 +159,7 @@ fn asks(kind: &str, data: &Value, player: &str) -> bool {
 }
 
 /// Whether a result indicates that the battle no longer exists.
-pub(super) fn is_over(done: &Done) -> bool {
+pub(super) fn is_over(result: &OpResult) -> bool {
     let gone = ["BATTLE_NOT_FOUND", "NOT_IN_BATTLE", "ROOM_NOT_FOUND"];
-    done.class == Class::Fail && gone.iter().any(|code| done.code.contains(code))
+    result.class == OutcomeClass::Fail && gone.iter().any(|code| result.code.contains(code))
 }

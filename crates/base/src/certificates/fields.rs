@@ -9,10 +9,10 @@ use x509_cert::der::oid::ObjectIdentifier;
 use x509_cert::der::{Decode, Tag, Tagged};
 
 const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
-const OTHER_NAMES: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.17");
+const SUBJECT_ALT_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.17");
 
 /// Returns the `tls-server-end-point` channel binding hash of a certificate (RFC 5929, section 4.1).
-pub fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
+pub fn server_end_point_hash(certificate: &[u8]) -> Option<Vec<u8>> {
     let parsed = Certificate::from_der(certificate).ok()?;
     Some(match parsed.signature_algorithm.oid.to_string().as_str() {
         // RSA and ECDSA with SHA-384, and with SHA-512.
@@ -40,11 +40,11 @@ pub(super) fn is_valid_at(certificate: &[u8], now: Duration) -> bool {
 
 /// Whether the certificate has no subject alternative names and its common name matches `host`, as in legacy
 /// certificates.
-pub(super) fn is_called(certificate: &[u8], host: &str) -> bool {
+pub(super) fn common_name_matches(certificate: &[u8], host: &str) -> bool {
     let Ok(certificate) = Certificate::from_der(certificate) else { return false };
     let body = certificate.tbs_certificate;
     let mut extensions = body.extensions.iter().flatten();
-    if extensions.any(|extension| extension.extn_id == OTHER_NAMES) {
+    if extensions.any(|extension| extension.extn_id == SUBJECT_ALT_NAME) {
         return false;
     }
     let mut names = body.subject.0.iter().flat_map(|part| part.0.iter());
@@ -57,12 +57,12 @@ pub(super) fn is_called(certificate: &[u8], host: &str) -> bool {
             }
             _ => return false,
         };
-        value.is_ok_and(|value| fits(value, host))
+        value.is_ok_and(|value| name_matches(value, host))
     })
 }
 
 /// Matches a certificate name against a host. A wildcard matches the first label.
-fn fits(name: &str, host: &str) -> bool {
+fn name_matches(name: &str, host: &str) -> bool {
     match name.strip_prefix("*.") {
         Some(domain) => {
             let parent = host.split_once('.').map(|(_, parent)| parent);

@@ -13,11 +13,11 @@ use rcgen::{
     Issuer, KeyPair, KeyUsagePurpose, date_time_ymd,
 };
 
-use super::{AUTHORITIES, CERTIFICATE, KEY};
+use super::{CA_FILE, CERTIFICATE_FILE, KEY_FILE};
 use crate::text;
 
 /// File name of the CA's private key.
-pub const AUTHORITY_KEY: &str = "ca.key";
+pub const CA_KEY_FILE: &str = "ca.key";
 /// Maximum size of a key file.
 const KEY_BYTES_MAX: u64 = 64 * 1024;
 
@@ -26,22 +26,22 @@ const KEY_BYTES_MAX: u64 = 64 * 1024;
 pub enum IssueError {
     /// The directory already contains a CA.
     #[error("{} already exists: replacing a cluster's CA would invalidate its node certificates", .0.display())]
-    Founded(PathBuf),
+    CaExists(PathBuf),
     /// The CA cannot be loaded.
-    #[error("{}: {why}; run `serverv2 certs init` to create a CA", path.display())]
-    NoAuthority {
+    #[error("{}: {reason}; run `serverv2 certs init` to create a CA", path.display())]
+    MissingCa {
         /// The path that caused the error.
         path: PathBuf,
         /// The cause.
-        why: String,
+        reason: String,
     },
     /// A file cannot be read or written.
-    #[error("{}: {why}", path.display())]
+    #[error("{}: {reason}", path.display())]
     File {
         /// The path that caused the error.
         path: PathBuf,
         /// The cause.
-        why: io::Error,
+        reason: io::Error,
     },
     /// Generating or signing a certificate failed.
     #[error("cannot create a certificate: {0}")]
@@ -49,44 +49,45 @@ pub enum IssueError {
 }
 
 /// Creates a CA in this directory.
-pub fn found(folder: &Path) -> Result<(), IssueError> {
-    for name in [AUTHORITIES, AUTHORITY_KEY] {
-        let path = folder.join(name);
+pub fn create_ca(dir: &Path) -> Result<(), IssueError> {
+    for name in [CA_FILE, CA_KEY_FILE] {
+        let path = dir.join(name);
         if path.exists() {
-            return Err(IssueError::Founded(path));
+            return Err(IssueError::CaExists(path));
         }
     }
     let key = KeyPair::generate()?;
-    let certificate = authority().self_signed(&key)?;
-    make(folder)?;
-    write(&folder.join(AUTHORITY_KEY), &key.serialize_pem(), 0o600)?;
-    write(&folder.join(AUTHORITIES), &certificate.pem(), 0o644)
+    let certificate = ca_params().self_signed(&key)?;
+    create_dir(dir)?;
+    write(&dir.join(CA_KEY_FILE), &key.serialize_pem(), 0o600)?;
+    write(&dir.join(CA_FILE), &certificate.pem(), 0o644)
 }
 
 /// Creates a node's subdirectory next to the CA, with all the files that the node needs. An existing one gets new
 /// certificates.
-pub fn issue(folder: &Path, node: u64) -> Result<PathBuf, IssueError> {
+pub fn issue(dir: &Path, node: u64) -> Result<PathBuf, IssueError> {
     let read = |name| {
-        let path = folder.join(name);
-        text::file::read(&path, KEY_BYTES_MAX).map_err(|why| IssueError::NoAuthority { path, why })
+        let path = dir.join(name);
+        text::file::read(&path, KEY_BYTES_MAX)
+            .map_err(|reason| IssueError::MissingCa { path, reason })
     };
-    let (authorities, authority_key) = (read(AUTHORITIES)?, read(AUTHORITY_KEY)?);
-    let issuer = Issuer::new(authority(), KeyPair::from_pem(&authority_key)?);
+    let (ca_pem, ca_key) = (read(CA_FILE)?, read(CA_KEY_FILE)?);
+    let issuer = Issuer::new(ca_params(), KeyPair::from_pem(&ca_key)?);
     let mut node_params = named(&format!("node {node}"));
     node_params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     node_params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let key = KeyPair::generate()?;
     let certificate = node_params.signed_by(&key, &issuer)?;
-    let own = folder.join(format!("node-{node}"));
-    make(&own)?;
-    write(&own.join(AUTHORITIES), &authorities, 0o644)?;
-    write(&own.join(KEY), &key.serialize_pem(), 0o600)?;
-    write(&own.join(CERTIFICATE), &certificate.pem(), 0o644)?;
-    Ok(own)
+    let node_dir = dir.join(format!("node-{node}"));
+    create_dir(&node_dir)?;
+    write(&node_dir.join(CA_FILE), &ca_pem, 0o644)?;
+    write(&node_dir.join(KEY_FILE), &key.serialize_pem(), 0o600)?;
+    write(&node_dir.join(CERTIFICATE_FILE), &certificate.pem(), 0o644)?;
+    Ok(node_dir)
 }
 
-fn authority() -> CertificateParams {
+fn ca_params() -> CertificateParams {
     let mut params = named("ServerV2 cluster authority");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
@@ -102,9 +103,9 @@ fn named(name: &str) -> CertificateParams {
     params
 }
 
-fn make(folder: &Path) -> Result<(), IssueError> {
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
-    made.map_err(|why| IssueError::File { path: folder.to_owned(), why })
+fn create_dir(dir: &Path) -> Result<(), IssueError> {
+    let made = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+    made.map_err(|reason| IssueError::File { path: dir.to_owned(), reason })
 }
 
 /// Replaces a file atomically, so that readers see either the old or the new contents.
@@ -118,8 +119,8 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), IssueError> {
         file.sync_all()?;
         fs::rename(&new, path)
     };
-    written().map_err(|why| {
+    written().map_err(|reason| {
         let _ = fs::remove_file(&new);
-        IssueError::File { path: path.to_owned(), why }
+        IssueError::File { path: path.to_owned(), reason }
     })
 }

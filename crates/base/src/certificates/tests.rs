@@ -6,82 +6,82 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
 
 use super::*;
 
-fn founded() -> tempfile::TempDir {
-    let folder = tempfile::tempdir().unwrap();
-    issue::found(folder.path()).unwrap();
-    folder
+fn new_ca() -> tempfile::TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    issue::create_ca(dir.path()).unwrap();
+    dir
 }
 
 /// Connects two nodes and sends a message from one to the other.
-async fn greet(caller: &PeerTls, called: &PeerTls) -> Result<String, String> {
+async fn handshake(client: &PeerTls, server: &PeerTls) -> Result<String, String> {
     let (near, far) = duplex(16 * 1024);
-    let calling = async {
-        let mut stream = caller.call(Box::new(near)).await?;
+    let connecting = async {
+        let mut stream = client.connect(Box::new(near)).await?;
         stream.write_all(b"hello").await?;
         stream.flush().await?;
         // In TLS 1.3, the client only learns on its first read whether the server accepted its certificate.
         stream.read_u8().await
     };
-    let answering = async {
-        let mut stream = called.answer(Box::new(far)).await?;
+    let accepting = async {
+        let mut stream = server.accept(Box::new(far)).await?;
         let mut word = [0; 5];
         stream.read_exact(&mut word).await?;
         stream.write_u8(1).await?;
         stream.flush().await?;
         io::Result::Ok(String::from_utf8_lossy(&word).into_owned())
     };
-    let (asked, heard) = tokio::join!(calling, answering);
-    asked.map_err(|error| error.to_string())?;
-    heard.map_err(|error| error.to_string())
+    let (sent, received) = tokio::join!(connecting, accepting);
+    sent.map_err(|error| error.to_string())?;
+    received.map_err(|error| error.to_string())
 }
 
 #[tokio::test]
-async fn nodes_of_one_authority_speak_and_those_of_another_do_not() {
-    let (ours, theirs) = (founded(), founded());
-    let open = |of: &tempfile::TempDir, node| {
-        PeerTls::open(&issue::issue(of.path(), node).unwrap(), true).unwrap()
+async fn only_nodes_with_the_same_ca_can_connect() {
+    let (ours, theirs) = (new_ca(), new_ca());
+    let open = |ca: &tempfile::TempDir, node| {
+        PeerTls::open(&issue::issue(ca.path(), node).unwrap(), true).unwrap()
     };
-    let (one, two, stranger) = (open(&ours, 1), open(&ours, 2), open(&theirs, 3));
-    assert_eq!(greet(&one, &two).await.unwrap(), "hello");
-    assert!(greet(&stranger, &one).await.is_err());
-    assert!(greet(&one, &stranger).await.is_err());
+    let (one, two, untrusted) = (open(&ours, 1), open(&ours, 2), open(&theirs, 3));
+    assert_eq!(handshake(&one, &two).await.unwrap(), "hello");
+    assert!(handshake(&untrusted, &one).await.is_err());
+    assert!(handshake(&one, &untrusted).await.is_err());
 }
 
 #[tokio::test]
-async fn new_certificates_count_once_they_go_together() {
-    let (ours, theirs) = (founded(), founded());
-    let folder = issue::issue(ours.path(), 1).unwrap();
-    let (moving, two) =
-        (PeerTls::open(&folder, true).unwrap(), issue::issue(theirs.path(), 2).unwrap());
+async fn new_certificates_apply_once_files_are_consistent() {
+    let (ours, theirs) = (new_ca(), new_ca());
+    let dir = issue::issue(ours.path(), 1).unwrap();
+    let (migrating, two) =
+        (PeerTls::open(&dir, true).unwrap(), issue::issue(theirs.path(), 2).unwrap());
     let two = PeerTls::open(&two, true).unwrap();
-    assert!(greet(&moving, &two).await.is_err());
+    assert!(handshake(&migrating, &two).await.is_err());
 
     let new = issue::issue(theirs.path(), 1).unwrap();
-    let former = PeerTls::open(&issue::issue(ours.path(), 3).unwrap(), true).unwrap();
-    fs::copy(new.join(KEY), folder.join(KEY)).unwrap();
-    assert!(greet(&moving, &former).await.is_ok(), "the files are still inconsistent");
-    fs::copy(new.join(CERTIFICATE), folder.join(CERTIFICATE)).unwrap();
-    fs::copy(new.join(AUTHORITIES), folder.join(AUTHORITIES)).unwrap();
-    assert!(greet(&moving, &two).await.is_ok());
+    let old_peer = PeerTls::open(&issue::issue(ours.path(), 3).unwrap(), true).unwrap();
+    fs::copy(new.join(KEY_FILE), dir.join(KEY_FILE)).unwrap();
+    assert!(handshake(&migrating, &old_peer).await.is_ok(), "the files are still inconsistent");
+    fs::copy(new.join(CERTIFICATE_FILE), dir.join(CERTIFICATE_FILE)).unwrap();
+    fs::copy(new.join(CA_FILE), dir.join(CA_FILE)).unwrap();
+    assert!(handshake(&migrating, &two).await.is_ok());
 }
 
 #[test]
-fn what_is_wrong_with_a_file_is_said_with_its_name() {
-    let ours = founded();
-    let folder = issue::issue(ours.path(), 1).unwrap();
+fn error_names_the_invalid_file() {
+    let ours = new_ca();
+    let dir = issue::issue(ours.path(), 1).unwrap();
     let other = issue::issue(ours.path(), 2).unwrap();
-    for (name, text, said) in [
-        (KEY, fs::read_to_string(other.join(KEY)).unwrap(), "does not match tls.crt"),
-        (KEY, String::new(), "contains no unencrypted key"),
-        (CERTIFICATE, "hello".to_owned(), "contains no certificate"),
-        (AUTHORITIES, String::new(), "contains no certificate"),
+    for (name, text, expected) in [
+        (KEY_FILE, fs::read_to_string(other.join(KEY_FILE)).unwrap(), "does not match tls.crt"),
+        (KEY_FILE, String::new(), "contains no unencrypted key"),
+        (CERTIFICATE_FILE, "hello".to_owned(), "contains no certificate"),
+        (CA_FILE, String::new(), "contains no certificate"),
     ] {
-        let path = folder.join(name);
+        let path = dir.join(name);
         let right = fs::read(&path).unwrap();
         fs::write(&path, text).unwrap();
-        let error = PeerTls::open(&folder, true).unwrap_err().to_string();
-        assert!(error.contains(said) && error.contains(name), "{error}");
+        let error = PeerTls::open(&dir, true).unwrap_err().to_string();
+        assert!(error.contains(expected) && error.contains(name), "{error}");
         fs::write(&path, right).unwrap();
     }
-    assert!(issue::found(ours.path()).unwrap_err().to_string().contains("already exists"));
+    assert!(issue::create_ca(ours.path()).unwrap_err().to_string().contains("already exists"));
 }

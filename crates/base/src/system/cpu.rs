@@ -11,9 +11,9 @@ pub fn used() -> Duration {
 
 /// Holds the previous sample.
 #[derive(Default)]
-pub struct Cpu(Option<(Instant, Duration)>);
+pub struct CpuSampler(Option<(Instant, Duration)>);
 
-impl Cpu {
+impl CpuSampler {
     /// Returns the usage in percent of one core since the last call, or since the process started serving.
     pub fn percent(&mut self, used: Duration, uptime: Duration) -> f64 {
         let (wall, used_before) = match self.0 {

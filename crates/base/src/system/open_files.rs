@@ -8,24 +8,24 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{info, warn};
 
 /// File descriptors reserved for other uses: the Raft log, snapshots, peers and the standard streams.
-const OWN_FILES: usize = 256;
+const RESERVED_FILES: usize = 256;
 /// Default connection limit, if the open file limit allows it.
-pub const CONNECTIONS_USUAL: usize = 20_000;
+pub const CONNECTIONS_DEFAULT: usize = 20_000;
 
-/// Raises the soft limit to the hard limit, and returns the connection limit. `asked` is the configured value, if any.
-pub fn connections_max(asked: Option<usize>) -> usize {
+/// Raises the soft limit to the hard limit, and returns the connection limit. `configured` is the configured value, if any.
+pub fn connections_max(configured: Option<usize>) -> usize {
     let Rlimit { current: before, maximum } = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
         warn!(%error, ?before, ?maximum, "failed to raise the open file limit");
     }
     // `None` means unlimited.
     let now = getrlimit(Resource::Nofile).current;
-    let connections = served(asked, now);
+    let connections = connection_limit(configured, now);
     info!(?before, ?now, connections, "open file limit");
     if now.is_some_and(|now| connections > fitting(now)) {
         warn!(
             ?now,
-            wanted = connections.saturating_add(OWN_FILES),
+            wanted = connections.saturating_add(RESERVED_FILES),
             "CONNECTIONS_MAX needs more open files than the system allows: raise the hard limit \
              (LimitNOFILE, ulimit -Hn) or lower the setting"
         );
@@ -34,15 +34,15 @@ pub fn connections_max(asked: Option<usize>) -> usize {
 }
 
 /// Returns the connection limit for this open file limit.
-fn served(asked: Option<usize>, limit: Option<u64>) -> usize {
-    let fitting = limit.map_or(CONNECTIONS_USUAL, fitting);
+fn connection_limit(configured: Option<usize>, limit: Option<u64>) -> usize {
+    let fitting = limit.map_or(CONNECTIONS_DEFAULT, fitting);
     // Allow at least one connection; the caller then logs a warning.
-    asked.unwrap_or_else(|| fitting.clamp(1, CONNECTIONS_USUAL))
+    configured.unwrap_or_else(|| fitting.clamp(1, CONNECTIONS_DEFAULT))
 }
 
 /// Returns the number of connections that fit in this open file limit.
 fn fitting(limit: u64) -> usize {
-    usize::try_from(limit).unwrap_or(usize::MAX).saturating_sub(OWN_FILES)
+    usize::try_from(limit).unwrap_or(usize::MAX).saturating_sub(RESERVED_FILES)
 }
 
 #[cfg(test)]
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_asks_for_nothing_gets_what_fits_and_never_more_than_usual() {
+    fn default_is_reduced_to_fit_open_file_limit() {
         for (limit, connections) in [
             (None, 20_000),
             (Some(1_048_576), 20_000),
@@ -59,14 +59,14 @@ mod tests {
             (Some(4_096), 3_840),
             (Some(100), 1),
         ] {
-            assert_eq!(served(None, limit), connections, "{limit:?}");
+            assert_eq!(connection_limit(None, limit), connections, "{limit:?}");
         }
     }
 
     #[test]
-    fn who_asks_gets_it_whatever_fits() {
+    fn configured_value_is_used_regardless_of_limit() {
         for limit in [None, Some(1_048_576), Some(100)] {
-            assert_eq!(served(Some(30_000), limit), 30_000);
+            assert_eq!(connection_limit(Some(30_000), limit), 30_000);
         }
     }
 }

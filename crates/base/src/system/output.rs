@@ -17,28 +17,29 @@ use std::panic::PanicHookInfo;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-mod outlet;
+mod stream;
 
-use outlet::Outlet;
-pub use outlet::{Gone, tell_losses_by};
+use stream::OutputStream;
+pub use stream::{ReaderClosed, set_loss_reporter};
 
 /// Timeout for writing a panic message before the thread unwinds, which may end the process.
-const PANIC_PATIENCE: Duration = Duration::from_millis(50);
+const PANIC_TIMEOUT: Duration = Duration::from_millis(50);
 /// Interval between polls of the output queues.
-const LOOK_AGAIN: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 static OUTPUTS: LazyLock<Outputs> = LazyLock::new(|| {
     let (out, err) = (io::stdout(), io::stderr());
     let [out, err] = [out.as_fd(), err.as_fd()].map(open);
-    let place = |file: &Option<File>| file.as_ref()?.metadata().ok().map(|it| (it.dev(), it.ino()));
-    let is_one = place(&out).is_some_and(|it| Some(it) == place(&err));
-    let out = Outlet::new(out, "output");
-    Outputs { err: if is_one { out.clone() } else { Outlet::new(err, "errors") }, out }
+    let file_id =
+        |file: &Option<File>| file.as_ref()?.metadata().ok().map(|it| (it.dev(), it.ino()));
+    let is_same_file = file_id(&out).is_some_and(|it| Some(it) == file_id(&err));
+    let out = OutputStream::new(out, "output");
+    Outputs { err: if is_same_file { out.clone() } else { OutputStream::new(err, "errors") }, out }
 });
 
 struct Outputs {
-    out: Outlet,
-    err: Outlet,
+    out: OutputStream,
+    err: OutputStream,
 }
 
 /// Duplicates the descriptor, to bypass the standard library's buffer and lock.
@@ -47,67 +48,67 @@ fn open(stream: BorrowedFd<'_>) -> Option<File> {
 }
 
 /// Prints lines to standard output.
-pub fn say(text: &str) {
+pub fn print(text: &str) {
     OUTPUTS.out.push(line(text));
 }
 
 /// Prints an error message to standard error.
-pub fn complain(text: &str) {
+pub fn print_error(text: &str) {
     OUTPUTS.err.push(line(text));
 }
 
 /// Prints text that is already styled for a terminal, without escaping it.
-pub fn say_styled(text: &str, is_error: bool) {
+pub fn print_styled(text: &str, is_error: bool) {
     let outlet = if is_error { &OUTPUTS.err } else { &OUTPUTS.out };
     outlet.push(text.as_bytes().to_vec());
 }
 
 /// Forwards a line from a child's standard error. Waits for queue space, so that it is the child that notices a stalled
 /// reader and drops and counts lines. Fails once the reader is gone.
-pub async fn pass_on(text: &str) -> Result<(), Gone> {
+pub async fn forward(text: &str) -> Result<(), ReaderClosed> {
     let line = line(text);
-    while !OUTPUTS.err.has_room_to_pass_on()? {
-        tokio::time::sleep(LOOK_AGAIN).await;
+    while !OUTPUTS.err.can_forward()? {
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     OUTPUTS.err.push(line);
     Ok(())
 }
 
-/// Retains lines whose write fails, for a process that only forwards output; see [`pass_on`].
-pub fn keep_what_fails() {
-    OUTPUTS.err.keep_what_fails();
+/// Retains lines whose write fails, for a process that only forwards output; see [`forward`].
+pub fn retain_failed_lines() {
+    OUTPUTS.err.retry_failed_writes();
 }
 
 /// Returns the number of lines dropped from both streams since the process started.
 pub fn dropped() -> u64 {
     let Outputs { out, err } = &*OUTPUTS;
-    if out.is(err) { out.dropped() } else { out.dropped() + err.dropped() }
+    if out.is_same(err) { out.dropped() } else { out.dropped() + err.dropped() }
 }
 
 /// Waits without a timeout until everything has been written.
 pub async fn written() {
-    while !(OUTPUTS.out.is_written() && OUTPUTS.err.is_written()) {
-        tokio::time::sleep(LOOK_AGAIN).await;
+    while !(OUTPUTS.out.is_drained() && OUTPUTS.err.is_drained()) {
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Stops waiting for lines that have not been written yet.
 pub fn give_up() {
-    OUTPUTS.out.give_up();
-    OUTPUTS.err.give_up();
+    OUTPUTS.out.abandon();
+    OUTPUTS.err.abandon();
 }
 
 /// Waits until everything has been written or the timeout expires. Fails if any standard output was lost, unless its
 /// reader closed the pipe, as `head` does.
-pub fn finish(patience: Option<Duration>) -> io::Result<()> {
-    let until = patience.map(|patience| Instant::now() + patience);
+pub fn finish(timeout: Option<Duration>) -> io::Result<()> {
+    let until = timeout.map(|timeout| Instant::now() + timeout);
     OUTPUTS.out.wait(until);
     OUTPUTS.err.wait(until);
     OUTPUTS.out.failure().map_or(Ok(()), Err)
 }
 
 /// Installs a panic hook that writes through the output queue.
-pub fn tell_panics() {
+pub fn install_panic_hook() {
     std::panic::set_hook(Box::new(|info: &PanicHookInfo<'_>| {
         let thread = std::thread::current();
         let mut text = format!("thread '{}' {info}", thread.name().unwrap_or("(unnamed)"));
@@ -115,15 +116,15 @@ pub fn tell_panics() {
         if backtrace.status() == std::backtrace::BacktraceStatus::Captured {
             let _ = write!(text, "\n{backtrace}");
         }
-        complain(&text);
-        settle();
+        print_error(&text);
+        flush_after_panic();
     }));
 }
 
 /// Briefly waits for a panic message to be written, because a second panic in the same thread aborts the process.
-pub fn settle() {
-    if !OUTPUTS.err.hangs(PANIC_PATIENCE) {
-        OUTPUTS.err.wait(Some(Instant::now() + PANIC_PATIENCE));
+pub fn flush_after_panic() {
+    if !OUTPUTS.err.is_stalled(PANIC_TIMEOUT) {
+        OUTPUTS.err.wait(Some(Instant::now() + PANIC_TIMEOUT));
     }
 }
 
@@ -142,42 +143,46 @@ impl io::Write for LogLines {
 }
 
 fn line(text: &str) -> Vec<u8> {
-    let mut line = plain(text, |character| character == '\n').into_owned().into_bytes();
+    let mut line = escape_controls(text, |character| character == '\n').into_owned().into_bytes();
     line.push(b'\n');
     line
 }
 
 /// Escapes, as `\u{…}`, all characters that could move a terminal's cursor, change its colours, end a line or change
-/// the text direction, except those that `may` allows.
-pub fn plain(text: &str, may: impl Fn(char) -> bool) -> Cow<'_, str> {
-    escaped(text, may, |character| character.escape_default().to_string())
+/// the text direction, except those that `allow` allows.
+pub fn escape_controls(text: &str, allow: impl Fn(char) -> bool) -> Cow<'_, str> {
+    escaped(text, allow, |character| character.escape_default().to_string())
 }
 
-/// Like [`plain`] for JSON, in which such characters can occur only inside strings.
-pub fn plain_json(text: &str) -> Cow<'_, str> {
+/// Like [`escape_controls`] for JSON, in which such characters can occur only inside strings.
+pub fn escape_controls_json(text: &str) -> Cow<'_, str> {
     escaped(text, |_| false, |character| format!("\\u{:04x}", u32::from(character)))
 }
 
 fn escaped(
     text: &str,
-    may: impl Fn(char) -> bool,
+    allow: impl Fn(char) -> bool,
     escape: impl Fn(char) -> String,
 ) -> Cow<'_, str> {
-    let acts = |character: char| acts(character) && !may(character);
-    if !text.contains(acts) {
+    let is_control = |character: char| is_control(character) && !allow(character);
+    if !text.contains(is_control) {
         return Cow::Borrowed(text);
     }
-    let mut plain = String::with_capacity(text.len() + 16);
+    let mut escape_controls = String::with_capacity(text.len() + 16);
     for character in text.chars() {
-        if acts(character) { plain += &escape(character) } else { plain.push(character) }
+        if is_control(character) {
+            escape_controls += &escape(character)
+        } else {
+            escape_controls.push(character)
+        }
     }
-    Cow::Owned(plain)
+    Cow::Owned(escape_controls)
 }
 
 /// Returns whether a terminal or an editor interprets the character instead of displaying it.
-fn acts(character: char) -> bool {
-    let turns = matches!(character, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    (character.is_control() && character != '\t') || turns
+fn is_control(character: char) -> bool {
+    let is_separator_or_bidi = matches!(character, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    (character.is_control() && character != '\t') || is_separator_or_bidi
 }
 
 #[cfg(test)]
@@ -185,11 +190,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_of_others_stays_text() {
+    fn control_characters_are_escaped() {
         let evil = "Ann\u{1b}[2J\r\nERROR \u{9b}31m\u{202e}x\tü";
         let shown = r"Ann\u{1b}[2J\r\nERROR \u{9b}31m\u{202e}x".to_owned() + "\tü";
-        assert_eq!(plain(evil, |_| false), shown);
-        assert_eq!(plain("two\nlines", |it| it == '\n'), "two\nlines");
-        assert_eq!(plain_json("{\"name\":\"\u{9b}31m\u{7f}\"}"), r#"{"name":"\u009b31m\u007f"}"#);
+        assert_eq!(escape_controls(evil, |_| false), shown);
+        assert_eq!(escape_controls("two\nlines", |it| it == '\n'), "two\nlines");
+        assert_eq!(
+            escape_controls_json("{\"name\":\"\u{9b}31m\u{7f}\"}"),
+            r#"{"name":"\u009b31m\u007f"}"#
+        );
     }
 }

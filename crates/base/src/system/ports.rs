@@ -16,7 +16,7 @@ pub struct ReservedPort {
 
 impl ReservedPort {
     /// Reserves a free port on the IP address.
-    pub fn take(ip: IpAddr) -> std::io::Result<Self> {
+    pub fn reserve(ip: IpAddr) -> std::io::Result<Self> {
         let socket = if ip.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_reuseaddr(true)?;
         socket.bind(SocketAddr::new(ip, 0))?;
@@ -38,8 +38,8 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_reserved_port_refuses_until_a_server_listens_on_it() {
-        let port = ReservedPort::take(Ipv4Addr::LOCALHOST.into()).unwrap();
+    async fn reserved_port_refuses_connections_until_server_listens() {
+        let port = ReservedPort::reserve(Ipv4Addr::LOCALHOST.into()).unwrap();
         let address = (Ipv4Addr::LOCALHOST, port.number());
         for _ in 0..2 {
             let refused = TcpStream::connect(address).await.unwrap_err();
@@ -53,7 +53,7 @@ mod tests {
     #[tokio::test]
     async fn reserved_ports_differ() {
         let ports: Vec<_> =
-            (0..50).map(|_| ReservedPort::take(Ipv4Addr::LOCALHOST.into()).unwrap()).collect();
+            (0..50).map(|_| ReservedPort::reserve(Ipv4Addr::LOCALHOST.into()).unwrap()).collect();
         let numbers: std::collections::BTreeSet<u16> = ports.iter().map(|p| p.number()).collect();
         assert_eq!(numbers.len(), ports.len());
     }

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn base_36_is_what_clients_of_the_old_server_know() {
+    fn base36_matches_the_node_server_format() {
         assert_eq!([0, 35, 36, 1_750_406_400_000].map(base36), ["0", "z", "10", "mc4iry80"]);
     }
 }

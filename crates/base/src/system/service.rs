@@ -8,30 +8,33 @@ use tracing::debug;
 
 /// Lifecycle stage of the process.
 #[derive(Clone, Debug)]
-pub enum Told {
+pub enum ServiceStatus {
     /// The process is listening, and `/ready` reports its progress. This is reported as ready, because other nodes may
     /// have to start before this one can serve.
-    Listens,
+    Listening,
     /// The node with this id accepts players.
-    Serves(u64),
+    Serving(u64),
     /// The process is shutting down.
-    Stops,
+    Stopping,
 }
 
 /// Notifies the service manager of the status.
-pub fn tell(told: &Told) {
+pub fn notify(status: &ServiceStatus) {
     let text;
-    let states = match told {
-        Told::Listens => {
-            watch();
+    let states = match status {
+        ServiceStatus::Listening => {
+            start_watchdog();
             vec![NotifyState::Ready, NotifyState::Status("starting up (see /ready)")]
         }
-        Told::Serves(node) => {
+        ServiceStatus::Serving(node) => {
             text = format!("node {node} is accepting players");
             vec![NotifyState::Status(&text)]
         }
-        Told::Stops => {
-            vec![NotifyState::Stopping, NotifyState::Status("stopping: moving clients to other nodes")]
+        ServiceStatus::Stopping => {
+            vec![
+                NotifyState::Stopping,
+                NotifyState::Status("stopping: moving clients to other nodes"),
+            ]
         }
     };
     if let Err(error) = sd_notify::notify(&states) {
@@ -40,7 +43,7 @@ pub fn tell(told: &Told) {
 }
 
 /// Pings the watchdog periodically, if it is enabled, to show that tasks still run.
-fn watch() {
+fn start_watchdog() {
     let Some(period) = sd_notify::watchdog_enabled() else { return };
     tokio::spawn(async move {
         loop {

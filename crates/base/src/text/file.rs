@@ -24,7 +24,7 @@ pub fn read_bytes(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String> {
 
 /// Decodes a text file, removes its byte order mark and normalises line endings to `\n`.
 pub fn decode(bytes: &[u8]) -> Result<String, String> {
-    as_saved(bytes).map(|text| plain(&text))
+    decode_verbatim(bytes).map(|text| normalise(&text))
 }
 
 /// Converts a PEM file to the plain UTF-8 that the TLS libraries expect. Bytes that are not text are returned
@@ -34,7 +34,7 @@ pub fn pem(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Decodes a text file, keeping its byte order mark and line endings.
-pub fn as_saved(bytes: &[u8]) -> Result<String, String> {
+pub fn decode_verbatim(bytes: &[u8]) -> Result<String, String> {
     match bytes {
         [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => {
             Err("the file is UTF-32: save it as UTF-8".into())
@@ -47,7 +47,7 @@ pub fn as_saved(bytes: &[u8]) -> Result<String, String> {
 }
 
 /// Removes the byte order mark and normalises line endings to `\n`.
-pub fn plain(text: &str) -> String {
+pub fn normalise(text: &str) -> String {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     text.replace("\r\n", "\n").replace('\r', "\n")
 }
@@ -55,7 +55,7 @@ pub fn plain(text: &str) -> String {
 /// Returns a hint for a parse error on a line that looks correct. The hint names the first character, before any
 /// comment, that is easily mistaken for another. Such characters come from web pages and Chinese input methods. Letters
 /// and digits are never shown, because they may be part of a secret.
-pub fn lookalike(text: &str, line: usize) -> Option<String> {
+pub fn lookalike_hint(text: &str, line: usize) -> Option<String> {
     let line = text.lines().nth(line.checked_sub(1)?)?.split('#').next()?;
     let meant = |c: char| match c {
         '\u{200b}'..='\u{200d}' | '\u{2060}' | '\u{feff}' => Some("nothing".to_owned()),
@@ -63,7 +63,7 @@ pub fn lookalike(text: &str, line: usize) -> Option<String> {
         '“' | '”' => Some("`\"`".to_owned()),
         '‘' | '’' => Some("`'`".to_owned()),
         '！'..='～' if !c.is_alphanumeric() => {
-            char::from_u32(u32::from(c) - 0xFEE0).map(|plain| format!("`{plain}`"))
+            char::from_u32(u32::from(c) - 0xFEE0).map(|ascii| format!("`{ascii}`"))
         }
         _ => None,
     };
@@ -98,9 +98,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_may_be_as_large_as_its_limit_and_no_larger() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("x");
+    fn file_size_limit_is_inclusive() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("x");
         for (bytes, is_read) in [(0, true), (1_000, true), (1_001, false), (5_000, false)] {
             std::fs::write(&file, "x".repeat(bytes)).unwrap();
             assert_eq!(read(&file, 1_000).is_ok(), is_read, "{bytes}");
@@ -110,7 +110,7 @@ mod tests {
     const TEXT: &str = "name: 阿卡\nmore: \u{1F600} ü\n";
 
     #[test]
-    fn a_text_is_the_same_however_it_was_saved() {
+    fn encodings_and_line_endings_decode_to_same_text() {
         let units = |text: &str| text.encode_utf16().collect::<Vec<u16>>();
         let little =
             |text: &str| units(text).iter().flat_map(|it| it.to_le_bytes()).collect::<Vec<u8>>();
@@ -133,8 +133,8 @@ mod tests {
     }
 
     #[test]
-    fn a_character_that_looks_like_another_one_is_named() {
-        for (line, said) in [
+    fn hint_names_lookalike_character() {
+        for (line, expected) in [
             ("port =\u{a0}1", Some("the line contains U+00A0, which looks like a space")),
             ("port =\u{3000}1", Some("the line contains U+3000, which looks like a space")),
             ("po\u{200b}rt = 1", Some("the line contains U+200B, which looks like nothing")),
@@ -142,16 +142,16 @@ mod tests {
             ("element：Ｆｉｒｅ", Some("the line contains U+FF1A, which looks like `:`")),
             ("name = 游戏 ü１ｘ # 名：“x”", None),
         ] {
-            let told = lookalike(&format!("：\n{line}\n“"), 2);
-            assert_eq!(told.as_deref(), said, "{line}");
+            let hint = lookalike_hint(&format!("：\n{line}\n“"), 2);
+            assert_eq!(hint.as_deref(), expected, "{line}");
         }
-        assert_eq!((lookalike("“", 0), lookalike("“", 2)), (None, None));
+        assert_eq!((lookalike_hint("“", 0), lookalike_hint("“", 2)), (None, None));
     }
 
     #[test]
-    fn what_is_no_text_is_refused_with_its_line_and_what_to_do() {
-        let why = decode(b"a: 1\nb: M\xFCnchen\n").unwrap_err();
-        assert!(why.starts_with("line 2 ") && why.contains("byte FC"), "{why}");
+    fn invalid_encoding_is_rejected_with_line_and_advice() {
+        let error = decode(b"a: 1\nb: M\xFCnchen\n").unwrap_err();
+        assert!(error.starts_with("line 2 ") && error.contains("byte FC"), "{error}");
         for bytes in [&b"\xFF\xFEa\0\0"[..], b"\xFF\xFE\0\xD8", b"\xFF\xFE\0\0a\0\0\0", b"\xE9"] {
             assert!(decode(bytes).unwrap_err().contains("as UTF-8"), "{bytes:?}");
         }

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_read_as_the_calendar_says() {
+    fn timestamps_match_known_dates() {
         for (ms, text) in [
             (0, "1970-01-01T00:00:00.000"),
             (951_782_399_999, "2000-02-28T23:59:59.999"),

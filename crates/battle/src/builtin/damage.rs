@@ -21,9 +21,9 @@ pub(super) struct Hit {
 }
 
 /// Minimum damage of a hit, as a percentage of the full damage.
-pub(super) const SPREAD_LEAST: u32 = 85;
+pub(super) const SPREAD_MIN: u32 = 85;
 /// Maximum damage of a hit, as a percentage of the full damage.
-pub(super) const SPREAD_MOST: u32 = 100;
+pub(super) const SPREAD_MAX: u32 = 100;
 
 /// Returns the damage of a hit. It is at least 1 unless the element multiplier is 0, and is not capped by the remaining
 /// HP.
@@ -54,7 +54,7 @@ mod tests {
     };
 
     #[test]
-    fn damage_follows_the_contracts_formula() {
+    fn damage_follows_contract_formula() {
         let table = [
             // 42 * 60 / 50 + 2 = 52.4
             (PLAIN, 52),
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn the_strongest_hit_a_pack_allows_is_in_range() {
+    fn strongest_possible_hit_does_not_overflow() {
         let hit = Hit {
             power: 10_000,
             attack: 23_000.0,

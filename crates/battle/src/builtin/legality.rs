@@ -10,7 +10,7 @@ use crate::engine::{Selection, Verdict};
 
 /// Kind of choice that a player is prompted for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ask {
+pub(super) enum Prompt {
     /// The turn's action.
     Action,
     /// A living pet to replace a fainted one.
@@ -35,23 +35,23 @@ pub(super) enum Choice {
 impl BuiltinBattle {
     /// Returns the player's legal choices in the contract's order. Empty if the player is not prompted.
     pub(super) fn choices(&self, seat: Seat) -> Vec<Choice> {
-        let Some(ask) = self.asked[seat.index()] else { return Vec::new() };
+        let Some(prompt) = self.prompts[seat.index()] else { return Vec::new() };
         let side = &self.sides[seat.index()];
         let switches = side.bench().map(Choice::Switch);
         let mut choices = Vec::new();
-        match ask {
-            Ask::Action => {
+        match prompt {
+            Prompt::Action => {
                 let skills = side.active().skills.iter().enumerate();
                 let affordable = skills.filter(|(_, skill)| skill.data.rage <= side.rage);
-                choices.extend(affordable.map(|(place, _)| Choice::Skill(place)));
+                choices.extend(affordable.map(|(index, _)| Choice::Skill(index)));
                 let can_act = !choices.is_empty();
                 choices.extend(switches);
                 if !can_act {
                     choices.push(Choice::Nothing);
                 }
             }
-            Ask::Replacement => choices.extend(switches),
-            Ask::FollowUp => {
+            Prompt::Replacement => choices.extend(switches),
+            Prompt::FollowUp => {
                 choices.push(Choice::Nothing);
                 choices.extend(switches);
             }
@@ -64,11 +64,11 @@ impl BuiltinBattle {
     pub(super) fn selection(&self, seat: Seat, choice: Choice) -> Selection {
         let side = &self.sides[seat.index()];
         match choice {
-            Choice::Skill(place) => {
-                let skill = &side.active().skills[place];
+            Choice::Skill(index) => {
+                let skill = &side.active().skills[index];
                 Selection::UseSkill { skill: skill.id.to_string(), target: skill.data.target }
             }
-            Choice::Switch(place) => Selection::SwitchPet { pet: side.team[place].id.to_string() },
+            Choice::Switch(index) => Selection::SwitchPet { pet: side.team[index].id.to_string() },
             Choice::Nothing => Selection::DoNothing,
             Choice::Surrender => Selection::Surrender,
         }

@@ -6,8 +6,8 @@
 use serverv2_machine::{EndReason, Outcome, Seat};
 
 use super::BuiltinBattle;
-use super::legality::{Ask, Choice};
-use super::random::Stream;
+use super::legality::{Choice, Prompt};
+use super::random::RandomStream;
 use super::state::RAGE_MAX;
 use super::stats::RAGE_PER_TURN;
 use crate::engine::{Sink, reason_on_wire};
@@ -17,31 +17,31 @@ use crate::view::{Phase, Status};
 /// Context of one call that advances the battle: its message sink and random stream.
 pub(super) struct Step<'a> {
     pub(super) sink: &'a mut dyn Sink,
-    pub(super) random: Stream,
+    pub(super) random: RandomStream,
 }
 
 impl BuiltinBattle {
     /// Assigns the next sequence id to an event and emits it together with the current state.
-    pub(super) fn tell(&mut self, event: Event, step: &mut Step<'_>) {
+    pub(super) fn emit(&mut self, event: Event, step: &mut Step<'_>) {
         let sequence_id = self.next_sequence;
         self.next_sequence += 1;
         step.sink.message(Message::to_all(sequence_id, self.battle_id, event), self);
     }
 
-    pub(super) fn begin(&mut self, step: &mut Step<'_>) {
+    pub(super) fn start_battle(&mut self, step: &mut Step<'_>) {
         self.status = Status::On;
-        self.tell(Event::BattleStart {}, step);
-        self.ask_for_actions(step);
+        self.emit(Event::BattleStart {}, step);
+        self.prompt_for_actions(step);
     }
 
-    fn ask_for_actions(&mut self, step: &mut Step<'_>) {
+    fn prompt_for_actions(&mut self, step: &mut Step<'_>) {
         self.phase = Phase::Selection;
-        self.asked = [Some(Ask::Action); 2];
+        self.prompts = [Some(Prompt::Action); 2];
         self.chosen = [None; 2];
         self.clocks.new_turn();
         self.clocks.reset([true; 2]);
         let player = self.sides.each_ref().map(|side| side.player);
-        self.tell(Event::TurnAction { player }, step);
+        self.emit(Event::TurnAction { player }, step);
     }
 
     /// Records a player's choice and updates their clock.
@@ -52,14 +52,14 @@ impl BuiltinBattle {
 
     /// Advances the battle if all prompted players have chosen.
     pub(super) fn resolve(&mut self, step: &mut Step<'_>) {
-        if self.pending().next().is_some() || self.asked == [None; 2] {
+        if self.pending().next().is_some() || self.prompts == [None; 2] {
             return;
         }
-        let asked = std::mem::take(&mut self.asked);
+        let prompts = std::mem::take(&mut self.prompts);
         let chosen = std::mem::take(&mut self.chosen);
         match self.phase {
             Phase::Selection => self.play_turn(chosen, step),
-            Phase::Switch => self.make_switches(asked, chosen, step),
+            Phase::Switch => self.make_switches(prompts, chosen, step),
             Phase::Execution | Phase::Ended => {}
         }
     }
@@ -68,16 +68,16 @@ impl BuiltinBattle {
         self.turn += 1;
         self.phase = Phase::Execution;
         for side in &mut self.sides {
-            side.scored = false;
+            side.scored_knockout = false;
         }
-        self.tell(Event::TurnStart { turn: self.turn }, step);
+        self.emit(Event::TurnStart { turn: self.turn }, step);
         if self.end_by_surrender(chosen, step) {
             return;
         }
         for seat in self.order(chosen) {
             match chosen[seat.index()] {
-                Some(Choice::Skill(place)) => self.use_skill(seat, place, step),
-                Some(Choice::Switch(place)) => self.switch(seat, place, step),
+                Some(Choice::Skill(index)) => self.use_skill(seat, index, step),
+                Some(Choice::Switch(index)) => self.switch(seat, index, step),
                 Some(Choice::Nothing | Choice::Surrender) | None => {}
             }
         }
@@ -85,8 +85,8 @@ impl BuiltinBattle {
             let rage = self.sides[seat.index()].rage + RAGE_PER_TURN;
             self.set_rage(seat, rage, RageReason::Turn, step);
         }
-        self.tell(Event::TurnEnd { turn: self.turn }, step);
-        self.go_on(step);
+        self.emit(Event::TurnEnd { turn: self.turn }, step);
+        self.advance(step);
     }
 
     /// Returns the order of actions. Switches come before skills, and B's switch before A's. Skills are ordered by
@@ -106,13 +106,13 @@ impl BuiltinBattle {
         if b_first { [Seat::B, Seat::A] } else { Seat::BOTH }
     }
 
-    pub(super) fn switch(&mut self, seat: Seat, place: usize, step: &mut Step<'_>) {
+    pub(super) fn switch(&mut self, seat: Seat, index: usize, step: &mut Step<'_>) {
         let side = &mut self.sides[seat.index()];
-        let from_pet = side.switch_to(place);
-        let came = side.active();
-        let (to_pet, current_hp) = (came.id, came.hp);
+        let from_pet = side.switch_to(index);
+        let incoming = side.active();
+        let (to_pet, current_hp) = (incoming.id, incoming.hp);
         let event = Event::PetSwitch { player: side.player, from_pet, to_pet, current_hp };
-        self.tell(event, step);
+        self.emit(event, step);
     }
 
     /// Sets a player's rage, capped at the maximum, and emits an event even if the value is unchanged.
@@ -127,14 +127,14 @@ impl BuiltinBattle {
         let before = side.rage;
         side.rage = rage.min(RAGE_MAX);
         let (player, pet, after) = (side.player, side.active().id, side.rage);
-        self.tell(Event::RageChange { player, pet, before, after, reason }, step);
+        self.emit(Event::RageChange { player, pet, before, after, reason }, step);
     }
 
     /// Continues after a turn or a switch phase: ends the battle, prompts for replacements, or starts the next turn.
-    fn go_on(&mut self, step: &mut Step<'_>) {
+    fn advance(&mut self, step: &mut Step<'_>) {
         let alive = self.sides.each_ref().map(|side| side.alive() > 0);
         let winner = match alive {
-            [true, true] => return self.ask_for_replacements(step),
+            [true, true] => return self.prompt_for_replacements(step),
             [true, false] => Some(Seat::A),
             [false, true] => Some(Seat::B),
             [false, false] => None,
@@ -142,29 +142,29 @@ impl BuiltinBattle {
         self.end(Outcome { winner, reason: EndReason::AllPetFainted }, step);
     }
 
-    fn ask_for_replacements(&mut self, step: &mut Step<'_>) {
+    fn prompt_for_replacements(&mut self, step: &mut Step<'_>) {
         let fainted = self.sides.each_ref().map(|side| side.active().hp == 0);
         let follow_up = match fainted {
             [true, false] => Some(Seat::B),
             [false, true] => Some(Seat::A),
             [true, true] => None,
-            [false, false] => return self.ask_for_actions(step),
+            [false, false] => return self.prompt_for_actions(step),
         };
         let follow_up = follow_up.filter(|seat| {
             let side = &self.sides[seat.index()];
-            side.scored && side.bench().next().is_some()
+            side.scored_knockout && side.bench().next().is_some()
         });
         self.phase = Phase::Switch;
-        self.asked = fainted.map(|fainted| fainted.then_some(Ask::Replacement));
+        self.prompts = fainted.map(|fainted| fainted.then_some(Prompt::Replacement));
         if let Some(seat) = follow_up {
-            self.asked[seat.index()] = Some(Ask::FollowUp);
+            self.prompts[seat.index()] = Some(Prompt::FollowUp);
         }
-        self.clocks.reset(self.asked.map(|ask| ask.is_some()));
+        self.clocks.reset(self.prompts.map(|prompt| prompt.is_some()));
         let forced = Seat::BOTH.into_iter().filter(|seat| fainted[seat.index()]);
         let player = forced.map(|seat| self.sides[seat.index()].player).collect();
-        self.tell(Event::ForcedSwitch { player }, step);
+        self.emit(Event::ForcedSwitch { player }, step);
         if let Some(seat) = follow_up {
-            self.tell(Event::FaintSwitch { player: self.sides[seat.index()].player }, step);
+            self.emit(Event::FaintSwitch { player: self.sides[seat.index()].player }, step);
         }
     }
 
@@ -172,27 +172,28 @@ impl BuiltinBattle {
     /// optional one.
     fn make_switches(
         &mut self,
-        asked: [Option<Ask>; 2],
+        prompts: [Option<Prompt>; 2],
         chosen: [Option<Choice>; 2],
         step: &mut Step<'_>,
     ) {
         if self.end_by_surrender(chosen, step) {
             return;
         }
-        for ask in [Ask::Replacement, Ask::FollowUp] {
-            for seat in Seat::BOTH.into_iter().filter(|seat| asked[seat.index()] == Some(ask)) {
-                if let Some(Choice::Switch(place)) = chosen[seat.index()] {
-                    self.switch(seat, place, step);
+        for prompt in [Prompt::Replacement, Prompt::FollowUp] {
+            for seat in Seat::BOTH.into_iter().filter(|seat| prompts[seat.index()] == Some(prompt))
+            {
+                if let Some(Choice::Switch(index)) = chosen[seat.index()] {
+                    self.switch(seat, index, step);
                 }
             }
         }
-        self.go_on(step);
+        self.advance(step);
     }
 
     /// Ends the battle if a player surrendered. A is checked first, so B wins if both surrendered.
     fn end_by_surrender(&mut self, chosen: [Option<Choice>; 2], step: &mut Step<'_>) -> bool {
-        let gave_up = |seat: &Seat| chosen[seat.index()] == Some(Choice::Surrender);
-        let Some(loser) = Seat::BOTH.into_iter().find(gave_up) else { return false };
+        let surrendered = |seat: &Seat| chosen[seat.index()] == Some(Choice::Surrender);
+        let Some(loser) = Seat::BOTH.into_iter().find(surrendered) else { return false };
         self.end(Outcome { winner: Some(loser.opponent()), reason: EndReason::Surrender }, step);
         true
     }
@@ -200,12 +201,12 @@ impl BuiltinBattle {
     pub(super) fn end(&mut self, outcome: Outcome, step: &mut Step<'_>) {
         self.status = Status::Ended;
         self.phase = Phase::Ended;
-        self.asked = [None; 2];
+        self.prompts = [None; 2];
         self.chosen = [None; 2];
         self.clocks.stop();
         self.outcome = Some(outcome);
         let winner = outcome.winner.map(|seat| self.sides[seat.index()].player);
         let reason = reason_on_wire(outcome.reason);
-        self.tell(Event::BattleEnd { winner, reason }, step);
+        self.emit(Event::BattleEnd { winner, reason }, step);
     }
 }

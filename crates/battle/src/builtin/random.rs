@@ -13,9 +13,9 @@ use sha2::{Digest, Sha256};
 const DOMAIN: &[u8] = b"serverv2 builtin battle stream 1";
 
 /// Random stream of one call.
-pub(super) struct Stream(ChaCha8Rng);
+pub(super) struct RandomStream(ChaCha8Rng);
 
-impl Stream {
+impl RandomStream {
     pub(super) fn new(battle_seed: &[u8; 16], input: u32) -> Self {
         let mut hash = Sha256::new();
         hash.update(DOMAIN);
@@ -35,9 +35,9 @@ impl Stream {
         least + self.below(most.saturating_sub(least) + 1)
     }
 
-    /// Returns `true` with probability `chance` / `of`.
-    pub(super) fn happens(&mut self, chance: u32, of: u32) -> bool {
-        self.below(of) < chance
+    /// Returns `true` with probability `numerator` / `denominator`.
+    pub(super) fn happens(&mut self, numerator: u32, denominator: u32) -> bool {
+        self.below(denominator) < numerator
     }
 
     pub(super) fn id(&mut self) -> NanoId {
@@ -52,9 +52,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stream_depends_on_seed_and_input_and_on_nothing_else() {
+    fn stream_depends_only_on_seed_and_input() {
         let ids = |seed, input| {
-            let mut stream = Stream::new(&[seed; 16], input);
+            let mut stream = RandomStream::new(&[seed; 16], input);
             [stream.id(), stream.id()]
         };
         assert_eq!(ids(1, 7), ids(1, 7));
@@ -64,16 +64,16 @@ mod tests {
     }
 
     #[test]
-    fn the_first_draws_never_change() {
-        let mut stream = Stream::new(&[7; 16], 3);
+    fn first_draws_are_stable() {
+        let mut stream = RandomStream::new(&[7; 16], 3);
         let draws: Vec<u32> = (0..6).map(|_| stream.below(1000)).collect();
         // Different values would change the replay of every recorded battle.
         assert_eq!(draws, [101, 392, 365, 84, 882, 813]);
     }
 
     #[test]
-    fn draws_stay_within_their_bounds_and_reach_them() {
-        let mut stream = Stream::new(&[0; 16], 0);
+    fn draws_cover_their_range_and_stay_within_it() {
+        let mut stream = RandomStream::new(&[0; 16], 0);
         let mut seen = [false; 16];
         for _ in 0..1000 {
             seen[stream.below(16) as usize] = true;

@@ -6,7 +6,7 @@
 use serverv2_machine::Seat;
 
 use super::BuiltinBattle;
-use super::damage::{Hit, SPREAD_LEAST, SPREAD_MOST, damage};
+use super::damage::{Hit, SPREAD_MAX, SPREAD_MIN, damage};
 use super::phases::Step;
 use super::stats::{ACCURACY, CRIT_RATE, EVASION};
 use crate::engine::Target;
@@ -17,13 +17,13 @@ use crate::view::{Category, Multihit, Number};
 /// Rage gained for hitting, once per skill use.
 const RAGE_FOR_HITTING: u32 = 15;
 /// Rage gained for losing all HP in one hit. Less damage gives a proportional amount.
-const RAGE_FOR_LIFE: u64 = 49;
+const RAGE_FOR_FULL_HP: u64 = 49;
 
 impl BuiltinBattle {
-    pub(super) fn use_skill(&mut self, seat: Seat, place: usize, step: &mut Step<'_>) {
+    pub(super) fn use_skill(&mut self, seat: Seat, index: usize, step: &mut Step<'_>) {
         let side = &self.sides[seat.index()];
         let (user, rage) = (side.active(), side.rage);
-        let skill = &user.skills[place];
+        let skill = &user.skills[index];
         let (user_id, skill_id, data) = (user.id, skill.id, skill.data.clone());
         let target_seat = match data.target {
             Target::Own => seat,
@@ -42,10 +42,10 @@ impl BuiltinBattle {
         };
         if let Some(reason) = failure {
             let event = Event::SkillUseFail { user: user_id, skill: skill_id, reason };
-            return self.tell(event, step);
+            return self.emit(event, step);
         }
 
-        self.sides[seat.index()].reveal(place);
+        self.sides[seat.index()].reveal(index);
         let event = Event::SkillUse {
             user: user_id,
             target: data.target,
@@ -53,17 +53,17 @@ impl BuiltinBattle {
             base_skill: data.id.clone(),
             rage: data.rage,
         };
-        self.tell(event, step);
+        self.emit(event, step);
         self.set_rage(seat, rage - data.rage, RageReason::Skill, step);
-        if data.target == Target::Own || reaches(&data, step) {
+        if data.target == Target::Own || roll_accuracy(&data, step) {
             if data.category != Category::Status {
                 self.hit(seat, target_seat, &data, step);
             }
         } else {
             let (user, target, skill) = (user_id, target_id, skill_id);
-            self.tell(Event::SkillMiss { user, target, skill, reason: "accuracy" }, step);
+            self.emit(Event::SkillMiss { user, target, skill, reason: "accuracy" }, step);
         }
-        self.tell(Event::SkillUseEnd { user: user_id }, step);
+        self.emit(Event::SkillUseEnd { user: user_id }, step);
     }
 
     /// Applies all hits of a damaging skill that passed its accuracy check.
@@ -94,11 +94,11 @@ impl BuiltinBattle {
             element,
             same_element: skill.element == user.element,
             critical: false,
-            spread_percent: SPREAD_MOST,
+            spread_percent: SPREAD_MAX,
         };
         for _ in 0..hits {
             hit.critical = step.random.happens(CRIT_RATE, 100);
-            hit.spread_percent = step.random.between(SPREAD_LEAST, SPREAD_MOST);
+            hit.spread_percent = step.random.between(SPREAD_MIN, SPREAD_MAX);
             let damage = damage(&hit);
             let target_side = &mut self.sides[target_seat.index()];
             let target = &mut target_side.team[target_side.active];
@@ -114,8 +114,8 @@ impl BuiltinBattle {
                 effectiveness: Number(element),
                 damage_type,
             };
-            self.tell(event, step);
-            let gained = u64::from(damage) * RAGE_FOR_LIFE / u64::from(max_hp);
+            self.emit(event, step);
+            let gained = u64::from(damage) * RAGE_FOR_FULL_HP / u64::from(max_hp);
             let gained = u32::try_from(gained).unwrap_or(u32::MAX);
             let rage = self.sides[target_seat.index()].rage.saturating_add(gained);
             self.set_rage(target_seat, rage, RageReason::Damage, step);
@@ -127,14 +127,14 @@ impl BuiltinBattle {
         self.set_rage(seat, rage, RageReason::SkillHit, step);
         if self.sides[target_seat.index()].active().hp == 0 {
             // A pet that knocks itself out earns no follow-up.
-            self.sides[seat.index()].scored |= target_seat != seat;
-            self.tell(Event::PetDefeated { pet: target_id, killer: Some(user_id) }, step);
+            self.sides[seat.index()].scored_knockout |= target_seat != seat;
+            self.emit(Event::PetDefeated { pet: target_id, killer: Some(user_id) }, step);
         }
     }
 }
 
 /// Rolls for accuracy. The probability is the product of three percentages, in parts per million.
-fn reaches(skill: &Skill, step: &mut Step<'_>) -> bool {
+fn roll_accuracy(skill: &Skill, step: &mut Step<'_>) -> bool {
     let evaded = 100_u32.saturating_sub(EVASION);
     skill.sure_hit || step.random.happens(skill.accuracy * ACCURACY * evaded, 1_000_000)
 }

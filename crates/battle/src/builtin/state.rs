@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serverv2_machine::{NanoId, PlayerId};
 
-use super::random::Stream;
+use super::random::RandomStream;
 use super::stats::{self, ACCURACY, CRIT_RATE, EVASION, RAGE_PER_TURN, Stats};
 use crate::engine::Target;
 use crate::pack::{Pack, Skill};
@@ -30,7 +30,7 @@ pub(super) struct Side {
     pub(super) active: usize,
     pub(super) team: Vec<Pet>,
     /// Whether this side knocked out an opposing pet this turn.
-    pub(super) scored: bool,
+    pub(super) scored_knockout: bool,
     unmodified: Arc<ModifierState>,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct PetSkill {
 
 impl Side {
     /// Returns `None` if the team refers to anything that is not in the pack.
-    pub(super) fn new(team: Team, pack: &Pack, random: &mut Stream) -> Option<Self> {
+    pub(super) fn new(team: Team, pack: &Pack, random: &mut RandomStream) -> Option<Self> {
         let unmodified = Arc::<ModifierState>::default();
         let pets = team.team.into_iter().map(|pet| Pet::new(pet, pack, &unmodified, random));
         let mut pets = pets.collect::<Option<Vec<_>>>()?;
@@ -73,7 +73,7 @@ impl Side {
             rage: RAGE_START,
             active: 0,
             team: pets,
-            scored: false,
+            scored_knockout: false,
             unmodified,
         })
     }
@@ -88,17 +88,17 @@ impl Side {
 
     /// Returns the indices of the pets that can be switched in.
     pub(super) fn bench(&self) -> impl Iterator<Item = usize> {
-        let living = |place: &usize| *place != self.active && self.team[*place].hp > 0;
+        let living = |index: &usize| *index != self.active && self.team[*index].hp > 0;
         (0..self.team.len()).filter(living)
     }
 
     /// Switches a pet in and returns the id of the pet it replaced.
-    pub(super) fn switch_to(&mut self, place: usize) -> NanoId {
-        let left = self.active().id;
-        self.active = place;
-        self.team[place].appeared = true;
+    pub(super) fn switch_to(&mut self, index: usize) -> NanoId {
+        let previous = self.active().id;
+        self.active = index;
+        self.team[index].appeared = true;
         self.rage = self.rage * 8 / 10;
-        left
+        previous
     }
 
     /// Marks a skill of the active pet as used, which reveals it to the opponent.
@@ -136,7 +136,7 @@ impl Pet {
         pet: TeamPet,
         pack: &Pack,
         unmodified: &Arc<ModifierState>,
-        random: &mut Stream,
+        random: &mut RandomStream,
     ) -> Option<Self> {
         let species = pack.species(&pet.species)?;
         let stats = stats::stats(&pet, species.base_stats);

@@ -26,10 +26,12 @@ pub(super) const RAGE_PER_TURN: u32 = 15;
 pub(super) fn stats(pet: &TeamPet, base: StatPoints) -> Stats {
     let TeamPet { level, evs, ivs, nature, .. } = pet;
     let other = |stat: Stat, base, iv, ev| {
-        f64::from(grown(base, iv, ev, *level) + 5) * nature_factor(*nature, stat)
+        f64::from(scaled_by_level(base, iv, ev, *level) + 5) * nature_factor(*nature, stat)
     };
     Stats {
-        max_hp: pet.max_hp.unwrap_or_else(|| grown(base.hp, ivs.hp, evs.hp, *level) + level + 10),
+        max_hp: pet
+            .max_hp
+            .unwrap_or_else(|| scaled_by_level(base.hp, ivs.hp, evs.hp, *level) + level + 10),
         atk: other(Stat::Atk, base.atk, ivs.atk, evs.atk),
         def: other(Stat::Def, base.def, ivs.def, evs.def),
         spa: other(Stat::Spa, base.spa, ivs.spa, evs.spa),
@@ -39,7 +41,7 @@ pub(super) fn stats(pet: &TeamPet, base: StatPoints) -> Stats {
 }
 
 /// Term common to all stat formulas. Pack and team validation bound each argument, so it cannot overflow.
-fn grown(base: u32, iv: u32, ev: u32, level: u32) -> u32 {
+fn scaled_by_level(base: u32, iv: u32, ev: u32, level: u32) -> u32 {
     (2 * base + iv + ev / 4) * level / 100
 }
 
@@ -110,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn stats_follow_the_contracts_formulas() {
+    fn stats_follow_contract_formulas() {
         let base = StatPoints { hp: 100, atk: 80, def: 80, spa: 80, spd: 80, spe: 80 };
         // (level, iv, ev) => max HP, atk (neutral)
         let table = [
@@ -128,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_nature_raises_one_stat_and_lowers_another_without_flooring() {
+    fn nature_raises_one_stat_and_lowers_another_without_flooring() {
         let base = StatPoints { hp: 50, atk: 50, def: 50, spa: 50, spd: 50, spe: 50 };
         let stats = stats(&pet(100, 6, 0, "Adamant"), base);
         assert_eq!(stats.atk, 111.0 * 1.1);
@@ -137,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_team_may_fix_the_life_of_a_pet() {
+    fn team_can_override_max_hp() {
         let mut pet = pet(100, 31, 0, "Hardy");
         pet.max_hp = Some(7);
         assert_eq!(stats(&pet, StatPoints::default()).max_hp, 7);

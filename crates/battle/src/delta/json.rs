@@ -24,16 +24,16 @@ impl<'a> Delta<'a> {
 impl Serialize for Delta<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match (self.old, self.new) {
-            (None, Value::Object(new)) => keys(&Map::new(), new, serializer),
+            (None, Value::Object(new)) => diff_objects(&Map::new(), new, serializer),
             (None, new) => (&Map::new(), new).serialize(serializer),
-            (Some(Value::Object(old)), Value::Object(new)) => keys(old, new, serializer),
-            (Some(Value::Array(old)), Value::Array(new)) => places(old, new, serializer),
+            (Some(Value::Object(old)), Value::Object(new)) => diff_objects(old, new, serializer),
+            (Some(Value::Array(old)), Value::Array(new)) => diff_arrays(old, new, serializer),
             (Some(old), new) => (old, new).serialize(serializer),
         }
     }
 }
 
-fn keys<S: Serializer>(
+fn diff_objects<S: Serializer>(
     old: &Map<String, Value>,
     new: &Map<String, Value>,
     serializer: S,
@@ -52,18 +52,22 @@ fn keys<S: Serializer>(
     map.end()
 }
 
-fn places<S: Serializer>(old: &[Value], new: &[Value], serializer: S) -> Result<S::Ok, S::Error> {
+fn diff_arrays<S: Serializer>(
+    old: &[Value],
+    new: &[Value],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     let mut map = serializer.serialize_map(None)?;
     map.serialize_entry("_t", "a")?;
-    for (place, (old, new)) in old.iter().zip(new).enumerate().filter(|(_, (old, new))| old != new)
+    for (index, (old, new)) in old.iter().zip(new).enumerate().filter(|(_, (old, new))| old != new)
     {
-        map.serialize_entry(&place.to_string(), &Delta { old: Some(old), new })?;
+        map.serialize_entry(&index.to_string(), &Delta { old: Some(old), new })?;
     }
-    for (place, new) in new.iter().enumerate().skip(old.len()) {
-        map.serialize_entry(&place.to_string(), &[new])?;
+    for (index, new) in new.iter().enumerate().skip(old.len()) {
+        map.serialize_entry(&index.to_string(), &[new])?;
     }
-    for (place, old) in old.iter().enumerate().skip(new.len()) {
-        map.serialize_entry(&format!("_{place}"), &(old, 0, 0))?;
+    for (index, old) in old.iter().enumerate().skip(new.len()) {
+        map.serialize_entry(&format!("_{index}"), &(old, 0, 0))?;
     }
     map.end()
 }
@@ -95,7 +99,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_patched_state_equals_the_new_one_whatever_changed(old in state(), new in state()) {
+        fn applying_delta_yields_new_state(old in state(), new in state()) {
             let mut client = json!({});
             for (old, new) in [(None, &old), (Some(&old), &new)] {
                 match Delta::between(old, new) {

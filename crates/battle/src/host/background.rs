@@ -20,9 +20,9 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error};
 
-use super::mailbox::{Letter, Replayed};
-use super::repair::{Faults, build, count, play};
-use super::room::{Room, abort};
+use super::mailbox::{Replayed, RoomWork};
+use super::repair::{ReplicaErrorCounts, build, count, play};
+use super::room::{HostedRoom, abort};
 use super::worker::Worker;
 use crate::engine::Viewer;
 use crate::replica::REPLAY_CPU_FACTOR;
@@ -36,9 +36,9 @@ const RENEW_PAUSE: Duration = Duration::from_secs(20);
 pub(super) type Job = Box<dyn FnOnce() + Send>;
 
 /// Placeholder for a room that is being replayed.
-pub(super) struct Absent {
+pub(super) struct ReplayInProgress {
     /// Whether the worker reconciled its replicas with the replicated state during the replay.
-    pub(super) missed_comparison: bool,
+    pub(super) missed_reconcile: bool,
     /// Dropping this ends the pause.
     _pause: oneshot::Sender<()>,
 }
@@ -48,51 +48,52 @@ impl Worker {
     pub(super) fn open_in_background(
         &mut self,
         id: RoomId,
-        (setup, home): (Arc<BattleSetup>, NodeId),
-        letter: Letter,
+        (setup, coordinator): (Arc<BattleSetup>, NodeId),
+        pending: RoomWork,
     ) {
-        let (cluster, engines, faults) =
-            (self.cluster.clone(), self.engines.clone(), self.faults.clone());
-        let (history, rule_set) = (letter.history().to_vec(), self.rule_set(id));
-        self.send_away(id, letter, move || {
-            let checkpoint = cluster.read(|_, records| Checkpoint::of(records, id)).value;
+        let (cluster, engines, errors) =
+            (self.cluster.clone(), self.engines.clone(), self.errors.clone());
+        let (history, rule_set) = (pending.history().to_vec(), self.rule_set(id));
+        self.spawn_replay(id, pending, move || {
+            let checkpoint = cluster.read(|_, records| Checkpoint::load(records, id)).value;
             let checkpoint = checkpoint.filter(|it| it.after as usize <= history.len());
             let replica = build(&engines, id, &setup, rule_set.as_ref(), checkpoint.as_ref())?;
             let from = replica.last_input();
             debug!(room.id = %id, from, to = history.len(), "replaying a battle");
-            Ok(replay(Room::new(replica, home), &history, &faults))
+            Ok(replay(HostedRoom::new(replica, coordinator), &history, &errors))
         });
     }
 
     /// Replays a room's inputs after a repair, or into a new rules process.
-    pub(super) fn replay_in_background(&mut self, id: RoomId, letter: Letter) {
+    pub(super) fn replay_in_background(&mut self, id: RoomId, pending: RoomWork) {
         let missed = self.missed(id).map(|state| state.inputs);
         let Some(mut room) = self.rooms.remove(&id) else { return };
         let mut inputs = missed.filter(|_| room.needs_replay).unwrap_or_default();
-        inputs.retain(|input| letter.first_heard().is_none_or(|first| input.number < first));
-        let faults = self.faults.clone();
-        self.send_away(id, letter, move || {
+        inputs
+            .retain(|input| pending.first_watched_input().is_none_or(|first| input.number < first));
+        let errors = self.errors.clone();
+        self.spawn_replay(id, pending, move || {
             room.needs_replay = false;
             room.replica.warm_up();
-            Ok(replay(room, &inputs, &faults))
+            Ok(replay(room, &inputs, &errors))
         });
     }
 
-    fn send_away(
+    fn spawn_replay(
         &mut self,
         id: RoomId,
-        letter: Letter,
-        work: impl FnOnce() -> Result<Room, String> + Send + 'static,
+        pending: RoomWork,
+        replay_fn: impl FnOnce() -> Result<HostedRoom, String> + Send + 'static,
     ) {
-        let (pause, over) = oneshot::channel();
-        self.runtime.spawn(pause_clocks(self.cluster.clone(), id, over));
-        self.absent.insert(id, Absent { missed_comparison: false, _pause: pause });
+        let (pause, finished) = oneshot::channel();
+        self.runtime.spawn(pause_clocks(self.cluster.clone(), id, finished));
+        self.replaying.insert(id, ReplayInProgress { missed_reconcile: false, _pause: pause });
         self.mailbox.hold(id);
         let mailbox = self.mailbox.clone();
         let job = Box::new(move || {
-            let room = catch_unwind(AssertUnwindSafe(work));
+            let room = catch_unwind(AssertUnwindSafe(replay_fn));
             let room = room.unwrap_or_else(|_| Err("the engine panicked".to_owned()));
-            mailbox.hand_back(Replayed { id, room, letter });
+            mailbox.hand_back(Replayed { id, room, work: pending });
         });
         // If the thread could not be started, run the replay inline.
         if let Err(SendError(job)) = self.replays.get_or_insert_with(start_thread).send(job) {
@@ -102,24 +103,24 @@ impl Worker {
     }
 
     /// Puts a replayed room back into the worker and processes its held work.
-    pub(super) fn take_back(&mut self, Replayed { id, room, letter }: Replayed) {
+    pub(super) fn finish_replay(&mut self, Replayed { id, room, work: pending }: Replayed) {
         // Kept to the end, so that the clocks stay paused until the waiting players have been served.
-        let absent = self.absent.remove(&id);
-        if absent.as_ref().is_some_and(|absent| absent.missed_comparison) {
-            self.mailbox.compare();
+        let absent = self.replaying.remove(&id);
+        if absent.as_ref().is_some_and(|absent| absent.missed_reconcile) {
+            self.mailbox.request_reconcile();
         }
         match room {
             Ok(room) => {
                 self.rooms.insert(id, room);
-                self.settle_dispute(id);
+                self.recheck_divergence(id);
             }
             Err(reason) => {
                 error!(room.id = %id, %reason, "cannot run a battle on this node");
                 self.propose(abort(id, self.last_number(id).unwrap_or(0)));
             }
         }
-        self.deliver(id, letter, false);
-        if !self.absent.contains_key(&id) {
+        self.deliver(id, pending, false);
+        if !self.replaying.contains_key(&id) {
             self.mailbox.release(id);
         }
     }
@@ -137,34 +138,39 @@ fn start_thread() -> Sender<Job> {
 
 /// Replays inputs. An engine panic permanently breaks the replica, because another rebuild would replay the same
 /// inputs.
-fn replay(mut room: Room, inputs: &[NumberedInput], faults: &Faults) -> Room {
+fn replay(
+    mut room: HostedRoom,
+    inputs: &[NumberedInput],
+    errors: &ReplicaErrorCounts,
+) -> HostedRoom {
     let replica = &mut room.replica;
-    replica.be_patient(REPLAY_CPU_FACTOR);
+    replica.set_time_limit_factor(REPLAY_CPU_FACTOR);
     let all = || {
         inputs.iter().all(|input| play(replica, input));
         // Fills the view cache here: the players are about to ask, and a view can take as long as a turn.
         for seat in Seat::BOTH.into_iter().filter(|_| !replica.is_broken()) {
-            replica.battle().look(Viewer::Player(seat));
+            replica.battle().view(Viewer::Player(seat));
         }
     };
     if catch_unwind(AssertUnwindSafe(all)).is_err() {
         let (id, reason) = (room.replica.room(), "the engine panicked during a replay");
         error!(room.id = %id, reason, "aborting a battle that cannot continue");
-        count(&faults.failed);
-        count(&faults.given_up);
+        count(&errors.failed);
+        count(&errors.given_up);
         room.replica.mark_broken();
     }
     room
 }
 
 /// Keeps a battle's clocks paused while a player on this node waits for its replay.
-async fn pause_clocks(cluster: Cluster, room: RoomId, mut over: oneshot::Receiver<()>) {
+async fn pause_clocks(cluster: Cluster, room: RoomId, mut finished: oneshot::Receiver<()>) {
     let mut renew_at: [Option<Instant>; 2] = [None; 2];
     loop {
         for (seat, renew_at) in Seat::BOTH.into_iter().zip(&mut renew_at) {
-            let waits = |machine: &Machine| waits_here(machine, room, seat, cluster.node());
+            let is_waiting =
+                |machine: &Machine| has_local_player(machine, room, seat, cluster.node());
             if renew_at.is_none_or(|at| at <= Instant::now())
-                && cluster.read(|machine, _| waits(machine)).value
+                && cluster.read(|machine, _| is_waiting(machine)).value
             {
                 let pause = PauseClocks { room, seat, ms: PAUSE_MS };
                 *renew_at = Some(match cluster.propose(pause, None).await {
@@ -173,7 +179,7 @@ async fn pause_clocks(cluster: Cluster, room: RoomId, mut over: oneshot::Receive
                 });
             }
         }
-        if timeout(POLL_INTERVAL, &mut over).await.is_ok() {
+        if timeout(POLL_INTERVAL, &mut finished).await.is_ok() {
             break;
         }
     }
@@ -184,7 +190,7 @@ async fn pause_clocks(cluster: Cluster, room: RoomId, mut over: oneshot::Receive
     }
 }
 
-fn waits_here(machine: &Machine, room: RoomId, seat: Seat, me: NodeId) -> bool {
+fn has_local_player(machine: &Machine, room: RoomId, seat: Seat, me: NodeId) -> bool {
     let room = machine.room(room).filter(|room| room.is_live() && room.setup.pack.is_stored());
     // No clock runs before both players are ready.
     let room = room.filter(|room| room.inputs.len() >= Seat::BOTH.len());

@@ -7,55 +7,57 @@ use serverv2_machine::{Command, RoomId, SCRIPTED_LEVEL, StateDigest};
 use serverv2_raft::Cluster;
 
 use super::failed;
-use super::mailbox::Letter;
+use super::mailbox::RoomWork;
 use super::repair::count;
-use super::room::{PROPOSE_AGAIN, abort};
-use super::worker::{IDLE, Worker};
+use super::room::{PROPOSAL_RETRY_INTERVAL, abort};
+use super::worker::{IDLE_SLEEP, Worker};
 
 /// Maximum interval between polls of a room. Log time may drift from the local clock, and the coordinator may change.
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const POLL_PERIOD: Duration = Duration::from_secs(1);
 
 impl Worker {
     /// Polls the rooms that have changed or whose timer has expired: proposes due commands and resends states. Returns
     /// the maximum time to sleep before the next call.
-    pub(super) fn look_at_rooms(&mut self, touched: Vec<RoomId>) -> Duration {
+    pub(super) fn poll_rooms(&mut self, touched: Vec<RoomId>) -> Duration {
         let cluster = self.cluster.clone();
         let (now, me) = (cluster.log_time(), cluster.node());
         let level = LazyCell::new(|| cluster.read(|machine, _| machine.level()).value);
         let alone = !self.cluster.has_peers();
         let (mut due, mut broken, mut rank) = (Vec::new(), Vec::new(), None);
-        for id in touched.into_iter().chain(self.whose_time_has_come()) {
+        for id in touched.into_iter().chain(self.take_due_rooms()) {
             let Some(room) = self.rooms.get_mut(&id) else { continue };
             if room.needs_replay {
-                self.replay_in_background(id, Letter::default());
+                self.replay_in_background(id, RoomWork::default());
                 continue;
             }
             if room.is_idle(me) {
                 self.rooms.remove(&id);
                 continue;
             }
-            room.replica.show_again(now);
-            room.tend_recorder(me, &self.recordings);
-            if room.home == me && room.replica.setup().pack.is_stored() && *level >= SCRIPTED_LEVEL
+            room.replica.resend_state(now);
+            room.update_recorder(me, &self.recordings);
+            if room.coordinator == me
+                && room.replica.setup().pack.is_stored()
+                && *level >= SCRIPTED_LEVEL
             {
                 due.extend(room.checkpoint(id));
             }
-            if room.home == me
+            if room.coordinator == me
                 && !alone
                 && !room.ended
                 && let Some((number, digest)) = room.replica.last_digest()
-                && number > room.stated
+                && number > room.digest_published
             {
-                room.stated = number;
+                room.digest_published = number;
                 due.push(StateDigest { room: id, number, digest, rebuilt: room.rebuilt }.into());
             }
-            let rank = if room.home == me {
+            let rank = if room.coordinator == me {
                 0
             } else {
                 *rank.get_or_insert_with(|| rank_of(&self.cluster))
             };
-            let wait = match room.wait(now, rank) {
-                None => LOOK_PERIOD,
+            let wait = match room.time_until_due(now, rank) {
+                None => POLL_PERIOD,
                 Some(wait) if wait.is_zero() => {
                     room.proposed = Some((room.replica.last_input(), Instant::now()));
                     match room.due(id, *level) {
@@ -63,39 +65,44 @@ impl Worker {
                             if let Command::FailBattle(failed) = &command {
                                 let record = room.replica.battle().record();
                                 if room.proposed.is_none_or(|(after, _)| after != failed.after) {
-                                    count(&self.faults.failed);
+                                    count(&self.errors.failed);
                                 }
-                                failed::keep(self.engines.failures(), id, &failed.why, record);
+                                failed::save_failure(
+                                    self.engines.failures_dir(),
+                                    id,
+                                    &failed.why,
+                                    record,
+                                );
                             }
                             due.push(command);
                         }
                         None => broken.push(id),
                     }
-                    PROPOSE_AGAIN
+                    PROPOSAL_RETRY_INTERVAL
                 }
-                Some(wait) => wait.min(LOOK_PERIOD),
+                Some(wait) => wait.min(POLL_PERIOD),
             };
-            room.look_at = Instant::now() + wait;
-            self.looks.insert((room.look_at, id));
+            room.poll_at = Instant::now() + wait;
+            self.poll_schedule.insert((room.poll_at, id));
         }
         due.extend(broken.into_iter().filter_map(|id| Some(abort(id, self.last_number(id)?))));
         for command in due {
             self.propose(command);
         }
-        let next = self.looks.first();
-        next.map_or(IDLE, |(at, _)| at.saturating_duration_since(Instant::now()))
+        let next = self.poll_schedule.first();
+        next.map_or(IDLE_SLEEP, |(at, _)| at.saturating_duration_since(Instant::now()))
     }
 
     /// Removes and returns the rooms whose poll timer has expired.
-    fn whose_time_has_come(&mut self) -> Vec<RoomId> {
+    fn take_due_rooms(&mut self) -> Vec<RoomId> {
         let now = Instant::now();
         let mut rooms = Vec::new();
-        while let Some((at, id)) = self.looks.pop_first() {
+        while let Some((at, id)) = self.poll_schedule.pop_first() {
             if at > now {
-                self.looks.insert((at, id));
+                self.poll_schedule.insert((at, id));
                 break;
             }
-            if self.rooms.get(&id).is_some_and(|room| room.look_at == at) {
+            if self.rooms.get(&id).is_some_and(|room| room.poll_at == at) {
                 rooms.push(id);
             }
         }

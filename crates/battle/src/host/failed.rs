@@ -11,13 +11,13 @@ use tracing::{error, warn};
 const FILES_MAX: usize = 100;
 
 /// Logs that a battle's rules failed and saves its recording. Does nothing if the file already exists.
-pub(super) fn keep(folder: Option<&Path>, room: RoomId, why: &str, record: Option<String>) {
-    let Some(folder) = folder else { return };
-    let file = folder.join(format!("{room}.json"));
+pub(super) fn save_failure(dir: Option<&Path>, room: RoomId, why: &str, record: Option<String>) {
+    let Some(dir) = dir else { return };
+    let file = dir.join(format!("{room}.json"));
     if file.exists() {
         return;
     }
-    match record.map_or(Ok(()), |record| write(folder, &file, &record)) {
+    match record.map_or(Ok(()), |record| write(dir, &file, &record)) {
         Ok(()) => error!(
             room.id = %room, %why, file = %file.display(),
             "the rules failed, ending the battle; use `serverv2 rules replay` to step through the file"
@@ -29,16 +29,16 @@ pub(super) fn keep(folder: Option<&Path>, room: RoomId, why: &str, record: Optio
     }
 }
 
-fn write(folder: &Path, file: &Path, record: &str) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
-    let mut known: Vec<(std::time::SystemTime, PathBuf)> = fs::read_dir(folder)?
+fn write(dir: &Path, file: &Path, record: &str) -> io::Result<()> {
+    fs::create_dir_all(dir)?;
+    let mut files: Vec<(std::time::SystemTime, PathBuf)> = fs::read_dir(dir)?
         .filter_map(|entry| {
             let entry = entry.ok()?;
             Some((entry.metadata().ok()?.modified().ok()?, entry.path()))
         })
         .collect();
-    known.sort();
-    let too_many = (known.len() + 1).saturating_sub(FILES_MAX);
-    known.iter().take(too_many).try_for_each(|(_, oldest)| fs::remove_file(oldest))?;
+    files.sort();
+    let excess = (files.len() + 1).saturating_sub(FILES_MAX);
+    files.iter().take(excess).try_for_each(|(_, oldest)| fs::remove_file(oldest))?;
     fs::write(file, record)
 }

@@ -2,8 +2,8 @@
 //! it.
 //!
 //! Senders therefore never wait for a worker, and committed changes are not dropped: a work item is bounded by what can
-//! happen to one room (its inputs, its two seats and its end). Only queries are rejected, beyond [`QUESTIONS_MAX`] per
-//! work item. They are dropped, which notifies the caller waiting for the reply. A worker that lets [`LETTERS_MAX`]
+//! happen to one room (its inputs, its two seats and its end). Only queries are rejected, beyond [`QUERIES_MAX`] per
+//! work item. They are dropped, which notifies the caller waiting for the reply. A worker that lets [`WORK_ITEMS_MAX`]
 //! work items accumulate is considered hung. Work for further rooms is then dropped and an error is logged.
 //!
 //! A work item is processed in the order of its fields, not in the order in which it was written. The difference is not
@@ -25,28 +25,28 @@ use serverv2_machine::{
 use tracing::field::Empty;
 use tracing::{Span, debug_span, error};
 
-use super::room::{Room, Statement};
-use crate::replica::{Audience, OnInput, Replica};
+use super::room::{HostedRoom, PeerDigest};
+use crate::replica::{BattleSubscriber, OnInput, Replica};
 
 /// Maximum number of queries, and of input waiters, in a work item. Further ones are dropped.
-pub(super) const QUESTIONS_MAX: usize = 64;
+pub(super) const QUERIES_MAX: usize = 64;
 /// Maximum number of departed sockets per seat in a work item.
 const LEAVERS_MAX: usize = 8;
 /// Maximum number of work items per worker: one for each room that can exist at once, and as many again for rooms that
 /// have come and gone.
-pub(super) const LETTERS_MAX: usize = 2 * ROOMS_MAX;
+pub(super) const WORK_ITEMS_MAX: usize = 2 * ROOMS_MAX;
 
 /// A closure to run on a replica. It receives `None` if there is no replica.
-pub(super) type Visit = Box<dyn FnOnce(Option<&mut Replica>) + Send>;
+pub(super) type ReplicaQuery = Box<dyn FnOnce(Option<&mut Replica>) + Send>;
 
 /// Data for opening a replica.
-pub struct Opening {
+pub struct OpenReplica {
     /// The room's setup.
     pub setup: Arc<BattleSetup>,
     /// All inputs so far.
     pub inputs: Vec<NumberedInput>,
     /// The room's coordinator.
-    pub home: NodeId,
+    pub coordinator: NodeId,
     /// Local sockets to attach to seats A and B.
     pub audience: [Option<Watcher>; 2],
 }
@@ -55,24 +55,24 @@ pub struct Opening {
 #[derive(Clone)]
 pub struct Watcher {
     /// The socket.
-    pub audience: Arc<dyn Audience>,
+    pub audience: Arc<dyn BattleSubscriber>,
     /// Whether the socket is rejoining an existing battle, and so must receive the current state first.
     pub returned: bool,
 }
 
 /// A committed battle end.
-pub struct Ending {
+pub struct CommittedEnd {
     /// Committed digest of all the battle's events, or `None` if it was aborted.
     pub digest: Option<Digest>,
     /// Sockets to notify that the room is closed, if there is no replica to do so.
-    pub audience: Vec<Arc<dyn Audience>>,
+    pub audience: Vec<Arc<dyn BattleSubscriber>>,
     /// Callback to run after the battle's last message and before the room is closed.
     pub before: Option<Box<dyn FnOnce() + Send>>,
 }
 
 /// The Raft proposal that caused an input, for logging.
 #[derive(Clone, Copy, Debug)]
-pub struct Cause {
+pub struct InputCause {
     /// Request id of the proposal.
     pub request: RequestId,
     /// Index of its Raft log entry.
@@ -81,7 +81,7 @@ pub struct Cause {
     pub term: u64,
 }
 
-impl Cause {
+impl InputCause {
     /// Returns a tracing span for the effects of the proposal. The room id is recorded later, once it is known.
     pub fn span(self) -> Span {
         let Self { request, index, term } = self;
@@ -96,15 +96,15 @@ impl Cause {
 }
 
 /// A socket that is waiting to be attached to a seat.
-pub(super) struct Newcomer {
+pub(super) struct PendingWatcher {
     /// Number of the last input whose messages the socket must not receive.
     pub(super) after: u32,
     /// Whether the socket left or replaced another since the worker last ran, so that it must be attached from scratch.
-    pub(super) is_back: bool,
+    pub(super) reattach: bool,
     pub(super) watcher: Watcher,
 }
 
-impl Newcomer {
+impl PendingWatcher {
     fn id(&self) -> &SocketId {
         self.watcher.audience.id()
     }
@@ -112,80 +112,79 @@ impl Newcomer {
 
 /// A worker's pending work for one room. The fields are processed in declaration order.
 #[derive(Default)]
-pub(super) struct Letter {
+pub(super) struct RoomWork {
     /// Setup from which to build the replica, unless it exists.
     pub(super) setup: Option<Arc<BattleSetup>>,
     /// The room's coordinator.
-    pub(super) home: Option<NodeId>,
-    /// Callbacks waiting for the result of an input. At most [`QUESTIONS_MAX`].
+    pub(super) coordinator: Option<NodeId>,
+    /// Callbacks waiting for the result of an input. At most [`QUERIES_MAX`].
     pub(super) waiters: Vec<(u32, OnInput)>,
     /// The latest socket to join each seat.
-    pub(super) newcomers: [Option<Newcomer>; 2],
+    pub(super) joining: [Option<PendingWatcher>; 2],
     /// Sockets that left each seat and did not return. At most [`LEAVERS_MAX`].
     pub(super) left: [Vec<SocketId>; 2],
     /// Inputs, in ascending order of number.
     pub(super) inputs: Vec<NumberedInput>,
     /// The proposal that caused each input, where known.
-    pub(super) causes: Vec<(u32, Cause)>,
-    /// Digests published by other nodes. At most [`QUESTIONS_MAX`].
-    pub(super) statements: Vec<Statement>,
+    pub(super) causes: Vec<(u32, InputCause)>,
+    /// Digests published by other nodes. At most [`QUERIES_MAX`].
+    pub(super) peer_digests: Vec<PeerDigest>,
     /// The battle's end, once it is committed.
-    pub(super) ending: Option<Ending>,
-    /// Queries to run on the replica. At most [`QUESTIONS_MAX`].
-    pub(super) questions: Vec<Visit>,
+    pub(super) ending: Option<CommittedEnd>,
+    /// Queries to run on the replica. At most [`QUERIES_MAX`].
+    pub(super) queries: Vec<ReplicaQuery>,
     /// Callbacks to run after everything above, one for each session that was in the room.
-    pub(super) sequels: Vec<Box<dyn FnOnce() + Send>>,
+    pub(super) callbacks: Vec<Box<dyn FnOnce() + Send>>,
     /// Whether the room has been removed from the state machine.
     pub(super) removed: bool,
 }
 
-impl Letter {
+impl RoomWork {
     /// Merges in a request to open the replica. Pending work is kept, and a joining socket replaces the previous one in
     /// its seat.
-    pub(super) fn open(&mut self, opening: Opening) {
-        let Opening { setup, inputs, home, audience } = opening;
+    pub(super) fn open(&mut self, opening: OpenReplica) {
+        let OpenReplica { setup, inputs, coordinator, audience } = opening;
         let after = inputs.last().map_or(0, |input| input.number);
         // `inputs` starts at the first input, and the pending inputs may extend beyond it.
         for later in std::mem::replace(&mut self.inputs, inputs) {
             self.input(later);
         }
-        for ((place, left), watcher) in self.newcomers.iter_mut().zip(&mut self.left).zip(audience)
-        {
+        for ((slot, left), watcher) in self.joining.iter_mut().zip(&mut self.left).zip(audience) {
             let Some(watcher) = watcher else { continue };
             let socket = watcher.audience.id();
             let has_left = left.contains(socket);
             left.retain(|other| other != socket);
-            match place {
+            match slot {
                 // The socket has received nothing yet, so keep its earlier starting point.
                 Some(seated) if seated.id() == socket => {
-                    seated.is_back |= has_left;
+                    seated.reattach |= has_left;
                     seated.watcher.returned |= has_left && watcher.returned;
                 }
                 _ => {
-                    let is_back = has_left || place.is_some();
-                    *place = Some(Newcomer { after, is_back, watcher });
+                    let reattach = has_left || slot.is_some();
+                    *slot = Some(PendingWatcher { after, reattach, watcher });
                 }
             }
         }
         self.setup = Some(setup);
-        self.home = Some(home);
+        self.coordinator = Some(coordinator);
     }
 
     /// Returns the number of the first input whose messages a joining socket must receive.
-    pub(super) fn first_heard(&self) -> Option<u32> {
-        self.newcomers.iter().flatten().map(|newcomer| newcomer.after + 1).min()
+    pub(super) fn first_watched_input(&self) -> Option<u32> {
+        self.joining.iter().flatten().map(|watcher| watcher.after + 1).min()
     }
 
     /// Returns the past inputs: those that no joining socket needs and that did not just arrive from the Raft log.
     pub(super) fn history(&self) -> &[NumberedInput] {
         let first_live = || self.causes.iter().map(|(number, _)| *number).min();
-        let first = self.first_heard().or_else(first_live).unwrap_or(u32::MAX);
+        let first = self.first_watched_input().or_else(first_live).unwrap_or(u32::MAX);
         &self.inputs[..self.inputs.partition_point(|input| input.number < first)]
     }
 
     /// Adds an input waiter, or returns it if the limit is reached.
-    pub(super) fn wait(&mut self, number: u32, waiter: OnInput) -> Option<OnInput> {
-        if self.waiters.len() >= QUESTIONS_MAX {
+    pub(super) fn add_waiter(&mut self, number: u32, waiter: OnInput) -> Option<OnInput> {
+        if self.waiters.len() >= QUERIES_MAX {
             return Some(waiter);
         }
         self.waiters.push((number, waiter));
@@ -207,13 +206,13 @@ impl Letter {
     }
 
     /// Adds another node's digest. Beyond the limit it is dropped, because a later digest reveals the same divergence.
-    pub(super) fn state(&mut self, statement: Statement) {
-        if self.statements.len() < QUESTIONS_MAX {
-            self.statements.push(statement);
+    pub(super) fn add_peer_digest(&mut self, peer_digest: PeerDigest) {
+        if self.peer_digests.len() < QUERIES_MAX {
+            self.peer_digests.push(peer_digest);
         }
     }
 
-    pub(super) fn end(&mut self, ending: Ending) {
+    pub(super) fn end(&mut self, ending: CommittedEnd) {
         match &mut self.ending {
             Some(known) => {
                 known.audience.extend(ending.audience);
@@ -224,11 +223,11 @@ impl Letter {
     }
 
     /// Adds a query, or returns it if the limit is reached.
-    pub(super) fn ask(&mut self, question: Visit) -> Option<Visit> {
-        if self.questions.len() >= QUESTIONS_MAX {
-            return Some(question);
+    pub(super) fn add_query(&mut self, query: ReplicaQuery) -> Option<ReplicaQuery> {
+        if self.queries.len() >= QUERIES_MAX {
+            return Some(query);
         }
-        self.questions.push(question);
+        self.queries.push(query);
         None
     }
 }
@@ -236,8 +235,8 @@ impl Letter {
 /// A room returning from a replay, with the unprocessed rest of its work item.
 pub(super) struct Replayed {
     pub(super) id: RoomId,
-    pub(super) room: Result<Room, String>,
-    pub(super) letter: Letter,
+    pub(super) room: Result<HostedRoom, String>,
+    pub(super) work: RoomWork,
 }
 
 /// All pending work, taken from the mailbox at once.
@@ -245,24 +244,24 @@ pub(super) struct Replayed {
 pub(super) struct Delivery {
     pub(super) replayed: Vec<Replayed>,
     /// Work items, in order of creation.
-    pub(super) letters: Vec<(RoomId, Letter)>,
+    pub(super) work_items: Vec<(RoomId, RoomWork)>,
     /// Whether all replicas must be reconciled with the replicated state.
-    pub(super) compare: bool,
+    pub(super) reconcile: bool,
 }
 
 impl Delivery {
     fn is_empty(&self) -> bool {
-        self.letters.is_empty() && self.replayed.is_empty() && !self.compare
+        self.work_items.is_empty() && self.replayed.is_empty() && !self.reconcile
     }
 }
 
 #[derive(Default)]
-struct Waiting {
+struct MailboxState {
     delivery: Delivery,
     /// Index of each room's work item.
-    places: HashMap<RoomId, usize>,
+    indices: HashMap<RoomId, usize>,
     /// Work items of rooms that are being replayed, held back from delivery.
-    held: HashMap<RoomId, Letter>,
+    held: HashMap<RoomId, RoomWork>,
     /// Whether work has been dropped since the worker last emptied the mailbox.
     full: bool,
     closed: bool,
@@ -273,52 +272,57 @@ struct Waiting {
 /// The worker runs at a low priority, so it must hold the lock only briefly. Otherwise senders would block until it is
 /// scheduled again (priority inversion). It therefore parks and is unparked without holding the lock.
 pub(super) struct Mailbox {
-    letters_max: usize,
-    waiting: Mutex<Waiting>,
+    capacity: usize,
+    waiting: Mutex<MailboxState>,
     /// The worker's thread, once known, and whether it is parked.
     worker: OnceLock<Thread>,
-    sleeps: AtomicBool,
+    is_parked: AtomicBool,
 }
 
 impl Mailbox {
     /// Creates an empty mailbox.
-    pub(super) fn new(letters_max: usize) -> Self {
-        let (worker, sleeps) = (OnceLock::new(), AtomicBool::new(false));
-        Self { letters_max, waiting: Mutex::default(), worker, sleeps }
+    pub(super) fn new(capacity: usize) -> Self {
+        let (worker, is_parked) = (OnceLock::new(), AtomicBool::new(false));
+        Self { capacity, waiting: Mutex::default(), worker, is_parked }
     }
 
     /// Applies `add` to a room's work item and returns its result. Returns `None` if the mailbox is full.
-    pub(super) fn write<T>(&self, room: RoomId, add: impl FnOnce(&mut Letter) -> T) -> Option<T> {
+    pub(super) fn write<T>(&self, room: RoomId, add: impl FnOnce(&mut RoomWork) -> T) -> Option<T> {
         let mut waiting = self.waiting.lock();
-        if let Some(letter) = waiting.held.get_mut(&room) {
-            return Some(add(letter));
+        if let Some(work) = waiting.held.get_mut(&room) {
+            return Some(add(work));
         }
-        let Waiting { delivery: Delivery { letters, .. }, places, full, .. } = &mut *waiting;
-        let place = match places.get(&room) {
-            Some(place) => *place,
-            None if letters.len() >= self.letters_max => {
+        let MailboxState { delivery: Delivery { work_items, .. }, indices, full, .. } =
+            &mut *waiting;
+        let index = match indices.get(&room) {
+            Some(index) => *index,
+            None if work_items.len() >= self.capacity => {
                 if !std::mem::replace(full, true) {
-                    error!(letters = letters.len(), "a battle worker is hung; dropping its work");
+                    error!(
+                        letters = work_items.len(),
+                        "a battle worker is hung; dropping its work"
+                    );
                 }
                 return None;
             }
             None => {
-                places.insert(room, letters.len());
-                letters.push((room, Letter::default()));
-                letters.len() - 1
+                indices.insert(room, work_items.len());
+                work_items.push((room, RoomWork::default()));
+                work_items.len() - 1
             }
         };
-        let given = add(&mut letters[place].1);
+        let result = add(&mut work_items[index].1);
         drop(waiting);
         self.wake();
-        Some(given)
+        Some(result)
     }
 
     /// Holds back a room's work item until [`Self::release`].
     pub(super) fn hold(&self, room: RoomId) {
-        let Waiting { delivery, places, held, .. } = &mut *self.waiting.lock();
-        let begun = places.remove(&room).map(|at| std::mem::take(&mut delivery.letters[at].1));
-        held.entry(room).or_insert_with(|| begun.unwrap_or_default());
+        let MailboxState { delivery, indices, held, .. } = &mut *self.waiting.lock();
+        let existing =
+            indices.remove(&room).map(|at| std::mem::take(&mut delivery.work_items[at].1));
+        held.entry(room).or_insert_with(|| existing.unwrap_or_default());
     }
 
     /// Whether a room's work item is held back.
@@ -334,16 +338,16 @@ impl Mailbox {
 
     /// Moves a held work item into the next delivery. Only called by the worker.
     pub(super) fn release(&self, room: RoomId) {
-        let Waiting { delivery, places, held, .. } = &mut *self.waiting.lock();
-        if let Some(letter) = held.remove(&room) {
-            places.insert(room, delivery.letters.len());
-            delivery.letters.push((room, letter));
+        let MailboxState { delivery, indices, held, .. } = &mut *self.waiting.lock();
+        if let Some(work) = held.remove(&room) {
+            indices.insert(room, delivery.work_items.len());
+            delivery.work_items.push((room, work));
         }
     }
 
     /// Requests that all replicas be reconciled with the replicated state.
-    pub(super) fn compare(&self) {
-        self.waiting.lock().delivery.compare = true;
+    pub(super) fn request_reconcile(&self) {
+        self.waiting.lock().delivery.reconcile = true;
         self.wake();
     }
 
@@ -354,7 +358,7 @@ impl Mailbox {
     }
 
     fn wake(&self) {
-        if self.sleeps.swap(false, Ordering::AcqRel)
+        if self.is_parked.swap(false, Ordering::AcqRel)
             && let Some(worker) = self.worker.get()
         {
             worker.unpark();
@@ -362,18 +366,18 @@ impl Mailbox {
     }
 
     /// Blocks until there is work, the mailbox is closed, or the timeout expires. Only called by the worker.
-    pub(super) fn wait(&self, patience: Duration) {
+    pub(super) fn wait(&self, timeout: Duration) {
         self.worker.get_or_init(thread::current);
-        self.sleeps.store(true, Ordering::Release);
+        self.is_parked.store(true, Ordering::Release);
         // A sender that wrote before the flag was set will not unpark this thread, so check first.
-        let has_nothing = {
+        let is_idle = {
             let waiting = self.waiting.lock();
             waiting.delivery.is_empty() && !waiting.closed
         };
-        if has_nothing {
-            thread::park_timeout(patience);
+        if is_idle {
+            thread::park_timeout(timeout);
         }
-        self.sleeps.store(false, Ordering::Release);
+        self.is_parked.store(false, Ordering::Release);
     }
 
     /// Takes all pending work. Returns `None` once the mailbox is closed and empty.
@@ -383,8 +387,10 @@ impl Mailbox {
             return None;
         }
         let (closed, held) = (waiting.closed, std::mem::take(&mut waiting.held));
-        let taken =
-            std::mem::replace(&mut *waiting, Waiting { closed, held, ..Waiting::default() });
+        let taken = std::mem::replace(
+            &mut *waiting,
+            MailboxState { closed, held, ..MailboxState::default() },
+        );
         drop(waiting);
         Some(taken.delivery)
     }

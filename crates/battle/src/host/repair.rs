@@ -11,25 +11,25 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use serverv2_base::traces::{self, Step};
+use serverv2_base::traces::{self, TraceStage};
 use serverv2_machine::{
     BattleSetup, Checkpoint, Digest, Input, NumberedInput, RoomId, RuleSetId, StateDigest,
 };
 use tracing::field::display;
 use tracing::{Span, debug, error, warn};
 
-use super::mailbox::Cause;
-use super::room::Statement;
+use super::mailbox::InputCause;
+use super::room::PeerDigest;
 use super::worker::Worker;
 use crate::engines::Engines;
 use crate::replica::{REPLAY_CPU_FACTOR, Replica};
 
 /// Multiplier for the compute limit of scripted rules on nodes other than the coordinator.
-const PATIENCE: u32 = 2;
+const NON_COORDINATOR_CPU_FACTOR: u32 = 2;
 
 /// Counters of replica errors since startup. All of them should stay at zero.
 #[derive(Default)]
-pub(super) struct Faults {
+pub(super) struct ReplicaErrorCounts {
     /// The engine panicked.
     pub(super) failed: AtomicU64,
     /// The digest differed from another replica's, or from the committed end's.
@@ -40,7 +40,7 @@ pub(super) struct Faults {
     pub(super) given_up: AtomicU64,
 }
 
-impl Faults {
+impl ReplicaErrorCounts {
     /// Returns the name and value of each counter.
     pub(super) fn read(&self) -> [(&'static str, u64); 4] {
         [
@@ -53,8 +53,8 @@ impl Faults {
     }
 }
 
-pub(super) fn count(fault: &AtomicU64) {
-    fault.fetch_add(1, Ordering::Relaxed);
+pub(super) fn count(counter: &AtomicU64) {
+    counter.fetch_add(1, Ordering::Relaxed);
 }
 
 /// Builds a replica at its checkpoint, or else before its first input.
@@ -86,19 +86,19 @@ impl Worker {
         &mut self,
         id: RoomId,
         inputs: &[NumberedInput],
-        causes: &[(u32, Cause)],
+        causes: &[(u32, InputCause)],
     ) {
         let me = self.cluster.node();
         let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.needs_replay) else { return };
         // The coordinator uses the normal limit. Other nodes allow more, but not so much that their other battles
         // stall: the verdict reaches them through the Raft log anyway.
-        let patience = match (room.home == me, room.rebuilt) {
+        let cpu_factor = match (room.coordinator == me, room.rebuilt) {
             (true, _) => 1,
-            (false, false) => PATIENCE,
+            (false, false) => NON_COORDINATOR_CPU_FACTOR,
             (false, true) => REPLAY_CPU_FACTOR,
         };
         let is_new = |input: &NumberedInput| input.number > room.replica.last_input();
-        if room.home != me
+        if room.coordinator != me
             && !room.rebuilt
             && room.replica.end().is_none()
             && room.replica.fault().is_some()
@@ -114,17 +114,23 @@ impl Worker {
             let cause = causes.iter().find(|(number, _)| *number == input.number);
             // Past inputs already passed the limit when they were first applied. A slower node must not end the battle
             // after a failover.
-            room.replica.be_patient(if cause.is_some() { patience } else { REPLAY_CPU_FACTOR });
+            room.replica.set_time_limit_factor(if cause.is_some() {
+                cpu_factor
+            } else {
+                REPLAY_CPU_FACTOR
+            });
             let span = cause.map_or_else(Span::none, |(_, cause)| cause.span());
             let _cause = span.record("room.id", display(id)).clone().entered();
-            let told = cause
+            let trace = cause
                 .filter(|_| !matches!(input.input, Input::Tick | Input::Pause { .. }))
-                .and_then(|(_, cause)| traces::begin(Step::Told, "told", cause.request));
+                .and_then(|(_, cause)| {
+                    traces::start_span(TraceStage::Delivered, "told", cause.request)
+                });
             let replica = &mut room.replica;
             match catch_unwind(AssertUnwindSafe(|| play(replica, input))) {
                 Ok(true) => {
-                    if let Some(told) = told {
-                        told.end(&[("room.id", &id)]);
+                    if let Some(trace) = trace {
+                        trace.end(&[("room.id", &id)]);
                     }
                 }
                 Ok(false) => {
@@ -134,7 +140,7 @@ impl Worker {
                 }
                 Err(_panic) => {
                     error!(room.id = %id, input = input.number, "the engine panicked");
-                    count(&self.faults.failed);
+                    count(&self.errors.failed);
                     // The rebuild replays all inputs up to the newest, so the rest can be skipped.
                     self.rebuild(id);
                     return;
@@ -147,59 +153,61 @@ impl Worker {
     /// as permanently broken.
     fn rebuild(&mut self, id: RoomId) {
         let Some(room) = self.rooms.get_mut(&id) else { return };
-        let again = std::mem::replace(&mut room.rebuilt, true);
+        let already_rebuilt = std::mem::replace(&mut room.rebuilt, true);
         let setup = room.replica.setup().clone();
-        let fresh = match again {
+        let fresh = match already_rebuilt {
             true => Err("the replica was already rebuilt once".into()),
             false => build(&self.engines, id, &setup, self.rule_set(id).as_ref(), None),
         };
         let Some(room) = self.rooms.get_mut(&id) else { return };
         match fresh {
             Ok(mut fresh) => {
-                fresh.stand_in_for(&mut room.replica);
+                fresh.take_over_from(&mut room.replica);
                 room.replica = fresh;
-                count(&self.faults.rebuilt);
+                count(&self.errors.rebuilt);
                 (room.needs_replay, room.recorder) = (true, None);
                 warn!(room.id = %id, inputs = self.last_number(id), "rebuilding a replica");
             }
             Err(reason) => {
                 error!(room.id = %id, %reason, "aborting a battle that cannot continue");
-                count(&self.faults.given_up);
+                count(&self.errors.given_up);
                 room.replica.mark_broken();
             }
         }
     }
 
     /// Returns this node's digest at the same input, if it differs from the other node's.
-    fn differing(&self, id: RoomId, other: Statement) -> Option<Digest> {
+    fn diverging_digest(&self, id: RoomId, other: PeerDigest) -> Option<Digest> {
         let room = self.rooms.get(&id).filter(|room| !room.ended && !room.replica.is_broken())?;
         // An input that is too old, or not consumed yet, has no digest to compare.
         room.replica.digest_at(other.number).filter(|own| *own != other.digest)
     }
 
     /// Compares a replica with another node's digest, and starts a repair if they differ.
-    pub(super) fn compare_with(&mut self, id: RoomId, other: Statement) {
-        let Statement { by, number, digest, .. } = other;
-        let Some(own) = self.differing(id, other).filter(|_| by != self.cluster.node()) else {
+    pub(super) fn compare_with(&mut self, id: RoomId, other: PeerDigest) {
+        let PeerDigest { by, number, digest, .. } = other;
+        let Some(own) = self.diverging_digest(id, other).filter(|_| by != self.cluster.node())
+        else {
             return;
         };
-        count(&self.faults.differed);
+        count(&self.errors.differed);
         error!(room.id = %id, input = number, node = %by, stated = %digest, %own, "replicas of a battle have diverged");
         let Some(room) = self.rooms.get_mut(&id) else { return };
-        room.dispute = Some(other);
-        if room.rebuilt { self.settle_dispute(id) } else { self.rebuild(id) }
+        room.divergent_digest = Some(other);
+        if room.rebuilt { self.recheck_divergence(id) } else { self.rebuild(id) }
     }
 
     /// Compares a rebuilt replica with the digest from which it had diverged.
-    pub(super) fn settle_dispute(&mut self, id: RoomId) {
-        let Some(other) = self.rooms.get_mut(&id).and_then(|room| room.dispute.take()) else {
+    pub(super) fn recheck_divergence(&mut self, id: RoomId) {
+        let Some(other) = self.rooms.get_mut(&id).and_then(|room| room.divergent_digest.take())
+        else {
             return;
         };
-        match self.differing(id, other) {
+        match self.diverging_digest(id, other) {
             None => {}
             Some(_) if other.rebuilt => {
                 error!(room.id = %id, "replicas still diverge after rebuilding; aborting the battle");
-                count(&self.faults.given_up);
+                count(&self.errors.given_up);
                 if let Some(room) = self.rooms.get_mut(&id) {
                     room.replica.mark_broken();
                 }
@@ -223,5 +231,5 @@ pub(super) fn play(replica: &mut Replica, input: &NumberedInput) -> bool {
 
 #[cfg(feature = "failpoints")]
 fn falsify(replica: &mut Replica) {
-    fail::fail_point!("diverge", |_| replica.falsify());
+    fail::fail_point!("diverge", |_| replica.corrupt_digest());
 }

@@ -7,13 +7,13 @@ use serverv2_machine::{
     AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleBecause, FailBattle,
     LogTime, NodeId, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
 };
-use serverv2_raft::seldom;
+use serverv2_raft::log_limited;
 
 use crate::recording::{Recorder, Recordings};
 use crate::replica::Replica;
 
 /// Interval at which a command is proposed again until it appears in the Raft log.
-pub(super) const PROPOSE_AGAIN: Duration = Duration::from_secs(1);
+pub(super) const PROPOSAL_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Head start of a room's coordinator. Each further node waits this much longer before proposing the same command.
 const HEAD_START: Duration = Duration::from_secs(1);
 /// Time for which a node other than the coordinator keeps a replica without sockets. It is rebuilt on demand.
@@ -21,7 +21,7 @@ const UNWATCHED_MAX: Duration = Duration::from_secs(10);
 
 /// A digest that another node published for its replica of a battle.
 #[derive(Clone, Copy, Debug)]
-pub struct Statement {
+pub struct PeerDigest {
     /// The node that published it.
     pub by: NodeId,
     /// Number of the last input covered.
@@ -32,56 +32,56 @@ pub struct Statement {
     pub rebuilt: bool,
 }
 
-pub(super) struct Room {
+pub(super) struct HostedRoom {
     pub(super) replica: Replica,
-    pub(super) home: NodeId,
+    pub(super) coordinator: NodeId,
     /// Input number and time at which a command was first seen to be due.
-    noticed: Option<(u32, Instant)>,
+    due_since: Option<(u32, Instant)>,
     /// Input number and time of the last proposal.
     pub(super) proposed: Option<(u32, Instant)>,
     pub(super) ended: bool,
     /// Sockets that have been notified that the room is closed.
-    pub(super) told: Vec<SocketId>,
+    pub(super) notified: Vec<SocketId>,
     /// Whether the replica was rebuilt after failing or diverging. This happens at most once per battle.
     pub(super) rebuilt: bool,
     /// The replica was replaced by a repair and has not replayed the inputs yet.
     pub(super) needs_replay: bool,
     /// The digest that triggered the repair. It is compared again after the replay.
-    pub(super) dispute: Option<Statement>,
+    pub(super) divergent_digest: Option<PeerDigest>,
     /// Records the battle for its report.
     pub(super) recorder: Option<Recorder>,
     /// Input number at which a checkpoint was last considered.
     checkpointed: u32,
     /// Input number of the last digest that this node published.
-    pub(super) stated: u32,
+    pub(super) digest_published: u32,
     /// Time since which the replica has been unused on this node.
     unwatched: Option<Instant>,
     /// Time of the next poll, unless the room changes first.
-    pub(super) look_at: Instant,
+    pub(super) poll_at: Instant,
 }
 
-impl Room {
-    pub(super) fn new(replica: Replica, home: NodeId) -> Self {
+impl HostedRoom {
+    pub(super) fn new(replica: Replica, coordinator: NodeId) -> Self {
         Self {
             replica,
-            home,
-            noticed: None,
+            coordinator,
+            due_since: None,
             proposed: None,
             ended: false,
-            told: Vec::new(),
+            notified: Vec::new(),
             rebuilt: false,
             needs_replay: false,
-            dispute: None,
+            divergent_digest: None,
             recorder: None,
             checkpointed: 0,
-            stated: 0,
+            digest_published: 0,
             unwatched: None,
-            look_at: Instant::now(),
+            poll_at: Instant::now(),
         }
     }
 
     /// Returns the time until a proposal is due, or `None` if none is expected.
-    pub(super) fn wait(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
+    pub(super) fn time_until_due(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
         let after = self.replica.last_input();
         let has_failed = self.replica.end().is_none() && self.replica.fault().is_some();
         // Only the coordinator decides that scripted rules have failed. On this node they may merely have been too
@@ -94,14 +94,16 @@ impl Room {
         if until_due > 0 {
             return Some(Duration::from_millis(until_due) + HEAD_START * rank);
         }
-        let noticed =
-            self.noticed.filter(|(at, _)| *at == after).unwrap_or_else(|| (after, Instant::now()));
-        self.noticed = Some(noticed);
-        let turn = (HEAD_START * rank).saturating_sub(noticed.1.elapsed());
+        let due_since = self
+            .due_since
+            .filter(|(at, _)| *at == after)
+            .unwrap_or_else(|| (after, Instant::now()));
+        self.due_since = Some(due_since);
+        let turn = (HEAD_START * rank).saturating_sub(due_since.1.elapsed());
         let again = self.proposed.filter(|(at, _)| *at == after);
-        Some(turn.max(
-            again.map_or(Duration::ZERO, |(_, when)| PROPOSE_AGAIN.saturating_sub(when.elapsed())),
-        ))
+        Some(turn.max(again.map_or(Duration::ZERO, |(_, when)| {
+            PROPOSAL_RETRY_INTERVAL.saturating_sub(when.elapsed())
+        })))
     }
 
     /// Returns the command to propose for the replica's state, or `None` if the replica is broken.
@@ -113,7 +115,12 @@ impl Room {
         Some(match self.replica.end() {
             Some((outcome, digest)) => {
                 let end = EndBattle { room, after, outcome, digest };
-                match self.replica.battle().own_end_reason().filter(|_| level >= SCRIPTED_LEVEL) {
+                match self
+                    .replica
+                    .battle()
+                    .scripted_end_reason()
+                    .filter(|_| level >= SCRIPTED_LEVEL)
+                {
                     Some(reason) => {
                         let reason =
                             reason[..reason.floor_char_boundary(END_REASON_BYTES_MAX)].into();
@@ -140,16 +147,16 @@ impl Room {
         }
         let Checkpoint { after, bytes } = self.replica.checkpoint_if_due()?;
         if bytes.len() > CHECKPOINT_BYTES_MAX {
-            seldom!(warn, ""; room.id = %room, bytes = bytes.len(), limit = CHECKPOINT_BYTES_MAX, "dropping a checkpoint that is too large");
+            log_limited!(warn, ""; room.id = %room, bytes = bytes.len(), limit = CHECKPOINT_BYTES_MAX, "dropping a checkpoint that is too large");
             return None;
         }
         Some(SaveCheckpoint { room, after, bytes: Blob(bytes.into()) }.into())
     }
 
     /// Stores the recording once the battle has ended. Discards it if it is full or the coordinator has changed.
-    pub(super) fn tend_recorder(&mut self, me: NodeId, recordings: &Recordings) {
+    pub(super) fn update_recorder(&mut self, me: NodeId, recordings: &Recordings) {
         let end = self.replica.end();
-        let is_over = |it: &mut Recorder| end.is_some() || it.is_full() || self.home != me;
+        let is_over = |it: &mut Recorder| end.is_some() || it.is_full() || self.coordinator != me;
         let Some(recorder) = self.recorder.take_if(is_over) else { return };
         match end {
             Some((_, digest)) => {
@@ -163,7 +170,7 @@ impl Room {
 
     /// Whether the replica has been unused for long enough to drop it. `me` is this node.
     pub(super) fn is_idle(&mut self, me: NodeId) -> bool {
-        if self.ended || self.home == me || self.replica.is_watched() {
+        if self.ended || self.coordinator == me || self.replica.is_watched() {
             self.unwatched = None;
             return false;
         }

@@ -14,25 +14,27 @@ use serverv2_testkit::SingleNode;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 use tokio::time::timeout;
 
-use super::mailbox::{Letter, Mailbox, QUESTIONS_MAX};
-use super::{Audience, BattleHost, Cause, Ending, Opening, Together, Watcher};
+use super::mailbox::{Mailbox, QUERIES_MAX, RoomWork};
+use super::{
+    BattleHost, BattleSubscriber, CommittedEnd, EmitBatcher, InputCause, OpenReplica, Watcher,
+};
 use crate::builtin::testing::sample_setup;
 use crate::engine::{ClockSnapshot, Verdict};
 use crate::engines::Engines;
-use crate::message::OnWire;
+use crate::message::WireMessage;
 use crate::replica::InputResult;
 use crate::view::View;
 
-mod farewell;
+mod repeat_close;
 mod seats;
 
 /// Timeout for expected events.
 const DEADLINE: Duration = Duration::from_secs(20);
 /// Number of other rooms that receive work while the worker is blocked.
-const MANY: usize = 40_000;
-const HOME: NodeId = NodeId(1);
-const CAUSE: Cause = Cause {
-    request: RequestId { node: HOME, incarnation: Incarnation(1), sequence: 1 },
+const OTHER_ROOMS: usize = 40_000;
+const COORDINATOR: NodeId = NodeId(1);
+const CAUSE: InputCause = InputCause {
+    request: RequestId { node: COORDINATOR, incarnation: Incarnation(1), sequence: 1 },
     index: 1,
     term: 1,
 };
@@ -60,49 +62,49 @@ fn battle() -> Vec<NumberedInput> {
 
 /// A message received by a test socket.
 #[derive(Debug, PartialEq)]
-enum Heard {
+enum Received {
     Event(i64, String),
     /// The current state, sent to a socket that rejoins an existing battle.
     State,
     Closed,
     /// Marker from a callback that runs after the room's last message.
-    Sequel,
+    Marker,
 }
 
 struct Socket {
     id: SocketId,
-    heard: Sender<Heard>,
+    received: Sender<Received>,
 }
 
 impl Socket {
-    fn new(id: &str) -> (Arc<Self>, Receiver<Heard>) {
-        let (heard, ear) = channel();
-        (Arc::new(Self { id: id.parse().unwrap(), heard }), ear)
+    fn new(id: &str) -> (Arc<Self>, Receiver<Received>) {
+        let (received, receiver) = channel();
+        (Arc::new(Self { id: id.parse().unwrap(), received }), receiver)
     }
 }
 
-impl Audience for Socket {
+impl BattleSubscriber for Socket {
     fn id(&self) -> &SocketId {
         &self.id
     }
 
-    fn battle_event(&self, message: &OnWire<'_>) {
+    fn battle_event(&self, message: &WireMessage<'_>) {
         let message = json!(message);
         let kind = message["type"].as_str().unwrap().to_owned();
-        self.heard.send(Heard::Event(message["sequenceId"].as_i64().unwrap(), kind)).unwrap();
+        self.received.send(Received::Event(message["sequenceId"].as_i64().unwrap(), kind)).unwrap();
     }
 
     fn room_closed(&self, _: RoomId) {
-        self.heard.send(Heard::Closed).unwrap();
+        self.received.send(Received::Closed).unwrap();
     }
 
     fn clocks(&self, _: &[ClockSnapshot]) {}
 
     fn state(&self, _: RoomId, _: &View) {
-        self.heard.send(Heard::State).unwrap();
+        self.received.send(Received::State).unwrap();
     }
 
-    fn returned(&self, room: RoomId, state: &View, _: &[ClockSnapshot; 2]) {
+    fn rejoined(&self, room: RoomId, state: &View, _: &[ClockSnapshot; 2]) {
         self.state(room, state);
     }
 }
@@ -112,46 +114,47 @@ fn watcher(socket: Arc<Socket>) -> Watcher {
 }
 
 /// Collects all messages up to the marker.
-fn listen(ear: &Receiver<Heard>) -> Vec<Heard> {
-    let next = || ear.recv_timeout(DEADLINE).expect("the work is processed");
-    std::iter::repeat_with(next).take_while(|heard| *heard != Heard::Sequel).collect()
+fn receive_until_marker(receiver: &Receiver<Received>) -> Vec<Received> {
+    let next = || receiver.recv_timeout(DEADLINE).expect("the work is processed");
+    std::iter::repeat_with(next).take_while(|received| *received != Received::Marker).collect()
 }
 
 /// Asserts that a socket received consecutive messages from `first` on, then the battle's end, then exactly one close.
-fn assert_whole_story(heard: &[Heard], first: i64) {
-    let numbers: Vec<i64> = heard
+fn assert_complete_sequence(received: &[Received], first: i64) {
+    let numbers: Vec<i64> = received
         .iter()
-        .filter_map(|heard| match heard {
-            Heard::Event(number, _) => Some(*number),
+        .filter_map(|received| match received {
+            Received::Event(number, _) => Some(*number),
             _ => None,
         })
         .collect();
     let last = first + i64::try_from(numbers.len()).unwrap();
-    assert_eq!(numbers, (first..last).collect::<Vec<_>>(), "no gap: {heard:?}");
-    let end = Heard::Event(last - 1, "BATTLE_END".into());
-    assert!(heard.ends_with(&[end, Heard::Closed]), "{heard:?}");
-    assert_eq!(heard.iter().filter(|heard| **heard == Heard::Closed).count(), 1);
+    assert_eq!(numbers, (first..last).collect::<Vec<_>>(), "no gap: {received:?}");
+    let end = Received::Event(last - 1, "BATTLE_END".into());
+    assert!(received.ends_with(&[end, Received::Closed]), "{received:?}");
+    assert_eq!(received.iter().filter(|received| **received == Received::Closed).count(), 1);
 }
 
 /// A battle host on a real node.
-struct Stage {
+struct HostFixture {
     host: BattleHost,
     node: SingleNode,
 }
 
-impl Stage {
+impl HostFixture {
     async fn new() -> Self {
-        let together: Together = Arc::new(|say| say());
+        let batcher: EmitBatcher = Arc::new(|emit| emit());
         let engines = Engines::load(None).unwrap();
         let node = SingleNode::start(engines.packs()).await;
-        let host = BattleHost::start(&node.cluster, &engines, &Arc::default(), &together).unwrap();
+        let host = BattleHost::start(&node.cluster, &engines, &Arc::default(), &batcher).unwrap();
         Self { host, node }
     }
 
     fn open(&self, inputs: &[NumberedInput], audience: [Option<&Arc<Socket>>; 2]) {
         let audience = audience.map(|socket| Some(watcher(socket?.clone())));
         let (setup, inputs) = (Arc::new(sample_setup()), inputs.to_vec());
-        self.host.open(room('r'), Opening { setup, inputs, home: HOME, audience });
+        self.host
+            .open(room('r'), OpenReplica { setup, inputs, coordinator: COORDINATOR, audience });
     }
 
     fn inputs(&self, inputs: &[NumberedInput]) {
@@ -159,20 +162,20 @@ impl Stage {
     }
 
     fn ended(&self, audience: &[&Arc<Socket>]) {
-        let told = |socket: &&Arc<Socket>| (*socket).clone() as Arc<dyn Audience>;
-        let audience = audience.iter().map(told).collect();
-        self.host.ended(room('r'), Ending { digest: None, audience, before: None });
+        let as_audience = |socket: &&Arc<Socket>| (*socket).clone() as Arc<dyn BattleSubscriber>;
+        let audience = audience.iter().map(as_audience).collect();
+        self.host.ended(room('r'), CommittedEnd { digest: None, audience, before: None });
     }
 
-    fn sequel(&self, sockets: &[&Arc<Socket>]) {
+    fn send_marker(&self, sockets: &[&Arc<Socket>]) {
         for socket in sockets {
             let socket = (*socket).clone();
-            self.host.after(room('r'), move || socket.heard.send(Heard::Sequel).unwrap());
+            self.host.after(room('r'), move || socket.received.send(Received::Marker).unwrap());
         }
     }
 
     /// Blocks the room's worker until the returned sender is dropped.
-    fn hang(&self) -> Sender<()> {
+    fn block_worker(&self) -> Sender<()> {
         let ((release, released), (entered, hanging)) = (channel::<()>(), channel());
         self.host.visit(room('r'), move |_| {
             entered.send(()).unwrap();
@@ -185,95 +188,100 @@ impl Stage {
 }
 
 #[tokio::test]
-async fn whatever_is_ordered_while_a_worker_hangs_is_done_once_and_in_order() {
-    let stage = Stage::new().await;
-    let (a, hears_a) = Socket::new("a");
-    let (b, hears_b) = Socket::new("b");
-    let release = stage.hang();
-    for other in 0..MANY {
-        stage.host.home_moved(format!("{other:021}").parse().unwrap(), HOME);
+async fn work_sent_to_blocked_worker_is_processed_once_in_order() {
+    let fixture = HostFixture::new().await;
+    let (a, a_rx) = Socket::new("a");
+    let (b, b_rx) = Socket::new("b");
+    let release = fixture.block_worker();
+    for other in 0..OTHER_ROOMS {
+        fixture.host.coordinator_moved(format!("{other:021}").parse().unwrap(), COORDINATOR);
     }
     // Open first from the state machine, which may be ahead of the effect feed, then from the feed.
-    stage.open(&battle()[..2], [None, None]);
-    stage.open(&[], [Some(&a), Some(&b)]);
+    fixture.open(&battle()[..2], [None, None]);
+    fixture.open(&[], [Some(&a), Some(&b)]);
     let (answer, answers) = channel();
     for input in battle() {
         let answer = answer.clone();
         let waiter = move |result: Option<&InputResult>| answer.send(result.cloned()).unwrap();
-        stage.host.on_input(room('r'), input.number, Box::new(waiter));
-        stage.host.input(room('r'), input, CAUSE);
+        fixture.host.on_input(room('r'), input.number, Box::new(waiter));
+        fixture.host.input(room('r'), input, CAUSE);
     }
-    stage.ended(&[&a, &b]);
-    stage.sequel(&[&a, &b]);
-    stage.host.removed(room('r'));
+    fixture.ended(&[&a, &b]);
+    fixture.send_marker(&[&a, &b]);
+    fixture.host.removed(room('r'));
     drop(release);
 
-    assert_whole_story(&listen(&hears_a), 0);
-    assert_whole_story(&listen(&hears_b), 0);
+    assert_complete_sequence(&receive_until_marker(&a_rx), 0);
+    assert_complete_sequence(&receive_until_marker(&b_rx), 0);
     let answers: Vec<_> = answers.try_iter().flatten().collect();
     let accepted = InputResult::Choice(Verdict::Accepted);
     assert_eq!(answers, [InputResult::Ready, InputResult::Ready, accepted.clone(), accepted]);
 }
 
 #[tokio::test]
-async fn questions_beyond_the_limit_are_refused_at_once_and_nothing_else_is() {
-    let stage = Stage::new().await;
-    let (a, hears_a) = Socket::new("a");
-    stage.open(&battle()[..1], [Some(&a), None]);
-    let release = stage.hang();
-    let ask = |_| {
+async fn only_queries_beyond_the_limit_are_rejected_immediately() {
+    let fixture = HostFixture::new().await;
+    let (a, a_rx) = Socket::new("a");
+    fixture.open(&battle()[..1], [Some(&a), None]);
+    let release = fixture.block_worker();
+    let query = |_| {
         let (answer, answered) = oneshot::channel();
-        stage.host.visit(room('r'), move |replica| answer.send(replica.is_some()).unwrap());
+        fixture.host.visit(room('r'), move |replica| answer.send(replica.is_some()).unwrap());
         answered
     };
     let wait = |_| {
         let (answer, answered) = oneshot::channel();
         let waiter = move |result: Option<&InputResult>| answer.send(result.is_some()).unwrap();
-        stage.host.on_input(room('r'), 1, Box::new(waiter));
+        fixture.host.on_input(room('r'), 1, Box::new(waiter));
         answered
     };
-    let mut questions: Vec<_> = (0..QUESTIONS_MAX + 2).map(ask).collect();
-    let mut waiters: Vec<_> = (0..QUESTIONS_MAX + 2).map(wait).collect();
-    stage.inputs(&battle()[1..]);
-    stage.ended(&[&a]);
-    stage.sequel(&[&a]);
-    for several in [&mut questions, &mut waiters] {
-        for refused in several.split_off(QUESTIONS_MAX) {
-            let refused = timeout(DEADLINE, refused).await.expect("rejected while the worker is still blocked");
-            assert!(refused.is_err());
+    let mut queries: Vec<_> = (0..QUERIES_MAX + 2).map(query).collect();
+    let mut waiters: Vec<_> = (0..QUERIES_MAX + 2).map(wait).collect();
+    fixture.inputs(&battle()[1..]);
+    fixture.ended(&[&a]);
+    fixture.send_marker(&[&a]);
+    for receivers in [&mut queries, &mut waiters] {
+        for rejected in receivers.split_off(QUERIES_MAX) {
+            let rejected = timeout(DEADLINE, rejected)
+                .await
+                .expect("rejected while the worker is still blocked");
+            assert!(rejected.is_err());
         }
-        assert!(several.iter_mut().all(|one| one.try_recv() == Err(TryRecvError::Empty)));
+        assert!(receivers.iter_mut().all(|one| one.try_recv() == Err(TryRecvError::Empty)));
     }
     drop(release);
-    assert_whole_story(&listen(&hears_a), 0);
-    for answered in questions.into_iter().chain(waiters) {
+    assert_complete_sequence(&receive_until_marker(&a_rx), 0);
+    for answered in queries.into_iter().chain(waiters) {
         assert_eq!(answered.await, Ok(true));
     }
 }
 
 #[tokio::test]
-async fn the_sockets_of_a_battle_that_cannot_be_played_here_are_told_once_that_it_is_closed() {
-    let stage = Stage::new().await;
-    let (a, hears_a) = Socket::new("a");
-    let release = stage.hang();
+async fn sockets_of_unplayable_battle_get_room_closed_once() {
+    let fixture = HostFixture::new().await;
+    let (a, a_rx) = Socket::new("a");
+    let release = fixture.block_worker();
     let setup = sample_setup();
     let pack = PackRef { engine: "unheard/1".into(), ..setup.pack };
     let setup = Arc::new(BattleSetup { pack, ..setup });
     let audience = [Some(watcher(a.clone())), None];
-    stage.host.open(room('r'), Opening { setup, inputs: Vec::new(), home: HOME, audience });
-    stage.inputs(&battle());
+    fixture.host.open(
+        room('r'),
+        OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience },
+    );
+    fixture.inputs(&battle());
     // End first from the state machine, then from the effect feed.
-    stage.ended(&[]);
-    stage.ended(&[&a]);
-    stage.host.removed(room('r'));
-    stage.sequel(&[&a]);
+    fixture.ended(&[]);
+    fixture.ended(&[&a]);
+    fixture.host.removed(room('r'));
+    fixture.send_marker(&[&a]);
     drop(release);
-    assert_eq!(listen(&hears_a), [Heard::Closed]);
+    assert_eq!(receive_until_marker(&a_rx), [Received::Closed]);
 }
 
 /// Creates a battle with these inputs in the replicated state.
-async fn replicated(stage: &Stage, inputs: &[NumberedInput]) -> (RoomId, Arc<BattleSetup>) {
-    let cluster = &stage.node.cluster;
+async fn replicated(fixture: &HostFixture, inputs: &[NumberedInput]) -> (RoomId, Arc<BattleSetup>) {
+    let cluster = &fixture.node.cluster;
     let BattleSetup { players, clocks, .. } = sample_setup();
     for SetupSeat { player, session, name, team } in players {
         cluster.propose(CreatePlayer { player, name }, None).await.unwrap();
@@ -291,17 +299,22 @@ async fn replicated(stage: &Stage, inputs: &[NumberedInput]) -> (RoomId, Arc<Bat
     let found =
         cluster.read(|machine, _| machine.rooms().next().map(|room| (room.id, room.setup.clone())));
     let (room, setup) = found.value.unwrap();
-    append(stage, room, &setup, inputs).await;
+    append(fixture, room, &setup, inputs).await;
     (room, setup)
 }
 
 /// Appends further inputs to a battle in the replicated state.
-async fn append(stage: &Stage, room: RoomId, setup: &BattleSetup, inputs: &[NumberedInput]) {
+async fn append(
+    fixture: &HostFixture,
+    room: RoomId,
+    setup: &BattleSetup,
+    inputs: &[NumberedInput],
+) {
     for NumberedInput { input, .. } in inputs {
         let (Input::Ready(seat) | Input::Select(seat, _)) = input else { unreachable!() };
         let session = session_of(setup, *seat);
         let append = AppendInput { session, room, input: input.clone() };
-        stage.node.cluster.propose(append, None).await.unwrap();
+        fixture.node.cluster.propose(append, None).await.unwrap();
     }
 }
 
@@ -311,72 +324,84 @@ fn session_of(setup: &BattleSetup, seat: Seat) -> SessionKey {
 }
 
 #[tokio::test]
-async fn a_replica_that_missed_inputs_gets_them_from_the_state() {
-    let stage = Stage::new().await;
+async fn replica_fetches_missed_inputs_from_state_machine() {
+    let fixture = HostFixture::new().await;
     let inputs = &battle()[..2];
-    let (room, setup) = replicated(&stage, inputs).await;
-    let (a, hears_a) = Socket::new("a");
+    let (room, setup) = replicated(&fixture, inputs).await;
+    let (a, a_rx) = Socket::new("a");
     let audience = [Some(watcher(a)), None];
-    stage.host.open(room, Opening { setup, inputs: Vec::new(), home: HOME, audience });
-    stage.host.input(room, inputs[1].clone(), CAUSE);
-    let first = hears_a.recv_timeout(DEADLINE).unwrap();
-    assert_eq!(first, Heard::Event(0, "BATTLE_START".into()));
+    fixture
+        .host
+        .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });
+    fixture.host.input(room, inputs[1].clone(), CAUSE);
+    let first = a_rx.recv_timeout(DEADLINE).unwrap();
+    assert_eq!(first, Received::Event(0, "BATTLE_START".into()));
 }
 
 #[tokio::test]
-async fn an_end_right_behind_a_gap_is_told_after_what_the_gap_left_out() {
-    let stage = Stage::new().await;
+async fn end_after_feed_gap_follows_the_missed_messages() {
+    let fixture = HostFixture::new().await;
     let inputs = battle();
-    let (room, setup) = replicated(&stage, &inputs).await;
-    let (a, hears_a) = Socket::new("a");
-    let release = stage.hang();
+    let (room, setup) = replicated(&fixture, &inputs).await;
+    let (a, a_rx) = Socket::new("a");
+    let release = fixture.block_worker();
     let audience = [Some(watcher(a.clone())), None];
-    stage.host.open(room, Opening { setup, inputs: Vec::new(), home: HOME, audience });
-    stage.host.input(room, inputs[0].clone(), CAUSE);
-    stage.host.compare_all();
-    stage.host.ended(room, Ending { digest: None, audience: Vec::new(), before: None });
-    stage.host.after(room, move || a.heard.send(Heard::Sequel).unwrap());
+    fixture
+        .host
+        .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });
+    fixture.host.input(room, inputs[0].clone(), CAUSE);
+    fixture.host.reconcile_all();
+    fixture.host.ended(room, CommittedEnd { digest: None, audience: Vec::new(), before: None });
+    fixture.host.after(room, move || a.received.send(Received::Marker).unwrap());
     drop(release);
-    assert_whole_story(&listen(&hears_a), 0);
+    assert_complete_sequence(&receive_until_marker(&a_rx), 0);
 }
 
 #[tokio::test]
-async fn what_is_to_be_said_behind_a_room_is_said_behind_what_a_gap_left_out_of_it() {
-    let stage = Stage::new().await;
+async fn callback_after_feed_gap_follows_the_missed_messages() {
+    let fixture = HostFixture::new().await;
     let inputs = battle();
-    let (room, setup) = replicated(&stage, &inputs).await;
-    let (a, hears_a) = Socket::new("a");
-    let release = stage.hang();
+    let (room, setup) = replicated(&fixture, &inputs).await;
+    let (a, a_rx) = Socket::new("a");
+    let release = fixture.block_worker();
     let audience = [Some(watcher(a.clone())), None];
-    stage.host.open(room, Opening { setup, inputs: Vec::new(), home: HOME, audience });
-    stage.host.compare_all();
-    stage.host.after(room, move || a.heard.send(Heard::Sequel).unwrap());
+    fixture
+        .host
+        .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });
+    fixture.host.reconcile_all();
+    fixture.host.after(room, move || a.received.send(Received::Marker).unwrap());
     drop(release);
-    let heard = listen(&hears_a);
+    let received = receive_until_marker(&a_rx);
     assert!(
-        heard.iter().any(|it| matches!(it, Heard::Event(_, kind) if kind == "BATTLE_END")),
-        "{heard:?}"
+        received.iter().any(|it| matches!(it, Received::Event(_, kind) if kind == "BATTLE_END")),
+        "{received:?}"
     );
 }
 
 #[tokio::test]
-async fn who_is_seated_once_more_in_a_room_that_is_closed_is_told_so_once() {
-    let stage = Stage::new().await;
-    let (a, hears_a) = Socket::new("a");
-    let (late, hears_late) = Socket::new("late");
-    stage.open(&battle(), [Some(&a), None]);
-    stage.ended(&[]);
-    stage.sequel(&[&a]);
-    assert!(listen(&hears_a).contains(&Heard::Closed));
+async fn socket_attached_to_closed_room_gets_room_closed_once() {
+    let fixture = HostFixture::new().await;
+    let (a, a_rx) = Socket::new("a");
+    let (late, late_rx) = Socket::new("late");
+    fixture.open(&battle(), [Some(&a), None]);
+    fixture.ended(&[]);
+    fixture.send_marker(&[&a]);
+    assert!(receive_until_marker(&a_rx).contains(&Received::Closed));
     for _ in 0..2 {
-        stage.open(&battle(), [Some(&a), Some(&late)]);
-        stage.sequel(&[&a, &late]);
-        assert!(!listen(&hears_a).contains(&Heard::Closed), "the socket was already notified");
+        fixture.open(&battle(), [Some(&a), Some(&late)]);
+        fixture.send_marker(&[&a, &late]);
+        assert!(
+            !receive_until_marker(&a_rx).contains(&Received::Closed),
+            "the socket was already notified"
+        );
     }
-    stage.host.removed(room('r'));
-    stage.sequel(&[&a, &late]);
-    assert_eq!(listen(&hears_a), []);
-    let closed = (0..3).flat_map(|_| listen(&hears_late)).filter(|it| *it == Heard::Closed).count();
+    fixture.host.removed(room('r'));
+    fixture.send_marker(&[&a, &late]);
+    assert_eq!(receive_until_marker(&a_rx), []);
+    let closed = (0..3)
+        .flat_map(|_| receive_until_marker(&late_rx))
+        .filter(|it| *it == Received::Closed)
+        .count();
     assert_eq!(closed, 1);
 }
 
@@ -385,28 +410,28 @@ fn socket_of(player: PlayerId) -> SocketId {
 }
 
 #[test]
-fn an_opening_takes_the_place_of_no_input_that_is_not_in_it() {
-    let mut letter = Letter::default();
-    battle().into_iter().skip(1).for_each(|input| letter.input(input));
+fn open_keeps_newer_pending_inputs() {
+    let mut work = RoomWork::default();
+    battle().into_iter().skip(1).for_each(|input| work.input(input));
     let (setup, inputs) = (Arc::new(sample_setup()), battle()[..2].to_vec());
-    letter.open(Opening { setup, inputs, home: HOME, audience: [None, None] });
-    assert_eq!(letter.inputs, battle());
+    work.open(OpenReplica { setup, inputs, coordinator: COORDINATOR, audience: [None, None] });
+    assert_eq!(work.inputs, battle());
 }
 
 #[test]
-fn a_mailbox_takes_one_letter_for_each_room_and_none_beyond_its_limit() {
+fn mailbox_holds_one_item_per_room_up_to_its_capacity() {
     let mailbox = Mailbox::new(2);
     for (name, taken) in [('a', true), ('b', true), ('a', true), ('c', false), ('b', true)] {
-        let written = mailbox.write(room(name), |letter| letter.removed = true);
+        let written = mailbox.write(room(name), |work| work.removed = true);
         assert_eq!(written.is_some(), taken, "{name}");
     }
     let rooms = |mailbox: &Mailbox| {
         let delivery = mailbox.take()?;
-        Some(delivery.letters.into_iter().map(|(room, _)| room).collect::<Vec<_>>())
+        Some(delivery.work_items.into_iter().map(|(room, _)| room).collect::<Vec<_>>())
     };
     assert_eq!(rooms(&mailbox), Some(vec![room('a'), room('b')]));
     assert_eq!(rooms(&mailbox), Some(vec![]), "the mailbox is empty");
-    mailbox.write(room('c'), |letter| letter.removed = true).expect("the mailbox has capacity again");
+    mailbox.write(room('c'), |work| work.removed = true).expect("the mailbox has capacity again");
     mailbox.close();
     assert_eq!(rooms(&mailbox), Some(vec![room('c')]), "pending work is delivered after closing");
     assert_eq!(rooms(&mailbox), None);

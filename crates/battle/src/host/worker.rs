@@ -12,18 +12,18 @@ use serverv2_machine::{
 use serverv2_raft::Cluster;
 use tracing::{debug, error, info, warn};
 
-use super::background::{Absent, Job};
-use super::mailbox::{Ending, Letter, Mailbox, Newcomer, Watcher};
-use super::repair::{Faults, build, count};
-use super::room::{Room, abort};
-use super::{Together, farewell};
+use super::background::{Job, ReplayInProgress};
+use super::mailbox::{CommittedEnd, Mailbox, PendingWatcher, RoomWork, Watcher};
+use super::repair::{ReplicaErrorCounts, build, count};
+use super::room::{HostedRoom, abort};
+use super::{EmitBatcher, repeat_close};
 use crate::engines::Engines;
 use crate::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
 
 /// Nice value of the workers, which gives sockets and Raft priority over battles.
 const WORKER_NICENESS: i32 = 5;
 /// Maximum sleep of an idle worker.
-pub(super) const IDLE: Duration = Duration::from_secs(5);
+pub(super) const IDLE_SLEEP: Duration = Duration::from_secs(5);
 
 pub(super) struct Worker {
     pub(super) cluster: Cluster,
@@ -33,15 +33,15 @@ pub(super) struct Worker {
     pub(super) mailbox: Arc<Mailbox>,
     /// Number of rooms, published for other threads.
     replicas: Arc<AtomicUsize>,
-    pub(super) faults: Arc<Faults>,
-    together: Together,
-    pub(super) rooms: HashMap<RoomId, Room>,
+    pub(super) errors: Arc<ReplicaErrorCounts>,
+    batcher: EmitBatcher,
+    pub(super) rooms: HashMap<RoomId, HostedRoom>,
     /// Rooms that are being replayed, and the job queue of the replay thread.
-    pub(super) absent: HashMap<RoomId, Absent>,
+    pub(super) replaying: HashMap<RoomId, ReplayInProgress>,
     pub(super) replays: Option<Sender<Job>>,
     /// Rooms ordered by their next poll time. A rescheduled room appears more than once, and its outdated entries are
     /// skipped.
-    pub(super) looks: BTreeSet<(Instant, RoomId)>,
+    pub(super) poll_schedule: BTreeSet<(Instant, RoomId)>,
 }
 
 impl Worker {
@@ -52,8 +52,8 @@ impl Worker {
         recordings: &Arc<Recordings>,
         mailbox: Arc<Mailbox>,
         replicas: Arc<AtomicUsize>,
-        faults: Arc<Faults>,
-        together: Together,
+        errors: Arc<ReplicaErrorCounts>,
+        batcher: EmitBatcher,
     ) -> Self {
         Self {
             cluster: cluster.clone(),
@@ -62,12 +62,12 @@ impl Worker {
             runtime: tokio::runtime::Handle::current(),
             mailbox,
             replicas,
-            faults,
-            together,
+            errors,
+            batcher,
             rooms: HashMap::new(),
-            absent: HashMap::new(),
+            replaying: HashMap::new(),
             replays: None,
-            looks: BTreeSet::new(),
+            poll_schedule: BTreeSet::new(),
         }
     }
 
@@ -77,94 +77,94 @@ impl Worker {
         if let Err(error) = rustix::process::setpriority_process(None, WORKER_NICENESS) {
             debug!(%error, "cannot lower the priority of a battle worker");
         }
-        let together = self.together.clone();
+        let batcher = self.batcher.clone();
         let mut touched: Vec<RoomId> = Vec::new();
         loop {
-            self.replicas.store(self.rooms.len() + self.absent.len(), Ordering::Relaxed);
-            let mut patience = IDLE;
-            together(&mut || patience = self.look_at_rooms(std::mem::take(&mut touched)));
-            self.mailbox.wait(patience);
+            self.replicas.store(self.rooms.len() + self.replaying.len(), Ordering::Relaxed);
+            let mut timeout = IDLE_SLEEP;
+            batcher(&mut || timeout = self.poll_rooms(std::mem::take(&mut touched)));
+            self.mailbox.wait(timeout);
             #[cfg(feature = "failpoints")]
             fail::fail_point!("battles");
             let Some(delivery) = self.mailbox.take() else { return };
             for replayed in delivery.replayed {
                 touched.push(replayed.id);
                 let mut replayed = Some(replayed);
-                together(&mut || replayed.take().into_iter().for_each(|it| self.take_back(it)));
+                batcher(&mut || replayed.take().into_iter().for_each(|it| self.finish_replay(it)));
             }
-            for (room, letter) in delivery.letters {
-                let mut letter = Some(letter);
-                together(&mut || {
-                    if let Some(letter) = letter.take() {
-                        self.follow(room, letter, delivery.compare);
+            for (room, work) in delivery.work_items {
+                let mut work = Some(work);
+                batcher(&mut || {
+                    if let Some(work) = work.take() {
+                        self.process(room, work, delivery.reconcile);
                     }
                 });
                 touched.push(room);
             }
-            if delivery.compare {
-                together(&mut || self.compare());
+            if delivery.reconcile {
+                batcher(&mut || self.reconcile());
                 touched.extend(self.rooms.keys());
             }
         }
     }
 
     /// Processes a work item, unless its room needs a replay first.
-    fn follow(&mut self, id: RoomId, mut letter: Letter, compare: bool) {
-        if let (Some(setup), Some(home)) = (letter.setup.take(), letter.home)
+    fn process(&mut self, id: RoomId, mut work: RoomWork, reconcile: bool) {
+        if let (Some(setup), Some(coordinator)) = (work.setup.take(), work.coordinator)
             && !self.rooms.contains_key(&id)
         {
             // A battle starts with its second input at the earliest. The built-in engine replays in microseconds.
-            let is_slow = letter.history().len() > 1 || !self.engines.is_loaded(&setup.pack);
+            let is_slow = work.history().len() > 1 || !self.engines.is_loaded(&setup.pack);
             if setup.pack.is_stored() && is_slow {
-                return self.open_in_background(id, (setup, home), letter);
+                return self.open_in_background(id, (setup, coordinator), work);
             }
-            self.open(id, &setup, home, &letter.inputs);
+            self.open(id, &setup, coordinator, &work.inputs);
         }
-        let calls_rules = !(letter.inputs.is_empty() && letter.questions.is_empty())
-            || letter.first_heard().is_some();
+        let calls_rules = !(work.inputs.is_empty() && work.queries.is_empty())
+            || work.first_watched_input().is_some();
         if calls_rules && self.rooms.get(&id).is_some_and(|it| it.replica.battle().is_cold()) {
-            return self.replay_in_background(id, letter);
+            return self.replay_in_background(id, work);
         }
-        self.deliver(id, letter, compare);
+        self.deliver(id, work, reconcile);
     }
 
     /// Processes a work item. If `compare` is set, the replica is reconciled before any callbacks run. If a repair
     /// interrupts the work, the rest waits for the replay.
-    pub(super) fn deliver(&mut self, id: RoomId, mut letter: Letter, compare: bool) {
-        let waiters = std::mem::take(&mut letter.waiters);
+    pub(super) fn deliver(&mut self, id: RoomId, mut work: RoomWork, reconcile: bool) {
+        let waiters = std::mem::take(&mut work.waiters);
         match self.rooms.get_mut(&id) {
             Some(room) => {
-                room.home = letter.home.unwrap_or(room.home);
+                room.coordinator = work.coordinator.unwrap_or(room.coordinator);
                 for (number, waiter) in waiters {
                     room.replica.on_input(number, waiter);
                 }
             }
             None => waiters.into_iter().for_each(|(_, waiter)| waiter(None)),
         }
-        self.attach(id, &mut letter);
-        for (seat, left) in Seat::BOTH.into_iter().zip(&letter.left) {
+        self.attach(id, &mut work);
+        for (seat, left) in Seat::BOTH.into_iter().zip(&work.left) {
             if let Some(room) = self.rooms.get_mut(&id) {
                 left.iter().for_each(|socket| room.replica.detach(seat, socket));
             }
         }
-        self.consume(id, &letter.inputs, &letter.causes);
-        while !letter.statements.is_empty() && !self.needs_replay(id) {
-            self.compare_with(id, letter.statements.remove(0));
+        self.consume(id, &work.inputs, &work.causes);
+        while !work.peer_digests.is_empty() && !self.needs_replay(id) {
+            self.compare_with(id, work.peer_digests.remove(0));
         }
-        if compare && self.rooms.contains_key(&id) {
+        if reconcile && self.rooms.contains_key(&id) {
             self.catch_up(id);
         }
         if self.needs_replay(id) {
-            return self.replay_in_background(id, letter);
+            return self.replay_in_background(id, work);
         }
-        if let Some(ending) = letter.ending {
+        if let Some(ending) = work.ending {
             self.end(id, ending);
         }
-        for question in letter.questions {
-            question(self.rooms.get_mut(&id).map(|room| &mut room.replica));
+        for query in work.queries {
+            query(self.rooms.get_mut(&id).map(|room| &mut room.replica));
         }
-        letter.sequels.into_iter().for_each(|sequel| sequel());
-        if letter.removed {
+        work.callbacks.into_iter().for_each(|callback| callback());
+        if work.removed {
             self.remove(id);
         }
     }
@@ -177,14 +177,14 @@ impl Worker {
         &mut self,
         id: RoomId,
         setup: &Arc<BattleSetup>,
-        home: NodeId,
+        coordinator: NodeId,
         inputs: &[NumberedInput],
     ) {
         match build(&self.engines, id, setup, self.rule_set(id).as_ref(), None) {
             Ok(replica) => {
-                let mut room = Room::new(replica, home);
+                let mut room = HostedRoom::new(replica, coordinator);
                 if setup.pack.is_stored()
-                    && home == self.cluster.node()
+                    && coordinator == self.cluster.node()
                     && self.cluster.read(|machine, _| machine.reports_enabled()).value
                 {
                     room.recorder = Some(Recorder::start(&mut room.replica, 0, LIVE_BYTES_MAX));
@@ -199,21 +199,22 @@ impl Worker {
     }
 
     /// Attaches each joining socket right after the input at which it joined.
-    fn attach(&mut self, id: RoomId, letter: &mut Letter) {
-        let Letter { newcomers, inputs, causes, .. } = letter;
+    fn attach(&mut self, id: RoomId, work: &mut RoomWork) {
+        let RoomWork { joining, inputs, causes, .. } = work;
         let mut seats = Seat::BOTH;
-        seats.sort_by_key(|seat| newcomers[seat.index()].as_ref().map(|it| it.after));
+        seats.sort_by_key(|seat| joining[seat.index()].as_ref().map(|it| it.after));
         for seat in seats {
-            let Some(Newcomer { after, is_back, watcher }) = newcomers[seat.index()].take() else {
+            let Some(PendingWatcher { after, reattach, watcher }) = joining[seat.index()].take()
+            else {
                 continue;
             };
-            if let Some(room) = self.rooms.get_mut(&id).filter(|_| is_back) {
+            if let Some(room) = self.rooms.get_mut(&id).filter(|_| reattach) {
                 room.replica.detach(seat, watcher.audience.id());
             }
             let before = inputs.partition_point(|input| input.number <= after);
             self.consume(id, &inputs[..before], causes);
             if self.needs_replay(id) {
-                newcomers[seat.index()] = Some(Newcomer { after, is_back, watcher });
+                joining[seat.index()] = Some(PendingWatcher { after, reattach, watcher });
                 return;
             }
             let Watcher { audience, returned } = watcher;
@@ -224,45 +225,45 @@ impl Worker {
                     room.replica.attach(seat, audience, returned.then(now));
                 }
                 // The end was found in the state machine before it arrived through the effect feed.
-                Some(room) if !room.told.contains(audience.id()) => {
+                Some(room) if !room.notified.contains(audience.id()) => {
                     audience.room_closed(id);
-                    room.told.push(audience.id().clone());
+                    room.notified.push(audience.id().clone());
                 }
                 _ => {}
             }
         }
     }
 
-    fn end(&mut self, id: RoomId, Ending { digest, audience, before }: Ending) {
-        let say_before = || before.into_iter().for_each(|say| say());
+    fn end(&mut self, id: RoomId, CommittedEnd { digest, audience, before }: CommittedEnd) {
+        let run_before = || before.into_iter().for_each(|callback| callback());
         let Some(room) = self.rooms.get_mut(&id) else {
-            say_before();
+            run_before();
             audience.iter().for_each(|socket| socket.room_closed(id));
             return;
         };
         if std::mem::replace(&mut room.ended, true) {
-            return say_before();
+            return run_before();
         }
         // The effect feed may have skipped inputs just before the end. Send their messages before closing the room.
         if let Some(state) = self.missed(id) {
             self.consume(id, &state.inputs, &[]);
         }
-        say_before();
+        run_before();
         let Some(room) = self.rooms.get_mut(&id) else { return };
         if let (Some(recorded), Some((_, own))) = (digest, room.replica.end())
             && recorded != own
         {
-            count(&self.faults.differed);
+            count(&self.errors.differed);
             error!(room.id = %id, %recorded, %own, "replica diverged from the committed result, which takes precedence");
         }
         if room.replica.end().is_some() {
-            let again = |(seat, page)| {
-                farewell::close_again(&self.cluster, &self.runtime, (id, seat), page);
+            let schedule_close = |(seat, client)| {
+                repeat_close::close_again(&self.cluster, &self.runtime, (id, seat), client);
             };
-            room.replica.frozen().for_each(again);
+            room.replica.frozen().for_each(schedule_close);
         }
-        room.tend_recorder(self.cluster.node(), &self.recordings);
-        room.told = room.replica.close();
+        room.update_recorder(self.cluster.node(), &self.recordings);
+        room.notified = room.replica.close();
     }
 
     fn remove(&mut self, id: RoomId) {
@@ -288,9 +289,9 @@ impl Worker {
     }
 
     /// Brings every replica up to date with the replicated state, and closes those whose rooms are gone.
-    fn compare(&mut self) {
+    fn reconcile(&mut self) {
         info!(rooms = self.rooms.len(), "reconciling battles with the replicated state");
-        self.absent.values_mut().for_each(|absent| absent.missed_comparison = true);
+        self.replaying.values_mut().for_each(|replaying| replaying.missed_reconcile = true);
         let ids: Vec<RoomId> = self.rooms.keys().copied().collect();
         for id in ids {
             if !self.catch_up(id) {
@@ -304,26 +305,26 @@ impl Worker {
     pub(super) fn catch_up(&mut self, id: RoomId) -> bool {
         let Some(state) = self.missed(id) else { return false };
         if let Some(room) = self.rooms.get_mut(&id) {
-            room.home = state.home;
+            room.coordinator = state.coordinator;
         }
         self.consume(id, &state.inputs, &[]);
         if self.needs_replay(id) {
             // Reconcile again after the replay.
-            self.mailbox.compare();
+            self.mailbox.request_reconcile();
         } else if !state.live {
-            self.end(id, Ending { digest: state.digest, audience: Vec::new(), before: None });
+            self.end(id, CommittedEnd { digest: state.digest, audience: Vec::new(), before: None });
         }
         true
     }
 
     /// Returns a room's replicated state with the inputs that its replica has not consumed, or `None` if the room is
     /// gone.
-    pub(super) fn missed(&self, id: RoomId) -> Option<Missed> {
+    pub(super) fn missed(&self, id: RoomId) -> Option<CatchUpState> {
         let last = self.rooms.get(&id).map_or(0, |room| room.replica.last_input()) as usize;
         let state = self.cluster.read(|machine, _| {
-            machine.room(id).map(|room| Missed {
+            machine.room(id).map(|room| CatchUpState {
                 inputs: room.inputs.iter().skip(last).cloned().collect(),
-                home: room.home,
+                coordinator: room.coordinator,
                 live: room.is_live(),
                 digest: room.end.and_then(|end| end.result).map(|(_, digest)| digest),
             })
@@ -333,9 +334,9 @@ impl Worker {
 }
 
 /// The part of a room's replicated state that a replica needs to catch up.
-pub(super) struct Missed {
+pub(super) struct CatchUpState {
     pub(super) inputs: Vec<NumberedInput>,
-    home: NodeId,
+    coordinator: NodeId,
     live: bool,
     digest: Option<Digest>,
 }

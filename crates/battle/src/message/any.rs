@@ -8,13 +8,13 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_machine::Seat;
 
-use super::{Event, Message, OnWire};
+use super::{Event, Message, WireMessage};
 use crate::delta::Delta;
-use crate::engine::{TrueEnd, Viewer};
+use crate::engine::{ActualEnd, Viewer};
 
 /// Recipients of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Audience {
+pub struct Recipients {
     /// If set, the only player who receives the message.
     pub only: Option<Seat>,
     /// Number of earlier messages that each player did not receive.
@@ -23,11 +23,11 @@ pub struct Audience {
 
 /// An event of either kind of rules.
 #[derive(Clone, Debug, PartialEq)]
-pub enum What {
+pub enum AnyEvent {
     /// An event of the built-in rules.
     Pets(Event),
     /// An event of scripted rules.
-    Own {
+    Scripted {
         /// The message's `type`.
         kind: Arc<str>,
         /// The message's `data`, as JSON.
@@ -35,17 +35,17 @@ pub enum What {
     },
 }
 
-impl What {
+impl AnyEvent {
     /// Returns the message's `type`.
     pub fn name(&self) -> &str {
         match self {
             Self::Pets(event) => event.name(),
-            Self::Own { kind, .. } => kind,
+            Self::Scripted { kind, .. } => kind,
         }
     }
 
     /// Whether the event prompts a player to choose.
-    pub fn asks(&self) -> bool {
+    pub fn is_prompt(&self) -> bool {
         matches!(self.name(), "TURN_ACTION" | "FORCED_SWITCH" | "FAINT_SWITCH")
     }
 
@@ -62,43 +62,48 @@ impl Message {
         &'a self,
         viewer: Viewer,
         delta: Option<&'a Delta<'a>>,
-    ) -> Option<OnWire<'a>> {
+    ) -> Option<WireMessage<'a>> {
         match viewer {
             Viewer::Player(seat) => self.for_seat(seat, delta),
             Viewer::Observer => Some(self.on_wire(delta)),
             Viewer::Spectator => {
-                let Audience { only, unheard } = self.audience;
+                let Recipients { only, unheard } = self.audience;
                 let sequence_id = self.sequence_id - unheard.iter().sum::<u64>();
-                only.is_none().then_some(OnWire { message: self, delta, sequence_id })
+                only.is_none().then_some(WireMessage { message: self, delta, sequence_id })
             }
         }
     }
 
     /// Adds the actual reason to a `BATTLE_END` that gives a different one. If the clients accept arbitrary reasons, it
     /// replaces the placeholder `surrender` instead.
-    pub fn name_true_end(&mut self, TrueEnd { reason, fixed_words }: TrueEnd) {
+    pub fn set_actual_end_reason(
+        &mut self,
+        ActualEnd { reason, contract_reasons_only }: ActualEnd,
+    ) {
         if self.event.name() != "BATTLE_END" {
             return;
         }
-        let mut named = serde_json::to_value(&self.event).unwrap_or(Json::Null);
-        if named["reason"] == reason {
+        let mut event_data = serde_json::to_value(&self.event).unwrap_or(Json::Null);
+        if event_data["reason"] == reason {
             return;
         }
         match &mut self.event {
-            What::Own { data, .. } if !fixed_words && named["reason"] == "surrender" => {
-                named["reason"] = reason.into();
-                *data = named.to_string().into();
+            AnyEvent::Scripted { data, .. }
+                if !contract_reasons_only && event_data["reason"] == "surrender" =>
+            {
+                event_data["reason"] = reason.into();
+                *data = event_data.to_string().into();
             }
             _ => self.end_reason = Some(reason),
         }
     }
 }
 
-impl Serialize for What {
+impl Serialize for AnyEvent {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::Pets(event) => event.serialize(serializer),
-            Self::Own { data, .. } => {
+            Self::Scripted { data, .. } => {
                 let data: &RawValue = serde_json::from_str(data).map_err(S::Error::custom)?;
                 data.serialize(serializer)
             }

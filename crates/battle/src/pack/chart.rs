@@ -1,21 +1,21 @@
 //! The element chart: damage multipliers between elements.
 //!
 //! Clients have a built-in chart and show its multipliers on their buttons. The starter pack uses the same chart, as
-//! does any pack without its own. Older servers used a different default: [`FORMER`].
+//! does any pack without its own. Older servers used a different default: [`LEGACY`].
 
 use std::collections::BTreeMap;
 
 use serde_saphyr::Spanned;
 
 use super::PackError;
-use super::files::{parse, refuse};
+use super::files::{parse, rejection_of};
 use crate::view::Element;
 
 /// The chart that is built into clients.
 pub(super) const STARTER: &str = include_str!("../packs/starter/elements.yaml");
 /// The default chart of older servers. It must never change, because battles and clusters are pinned to packs that use
 /// it.
-pub(super) const FORMER: &str = include_str!("../packs/elements-former.yaml");
+pub(super) const LEGACY: &str = include_str!("../packs/elements-former.yaml");
 
 /// All allowed multipliers.
 const FACTORS: [f64; 6] = [0.0, 0.5, 0.75, 1.0, 1.25, 2.0];
@@ -36,10 +36,10 @@ impl ElementChart {
         self.0[attacker as usize][defender as usize]
     }
 
-    /// Returns the chart defined by [`FORMER`].
-    pub(super) fn former() -> Self {
+    /// Returns the chart defined by [`LEGACY`].
+    pub(super) fn legacy() -> Self {
         let mut chart = Self::default();
-        chart.add("elements.yaml", FORMER).expect("the embedded chart is validated by a test");
+        chart.add("elements.yaml", LEGACY).expect("the embedded chart is validated by a test");
         chart
     }
 
@@ -52,7 +52,11 @@ impl ElementChart {
                 let known = FACTORS.into_iter().find(|known| *known == factor.value);
                 let Some(known) = known else {
                     let line = Some(factor.defined.line());
-                    return Err(refuse(path, line, "a factor must be 0, 0.5, 0.75, 1, 1.25 or 2"));
+                    return Err(rejection_of(
+                        path,
+                        line,
+                        "a factor must be 0, 0.5, 0.75, 1, 1.25 or 2",
+                    ));
                 };
                 self.0[attacker as usize][defender as usize] = known;
             }

@@ -11,14 +11,14 @@ use serverv2_base::text;
 use serverv2_machine::Digest;
 use sha2::{Digest as _, Sha256};
 
-use super::loose::Loose;
+use super::lenient::Loose;
 use super::manifest::{self, ManifestText};
 use super::{
-    ElementChart, FILE_BYTES_MAX, FILES_MAX, ID_CHARS_MAX, Ignored, Learnable, Names,
-    PACK_SKILLS_MAX, Pack, PackError, SPECIES_MAX, Skill, Species, chart,
+    ElementChart, FILE_BYTES_MAX, FILES_MAX, ID_CHARS_MAX, IgnoredFeatures, Learnable,
+    PACK_SKILLS_MAX, Pack, PackDigests, PackError, SPECIES_MAX, Skill, Species, chart,
 };
 use crate::engine::Target;
-use crate::rulesets::{Files, RuleSets};
+use crate::rulesets::{RuleSetFiles, RuleSets};
 use crate::team::{Gender, StatPoints};
 use crate::view::{Category, Element, Multihit};
 
@@ -42,7 +42,7 @@ pub(super) type ReadFile<'a> = &'a dyn Fn(&str) -> Result<String, String>;
 
 /// Reads a file from disk.
 pub(super) fn read_file(path: &Path) -> Result<String, String> {
-    text::file::as_saved(&text::file::read_bytes(path, FILE_BYTES_MAX)?)
+    text::file::decode_verbatim(&text::file::read_bytes(path, FILE_BYTES_MAX)?)
 }
 
 /// Reads a file of the embedded starter pack.
@@ -121,7 +121,7 @@ impl LearnableEntry {
 /// Returns the possible genders for a ratio of females to males.
 fn genders(ratio: Loose) -> Option<&'static [Gender]> {
     match ratio {
-        Loose::Nothing => Some(&[Gender::NoGender]),
+        Loose::Null => Some(&[Gender::NoGender]),
         Loose::Pair(female, male) => match (female > 0.0, male > 0.0) {
             (true, true) => Some(&[Gender::Female, Gender::Male]),
             (true, false) => Some(&[Gender::Female]),
@@ -155,18 +155,22 @@ struct SkillEntry {
 }
 
 /// Loads `pack.json` and all files that it lists. `rule_sets` holds the pack's rule set files.
-pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackError> {
+pub(super) fn load(read: ReadFile<'_>, rule_sets: &RuleSetFiles) -> Result<Pack, PackError> {
     let manifest_file = manifest::FILE;
     let manifest: Manifest = ManifestText::read(read)?.parse()?;
     let data = &manifest.data;
     if data.species.len() + data.skills.len() + data.elements.len() > FILES_MAX {
-        return Err(refuse(manifest_file, None, format!("lists more than {FILES_MAX} data files")));
+        return Err(rejection_of(
+            manifest_file,
+            None,
+            format!("lists more than {FILES_MAX} data files"),
+        ));
     }
-    let mut hashes = Hashes::default();
-    let read_data = |hashes: &mut Hashes, kind: &str, name: &str| {
+    let mut hashes = PackHashers::default();
+    let read_data = |hashes: &mut PackHashers, kind: &str, name: &str| {
         let path = data_path(&manifest.paths.data_dir, name)?;
-        let saved = read(&path).map_err(|reason| refuse(&path, None, reason))?;
-        let text = text::file::plain(&saved);
+        let saved = read(&path).map_err(|reason| rejection_of(&path, None, reason))?;
+        let text = text::file::normalise(&saved);
         hashes.add(kind, &text, &saved);
         Ok((path, text))
     };
@@ -174,14 +178,14 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackEr
     let mut pack = Pack {
         id: manifest.id.clone(),
         version: manifest.version.clone(),
-        names: Names { digest: Digest([0; 32]), others: Vec::new() },
-        former_names: None,
+        digests: PackDigests { digest: Digest([0; 32]), others: Vec::new() },
+        legacy_digests: None,
         species: BTreeMap::new(),
         skills: BTreeMap::new(),
         marks: BTreeSet::new(),
         chart: ElementChart::default(),
-        rule_sets: RuleSets::of_pack(rule_sets)?,
-        ignored: Ignored::default(),
+        rule_sets: RuleSets::from_files(rule_sets)?,
+        ignored: IgnoredFeatures::default(),
         empty_files: Vec::new(),
     };
     for name in &data.species {
@@ -197,38 +201,38 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackEr
         pack.empty_files.extend(entries.is_empty().then(|| path.clone()));
         add_skills(&mut pack, &mut effects, &path, entries)?;
     }
-    let mut former = hashes.clone();
-    former.add_own("elements", chart::FORMER);
-    let mut is_starters = data.elements.len() <= 1;
+    let mut legacy = hashes.clone();
+    legacy.add_verbatim("elements", chart::LEGACY);
+    let mut uses_starter_chart = data.elements.len() <= 1;
     for name in &data.elements {
         let (path, text) = read_data(&mut hashes, "elements", name)?;
         let factors = pack.chart.add(&path, &text)?;
         pack.empty_files.extend((factors == 0).then_some(path));
-        is_starters &= text == chart::STARTER;
+        uses_starter_chart &= text == chart::STARTER;
     }
     if data.elements.is_empty() {
-        hashes.add_own("elements", chart::STARTER);
+        hashes.add_verbatim("elements", chart::STARTER);
         pack.chart.add("elements.yaml of the starter pack", chart::STARTER)?;
     }
     if pack.species.is_empty() || pack.skills.is_empty() {
-        return Err(refuse(
+        return Err(rejection_of(
             manifest_file,
             None,
             "the listed files must contain at least one species and one skill",
         ));
     }
-    pack.ignored = Ignored { effects: effects.len(), marks: pack.marks.len() };
+    pack.ignored = IgnoredFeatures { effects: effects.len(), marks: pack.marks.len() };
     // Sort by content, because file names must not affect the digest.
     let mut texts: Vec<_> = rule_sets.values().collect();
     texts.sort();
-    texts.into_iter().for_each(|text| hashes.add_own("rulesets", text));
-    pack.names = hashes.finish();
+    texts.into_iter().for_each(|text| hashes.add_verbatim("rulesets", text));
+    pack.digests = hashes.finish();
     // Servers whose digests depended on line endings had neither this chart nor rule sets.
-    if is_starters || !rule_sets.is_empty() {
-        pack.names.others.clear();
+    if uses_starter_chart || !rule_sets.is_empty() {
+        pack.digests.others.clear();
     }
-    if is_starters && rule_sets.is_empty() {
-        pack.former_names = Some(former.finish());
+    if uses_starter_chart && rule_sets.is_empty() {
+        pack.legacy_digests = Some(legacy.finish());
     }
     Ok(pack)
 }
@@ -236,13 +240,13 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackEr
 /// Hashers for a pack's digests. The main digest covers the normalised text. Servers up to 0.1 hashed the files as
 /// saved, so a cluster may refer to a pack by the digest of a copy with other line endings.
 #[derive(Clone, Default)]
-struct Hashes {
+struct PackHashers {
     plain: Sha256,
     saved: Sha256,
     windows: Sha256,
 }
 
-impl Hashes {
+impl PackHashers {
     fn add(&mut self, kind: &str, plain: &str, saved: &str) {
         add_to_digest(&mut self.plain, kind, plain);
         add_to_digest(&mut self.saved, kind, saved);
@@ -250,18 +254,18 @@ impl Hashes {
     }
 
     /// Adds text that is hashed identically for all digests, such as an embedded file.
-    fn add_own(&mut self, kind: &str, text: &str) {
+    fn add_verbatim(&mut self, kind: &str, text: &str) {
         for hash in [&mut self.plain, &mut self.saved, &mut self.windows] {
             add_to_digest(hash, kind, text);
         }
     }
 
-    fn finish(self) -> Names {
+    fn finish(self) -> PackDigests {
         let [digest, saved, windows] =
             [self.plain, self.saved, self.windows].map(|hash| Digest(hash.finalize().into()));
         let others =
             if saved == digest || saved == windows { vec![windows] } else { vec![saved, windows] };
-        Names { digest, others }
+        PackDigests { digest, others }
     }
 }
 
@@ -273,7 +277,7 @@ fn add_to_digest(hash: &mut Sha256, kind: &str, text: &str) {
     }
 }
 
-pub(super) fn refuse(file: &str, line: Option<u64>, reason: impl Into<String>) -> PackError {
+pub(super) fn rejection_of(file: &str, line: Option<u64>, reason: impl Into<String>) -> PackError {
     PackError { file: file.to_owned(), line, reason: reason.into() }
 }
 
@@ -283,7 +287,7 @@ fn data_path(data_dir: &str, name: &str) -> Result<String, PackError> {
     let inside = |part| matches!(part, Component::Normal(_) | Component::CurDir);
     if !path.components().all(inside) {
         let reason = format!("`{}` is not inside the pack", path.display());
-        return Err(refuse("pack.json", None, reason));
+        return Err(rejection_of("pack.json", None, reason));
     }
     let parts: Vec<_> = path
         .components()
@@ -309,7 +313,7 @@ pub(super) fn parse<T: DeserializeOwned>(path: &str, text: &str) -> Result<T, Pa
         if let Some(tabbed) = line.and_then(|line| tabbed(text, line)) {
             reason += &format!("; line {tabbed} is indented with a tab, but YAML requires spaces");
         }
-        refuse(path, line, reason)
+        rejection_of(path, line, reason)
     })
 }
 
@@ -323,14 +327,14 @@ fn tabbed(text: &str, line: u64) -> Option<u64> {
 /// Appends a hint to `reason` if the line contains a lookalike character that may have caused the error.
 pub(super) fn with_hint(text: &str, line: Option<u64>, reason: String) -> String {
     let line = line.and_then(|line| usize::try_from(line).ok());
-    match line.and_then(|line| text::file::lookalike(text, line)) {
+    match line.and_then(|line| text::file::lookalike_hint(text, line)) {
         Some(hint) => format!("{reason}; {hint}"),
         None => reason,
     }
 }
 
 /// Validates that an id has the right prefix and length, and is unique.
-fn checked_id(id: &Spanned<String>, prefix: &str, taken: bool) -> Result<Arc<str>, String> {
+fn checked_id(id: &Spanned<String>, prefix: &str, is_duplicate: bool) -> Result<Arc<str>, String> {
     let text = id.value.as_str();
     if !text.starts_with(prefix) {
         return Err(format!("`{text}` must start with `{prefix}`"));
@@ -338,7 +342,7 @@ fn checked_id(id: &Spanned<String>, prefix: &str, taken: bool) -> Result<Arc<str
     if text.chars().count() > ID_CHARS_MAX {
         return Err(format!("an id must have at most {ID_CHARS_MAX} characters"));
     }
-    if taken {
+    if is_duplicate {
         return Err(format!("`{text}` is defined twice"));
     }
     Ok(text.into())
@@ -347,20 +351,20 @@ fn checked_id(id: &Spanned<String>, prefix: &str, taken: bool) -> Result<Arc<str
 fn add_species(pack: &mut Pack, path: &str, entries: Vec<SpeciesEntry>) -> Result<(), PackError> {
     for entry in entries {
         let line = Some(entry.id.defined.line());
-        let refuse = |reason: String| refuse(path, line, reason);
-        let taken = pack.species.contains_key(entry.id.value.as_str());
-        let id = checked_id(&entry.id, "pet_", taken).map_err(refuse)?;
+        let rejection_of = |reason: String| rejection_of(path, line, reason);
+        let is_duplicate = pack.species.contains_key(entry.id.value.as_str());
+        let id = checked_id(&entry.id, "pet_", is_duplicate).map_err(rejection_of)?;
         if pack.species.len() >= SPECIES_MAX {
-            return Err(refuse(format!("more than {SPECIES_MAX} species")));
+            return Err(rejection_of(format!("more than {SPECIES_MAX} species")));
         }
         let StatPoints { hp, atk, def, spa, spd, spe } = entry.base_stats;
         if [hp, atk, def, spa, spd, spe].iter().any(|stat| *stat > BASE_STAT_MAX) {
-            return Err(refuse(format!("a base stat of `{id}` is above {BASE_STAT_MAX}")));
+            return Err(rejection_of(format!("a base stat of `{id}` is above {BASE_STAT_MAX}")));
         }
         let lower_bound = |range: Option<[f64; 2]>| match range {
             None => Ok(0.0),
             Some([min, max]) if min.is_finite() && max.is_finite() && min <= max => Ok(min),
-            Some(_) => Err(refuse(format!("`{id}` has an invalid height or weight range"))),
+            Some(_) => Err(rejection_of(format!("`{id}` has an invalid height or weight range"))),
         };
         let height_min = lower_bound(entry.height_range)?;
         let weight_min = lower_bound(entry.weight_range)?;
@@ -395,11 +399,11 @@ fn add_skills(
 ) -> Result<(), PackError> {
     for entry in entries {
         let line = Some(entry.id.defined.line());
-        let refuse = |reason: String| refuse(path, line, reason);
-        let taken = pack.skills.contains_key(entry.id.value.as_str());
-        let id = checked_id(&entry.id, "skill_", taken).map_err(refuse)?;
+        let rejection_of = |reason: String| rejection_of(path, line, reason);
+        let is_duplicate = pack.skills.contains_key(entry.id.value.as_str());
+        let id = checked_id(&entry.id, "skill_", is_duplicate).map_err(rejection_of)?;
         if pack.skills.len() >= PACK_SKILLS_MAX {
-            return Err(refuse(format!("more than {PACK_SKILLS_MAX} skills")));
+            return Err(rejection_of(format!("more than {PACK_SKILLS_MAX} skills")));
         }
         let limits = [
             ("power", entry.power, POWER_MAX),
@@ -408,7 +412,7 @@ fn add_skills(
             ("priority", entry.priority.unsigned_abs(), PRIORITY_MAX),
         ];
         if let Some((what, _, max)) = limits.iter().find(|(_, value, max)| value > max) {
-            return Err(refuse(format!("{what} of `{id}` exceeds {max}")));
+            return Err(rejection_of(format!("{what} of `{id}` exceeds {max}")));
         }
         let multihit = entry.multihit.unwrap_or(Multihit::Fixed(1));
         let (least, most) = match multihit {
@@ -416,7 +420,7 @@ fn add_skills(
             Multihit::Range([least, most]) => (least, most),
         };
         if least == 0 || least > most || most > HITS_MAX {
-            return Err(refuse(format!("`{id}` must hit 1 to {HITS_MAX} times")));
+            return Err(rejection_of(format!("`{id}` must hit 1 to {HITS_MAX} times")));
         }
         effects.extend(entry.effect);
         let skill = Skill {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
-use serverv2_testkit::fuzz::{Slip, slipped, slips};
+use serverv2_testkit::fuzz::{TextMutation, mutate_text, text_mutations};
 
 use super::files::{load, read_embedded};
 use super::*;
@@ -15,7 +15,7 @@ type Files = BTreeMap<&'static str, String>;
 const NAMES: &[&str] = &["pack.json", "species.yaml", "skills.yaml", "elements.yaml"];
 
 /// Fragments to insert into files: characters and words that are special in YAML and JSON.
-const BITS: &[&str] = &[
+const FRAGMENTS: &[&str] = &[
     "- ",
     ": ",
     "\n",
@@ -90,17 +90,17 @@ fn generated(species: usize, skills: usize) -> Files {
 
 fn loaded(files: &Files) -> Result<Pack, PackError> {
     let read = |name: &str| files.get(name).cloned().ok_or_else(|| "no such file".to_owned());
-    load(&read, &rulesets::Files::new())
+    load(&read, &rulesets::RuleSetFiles::new())
 }
 
 /// Asserts that the pack loads, or that the error names one of its files and, if it has one, an existing line.
-fn is_refused_by_name_or_loaded(files: &Files, spoilt: &str) -> Result<(), TestCaseError> {
+fn assert_loads_or_names_file(files: &Files, corrupted: &str) -> Result<(), TestCaseError> {
     match loaded(files) {
         Ok(pack) => prop_assert!(pack.all_species().count() > 0 && pack.all_skills().count() > 0),
         Err(error) => {
-            let from_manifest = spoilt == "pack.json";
+            let from_manifest = corrupted == "pack.json";
             prop_assert!(
-                from_manifest || error.file == spoilt || error.file == "pack.json",
+                from_manifest || error.file == corrupted || error.file == "pack.json",
                 "{error}"
             );
             prop_assert!(!error.reason.is_empty() && !error.reason.contains('\n'), "{error}");
@@ -114,41 +114,41 @@ fn is_refused_by_name_or_loaded(files: &Files, spoilt: &str) -> Result<(), TestC
     Ok(())
 }
 
-fn spoilt(mut files: Files, name: &'static str, slips: &[Slip]) -> Files {
+fn corrupted(mut files: Files, name: &'static str, slips: &[TextMutation]) -> Files {
     let text = files.get_mut(name).unwrap();
-    *text = slipped(text, slips);
+    *text = mutate_text(text, slips);
     files
 }
 
 proptest! {
     #[test]
-    fn a_slip_in_the_starter_pack_is_refused_by_name_or_harmless(
+    fn mutated_starter_pack_loads_or_error_names_file(
         name in prop::sample::select(NAMES),
-        slips in slips(BITS),
+        slips in text_mutations(FRAGMENTS),
     ) {
-        is_refused_by_name_or_loaded(&spoilt(starter(), name, &slips), name)?;
+        assert_loads_or_names_file(&corrupted(starter(), name, &slips), name)?;
     }
 
     #[test]
-    fn a_slip_in_any_pack_is_refused_by_name_or_harmless(
+    fn mutated_generated_pack_loads_or_error_names_file(
         species in 1..5usize,
         skills in 1..5usize,
         name in prop::sample::select(NAMES),
-        slips in slips(BITS),
+        slips in text_mutations(FRAGMENTS),
     ) {
-        is_refused_by_name_or_loaded(&spoilt(generated(species, skills), name, &slips), name)?;
+        assert_loads_or_names_file(&corrupted(generated(species, skills), name, &slips), name)?;
     }
 
     #[test]
-    fn noise_is_refused_by_name(name in prop::sample::select(NAMES), text in "(?s).{0,300}") {
+    fn random_file_content_loads_or_error_names_file(name in prop::sample::select(NAMES), text in "(?s).{0,300}") {
         let mut files = generated(2, 2);
         files.insert(name, text);
-        is_refused_by_name_or_loaded(&files, name)?;
+        assert_loads_or_names_file(&files, name)?;
     }
 }
 
 /// Asserts that a pack with this file content is rejected and that the error names the file.
-fn refused(name: &'static str, text: String) -> PackError {
+fn assert_rejected(name: &'static str, text: String) -> PackError {
     let mut files = generated(2, 2);
     files.insert(name, text);
     let error = loaded(&files).expect_err("refused");
@@ -157,56 +157,56 @@ fn refused(name: &'static str, text: String) -> PackError {
 }
 
 #[test]
-fn aliases_of_aliases_are_refused() {
+fn alias_bomb_is_rejected() {
     for nodes in ["lol", "[lol]", "{lol: lol}"] {
         let mut text = format!("- &a0 {nodes}\n");
         for level in 1..40 {
             let below = format!("*a{}", level - 1);
             text += &format!("- &a{level} [{}]\n", vec![below; 10].join(", "));
         }
-        refused("species.yaml", text.clone());
+        assert_rejected("species.yaml", text.clone());
         // The same, under a key that is ignored.
         let hidden = text.replace('\n', "\n    ");
-        refused("skills.yaml", format!("- id: skill_0\n  unread:\n    {hidden}\n"));
+        assert_rejected("skills.yaml", format!("- id: skill_0\n  unread:\n    {hidden}\n"));
     }
 }
 
 #[test]
-fn a_merge_of_merges_is_refused() {
+fn merge_key_bomb_is_rejected() {
     let mut text = "- &a0 {k0: 1}\n".to_owned();
     for level in 1..60 {
         let below = format!("*a{}", level - 1);
         text += &format!("- &a{level} {{<<: [{below}, {below}, {below}], k{level}: 1}}\n");
     }
-    refused("skills.yaml", text);
+    assert_rejected("skills.yaml", text);
 }
 
 #[test]
-fn a_long_text_that_is_repeated_by_reference_is_refused() {
+fn long_string_repeated_by_alias_is_rejected() {
     let tags = vec!["*long"; 100_000].join(", ");
     let long = "x".repeat(1024 * 1024);
     let skill = &generated(1, 1)["skills.yaml"];
     let text = format!("{skill}  more: &long {long}\n  tags: [{tags}]\n");
-    refused("skills.yaml", text);
+    assert_rejected("skills.yaml", text);
 }
 
 #[test]
-fn a_reference_to_itself_is_refused() {
-    refused("species.yaml", "&a [*a]".to_owned());
-    refused("species.yaml", "- &a {id: pet_a, more: *a}".to_owned());
-    refused("skills.yaml", "- &a\n  <<: *a\n  id: skill_a".to_owned());
+fn recursive_alias_is_rejected() {
+    assert_rejected("species.yaml", "&a [*a]".to_owned());
+    assert_rejected("species.yaml", "- &a {id: pet_a, more: *a}".to_owned());
+    assert_rejected("skills.yaml", "- &a\n  <<: *a\n  id: skill_a".to_owned());
 }
 
 #[test]
-fn deep_nesting_is_refused_and_costs_no_stack() {
+fn deep_nesting_is_rejected_without_stack_overflow() {
     for depth in [1_000, 100_000, 1_000_000] {
         for open in ["[", "{a: ", "- ", "? ", "&a [", "!x ["] {
-            refused("species.yaml", open.repeat(depth));
+            assert_rejected("species.yaml", open.repeat(depth));
             let skill = format!("- id: skill_0\n  unread: {}\n", open.repeat(depth));
-            refused("skills.yaml", skill);
+            assert_rejected("skills.yaml", skill);
         }
-        refused("pack.json", "[".repeat(depth));
-        refused("pack.json", "{\"data\":".repeat(depth));
-        refused("pack.json", format!("{{\"unread\":{}", "[".repeat(depth)));
+        assert_rejected("pack.json", "[".repeat(depth));
+        assert_rejected("pack.json", "{\"data\":".repeat(depth));
+        assert_rejected("pack.json", format!("{{\"unread\":{}", "[".repeat(depth)));
     }
 }

@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use serverv2_base::text;
 
 use super::PackError;
-use super::files::{ReadFile, read_file, refuse, with_hint};
+use super::files::{ReadFile, read_file, rejection_of, with_hint};
 
 /// File name of the manifest.
 pub(crate) const FILE: &str = "pack.json";
@@ -16,13 +16,13 @@ pub(crate) struct ManifestText(String);
 
 impl ManifestText {
     /// Reads the manifest in a pack directory.
-    pub(crate) fn in_folder(folder: &Path) -> Result<Self, PackError> {
-        Self::read(&|path| read_file(&folder.join(path)))
+    pub(crate) fn in_dir(dir: &Path) -> Result<Self, PackError> {
+        Self::read(&|path| read_file(&dir.join(path)))
     }
 
     pub(super) fn read(read: ReadFile<'_>) -> Result<Self, PackError> {
-        let saved = read(FILE).map_err(|reason| refuse(FILE, None, reason))?;
-        Ok(Self(text::file::plain(&saved)))
+        let saved = read(FILE).map_err(|reason| rejection_of(FILE, None, reason))?;
+        Ok(Self(text::file::normalise(&saved)))
     }
 
     /// Whether the text contains this key. It does not parse the text, so it also works for invalid JSON.
@@ -34,7 +34,7 @@ impl ManifestText {
     pub(crate) fn parse<T: DeserializeOwned>(&self) -> Result<T, PackError> {
         serde_json::from_str(&self.0).map_err(|error| {
             let line = Some(error.line() as u64);
-            refuse(FILE, line, with_hint(&self.0, line, error.to_string()))
+            rejection_of(FILE, line, with_hint(&self.0, line, error.to_string()))
         })
     }
 }

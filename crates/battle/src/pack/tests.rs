@@ -55,18 +55,18 @@ fn load(pack: &str, species: &str, skills: &str) -> Result<Pack, PackError> {
 }
 
 fn load_bytes(pack: &[u8], species: &[u8], skills: &[u8]) -> Result<Pack, PackError> {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("d");
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("d");
     std::fs::create_dir(&data).unwrap();
-    std::fs::write(folder.path().join("pack.json"), pack).unwrap();
+    std::fs::write(dir.path().join("pack.json"), pack).unwrap();
     std::fs::write(data.join("species.yaml"), species).unwrap();
     std::fs::write(data.join("skill.yaml"), skills).unwrap();
     std::fs::write(data.join("elements.yaml"), "Fire: {Fire: 3}").unwrap();
-    Pack::from_folder(folder.path())
+    Pack::from_dir(dir.path())
 }
 
 #[test]
-fn a_data_file_without_entries_is_named_whatever_its_kind() {
+fn empty_data_files_of_every_kind_are_reported() {
     assert_eq!(Pack::starter().empty_files(), [""; 0]);
     let manifest = r#"{"id": "p", "version": "1", "data": {
         "species": ["species.yaml", "a.yaml"], "skills": ["skills.yaml", "b.yaml"], "elements": ["c.yaml"]}}"#;
@@ -75,13 +75,13 @@ fn a_data_file_without_entries_is_named_whatever_its_kind() {
             "pack.json" => Ok(manifest.to_owned()),
             _ => files::read_embedded(name).or_else(|_| Ok(empty.to_owned())),
         };
-        let pack = files::load(&read, &rulesets::Files::new()).unwrap();
+        let pack = files::load(&read, &rulesets::RuleSetFiles::new()).unwrap();
         assert_eq!(pack.empty_files(), ["a.yaml", "b.yaml", "c.yaml"]);
     }
 }
 
 #[test]
-fn anchors_and_merge_keys_are_followed() {
+fn anchors_and_merge_keys_are_resolved() {
     let pack = load(PACK, SPECIES, SKILLS).unwrap();
     let skill = pack.skill("skill_b").unwrap();
     assert_eq!((skill.power, skill.element, skill.priority), (40, Element::Water, -1));
@@ -98,17 +98,17 @@ fn anchors_and_merge_keys_are_followed() {
 }
 
 #[test]
-fn levels_and_genders_are_read_where_they_are_what_others_write() {
-    let of = |from: &str, to: &str| {
+fn levels_and_gender_ratios_are_parsed_leniently() {
+    let load_replacing = |from: &str, to: &str| {
         let pack = load(PACK, &SPECIES.replace(from, to), SKILLS).unwrap();
         let species = pack.species("pet_a").unwrap();
         (species.learnable[0].level, species.genders)
     };
     let both: &[Gender] = &[Gender::Female, Gender::Male];
-    assert_eq!(of("level: 1", "level: 12"), (12, Some(both)));
+    assert_eq!(load_replacing("level: 1", "level: 12"), (12, Some(both)));
     for odd in ["more: 1", "level: 2011", "level: ten", "level: [1, 2]", "level: {a: 1}", "level:"]
     {
-        assert_eq!(of("level: 1", odd), (0, Some(both)), "{odd}");
+        assert_eq!(load_replacing("level: 1", odd), (0, Some(both)), "{odd}");
     }
     for (ratio, genders) in [
         ("[1, 0]", Some(&[Gender::Female] as &[Gender])),
@@ -120,31 +120,31 @@ fn levels_and_genders_are_read_where_they_are_what_others_write() {
         ("99999999999999999999999", None),
     ] {
         let ratio = if ratio.contains(": ") { format!("{{{ratio}}}") } else { ratio.to_owned() };
-        assert_eq!(of("[50, 50]", &ratio).1, genders, "{ratio}");
+        assert_eq!(load_replacing("[50, 50]", &ratio).1, genders, "{ratio}");
     }
-    assert_eq!(of("genderRatio", "more").1, None);
+    assert_eq!(load_replacing("genderRatio", "more").1, None);
 }
 
 #[test]
-fn what_is_ignored_is_counted_and_ids_are_kept() {
+fn ignored_features_are_counted_and_mark_ids_are_kept() {
     let pack = load(PACK, SPECIES, SKILLS).unwrap();
-    assert_eq!(pack.ignored(), Ignored { effects: 2, marks: 2 });
+    assert_eq!(pack.ignored(), IgnoredFeatures { effects: 2, marks: 2 });
     assert!(pack.mark("mark_two").is_some() && pack.mark("mark_three").is_none());
 }
 
 #[test]
-fn a_pack_without_a_chart_uses_the_starters() {
+fn pack_without_chart_uses_starter_chart() {
     let pack = load(PACK, SPECIES, SKILLS).unwrap();
     assert_eq!(pack.chart().factor(Element::Water, Element::Fire), 2.0);
     assert_eq!(pack.chart().factor(Element::Fire, Element::Water), 0.5);
     assert_eq!(pack.chart().factor(Element::Ground, Element::Flying), 0.0);
-    let former = pack.former().unwrap();
-    assert_eq!(former.chart().factor(Element::Ground, Element::Flying), 0.5);
-    assert_eq!((former.skills.len(), former.former().is_none()), (pack.skills.len(), true));
+    let legacy = pack.legacy().unwrap();
+    assert_eq!(legacy.chart().factor(Element::Ground, Element::Flying), 0.5);
+    assert_eq!((legacy.skills.len(), legacy.legacy().is_none()), (pack.skills.len(), true));
 }
 
 #[test]
-fn a_broken_pack_is_refused_with_file_line_and_reason() {
+fn invalid_pack_is_rejected_with_file_line_and_reason() {
     let table: &[(&str, &str, &str, &str)] = &[
         ("{\n\"id\": 1}", SPECIES, SKILLS, "pack.json:2: invalid type"),
         ("{}", SPECIES, SKILLS, "pack.json:1: missing field `id`"),
@@ -208,7 +208,7 @@ fn a_broken_pack_is_refused_with_file_line_and_reason() {
 }
 
 #[test]
-fn what_looks_right_in_a_broken_pack_is_named() {
+fn error_points_out_lookalike_characters_and_tabs() {
     for (wrong, hint) in [
         ("  element:\u{a0}Fire", "the line contains U+00A0, which looks like a space"),
         ("  element：Fire", "the line contains U+FF1A, which looks like `:`"),
@@ -223,7 +223,7 @@ fn what_looks_right_in_a_broken_pack_is_named() {
 }
 
 #[test]
-fn the_digest_follows_the_data_and_not_the_folder() {
+fn digest_depends_on_data_not_directory() {
     let digest = |species: &str, skills: &str| load(PACK, species, skills).unwrap().reference();
     assert_eq!(digest(SPECIES, SKILLS), digest(SPECIES, SKILLS));
     assert_ne!(digest(SPECIES, SKILLS), digest(SPECIES, &SKILLS.replace("40", "41")));
@@ -231,7 +231,7 @@ fn the_digest_follows_the_data_and_not_the_folder() {
 }
 
 #[test]
-fn only_rule_sets_of_its_own_make_another_pack_and_their_names_do_not() {
+fn digest_depends_on_rule_set_contents_not_file_names() {
     let read = files::read_embedded;
     let digest = |rule_sets: &[(&str, &str)]| {
         let files = rule_sets.iter().map(|(name, text)| ((*name).to_owned(), (*text).into()));
@@ -247,10 +247,10 @@ fn only_rule_sets_of_its_own_make_another_pack_and_their_names_do_not() {
 }
 
 #[test]
-fn a_pack_is_the_same_however_its_files_were_saved() {
+fn digest_ignores_encoding_and_line_endings() {
     let clean = load(PACK, SPECIES, SKILLS).unwrap();
     // Clusters refer to packs by these digests, so the digest of a normalised file must never change.
-    let known = [clean.reference(), clean.former().unwrap().reference()];
+    let known = [clean.reference(), clean.legacy().unwrap().reference()];
     assert_eq!(known.map(|pack| pack.digest.to_string()), ["a1f899013c3b", "26ee9ecfe7ae"]);
     let windows = |text: &str| text.replace('\n', "\r\n");
     let marked = |text: &str| format!("\u{feff}{text}");
@@ -275,35 +275,35 @@ fn a_pack_is_the_same_however_its_files_were_saved() {
 }
 
 #[test]
-fn a_copy_with_other_line_ends_is_known_to_a_cluster_that_was_made_with_one() {
+fn legacy_digests_of_crlf_copies_are_recognised() {
     let windows = |text: &str| text.replace('\n', "\r\n");
     // The digest as computed by servers up to 0.1, over the files as saved.
-    let before = |species: &str, skills: &str| {
+    let legacy_reference = |species: &str, skills: &str| {
         let mut hash = Sha256::default();
-        for part in ["species", species, "skills", skills, "elements", chart::FORMER] {
+        for part in ["species", species, "skills", skills, "elements", chart::LEGACY] {
             hash.update((part.len() as u64).to_le_bytes());
             hash.update(part);
         }
         PackRef { engine: ENGINE.into(), digest: Digest(hash.finalize().into()) }
     };
-    let clean = load(PACK, SPECIES, SKILLS).unwrap().former().unwrap();
-    assert_eq!(clean.reference(), before(SPECIES, SKILLS));
-    let of_windows = before(&windows(SPECIES), &windows(SKILLS));
-    assert!(clean.other_references().any(|other| other == of_windows));
-    let mixed = load(PACK, &windows(SPECIES), SKILLS).unwrap().former().unwrap();
+    let clean = load(PACK, SPECIES, SKILLS).unwrap().legacy().unwrap();
+    assert_eq!(clean.reference(), legacy_reference(SPECIES, SKILLS));
+    let crlf_reference = legacy_reference(&windows(SPECIES), &windows(SKILLS));
+    assert!(clean.other_references().any(|other| other == crlf_reference));
+    let mixed = load(PACK, &windows(SPECIES), SKILLS).unwrap().legacy().unwrap();
     let others: Vec<PackRef> = mixed.other_references().collect();
-    assert_eq!(others, [before(&windows(SPECIES), SKILLS), of_windows]);
+    assert_eq!(others, [legacy_reference(&windows(SPECIES), SKILLS), crlf_reference]);
 }
 
 #[test]
-fn a_file_that_is_too_large_is_refused() {
+fn oversized_file_is_rejected() {
     let skills = format!("{SKILLS}#{}", " ".repeat(FILE_BYTES_MAX as usize));
     let error = load(PACK, SPECIES, &skills).unwrap_err();
     assert!(error.reason.starts_with("larger than"), "{error}");
 }
 
 #[test]
-fn a_pack_may_have_only_so_much_of_everything() {
+fn pack_limits_are_enforced() {
     let species = |count| {
         let entry = |number| format!("- {{id: pet_{number}, element: Fire, baseStats: *stats}}\n");
         SPECIES.to_owned() + &(2..count).map(entry).collect::<String>()
@@ -333,22 +333,22 @@ fn a_pack_may_have_only_so_much_of_everything() {
 }
 
 #[test]
-fn a_chart_of_its_own_stays_what_it_is() {
+fn pack_with_own_chart_keeps_its_digest() {
     // Use the chart that an old copy of the starter pack has.
     let read = |name: &str| match name {
-        "elements.yaml" => Ok(chart::FORMER.to_owned()),
+        "elements.yaml" => Ok(chart::LEGACY.to_owned()),
         _ => files::read_embedded(name),
     };
-    let copy = files::load(&read, &rulesets::Files::new()).unwrap();
-    assert_eq!(copy.reference(), Pack::starter().former().unwrap().reference());
+    let copy = files::load(&read, &rulesets::RuleSetFiles::new()).unwrap();
+    assert_eq!(copy.reference(), Pack::starter().legacy().unwrap().reference());
     assert_eq!(
-        (copy.reference().digest.to_string(), copy.former().is_none()),
+        (copy.reference().digest.to_string(), copy.legacy().is_none()),
         ("554e3ddbead6".into(), true)
     );
 }
 
 #[test]
-fn the_starter_pack_is_complete() {
+fn starter_pack_is_complete() {
     let pack = Pack::starter();
     let elements: BTreeSet<_> = pack.all_species().map(|species| species.element).collect();
     assert!(pack.all_species().count() >= 12 && elements.len() >= 8);

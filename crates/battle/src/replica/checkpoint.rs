@@ -13,9 +13,9 @@ use flate2::write::DeflateEncoder;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_machine::{BattleSetup, Checkpoint, Digest, RoomId, RuleSetId};
-use serverv2_raft::seldom;
+use serverv2_raft::log_limited;
 
-use super::stage::SavedStage;
+use super::fanout::SavedFanout;
 use super::{InputResult, REPLAY_CPU_FACTOR, Replica};
 use crate::engine::{BattleEngine, SetupError};
 
@@ -24,9 +24,9 @@ const FORMAT: u8 = 1;
 const TEXT_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 #[derive(Serialize, Deserialize)]
-struct Saved {
+struct SavedReplica {
     battle: Box<RawValue>,
-    stage: SavedStage,
+    stage: SavedFanout,
     results: Vec<InputResult>,
     optional: [u32; 2],
     digests: VecDeque<(u32, Digest)>,
@@ -35,7 +35,7 @@ struct Saved {
 impl Replica {
     /// Returns a checkpoint after the last input, if the battle supports checkpoints and one is due.
     pub fn checkpoint_if_due(&mut self) -> Option<Checkpoint> {
-        let saved = Saved {
+        let saved = SavedReplica {
             battle: self.battle.save_if_due()?,
             stage: self.stage.save(),
             results: self.results.clone(),
@@ -57,14 +57,14 @@ impl Replica {
     ) -> Result<Self, SetupError> {
         let fresh = || {
             let mut replica = Self::new(room, setup.clone(), rule_set, engine)?;
-            replica.be_patient(REPLAY_CPU_FACTOR);
+            replica.set_time_limit_factor(REPLAY_CPU_FACTOR);
             Ok(replica)
         };
         let mut replica = fresh()?;
         match checkpoint.map_or(Ok(()), |checkpoint| replica.load(&checkpoint.bytes)) {
             Ok(()) => Ok(replica),
             Err(error) => {
-                seldom!(warn, ""; room.id = %room, error, "cannot load a checkpoint; replaying the battle from the start");
+                log_limited!(warn, ""; room.id = %room, error, "cannot load a checkpoint; replaying the battle from the start");
                 fresh()
             }
         }
@@ -76,7 +76,7 @@ impl Replica {
         };
         let text = BufReader::new(DeflateDecoder::new(deflated).take(TEXT_BYTES_MAX));
         let text = std::io::read_to_string(text).map_err(|error| error.to_string())?;
-        let Saved { battle, stage, results, optional, digests } =
+        let SavedReplica { battle, stage, results, optional, digests } =
             serde_json::from_str(&text).map_err(|error| error.to_string())?;
         self.battle.load(&battle)?;
         self.stage.load(stage)?;

@@ -7,29 +7,29 @@ use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Unexpected, Visitor
 
 /// An integer from `MIN` to `MAX`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Whole<const MIN: u32, const MAX: u32>(pub(super) u32);
+pub(super) struct BoundedInt<const MIN: u32, const MAX: u32>(pub(super) u32);
 
-impl<const MIN: u32, const MAX: u32> Whole<MIN, MAX> {
-    fn of<E: Error>(number: i64, expected: &dyn serde::de::Expected) -> Result<Self, E> {
-        let fitting = u32::try_from(number).ok().filter(|number| (MIN..=MAX).contains(number));
-        let wrong = || E::invalid_value(Unexpected::Signed(number), expected);
-        fitting.map(Self).ok_or_else(wrong)
+impl<const MIN: u32, const MAX: u32> BoundedInt<MIN, MAX> {
+    fn checked<E: Error>(number: i64, expected: &dyn serde::de::Expected) -> Result<Self, E> {
+        let in_range = u32::try_from(number).ok().filter(|number| (MIN..=MAX).contains(number));
+        let error = || E::invalid_value(Unexpected::Signed(number), expected);
+        in_range.map(Self).ok_or_else(error)
     }
 }
 
-impl<'de, const MIN: u32, const MAX: u32> Deserialize<'de> for Whole<MIN, MAX> {
+impl<'de, const MIN: u32, const MAX: u32> Deserialize<'de> for BoundedInt<MIN, MAX> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Reader<const MIN: u32, const MAX: u32>;
 
         impl<const MIN: u32, const MAX: u32> Visitor<'_> for Reader<MIN, MAX> {
-            type Value = Whole<MIN, MAX>;
+            type Value = BoundedInt<MIN, MAX>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 write!(f, "a whole number from {MIN} to {MAX}")
             }
 
             fn visit_i64<E: Error>(self, number: i64) -> Result<Self::Value, E> {
-                Whole::of(number, &self)
+                BoundedInt::checked(number, &self)
             }
         }
 
@@ -39,43 +39,43 @@ impl<'de, const MIN: u32, const MAX: u32> Deserialize<'de> for Whole<MIN, MAX> {
 
 /// An inclusive range: `3` means exactly three, and `[1, 6]` means one to six.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Between<const MIN: u32, const MAX: u32>(pub(super) RangeInclusive<u32>);
+pub(super) struct BoundedRange<const MIN: u32, const MAX: u32>(pub(super) RangeInclusive<u32>);
 
-impl<const MIN: u32, const MAX: u32> Between<MIN, MAX> {
+impl<const MIN: u32, const MAX: u32> BoundedRange<MIN, MAX> {
     /// The full range.
     pub(super) const ALL: Self = Self(MIN..=MAX);
 }
 
-impl<const MIN: u32, const MAX: u32> fmt::Display for Between<MIN, MAX> {
+impl<const MIN: u32, const MAX: u32> fmt::Display for BoundedRange<MIN, MAX> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (least, most) = (self.0.start(), self.0.end());
         if least == most { write!(f, "{least}") } else { write!(f, "{least} to {most}") }
     }
 }
 
-impl<'de, const MIN: u32, const MAX: u32> Deserialize<'de> for Between<MIN, MAX> {
+impl<'de, const MIN: u32, const MAX: u32> Deserialize<'de> for BoundedRange<MIN, MAX> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Reader<const MIN: u32, const MAX: u32>;
 
         impl<'de, const MIN: u32, const MAX: u32> Visitor<'de> for Reader<MIN, MAX> {
-            type Value = Between<MIN, MAX>;
+            type Value = BoundedRange<MIN, MAX>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 write!(f, "a whole number from {MIN} to {MAX}, or a range as [min, max]")
             }
 
             fn visit_i64<E: Error>(self, number: i64) -> Result<Self::Value, E> {
-                let Whole::<MIN, MAX>(number) = Whole::of(number, &self)?;
-                Ok(Between(number..=number))
+                let BoundedInt::<MIN, MAX>(number) = BoundedInt::checked(number, &self)?;
+                Ok(BoundedRange(number..=number))
             }
 
             fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
                 let mut numbers = Vec::with_capacity(2);
-                while let Some(Whole::<MIN, MAX>(number)) = items.next_element()? {
+                while let Some(BoundedInt::<MIN, MAX>(number)) = items.next_element()? {
                     numbers.push(number);
                 }
                 match numbers[..] {
-                    [least, most] if least <= most => Ok(Between(least..=most)),
+                    [least, most] if least <= most => Ok(BoundedRange(least..=most)),
                     _ => Err(A::Error::invalid_value(Unexpected::Seq, &self)),
                 }
             }

@@ -10,9 +10,9 @@ const INTEGER_MAX: u64 = (1 << 53) - 1;
 /// The table as JSON. Its size is bounded by the file size limit.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(try_from = "Table")]
-pub(super) struct Settings(pub(super) Map<String, Json>);
+pub(super) struct RuleSetSettings(pub(super) Map<String, Json>);
 
-impl TryFrom<Table> for Settings {
+impl TryFrom<Table> for RuleSetSettings {
     type Error = String;
 
     fn try_from(table: Table) -> Result<Self, String> {
@@ -34,11 +34,13 @@ fn to_json(key: &str, value: Toml) -> Result<Json, String> {
         Toml::Integer(number) if number.unsigned_abs() <= INTEGER_MAX => number.into(),
         Toml::Float(number) if number.is_finite() => number.into(),
         Toml::Integer(_) | Toml::Float(_) => {
-            return Err(format!("the setting `{key}` is a number that cannot be passed to the rules exactly"));
+            return Err(format!(
+                "the setting `{key}` is a number that cannot be passed to the rules exactly"
+            ));
         }
         Toml::Array(items) => {
             items.into_iter().map(|item| to_json(key, item)).collect::<Result<_, _>>()?
         }
-        Toml::Table(table) => Settings::try_from(table)?.0.into(),
+        Toml::Table(table) => RuleSetSettings::try_from(table)?.0.into(),
     })
 }

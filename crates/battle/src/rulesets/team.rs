@@ -3,20 +3,20 @@
 
 use serde::Deserialize;
 
-use super::numbers::{Between, Whole};
+use super::numbers::{BoundedInt, BoundedRange};
 use crate::pack::{Pack, Species};
 use crate::team::{Gender, PETS_MAX, Pet, Team};
 
 /// A violation of a team restriction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Complaint {
+pub struct TeamViolation {
     /// Machine-readable code.
     pub code: &'static str,
     /// Message for players, which states what is wrong and what is allowed.
     pub message: String,
 }
 
-impl Complaint {
+impl TeamViolation {
     fn new(code: &'static str, message: String) -> Self {
         Self { code, message }
     }
@@ -26,10 +26,10 @@ impl Complaint {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct TeamRules {
-    pets: Between<1, { PETS_MAX as u32 }>,
-    levels: Between<1, 100>,
-    effort_total: Whole<0, 510>,
-    effort_each: Whole<0, 255>,
+    pets: BoundedRange<1, { PETS_MAX as u32 }>,
+    levels: BoundedRange<1, 100>,
+    effort_total: BoundedInt<0, 510>,
+    effort_each: BoundedInt<0, 255>,
     learned_skills_only: bool,
     fitting_gender_only: bool,
     each_species_once: bool,
@@ -38,10 +38,10 @@ pub(super) struct TeamRules {
 impl Default for TeamRules {
     fn default() -> Self {
         Self {
-            pets: Between::ALL,
-            levels: Between::ALL,
-            effort_total: Whole(510),
-            effort_each: Whole(252),
+            pets: BoundedRange::ALL,
+            levels: BoundedRange::ALL,
+            effort_total: BoundedInt(510),
+            effort_each: BoundedInt(252),
             learned_skills_only: true,
             fitting_gender_only: true,
             each_species_once: false,
@@ -51,10 +51,13 @@ impl Default for TeamRules {
 
 impl TeamRules {
     /// Returns human-readable descriptions of the restrictions.
-    pub(super) fn described(&self) -> Vec<String> {
+    pub(super) fn describe(&self) -> Vec<String> {
         let (total, each) = (self.effort_total.0, self.effort_each.0);
-        let switched = [
-            (self.learned_skills_only, "Skills: only those that the species can learn at the pet's level"),
+        let optional = [
+            (
+                self.learned_skills_only,
+                "Skills: only those that the species can learn at the pet's level",
+            ),
             (self.fitting_gender_only, "Gender: must be valid for the species"),
             (self.each_species_once, "No duplicate species"),
         ];
@@ -63,12 +66,12 @@ impl TeamRules {
             format!("Levels: {}", self.levels),
             format!("Effort values of a pet: at most {total}, and {each} in each stat"),
         ];
-        let switched = switched.into_iter().filter(|(is_on, _)| *is_on);
-        always.into_iter().chain(switched.map(|(_, text)| text.to_owned())).collect()
+        let optional = optional.into_iter().filter(|(is_on, _)| *is_on);
+        always.into_iter().chain(optional.map(|(_, text)| text.to_owned())).collect()
     }
 
     /// Returns all violations in a team. `pack` supplies the species data.
-    pub(super) fn complaints(&self, team: &Team, pack: Option<&Pack>) -> Vec<Complaint> {
+    pub(super) fn violations(&self, team: &Team, pack: Option<&Pack>) -> Vec<TeamViolation> {
         let pets = &team.team;
         let known = || {
             let species = |pet: &Pet| pack.and_then(|pack| pack.species(&pet.species));
@@ -84,47 +87,47 @@ impl TeamRules {
             found.extend(known().filter_map(|(pet, species)| gender(pet, species)));
         }
         if self.each_species_once {
-            found.extend(twins(pets));
+            found.extend(duplicate_species(pets));
         }
         found
     }
 
-    fn number(&self, pets: usize) -> Option<Complaint> {
+    fn number(&self, pets: usize) -> Option<TeamViolation> {
         let number = u32::try_from(pets).unwrap_or(u32::MAX);
-        let code = beyond(&self.pets, number, ["TEAM_TOO_SMALL", "TEAM_TOO_LARGE"])?;
+        let code = out_of_range_code(&self.pets, number, ["TEAM_TOO_SMALL", "TEAM_TOO_LARGE"])?;
         let text = format!("The number of pets is {number}. Allowed: {}", self.pets);
-        Some(Complaint::new(code, text))
+        Some(TeamViolation::new(code, text))
     }
 
-    fn level(&self, pet: &Pet) -> Option<Complaint> {
-        let code = beyond(&self.levels, pet.level, ["LEVEL_TOO_LOW", "LEVEL_TOO_HIGH"])?;
+    fn level(&self, pet: &Pet) -> Option<TeamViolation> {
+        let code = out_of_range_code(&self.levels, pet.level, ["LEVEL_TOO_LOW", "LEVEL_TOO_HIGH"])?;
         let text = format!("{} has level {}. Allowed: {}", pet.name, pet.level, self.levels);
-        Some(Complaint::new(code, text))
+        Some(TeamViolation::new(code, text))
     }
 
     /// Checks effort values. Negative values were already rejected when the team was parsed.
-    fn effort(&self, pet: &Pet) -> Vec<Complaint> {
+    fn effort(&self, pet: &Pet) -> Vec<TeamViolation> {
         let name = &pet.name;
         let stats = pet.evs.named();
         let total: u32 = stats.iter().map(|(_, points)| points).sum();
         let (total_max, each_max) = (self.effort_total.0, self.effort_each.0);
         let total = (total > total_max).then(|| {
             let text = format!("{name} has {total} effort values. Allowed: at most {total_max}");
-            Complaint::new("EV_TOTAL_EXCEEDED", text)
+            TeamViolation::new("EV_TOTAL_EXCEEDED", text)
         });
         let large = stats.into_iter().filter(|(_, points)| *points > each_max);
         let each = large.map(|(stat, points)| {
             let text =
                 format!("{name} has {points} effort values in {stat}. Allowed: at most {each_max}");
-            Complaint::new("EV_SINGLE_EXCEEDED", text)
+            TeamViolation::new("EV_SINGLE_EXCEEDED", text)
         });
         total.into_iter().chain(each).collect()
     }
 }
 
 /// Returns the first code if `number` is below the range, and the second if it is above.
-fn beyond<const MIN: u32, const MAX: u32>(
-    allowed: &Between<MIN, MAX>,
+fn out_of_range_code<const MIN: u32, const MAX: u32>(
+    allowed: &BoundedRange<MIN, MAX>,
     number: u32,
     [too_small, too_large]: [&'static str; 2],
 ) -> Option<&'static str> {
@@ -135,20 +138,20 @@ fn beyond<const MIN: u32, const MAX: u32>(
     }
 }
 
-fn skills(pet: &Pet, species: &Species) -> Vec<Complaint> {
-    let wrong = |skill: &String| {
+fn skills(pet: &Pet, species: &Species) -> Vec<TeamViolation> {
+    let check_skill = |skill: &String| {
         let entries = species.learnable.iter().filter(|entry| *entry.skill == **skill);
         let (name, level, kind) = (&pet.name, pet.level, &species.id);
         match entries.map(|entry| entry.level).min() {
             None => {
                 let text = format!("{name} can't have {skill}: {kind} cannot learn it");
-                Some(Complaint::new("SKILL_NOT_AVAILABLE", text))
+                Some(TeamViolation::new("SKILL_NOT_AVAILABLE", text))
             }
             Some(from) if level < from => {
                 let text = format!(
                     "{name} has level {level} and can't have {skill}. Allowed: from level {from} on"
                 );
-                Some(Complaint::new("SKILL_LEVEL_TOO_LOW", text))
+                Some(TeamViolation::new("SKILL_LEVEL_TOO_LOW", text))
             }
             Some(_) => None,
         }
@@ -156,32 +159,33 @@ fn skills(pet: &Pet, species: &Species) -> Vec<Complaint> {
     if species.learnable.is_empty() {
         return Vec::new();
     }
-    pet.skills.iter().filter_map(wrong).collect()
+    pet.skills.iter().filter_map(check_skill).collect()
 }
 
-fn gender(pet: &Pet, species: &Species) -> Option<Complaint> {
+fn gender(pet: &Pet, species: &Species) -> Option<TeamViolation> {
     let allowed = species.genders?;
     let names: Vec<String> = allowed.iter().map(|gender| format!("{gender:?}")).collect();
     let (name, names) = (&pet.name, names.join(" or "));
     match pet.gender {
         Some(gender) if !allowed.contains(&gender) => {
             let text = format!("{name} can't have the gender {gender:?}. Allowed: {names}");
-            Some(Complaint::new("INVALID_GENDER", text))
+            Some(TeamViolation::new("INVALID_GENDER", text))
         }
         None if !allowed.contains(&Gender::NoGender) => {
             let text = format!("{name} needs a gender. Allowed: {names}");
-            Some(Complaint::new("GENDER_REQUIRED", text))
+            Some(TeamViolation::new("GENDER_REQUIRED", text))
         }
         _ => None,
     }
 }
 
-fn twins(pets: &[Pet]) -> impl Iterator<Item = Complaint> {
+fn duplicate_species(pets: &[Pet]) -> impl Iterator<Item = TeamViolation> {
     let repeated = |(at, pet): &(usize, &Pet)| {
         pets[..*at].iter().any(|earlier| earlier.species == pet.species)
     };
     pets.iter().enumerate().filter(repeated).map(|(_, pet)| {
-        let text = format!("{} is a duplicate {}. Allowed: one of each species", pet.name, pet.species);
-        Complaint::new("DUPLICATE_PET_SPECIES", text)
+        let text =
+            format!("{} is a duplicate {}. Allowed: one of each species", pet.name, pet.species);
+        TeamViolation::new("DUPLICATE_PET_SPECIES", text)
     })
 }

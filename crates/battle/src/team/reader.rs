@@ -16,12 +16,12 @@ const EVS_SUM_MAX: f64 = 510.0;
 type PetDraft = (Option<NanoId>, Pet);
 
 /// Parser that accumulates validation messages. Each method returns `None` if it added one.
-pub(super) struct Reader {
+pub(super) struct TeamParser {
     pub(super) messages: Vec<String>,
 }
 
-impl Reader {
-    fn say<T>(&mut self, message: impl Into<String>) -> Option<T> {
+impl TeamParser {
+    fn fail<T>(&mut self, message: impl Into<String>) -> Option<T> {
         if self.messages.len() < MESSAGES_MAX {
             self.messages.push(message.into());
         }
@@ -46,7 +46,7 @@ impl Reader {
         let id = self.id(object);
         let species = self.text(object.get("species"));
         let species = species.and_then(|species| {
-            if species.starts_with("pet_") { Some(species) } else { self.say("Invalid") }
+            if species.starts_with("pet_") { Some(species) } else { self.fail("Invalid") }
         });
         let level = self.integer(object.get("level"), 1, 100);
         let evs = self.points(object.get("evs"), 255, Some(EVS_SUM_MAX));
@@ -97,7 +97,7 @@ impl Reader {
 
     fn wrong_type<T>(&mut self, expected: &str, value: Option<&Value>) -> Option<T> {
         let received = match value {
-            None => return self.say("Required"),
+            None => return self.fail("Required"),
             Some(Value::Null) => "null",
             Some(Value::Bool(_)) => "boolean",
             Some(Value::Number(_)) => "number",
@@ -105,7 +105,7 @@ impl Reader {
             Some(Value::Array(_)) => "array",
             Some(Value::Object(_)) => "object",
         };
-        self.say(format!("Expected {expected}, received {received}"))
+        self.fail(format!("Expected {expected}, received {received}"))
     }
 
     fn object<'v>(&mut self, value: Option<&'v Value>) -> Option<&'v Map<String, Value>> {
@@ -125,16 +125,16 @@ impl Reader {
     fn name(&mut self, object: &Map<String, Value>) -> Option<String> {
         let name = self.text(object.get("name"))?;
         match name.chars().count() {
-            0 => self.say("String must contain at least 1 character(s)"),
+            0 => self.fail("String must contain at least 1 character(s)"),
             1..=NAME_CHARS_MAX => Some(name.to_owned()),
-            _ => self.say(format!("String must contain at most {NAME_CHARS_MAX} character(s)")),
+            _ => self.fail(format!("String must contain at most {NAME_CHARS_MAX} character(s)")),
         }
     }
 
     fn id(&mut self, object: &Map<String, Value>) -> Option<Option<NanoId>> {
         self.optional(object, "id", |reader, value| {
             let text = reader.text(Some(value))?;
-            text.parse().ok().or_else(|| reader.say("Invalid nanoid"))
+            text.parse().ok().or_else(|| reader.fail("Invalid nanoid"))
         })
     }
 
@@ -153,13 +153,13 @@ impl Reader {
     fn in_range(&mut self, number: f64, min: u32, max: u32) -> Option<u32> {
         let before = self.messages.len();
         if number.trunc() != number {
-            self.say::<()>("Expected integer, received float");
+            self.fail::<()>("Expected integer, received float");
         }
         if number < f64::from(min) {
-            self.say::<()>(format!("Number must be greater than or equal to {min}"));
+            self.fail::<()>(format!("Number must be greater than or equal to {min}"));
         }
         if number > f64::from(max) {
-            self.say::<()>(format!("Number must be less than or equal to {max}"));
+            self.fail::<()>(format!("Number must be less than or equal to {max}"));
         }
         // The cast is exact, because the number is an integer within `u32` bounds.
         (self.messages.len() == before).then_some(number as u32)
@@ -169,9 +169,9 @@ impl Reader {
         let number = self.number(Some(value))?;
         if number <= 0.0 {
             if number.trunc() != number {
-                self.say::<()>("Expected integer, received float");
+                self.fail::<()>("Expected integer, received float");
             }
-            return self.say("Number must be greater than 0");
+            return self.fail("Number must be greater than 0");
         }
         // A value between 0 and 1 already fails the integer check, so a lower bound of 1 would only add a redundant
         // message.
@@ -195,7 +195,7 @@ impl Reader {
         let [hp, atk, def, spa, spd, spe] =
             ["hp", "atk", "def", "spa", "spd", "spe"].map(&mut read);
         if sum.zip(sum_max).is_some_and(|(sum, sum_max)| sum > sum_max) {
-            return self.say("学习力总和不能超过510");
+            return self.fail("学习力总和不能超过510");
         }
         Some(StatPoints { hp: hp?, atk: atk?, def: def?, spa: spa?, spd: spd?, spe: spe? })
     }
@@ -213,7 +213,7 @@ impl Reader {
         }
         let received: String = text.chars().take(NAME_CHARS_MAX).collect();
         let expected = expected();
-        self.say(format!("Invalid enum value. Expected {expected}, received '{received}'"))
+        self.fail(format!("Invalid enum value. Expected {expected}, received '{received}'"))
     }
 
     fn list<'v, T>(
@@ -228,10 +228,10 @@ impl Reader {
         };
         let before = self.messages.len();
         if values.len() < min {
-            self.say::<()>(format!("Array must contain at least {min} element(s)"));
+            self.fail::<()>(format!("Array must contain at least {min} element(s)"));
         }
         if values.len() > max {
-            self.say::<()>(format!("Array must contain at most {max} element(s)"));
+            self.fail::<()>(format!("Array must contain at most {max} element(s)"));
         }
         let mut items = Vec::new();
         for value in values {

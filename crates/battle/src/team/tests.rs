@@ -25,7 +25,7 @@ fn team(pets: &[Value]) -> Value {
 }
 
 /// Returns a generator of the ids `000…1`, `000…2` and so on.
-fn fresh() -> impl FnMut() -> NanoId {
+fn id_generator() -> impl FnMut() -> NanoId {
     let mut count = 0;
     move || {
         count += 1;
@@ -34,7 +34,7 @@ fn fresh() -> impl FnMut() -> NanoId {
 }
 
 fn normalized(payload: &Value) -> Result<Value, TeamError> {
-    let text = normalize(Some(payload), ann(), &mut fresh())?;
+    let text = normalize(Some(payload), ann(), &mut id_generator())?;
     Ok(serde_json::from_str(&text).unwrap())
 }
 
@@ -56,19 +56,23 @@ fn rex_with(key: &str, value: Value) -> Value {
 }
 
 #[test]
-fn a_missing_payload_is_required_and_null_is_none() {
-    let said = |payload| normalize(payload, ann(), &mut fresh()).unwrap_err().to_string();
-    assert_eq!(said(None), "Invalid player data: Required");
-    assert_eq!(said(Some(&Value::Null)), "Invalid player data: Expected object, received null");
+fn missing_and_null_payloads_are_rejected() {
+    let error_for =
+        |payload| normalize(payload, ann(), &mut id_generator()).unwrap_err().to_string();
+    assert_eq!(error_for(None), "Invalid player data: Required");
+    assert_eq!(
+        error_for(Some(&Value::Null)),
+        "Invalid player data: Expected object, received null"
+    );
 }
 
 #[test]
-fn the_contracts_example_passes_unchanged() {
+fn contract_example_passes_unchanged() {
     assert_eq!(normalized(&team(&[rex()])), Ok(team(&[rex()])));
 }
 
 #[test]
-fn the_wrapped_form_is_read_as_the_bare_one() {
+fn wrapped_payload_parses_like_bare_one() {
     for rules in [json!("standard"), json!("no such rules"), Value::Null] {
         let wrapped = json!({"playerSchema": team(&[rex()]), "ruleSetId": rules});
         assert_eq!(normalized(&wrapped), Ok(team(&[rex()])));
@@ -78,7 +82,7 @@ fn the_wrapped_form_is_read_as_the_bare_one() {
 }
 
 #[test]
-fn unknown_keys_are_dropped_and_missing_ids_filled() {
+fn unknown_keys_are_dropped_and_missing_ids_generated() {
     let mut pet = rex_with("id", Value::Null);
     pet["shiny"] = json!({"deep": [1]});
     let mut payload = team(&[pet, rex(), rex()]);
@@ -90,7 +94,7 @@ fn unknown_keys_are_dropped_and_missing_ids_filled() {
 }
 
 #[test]
-fn a_team_of_somebody_else_or_of_nobody_is_a_mismatch() {
+fn other_or_missing_player_id_is_a_mismatch() {
     let mut payload = team(&[rex()]);
     payload["id"] = json!(REX);
     assert_eq!(normalized(&payload), Err(TeamError::PlayerIdMismatch));
@@ -100,7 +104,7 @@ fn a_team_of_somebody_else_or_of_nobody_is_a_mismatch() {
 }
 
 #[test]
-fn each_wrong_field_gives_the_contracts_message() {
+fn each_invalid_field_yields_the_contract_message() {
     let evs = |key: &str, value: Value| {
         let mut evs = json!({"hp": 0, "atk": 0, "def": 0, "spa": 0, "spd": 0, "spe": 0});
         evs[key] = value;
@@ -160,7 +164,7 @@ fn each_wrong_field_gives_the_contracts_message() {
 }
 
 #[test]
-fn all_messages_are_given_in_the_order_of_the_fields() {
+fn all_messages_are_reported_in_field_order() {
     let mut pet = rex();
     pet["evs"] = json!({"hp": 255, "atk": 255, "def": 1, "spa": 0, "spd": 0, "spe": 0});
     pet["level"] = json!(0);
@@ -176,7 +180,7 @@ fn all_messages_are_given_in_the_order_of_the_fields() {
 }
 
 #[test]
-fn refusals_and_teams_are_bounded() {
+fn message_count_and_team_size_are_limited() {
     assert_eq!(messages(&team(&vec![json!({}); 10_000])).len(), MESSAGES_MAX);
     let long = rex_with("skills", json!(["s".repeat(TEAM_BYTES_MAX)]));
     assert_eq!(messages(&team(&[long])), ["Team must contain at most 16384 byte(s)"]);

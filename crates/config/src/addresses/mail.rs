@@ -6,12 +6,12 @@ use url::Host;
 /// Whether `text` is a single email address that is safe to use in an SMTP envelope and in a header.
 pub fn is_address(text: &str) -> bool {
     let Some((user, domain)) = text.rsplit_once('@') else { return false };
-    let breaks_out =
+    let is_forbidden =
         |letter: char| letter.is_control() || matches!(letter, '<' | '>' | '\u{2028}' | '\u{2029}');
-    let in_ascii = || Host::parse(domain).map(|host| host.to_string()).unwrap_or_default();
-    !text.contains(breaks_out)
+    let ascii_domain = || Host::parse(domain).map(|host| host.to_string()).unwrap_or_default();
+    !text.contains(is_forbidden)
         && EmailAddress::is_valid_local_part(user)
-        && (EmailAddress::is_valid_domain(domain) || EmailAddress::is_valid_domain(&in_ascii()))
+        && (EmailAddress::is_valid_domain(domain) || EmailAddress::is_valid_domain(&ascii_domain()))
 }
 
 /// Returns the domain part of an email address.
@@ -20,7 +20,7 @@ pub fn domain_of(address: &str) -> &str {
 }
 
 /// Whether `text` is a valid EHLO name: a host name, or an IP address in brackets.
-pub(crate) fn is_greeting(text: &str) -> bool {
+pub(crate) fn is_ehlo_name(text: &str) -> bool {
     let literal = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
     match literal {
         Some(ip) => ip.strip_prefix("IPv6:").unwrap_or(ip).parse::<std::net::IpAddr>().is_ok(),
@@ -31,7 +31,7 @@ pub(crate) fn is_greeting(text: &str) -> bool {
 /// Whether `text` is a valid host name. Labels consist of letters, digits and hyphens. The last label must not be
 /// numeric, which rules out IP addresses.
 pub fn is_host_name(text: &str) -> bool {
-    let label_fine = |label: &str| {
+    let is_valid_label = |label: &str| {
         (1..=63).contains(&label.len())
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
             && !label.starts_with('-')
@@ -39,7 +39,7 @@ pub fn is_host_name(text: &str) -> bool {
     };
     let last = text.rsplit('.').next().unwrap_or_default();
     text.len() <= 253
-        && text.split('.').all(label_fine)
+        && text.split('.').all(is_valid_label)
         && !last.bytes().all(|byte| byte.is_ascii_digit())
 }
 
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_can_not_say_anything_else_to_a_relay() {
+    fn email_address_cannot_inject_smtp_commands() {
         for good in ["ann@game.example", "a+b@例子.中国", "安@game.example", "a@[10.0.0.1]"] {
             assert!(is_address(good), "{good}");
         }
@@ -59,12 +59,12 @@ mod tests {
     }
 
     #[test]
-    fn a_greeting_is_a_host_name_or_an_address_in_brackets() {
+    fn ehlo_name_is_host_name_or_bracketed_ip_address() {
         for good in ["mail.example", "game", "[203.0.113.5]", "[IPv6:2001:db8::1]"] {
-            assert!(is_greeting(good), "{good}");
+            assert!(is_ehlo_name(good), "{good}");
         }
         for bad in ["", "203.0.113.5", "a b", "a\r\nMAIL", "[x]", &"a".repeat(64)] {
-            assert!(!is_greeting(bad), "{bad}");
+            assert!(!is_ehlo_name(bad), "{bad}");
         }
     }
 }

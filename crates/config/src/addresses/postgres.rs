@@ -13,7 +13,7 @@ pub mod passfile;
 mod text;
 mod tls;
 
-pub use tls::{Authorities, Mode, Wish};
+pub use tls::{PostgresTlsOptions, RootCertificates, SslMode};
 
 /// Supported parameters, each with the environment variable used as its fallback.
 const PARAMETERS: [(&str, &str); 15] = [
@@ -35,7 +35,7 @@ const PARAMETERS: [(&str, &str); 15] = [
 ];
 /// Parameters meant for other clients, which are safe to ignore: this server works through poolers without
 /// configuration and has its own setting for the number of connections.
-const NEEDLESS: [&str; 12] = [
+const IGNORED_PARAMETERS: [&str; 12] = [
     "application_name",
     "client_encoding",
     "connect_timeout",
@@ -50,14 +50,14 @@ const NEEDLESS: [&str; 12] = [
     "workaround",
 ];
 /// Directories searched for PostgreSQL's Unix socket if no host is given.
-const SOCKET_FOLDERS: [&str; 3] = ["/var/run/postgresql", "/private/tmp", "/tmp"];
+const SOCKET_DIRS: [&str; 3] = ["/var/run/postgresql", "/private/tmp", "/tmp"];
 const PORT: u16 = 5432;
 /// Password placeholder in the connection strings shown by Supabase.
 const PLACEHOLDER: &str = "[YOUR-PASSWORD]";
 
 /// A candidate database server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Host {
+pub struct PostgresHost {
     /// Host name, IP address or Unix socket directory.
     pub name: String,
     /// IP address from `hostaddr`, which avoids a DNS lookup.
@@ -70,9 +70,9 @@ pub struct Host {
 
 /// A parsed connection string.
 #[derive(Clone, Debug)]
-pub struct Target {
+pub struct PostgresTarget {
     /// Candidate servers, in the order listed.
-    pub hosts: Vec<Host>,
+    pub hosts: Vec<PostgresHost>,
     /// User name.
     pub user: Option<String>,
     /// Database name.
@@ -80,7 +80,7 @@ pub struct Target {
     /// Value of `options`, sent to the server at startup.
     pub options: Option<String>,
     /// TLS options.
-    pub tls: Wish,
+    pub tls: PostgresTlsOptions,
     /// Value of `channel_binding`.
     pub binding: ChannelBinding,
     /// Whether read-only servers must be skipped.
@@ -90,40 +90,43 @@ pub struct Target {
 }
 
 /// Parses a connection string, falling back to the process's environment variables.
-pub(crate) fn target(text: &str) -> Result<Target, String> {
-    read(text, &|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
+pub(crate) fn parse_target(text: &str) -> Result<PostgresTarget, String> {
+    parse_with_env(text, &|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
 }
 
-fn read(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Target, String> {
-    let mut said = text::parts(text)?;
+fn parse_with_env(
+    text: &str,
+    variable: &dyn Fn(&str) -> Option<String>,
+) -> Result<PostgresTarget, String> {
+    let mut parameters = text::parts(text)?;
     let mut warnings = Vec::new();
     // JDBC syntax.
-    if said.remove("ssl").is_some_and(|value| value == "true") {
-        said.entry("sslmode".into()).or_insert_with(|| "require".into());
+    if parameters.remove("ssl").is_some_and(|value| value == "true") {
+        parameters.entry("sslmode".into()).or_insert_with(|| "require".into());
     }
     let is_known = |name: &str| PARAMETERS.iter().any(|(known, _)| *known == name);
-    let unknown: Vec<&str> = said
+    let unknown: Vec<&str> = parameters
         .iter()
         .filter(|(name, value)| {
             let is_default = *name == "schema" && *value == "public";
-            !is_known(name) && !NEEDLESS.contains(&name.as_str()) && !is_default
+            !is_known(name) && !IGNORED_PARAMETERS.contains(&name.as_str()) && !is_default
         })
         .map(|(name, _)| name.as_str())
         .collect();
     if !unknown.is_empty() {
         warnings.push(format!("ignoring unsupported parameters: {}", unknown.join(", ")));
     }
-    for (name, of) in PARAMETERS {
+    for (name, env_name) in PARAMETERS {
         // Do not combine a host from the connection string with `PGHOSTADDR`, which may refer to another server.
-        let is_elsewhere = name == "hostaddr" && said.contains_key("host");
-        if !said.contains_key(name)
-            && !is_elsewhere
-            && let Some(value) = variable(of)
+        let host_is_explicit = name == "hostaddr" && parameters.contains_key("host");
+        if !parameters.contains_key(name)
+            && !host_is_explicit
+            && let Some(value) = variable(env_name)
         {
-            said.insert(name.into(), value);
+            parameters.insert(name.into(), value);
         }
     }
-    let take = |name: &str| said.get(name).filter(|value| !value.is_empty()).cloned();
+    let take = |name: &str| parameters.get(name).filter(|value| !value.is_empty()).cloned();
     if take("password").is_some_and(|password| password == PLACEHOLDER) {
         return Err(format!("replace {PLACEHOLDER} with the database password"));
     }
@@ -146,8 +149,8 @@ fn read(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Target,
         Some(_) => return Err("channel_binding must be disable, prefer or require".into()),
     };
     let (user, database) = (take("user"), take("dbname"));
-    Ok(Target {
-        hosts: hosts(&said, user.as_deref(), database.as_deref(), &mut warnings)?,
+    Ok(PostgresTarget {
+        hosts: hosts(&parameters, user.as_deref(), database.as_deref(), &mut warnings)?,
         tls: tls(&take, &mut warnings)?,
         options: take("options"),
         user,
@@ -159,13 +162,13 @@ fn read(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Target,
 }
 
 fn hosts(
-    said: &BTreeMap<String, String>,
+    parameters: &BTreeMap<String, String>,
     user: Option<&str>,
     database: Option<&str>,
     warnings: &mut Vec<String>,
-) -> Result<Vec<Host>, String> {
+) -> Result<Vec<PostgresHost>, String> {
     let list = |name: &str| -> Vec<&str> {
-        let value = said.get(name).map(String::as_str).unwrap_or_default();
+        let value = parameters.get(name).map(String::as_str).unwrap_or_default();
         if value.is_empty() { Vec::new() } else { value.split(',').collect() }
     };
     let (names, addresses, ports) = (list("host"), list("hostaddr"), list("port"));
@@ -176,63 +179,68 @@ fn hosts(
         return Err("host, hostaddr and port must list the same number of servers".into());
     }
     let mut hosts = Vec::new();
-    for at in 0..count {
-        let address = addresses.get(at).filter(|address| !address.is_empty());
+    for index in 0..count {
+        let address = addresses.get(index).filter(|address| !address.is_empty());
         let address: Option<IpAddr> = address
             .map(|address| address.parse().map_err(|_| "hostaddr must be an IP address"))
             .transpose()?;
-        let port = match ports.get(at).or_else(|| ports.first()).filter(|port| !port.is_empty()) {
+        let port = match ports.get(index).or_else(|| ports.first()).filter(|port| !port.is_empty())
+        {
             Some(port) => port.parse().ok().filter(|port| *port > 0),
             None => Some(PORT),
         };
         let port = port.ok_or("the port must be a number from 1 to 65535")?;
-        let named = names.get(at).filter(|name| !name.is_empty());
+        let named = names.get(index).filter(|name| !name.is_empty());
         let name = match (named, address) {
             (Some(name), _) => (*name).to_owned(),
             (None, Some(address)) => address.to_string(),
-            (None, None) => here(port),
+            (None, None) => default_host(port),
         };
-        let password = said.get("password").cloned().or_else(|| {
-            let file = said.get("passfile").map(String::as_str);
+        let password = parameters.get("password").cloned().or_else(|| {
+            let file = parameters.get("passfile").map(String::as_str);
             passfile::password(file, [&name, &port.to_string()], [user, database], warnings)
         });
         let password = password.map(Secret::new);
-        hosts.push(Host { name, address, port, password });
+        hosts.push(PostgresHost { name, address, port, password });
     }
     Ok(hosts)
 }
 
 /// Returns the default host: the directory of a local Unix socket for `port`, or else `localhost`.
-fn here(port: u16) -> String {
-    let is_there = |folder: &&str| Path::new(folder).join(format!(".s.PGSQL.{port}")).exists();
-    SOCKET_FOLDERS.into_iter().find(|folder| is_there(folder)).unwrap_or("localhost").to_owned()
+fn default_host(port: u16) -> String {
+    let has_socket = |dir: &&str| Path::new(dir).join(format!(".s.PGSQL.{port}")).exists();
+    SOCKET_DIRS.into_iter().find(|dir| has_socket(dir)).unwrap_or("localhost").to_owned()
 }
 
-fn tls(take: &dyn Fn(&str) -> Option<String>, warnings: &mut Vec<String>) -> Result<Wish, String> {
+fn tls(
+    take: &dyn Fn(&str) -> Option<String>,
+    warnings: &mut Vec<String>,
+) -> Result<PostgresTlsOptions, String> {
     let authorities = match take("sslrootcert") {
         None => None,
-        Some(system) if system == "system" => Some(Authorities::System),
-        Some(file) => Some(Authorities::given(file)),
+        Some(system) if system == "system" => Some(RootCertificates::System),
+        Some(file) => Some(RootCertificates::from_pem_or_path(file)),
     };
     let mode = match take("sslmode") {
-        None if authorities == Some(Authorities::System) => Mode::VerifyFull,
-        None => Mode::Prefer,
-        Some(mode) => Mode::parse(&mode)
+        None if authorities == Some(RootCertificates::System) => SslMode::VerifyFull,
+        None => SslMode::Prefer,
+        Some(mode) => SslMode::parse(&mode)
             .ok_or("sslmode must be disable, allow, prefer, require, verify-ca or verify-full")?,
     };
-    if authorities == Some(Authorities::System) && mode != Mode::VerifyFull {
+    if authorities == Some(RootCertificates::System) && mode != SslMode::VerifyFull {
         return Err(
             "sslrootcert=system needs sslmode=verify-full: anyone can get a certificate from a public CA"
                 .into(),
         );
     }
-    if let Some(Authorities::File(file)) = &authorities
+    if let Some(RootCertificates::File(file)) = &authorities
         && !mode.must_verify()
-        && mode != Mode::Disable
+        && mode != SslMode::Disable
         && !Path::new(file).exists()
     {
-        warnings
-            .push("the sslrootcert file does not exist: the server certificate is not verified".into());
+        warnings.push(
+            "the sslrootcert file does not exist: the server certificate is not verified".into(),
+        );
     }
     let client = match (take("sslcert"), take("sslkey")) {
         (None, None) => None,
@@ -242,10 +250,12 @@ fn tls(take: &dyn Fn(&str) -> Option<String>, warnings: &mut Vec<String>) -> Res
     let is_direct = match take("sslnegotiation").as_deref() {
         None | Some("postgres") => false,
         Some("direct") if mode.must_encrypt() => true,
-        Some("direct") => return Err("sslnegotiation=direct needs sslmode=require or stricter".into()),
+        Some("direct") => {
+            return Err("sslnegotiation=direct needs sslmode=require or stricter".into());
+        }
         Some(_) => return Err("sslnegotiation must be postgres or direct".into()),
     };
-    Ok(Wish { mode, authorities, client, is_direct })
+    Ok(PostgresTlsOptions { mode, authorities, client, is_direct })
 }
 
 #[cfg(test)]

@@ -12,14 +12,14 @@ const PREFIX_BYTES_MAX: usize = 64;
 /// Address of a single Redis server, of the seed nodes of a Redis Cluster, or of Sentinels. Formatting omits the user
 /// and password.
 #[derive(Clone)]
-pub struct Address {
+pub struct RedisAddress {
     servers: Vec<ConnectionInfo>,
-    watched: Option<Watched>,
+    sentinel: Option<SentinelSettings>,
 }
 
 /// Redis Sentinel settings: the monitored service and the credentials for the Sentinels.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Watched {
+pub struct SentinelSettings {
     /// Name under which the Sentinels monitor the primary and its replicas.
     pub name: String,
     /// User name for the Sentinels.
@@ -31,23 +31,24 @@ pub struct Watched {
 /// Error returned for an invalid Redis URL. The message never contains the password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct BadAddress(String);
+pub struct InvalidRedisAddress(String);
 
-impl Address {
+impl RedisAddress {
     /// Parses a Redis URL.
-    pub fn parse(url: &str) -> Result<Self, BadAddress> {
-        let bad = |text: &str| BadAddress(text.to_owned());
+    pub fn parse(url: &str) -> Result<Self, InvalidRedisAddress> {
+        let bad = |text: &str| InvalidRedisAddress(text.to_owned());
         let (scheme, rest) = url.split_once("://").ok_or_else(|| bad("the URL has no scheme"))?;
         if !matches!(scheme, "redis" | "rediss" | "valkey" | "valkeys") {
             return Err(bad("the scheme must be redis or rediss"));
         }
-        let (who, rest) = rest.rsplit_once('@').map_or(("", rest), |(who, rest)| (who, rest));
+        let (credentials, rest) =
+            rest.rsplit_once('@').map_or(("", rest), |(credentials, rest)| (credentials, rest));
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let at = if who.is_empty() { "" } else { "@" };
+        let at = if credentials.is_empty() { "" } else { "@" };
         let servers: Result<Vec<_>, _> = hosts
             .split(',')
             .map(|host| {
-                let url = format!("{scheme}://{who}{at}{host}/{path}");
+                let url = format!("{scheme}://{credentials}{at}{host}/{path}");
                 if host.is_empty() {
                     return Err(bad("a host is empty"));
                 }
@@ -60,18 +61,18 @@ impl Address {
                 Ok(info.set_redis_settings(settings))
             })
             .collect();
-        Ok(Self { servers: servers?, watched: None })
+        Ok(Self { servers: servers?, sentinel: None })
     }
 
     /// Treats the hosts as Sentinels. The URL's user, password, database and TLS setting apply to the monitored
     /// servers.
-    pub fn of_sentinels(self, watched: Watched) -> Self {
-        Self { watched: Some(watched), ..self }
+    pub fn with_sentinel(self, sentinel: SentinelSettings) -> Self {
+        Self { sentinel: Some(sentinel), ..self }
     }
 
     /// Returns the Sentinel settings, if Sentinel is used.
-    pub fn watched(&self) -> Option<&Watched> {
-        self.watched.as_ref()
+    pub fn sentinel(&self) -> Option<&SentinelSettings> {
+        self.sentinel.as_ref()
     }
 
     /// Returns the configured servers, which are the Sentinels if Sentinel is used.
@@ -80,9 +81,9 @@ impl Address {
     }
 }
 
-impl fmt::Display for Address {
+impl fmt::Display for RedisAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(Watched { name, .. }) = &self.watched {
+        if let Some(SentinelSettings { name, .. }) = &self.sentinel {
             write!(f, "{name} at ")?;
         }
         for (at, server) in self.servers.iter().enumerate() {
@@ -93,14 +94,14 @@ impl fmt::Display for Address {
     }
 }
 
-impl fmt::Debug for Address {
+impl fmt::Debug for RedisAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
 }
 
 /// Whether `text` is a valid key prefix. It must not contain characters that are special to Redis or its tools.
-pub fn is_prefix(text: &str) -> bool {
+pub fn is_valid_prefix(text: &str) -> bool {
     text.len() <= PREFIX_BYTES_MAX
         && text.bytes().all(|byte| byte.is_ascii_graphic() && !b"{}*?[]\\".contains(&byte))
 }
@@ -110,16 +111,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_prints_without_its_password() {
-        let address = Address::parse("redis://ann:s3cret@one:6379,two:6380/0").unwrap();
+    fn address_is_formatted_without_password() {
+        let address = RedisAddress::parse("redis://ann:s3cret@one:6379,two:6380/0").unwrap();
         assert_eq!(address.to_string(), "one:6379,two:6380");
-        assert!(!format!("{:?}", BadAddress("x".into())).contains("s3cret"));
+        assert!(!format!("{:?}", InvalidRedisAddress("x".into())).contains("s3cret"));
         let user = address.servers()[1].redis_settings().username();
         assert_eq!(user, Some("ann"), "the user applies to all hosts");
     }
 
     #[test]
-    fn what_is_no_address_is_refused_without_being_quoted() {
+    fn invalid_address_is_rejected_without_quoting_it() {
         for bad in [
             "",
             "one:6379",
@@ -128,7 +129,7 @@ mod tests {
             "redis://a:s3cret@one:port",
             "redis://one,,two",
         ] {
-            let refused = Address::parse(bad).unwrap_err().to_string();
+            let refused = RedisAddress::parse(bad).unwrap_err().to_string();
             assert!(!refused.contains("s3cret"), "{refused}");
         }
     }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::{EVENTS, LIFETIME, MS};
 use crate::addresses::{mail, redis};
 use crate::announce::events;
-use crate::setting::Preset::{Always, Unset};
-use crate::setting::{Kind, Setting, list, number, row, secret, text};
+use crate::setting::SettingDefault::{Always, Unset};
+use crate::setting::{Setting, SettingKind, list, number, row, secret, text};
 use crate::{Lifetime, MailProvider, Sampler, Secret, traces};
 
 const MAIL: &str = "Email";
@@ -40,7 +40,7 @@ pub(super) const ROWS: &[Setting] = &[
     },
     row("SUPABASE_URL", "supabase-url", DATABASE, Unset("none"),
         text("a URL, which is not used", |s, v| {
-            s.database.api_named = true;
+            s.database.has_supabase_api_url = true;
             (!v.is_empty()).then_some(())
         }),
         "Setting of the Node server, which accesses its database over HTTP. This server needs DATABASE_URL \
@@ -54,14 +54,14 @@ pub(super) const ROWS: &[Setting] = &[
         secret: true,
         ..row("REDIS_URL", "redis-url", REDIS, Unset("none: Redis is not used"),
             text(REDIS_URL, |s, v| {
-                redis::Address::parse(v).ok().map(|address| s.redis.address = Some(address))
+                redis::RedisAddress::parse(v).ok().map(|address| s.redis.address = Some(address))
             }),
             "Redis to which this cluster mirrors its state for other services. Must be the same on all nodes. \
              Gameplay never waits for it. Prefer the environment or the configuration file to the flag.")
     },
     row("REDIS_HOST", "redis-host", REDIS, Unset("none"),
         text("a host name or an IP address", |s, v| {
-            redis::Address::parse(&format!("redis://{v}:6379")).ok()?;
+            redis::RedisAddress::parse(&format!("redis://{v}:6379")).ok()?;
             (!v.is_empty()).then(|| s.redis.host = Some(v.to_owned()))
         }),
         "Redis host, as an alternative to REDIS_URL."),
@@ -81,12 +81,12 @@ pub(super) const ROWS: &[Setting] = &[
         number("", 0, 1_000_000, |s, n| s.redis.db = n),
         "Redis database number. Used with REDIS_HOST. A Redis Cluster has only database 0."),
     row("REDIS_TLS", "redis-tls", REDIS, Always("false"),
-        Kind::Switch { put: |s, v| s.redis.tls = v },
+        SettingKind::Switch { put: |s, v| s.redis.tls = v },
         "Whether to connect to Redis over TLS. Used with REDIS_HOST."),
     row("REDIS_SENTINEL_MASTER", "redis-sentinel-master", REDIS, Unset("none: Sentinel is not used"),
         text("a name as in `sentinel monitor NAME`", |s, v| {
-            let fine = !v.is_empty() && v.bytes().all(|byte| byte.is_ascii_graphic());
-            fine.then(|| s.redis.sentinel_master = Some(v.to_owned()))
+            let is_valid = !v.is_empty() && v.bytes().all(|byte| byte.is_ascii_graphic());
+            is_valid.then(|| s.redis.sentinel_master = Some(v.to_owned()))
         }),
         "Name of the primary in Redis Sentinel, often mymaster. REDIS_URL must then list the addresses of the \
          Sentinels, with the user, password and database of the servers that they monitor."),
@@ -103,7 +103,7 @@ pub(super) const ROWS: &[Setting] = &[
     },
     row("REDIS_KEY_PREFIX", "redis-key-prefix", REDIS, Always("arcadia:"),
         text("at most 64 printable characters without space, {, } and *", |s, v| {
-            redis::is_prefix(v).then(|| s.redis.key_prefix = v.to_owned())
+            redis::is_valid_prefix(v).then(|| s.redis.key_prefix = v.to_owned())
         }),
         "Prefix of all Redis keys."),
     row("REDIS_TIMEOUT_MS", "redis-timeout-ms", REDIS, Always("200"),
@@ -133,11 +133,11 @@ pub(super) const ROWS: &[Setting] = &[
         "Setting of the Node server. Any value other than `false` is ignored with a warning, because the server \
          always connects immediately."),
     row("REDIS_SESSION_TOKENS", "redis-session-tokens", REDIS, Always("false"),
-        Kind::Switch { put: |s, v| s.redis.session_tokens = v },
+        SettingKind::Switch { put: |s, v| s.redis.session_tokens = v },
         "Whether the session:* keys contain the tokens themselves, as on the Node server, instead of only their \
          ids. Anyone who can read that Redis, its replicas or its backups can then act as any logged-in player."),
     row("NODE_INTEROP", "node-interop", REDIS, Always("false"),
-        Kind::Switch { put: |s, v| s.announce.node_interop = v },
+        SettingKind::Switch { put: |s, v| s.announce.node_interop = v },
         "Whether to exchange announcements with Node processes that use @socket.io/redis-emitter or \
          @socket.io/redis-adapter on this Redis. Anyone with access to the Redis can then emit events to players."),
     row("NODE_INTEROP_EVENTS", "node-interop-events", REDIS, Always("announcement"),
@@ -145,11 +145,11 @@ pub(super) const ROWS: &[Setting] = &[
         "Events that are forwarded between Node processes and players, in both directions."),
     row("NODE_INTEROP_KEY", "node-interop-key", REDIS, Always("socket.io"),
         text("1 to 64 printable characters without space, {, }, *, ?, [, ] and \\", |s, v| {
-            (!v.is_empty() && redis::is_prefix(v)).then(|| s.announce.node_key = v.to_owned())
+            (!v.is_empty() && redis::is_valid_prefix(v)).then(|| s.announce.node_key = v.to_owned())
         }),
         "Prefix of the Node processes' Redis channels: their `key` option."),
     row("MIRROR_TAKEOVER", "mirror-takeover", REDIS, Always("false"),
-        Kind::Switch { put: |s, v| s.redis.mirror_takeover = v },
+        SettingKind::Switch { put: |s, v| s.redis.mirror_takeover = v },
         "Whether to overwrite the rooms, queue and connections that another cluster has mirrored. Use this when \
          that cluster is permanently gone."),
     row("MIRROR_SWEEP", "mirror-sweep", REDIS, Always("5m"),
@@ -181,7 +181,7 @@ pub(super) const ROWS: &[Setting] = &[
     row("OTEL_EXPORTER_OTLP_PROTOCOL", "otel-exporter-otlp-protocol", TRACES, Unset("http/json"),
         text("http/json, http/protobuf or grpc", |s, v| {
             if v == "grpc" {
-                s.remarks.push("OTEL_EXPORTER_OTLP_PROTOCOL is grpc: traces are sent as http/json instead, which collectors \
+                s.warnings.push("OTEL_EXPORTER_OTLP_PROTOCOL is grpc: traces are sent as http/json instead, which collectors \
                  accept on port 4318".into());
             }
             matches!(v, "http/json" | "http/protobuf" | "grpc").then_some(())
@@ -206,7 +206,7 @@ pub(super) const ROWS: &[Setting] = &[
         }),
         "Fraction of events to trace with the traceidratio sampler."),
     row("OTEL_SDK_DISABLED", "otel-sdk-disabled", TRACES, Always("false"),
-        Kind::Switch { put: |s, v| s.traces.disabled = v },
+        SettingKind::Switch { put: |s, v| s.traces.disabled = v },
         "Whether to disable tracing, regardless of the other settings."),
 
     row("EMAIL_PROVIDER", "email-provider", MAIL, Always("console"),
@@ -227,8 +227,8 @@ pub(super) const ROWS: &[Setting] = &[
         "Sender address of emails."),
     row("EMAIL_FROM_NAME", "email-from-name", MAIL, Always("阿卡迪亚永恒"),
         text("1 to 64 characters", |s, v| {
-            let fine = (1..=64).contains(&v.chars().count()) && !v.chars().any(char::is_control);
-            fine.then(|| s.mail.from_name = v.to_owned())
+            let is_valid = (1..=64).contains(&v.chars().count()) && !v.chars().any(char::is_control);
+            is_valid.then(|| s.mail.from_name = v.to_owned())
         }),
         "Sender name of emails."),
     row("SMTP_HOST", "smtp-host", MAIL, Unset("none"),
@@ -241,7 +241,7 @@ pub(super) const ROWS: &[Setting] = &[
         number("", 1, 65_535, |s, n| s.mail.smtp_port = n as u16),
         "Port of the SMTP relay."),
     row("SMTP_SECURE", "smtp-secure", MAIL, Unset("true if SMTP_PORT is 465, otherwise false"),
-        Kind::Switch { put: |s, v| s.mail.smtp_secure = Some(v) },
+        SettingKind::Switch { put: |s, v| s.mail.smtp_secure = Some(v) },
         "Whether the relay uses implicit TLS (port 465). Otherwise STARTTLS is used if the relay offers it, and \
          is required before a password is sent to another host."),
     row("SMTP_CA_FILE", "smtp-ca-file", MAIL, Unset("none: only public CAs are trusted"),
@@ -252,7 +252,7 @@ pub(super) const ROWS: &[Setting] = &[
          not set, any certificate is accepted from a relay on the local host."),
     row("SMTP_HELO_NAME", "smtp-helo-name", MAIL, Unset("this host's fully qualified name, otherwise the domain of EMAIL_FROM"),
         text("a host name, or an IP address in brackets", |s, v| {
-            mail::is_greeting(v).then(|| s.mail.smtp_helo_name = Some(v.to_owned()))
+            mail::is_ehlo_name(v).then(|| s.mail.smtp_helo_name = Some(v.to_owned()))
         }),
         "Host name sent in the SMTP greeting. Strict relays require a name that resolves in DNS, such as \
          mail.example.com."),

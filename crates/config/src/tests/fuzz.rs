@@ -2,13 +2,13 @@
 
 use proptest::prelude::*;
 use proptest::sample::Index;
-use serverv2_testkit::fuzz::{leaf, slipped, slips};
+use serverv2_testkit::fuzz::{leaf, mutate_text, text_mutations};
 
-use super::with;
+use super::load_with;
 use crate::{Mode, SETTINGS};
 
 /// Fragments used to mutate the configuration file.
-const BITS: &[&str] = &[
+const FRAGMENTS: &[&str] = &[
     "=",
     "\"",
     "'",
@@ -46,7 +46,7 @@ const FILE: &str = "port = 8102\nbind_host = \"127.0.0.1\"\ntrust_proxy = [\"10.
 
 proptest! {
     #[test]
-    fn any_value_of_any_setting_is_taken_or_refused_by_name(
+    fn any_value_is_accepted_or_error_names_the_setting(
         at in any::<Index>(),
         text in prop_oneof![
             "\\PC{0,40}",
@@ -56,18 +56,18 @@ proptest! {
         mode in prop_oneof![Just(Mode::Dev), Just(Mode::Run)],
     ) {
         let setting = &SETTINGS[at.index(SETTINGS.len())];
-        if let Err(bad) = with(mode, &[(setting.name, &text)], &[], None) {
-            let (told, name) = (bad.to_string(), setting.name);
+        if let Err(bad) = load_with(mode, &[(setting.name, &text)], &[], None) {
+            let (message, name) = (bad.to_string(), setting.name);
             // The `SUPABASE_*` settings are aliases, and in `run` mode the error may be about another, missing setting.
-            let is_named = told.contains(name) || name.starts_with("SUPABASE");
-            prop_assert!(mode == Mode::Run || is_named, "{name}={text:?}: {told}");
+            let is_named = message.contains(name) || name.starts_with("SUPABASE");
+            prop_assert!(mode == Mode::Run || is_named, "{name}={text:?}: {message}");
         }
     }
 
     #[test]
-    fn a_slip_in_a_file_of_settings_is_refused_or_harmless(slips in slips(BITS)) {
-        let text = slipped(FILE, &slips);
-        if let Err(bad) = with(Mode::Dev, &[], &[], Some(&text)) {
+    fn mutated_config_file_is_rejected_or_accepted_without_panic(slips in text_mutations(FRAGMENTS)) {
+        let text = mutate_text(FILE, &slips);
+        if let Err(bad) = load_with(Mode::Dev, &[], &[], Some(&text)) {
             prop_assert!(!bad.to_string().is_empty());
         }
     }

@@ -3,11 +3,11 @@
 use serverv2_testkit::docs::{cell, check, code};
 
 use crate::SETTINGS;
-use crate::existing::{REPLACED, WITHOUT_MEANING};
-use crate::setting::{Preset, Setting};
+use crate::legacy::{REPLACED, UNSUPPORTED};
+use crate::setting::{Setting, SettingDefault};
 
 #[test]
-fn each_setting_is_on_its_page() {
+fn settings_page_is_up_to_date() {
     check("settings.md", &[("settings", settings()), ("ignored variables", ignored())]);
 }
 
@@ -27,12 +27,14 @@ fn row(setting: &Setting) -> String {
     let (name, flag, key) = (setting.name, setting.flag, setting.file_key());
     let short = setting.short.map_or_else(String::new, |short| format!(", `-{short}`"));
     let default = match setting.default {
-        Preset::Unset(meaning) => linked(meaning),
-        Preset::Always(value) => code(value),
-        Preset::ByMode { dev, run } => format!("`dev`: {}<br>`run`: {}", code(dev), code(run)),
+        SettingDefault::Unset(meaning) => linkify(meaning),
+        SettingDefault::Always(value) => code(value),
+        SettingDefault::ByMode { dev, run } => {
+            format!("`dev`: {}<br>`run`: {}", code(dev), code(run))
+        }
     };
     let secret = if setting.secret { "**Secret.** " } else { "" };
-    let (help, allowed) = (linked(setting.help), linked(&setting.allowed()));
+    let (help, allowed) = (linkify(setting.help), linkify(&setting.allowed()));
     format!(
         "| <a id=\"{key}\"></a>`{name}`<br>`--{flag}`{short}<br>`{key}` | {default} | {secret}{help}<br>*Allowed:* \
          {allowed} |\n"
@@ -40,7 +42,7 @@ fn row(setting: &Setting) -> String {
 }
 
 /// Links setting names to their rows, and formats URLs as code so that they do not become links.
-fn linked(text: &str) -> String {
+fn linkify(text: &str) -> String {
     let word = |word: &str| {
         let core = word.trim_end_matches([',', ';', '.', ':', ')']);
         let rest = &word[core.len()..];
@@ -60,11 +62,12 @@ fn linked(text: &str) -> String {
 
 fn ignored() -> String {
     let names = |names: &[&str]| names.iter().map(|name| code(name)).collect::<Vec<_>>().join(", ");
-    let rows = REPLACED.iter().map(|(old, why)| format!("| {} | {} |\n", names(old), linked(why)));
+    let rows =
+        REPLACED.iter().map(|(old, hint)| format!("| {} | {} |\n", names(old), linkify(hint)));
     let head = "| Variable | What to do instead |\n|---|---|\n";
     format!(
         "{head}{}| {} | nothing: they have no equivalent |\n",
         rows.collect::<String>(),
-        names(WITHOUT_MEANING)
+        names(UNSUPPORTED)
     )
 }

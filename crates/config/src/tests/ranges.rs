@@ -1,13 +1,13 @@
 //! Checks that everything `--help` allows is accepted: each setting at both ends of its range and in each unit, from a
 //! flag, the environment and the file.
 
-use crate::setting::Kind;
+use crate::setting::SettingKind;
 use crate::{Mode, SETTINGS, Setting};
 
-use super::with;
+use super::load_with;
 
 /// Other settings that a setting requires, according to `--help`.
-const NEEDED: &[(&str, &[(&str, &str)])] = &[
+const PREREQUISITES: &[(&str, &[(&str, &str)])] = &[
     ("PEER_TLS", &[("PEER_CERTS", "/etc/serverv2/certs")]),
     ("REDIS_PORT", &[("REDIS_HOST", "cache")]),
     ("REDIS_SENTINEL_MASTER", &[("REDIS_HOST", "watcher")]),
@@ -21,7 +21,7 @@ const NEEDED: &[(&str, &[(&str, &str)])] = &[
 
 const LIFETIMES: &[&str] = &["1s", "1000", "1m", "1h", "1d", "1w", "1y", "100y", "5200w", "1 h"];
 const LABELS: &[&str] = &["a", "az.AZ_09-"];
-const FOLDERS: &[&str] = &["x", "/a folder/with a blank"];
+const DIRS: &[&str] = &["x", "/a folder/with a blank"];
 const ADDRESSES: &[&str] = &["0.0.0.0:1", "[::1]:65535"];
 const SECRETS: &[&str] = &["0123456789abcdef", "\"a secret in quotes\""];
 const DATABASES: &[&str] = &[
@@ -34,14 +34,14 @@ const DATABASES: &[&str] = &[
 ];
 
 /// Returns the boundary values of a non-numeric setting, or all its keywords.
-fn ends(setting: &Setting) -> Vec<String> {
+fn boundary_values(setting: &Setting) -> Vec<String> {
     let many = |what: &dyn Fn(usize) -> String, count| {
         vec![what(1), (1..=count).map(what).collect::<Vec<_>>().join(",")]
     };
     let texts: &[&str] = match (setting.name, setting.allowed()) {
         (_, allowed) if allowed.starts_with("a number with the unit s, m, h") => LIFETIMES,
         (_, allowed) if allowed.starts_with("1 to 64 characters from") => LABELS,
-        (_, allowed) if allowed == "a directory path" => FOLDERS,
+        (_, allowed) if allowed == "a directory path" => DIRS,
         (_, allowed) if allowed.starts_with("an IP address and a port") => ADDRESSES,
         ("CORS_ORIGIN", _) => return many(&|at| format!("https://{at}.example:{at}"), 100),
         ("PEERS", _) => return many(&|at| format!("{at}=host-{at}:65535"), 7),
@@ -57,7 +57,7 @@ fn ends(setting: &Setting) -> Vec<String> {
         ("BIND_HOST", _) => &["127.0.0.1", "::1"],
         ("GUEST_AUTH", _) => &["open", "token"],
         ("REDIS_SENTINEL_MASTER", _) => &["mymaster"],
-        ("SMTP_CA_FILE", _) => FOLDERS,
+        ("SMTP_CA_FILE", _) => DIRS,
         ("SMTP_HELO_NAME", _) => &["mail", "mail.example.com", "[10.0.0.1]"],
         ("EMAIL_PROVIDER", _) => &["console", "smtp"],
         ("EMAIL_FROM", _) => &["a@b.example"],
@@ -93,19 +93,19 @@ fn ends(setting: &Setting) -> Vec<String> {
 
 fn allowed(setting: &Setting) -> Vec<String> {
     match setting.kind {
-        Kind::Number { min, max, .. } => vec![min.to_string(), max.to_string()],
-        Kind::Switch { .. } => vec!["true".into(), "false".into()],
-        Kind::Secret { .. } => SECRETS.iter().map(|text| (*text).to_owned()).collect(),
-        Kind::Text { .. } | Kind::List { .. } => ends(setting),
+        SettingKind::Number { min, max, .. } => vec![min.to_string(), max.to_string()],
+        SettingKind::Switch { .. } => vec!["true".into(), "false".into()],
+        SettingKind::Secret { .. } => SECRETS.iter().map(|text| (*text).to_owned()).collect(),
+        SettingKind::Text { .. } | SettingKind::List { .. } => boundary_values(setting),
     }
 }
 
 #[test]
-fn each_setting_is_accepted_at_both_ends_of_its_range_in_each_unit_and_from_each_source() {
+fn boundary_values_are_accepted_from_every_source() {
     let secrets = [("JWT_SECRET", "tell nobody"), ("CLUSTER_SECRET", "a shared secret of nodes")];
     for setting in SETTINGS {
         let needed =
-            NEEDED.iter().find(|(name, _)| *name == setting.name).map_or(&[][..], |it| it.1);
+            PREREQUISITES.iter().find(|(name, _)| *name == setting.name).map_or(&[][..], |it| it.1);
         for value in allowed(setting) {
             let env: Vec<(&str, &str)> = secrets
                 .iter()
@@ -117,9 +117,9 @@ fn each_setting_is_accepted_at_both_ends_of_its_range_in_each_unit_and_from_each
             let quoted = toml::Value::String(value.clone());
             let file = format!("{} = {quoted}", setting.name.to_ascii_lowercase());
             let results = [
-                with(Mode::Run, &[own], &env, None),
-                with(Mode::Run, &[], &[&env[..], &[own]].concat(), None),
-                with(Mode::Run, &[], &env, Some(&file)),
+                load_with(Mode::Run, &[own], &env, None),
+                load_with(Mode::Run, &[], &[&env[..], &[own]].concat(), None),
+                load_with(Mode::Run, &[], &env, Some(&file)),
             ];
             for result in results {
                 assert!(result.is_ok(), "{own:?}: {}", result.unwrap_err());
@@ -129,14 +129,15 @@ fn each_setting_is_accepted_at_both_ends_of_its_range_in_each_unit_and_from_each
 }
 
 #[test]
-fn what_is_just_beyond_a_range_is_refused() {
+fn numbers_just_out_of_range_are_rejected() {
     for setting in SETTINGS {
-        let Kind::Number { min, max, .. } = setting.kind else { continue };
+        let SettingKind::Number { min, max, .. } = setting.kind else { continue };
         for value in [min.checked_sub(1), max.checked_add(1)].into_iter().flatten() {
             let value = value.to_string();
             let given = [(setting.name, &*value)];
-            let refused = with(Mode::Run, &given, &[], None).expect_err("the value is out of range");
-            assert!(refused.to_string().contains(setting.name), "{refused}");
+            let error =
+                load_with(Mode::Run, &given, &[], None).expect_err("the value is out of range");
+            assert!(error.to_string().contains(setting.name), "{error}");
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::fs;
 
-use super::with;
+use super::load_with;
 use crate::{Mode, SECRET_FILES, SETTINGS, Secret, Settings, Sources, load, shown};
 
 fn jwt(settings: &Settings) -> Option<&str> {
@@ -11,11 +11,11 @@ fn jwt(settings: &Settings) -> Option<&str> {
 }
 
 #[test]
-fn every_secret_may_stand_in_a_file_named_like_it() {
+fn every_secret_has_a_file_variant() {
     let secrets: Vec<_> =
         SETTINGS.iter().filter(|setting| setting.secret).map(|it| it.name).collect();
     for name in &secrets {
-        let file = SECRET_FILES.iter().find(|file| file.of == *name);
+        let file = SECRET_FILES.iter().find(|file| file.setting == *name);
         let file = file.unwrap_or_else(|| panic!("{name} has no _FILE variant"));
         assert_eq!(file.name, format!("{name}_FILE"));
         assert_eq!(file.flag, file.name.to_ascii_lowercase().replace('_', "-"));
@@ -24,59 +24,60 @@ fn every_secret_may_stand_in_a_file_named_like_it() {
 }
 
 #[test]
-fn a_file_gives_its_secret_however_it_was_saved_and_by_whichever_source() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("jwt");
-    let named = path.to_str().unwrap();
+fn secret_file_works_with_any_line_ending_and_source() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("jwt");
+    let path_text = path.to_str().unwrap();
     for saved in ["tell nobody", "tell nobody\n", "tell nobody\r\n", "\u{feff}tell nobody\n"] {
         fs::write(&path, saved).unwrap();
-        let key = format!("jwt_secret_file = '{named}'");
+        let key = format!("jwt_secret_file = '{path_text}'");
         for settings in [
-            with(Mode::Dev, &[("JWT_SECRET_FILE", named)], &[], None),
-            with(Mode::Dev, &[], &[("JWT_SECRET_FILE", named)], None),
-            with(Mode::Dev, &[], &[], Some(&key)),
+            load_with(Mode::Dev, &[("JWT_SECRET_FILE", path_text)], &[], None),
+            load_with(Mode::Dev, &[], &[("JWT_SECRET_FILE", path_text)], None),
+            load_with(Mode::Dev, &[], &[], Some(&key)),
         ] {
             let settings = settings.unwrap();
-            assert_eq!((jwt(&settings), settings.remarks.len()), (Some("tell nobody"), 0));
+            assert_eq!((jwt(&settings), settings.warnings.len()), (Some("tell nobody"), 0));
         }
     }
-    let env = [("JWT_SECRET_FILE", named), ("JWT_SECRET", "the value itself")];
-    let settings = with(Mode::Dev, &[], &env, None).unwrap();
+    let env = [("JWT_SECRET_FILE", path_text), ("JWT_SECRET", "the value itself")];
+    let settings = load_with(Mode::Dev, &[], &env, None).unwrap();
     assert_eq!(jwt(&settings), Some("the value itself"));
-    assert!(settings.remarks[0].contains("JWT_SECRET_FILE is ignored"), "{:?}", settings.remarks);
-    let nothing = with(Mode::Dev, &[], &[("JWT_SECRET_FILE", " ")], None).unwrap();
+    assert!(settings.warnings[0].contains("JWT_SECRET_FILE is ignored"), "{:?}", settings.warnings);
+    let nothing = load_with(Mode::Dev, &[], &[("JWT_SECRET_FILE", " ")], None).unwrap();
     assert_eq!(jwt(&nothing), None, "an empty path is treated as unset");
 }
 
 #[test]
-fn what_systemd_has_put_there_is_found_by_the_settings_name() {
+fn systemd_credential_is_found_by_setting_name() {
     for name in ["JWT_SECRET", "jwt_secret", "jwt-secret"] {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join(name), "tell nobody\n").unwrap();
-        let env = [("CREDENTIALS_DIRECTORY", folder.path().to_str().unwrap())];
-        assert_eq!(jwt(&with(Mode::Dev, &[], &env, None).unwrap()), Some("tell nobody"));
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join(name), "tell nobody\n").unwrap();
+        let env = [("CREDENTIALS_DIRECTORY", dir.path().to_str().unwrap())];
+        assert_eq!(jwt(&load_with(Mode::Dev, &[], &env, None).unwrap()), Some("tell nobody"));
     }
 }
 
 #[test]
-fn a_file_that_is_missing_or_empty_is_refused_by_its_name_and_never_shown() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("secret");
-    let named = path.to_str().unwrap();
-    let refused =
-        |name: &'static str| with(Mode::Dev, &[], &[(name, named)], None).unwrap_err().to_string();
-    let text = refused("SMTP_PASS_FILE");
+fn bad_secret_file_is_rejected_without_revealing_contents() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("secret");
+    let path_text = path.to_str().unwrap();
+    let error_for = |name: &'static str| {
+        load_with(Mode::Dev, &[], &[(name, path_text)], None).unwrap_err().to_string()
+    };
+    let text = error_for("SMTP_PASS_FILE");
     assert!(text.contains("SMTP_PASS_FILE is ") && text.contains("cannot read the file"), "{text}");
     fs::write(&path, "\n").unwrap();
-    assert!(refused("REDIS_PASSWORD_FILE").contains("the file is empty"));
+    assert!(error_for("REDIS_PASSWORD_FILE").contains("the file is empty"));
     fs::write(&path, "too short").unwrap();
-    let text = refused("CLUSTER_SECRET_FILE");
+    let text = error_for("CLUSTER_SECRET_FILE");
     assert!(text.contains("CLUSTER_SECRET is (hidden) (from a secret file"), "{text}");
     assert!(!text.contains("too short"), "{text}");
 }
 
 #[test]
-fn settings_are_shown_with_their_sources_and_without_their_secrets() {
+fn effective_settings_show_sources_and_redact_secrets() {
     let env = |name: &str| {
         let value = match name {
             "JWT_SECRET" => "tell nobody",

@@ -1,6 +1,6 @@
 //! Executes notices on this node's sockets. A single task processes them in arrival order, whichever path they took.
 //!
-//! This code never waits for another node or for Redis. The queue holds at most [`WAITING_MAX`] notices. Further ones
+//! This code never waits for another node or for Redis. The queue holds at most [`QUEUED_MAX`] notices. Further ones
 //! are dropped and counted, because senders must not block either.
 
 use std::collections::{HashSet, VecDeque};
@@ -13,23 +13,23 @@ use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tracing::{debug, info};
 
-use super::figures::{Count, Figures};
-use super::node::{Broadcast, Room};
-use super::notice::{Announcement, Notice, Order, To};
+use super::metrics::{AnnounceMetrics, NoticeOutcome};
+use super::node::{NodeBroadcast, Room};
+use super::notice::{Announcement, Notice, NoticeCommand, To};
 use crate::health::LocalCondition;
-use crate::sockets::counters::Cut;
+use crate::sockets::counters::DisconnectReason;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::LocalSocket;
 
 /// Capacity of the queue. Each notice has at most [`NOTICE_BYTES_MAX`] bytes.
-pub const WAITING_MAX: usize = 512;
+pub const QUEUED_MAX: usize = 512;
 /// Number of recent notice ids kept for deduplication. Both delivery paths complete within seconds.
-const KNOWN_MAX: usize = 1_024;
+const RECENT_IDS_MAX: usize = 1_024;
 /// Number of sockets to emit to before yielding to other tasks.
-const SOCKETS_AT_ONCE: usize = 128;
+const EMIT_BATCH_SIZE: usize = 128;
 
 /// An encoded incoming message, by source.
-pub(super) enum Incoming {
+pub(super) enum IncomingMessage {
     /// From a node of this cluster.
     Notice(Vec<u8>),
     /// From a Node process.
@@ -39,23 +39,23 @@ pub(super) enum Incoming {
 /// Handle for sending messages to the delivery task.
 #[derive(Clone)]
 pub(super) struct LocalQueue {
-    queue: mpsc::Sender<Incoming>,
-    figures: Arc<Figures>,
+    queue: mpsc::Sender<IncomingMessage>,
+    metrics: Arc<AnnounceMetrics>,
 }
 
 impl LocalQueue {
     /// Enqueues a message. Returns `false` if it was dropped.
-    pub(super) fn put(&self, incoming: Incoming) -> bool {
-        let (Incoming::Notice(bytes) | Incoming::Node(bytes)) = &incoming;
+    pub(super) fn push(&self, incoming: IncomingMessage) -> bool {
+        let (IncomingMessage::Notice(bytes) | IncomingMessage::Node(bytes)) = &incoming;
         if bytes.len() > NOTICE_BYTES_MAX {
-            self.figures.add(Count::Malformed, 1);
+            self.metrics.add(NoticeOutcome::Malformed, 1);
             return false;
         }
-        let taken = self.queue.try_send(incoming).is_ok();
-        if !taken {
-            self.figures.add(Count::Dropped, 1);
+        let accepted = self.queue.try_send(incoming).is_ok();
+        if !accepted {
+            self.metrics.add(NoticeOutcome::Dropped, 1);
         }
-        taken
+        accepted
     }
 }
 
@@ -64,7 +64,7 @@ pub(super) struct LocalDelivery {
     pub(super) cluster: Cluster,
     pub(super) sessions: Arc<LocalSessions>,
     pub(super) condition: Arc<LocalCondition>,
-    pub(super) figures: Arc<Figures>,
+    pub(super) metrics: Arc<AnnounceMetrics>,
     /// This cluster's sender id in Node broadcasts. Broadcasts with this id are ignored, because they also arrive as
     /// notices.
     pub(super) uid: String,
@@ -74,19 +74,19 @@ pub(super) struct LocalDelivery {
 
 /// Bounded set of notice ids that evicts the oldest.
 #[derive(Default)]
-struct Known {
+struct RecentIds {
     ids: HashSet<NanoId>,
     order: VecDeque<NanoId>,
 }
 
-impl Known {
+impl RecentIds {
     /// Inserts an id and returns whether it was new.
     fn add(&mut self, id: NanoId) -> bool {
         if !self.ids.insert(id) {
             return false;
         }
         self.order.push_back(id);
-        if self.order.len() > KNOWN_MAX
+        if self.order.len() > RECENT_IDS_MAX
             && let Some(oldest) = self.order.pop_front()
         {
             self.ids.remove(&oldest);
@@ -96,12 +96,12 @@ impl Known {
 }
 
 /// Event arguments, serialised as a tuple so that each is emitted as a separate argument.
-enum Arguments {
+enum EventArguments {
     Json(serde_json::Value),
     Node(Vec<rmpv::Value>),
 }
 
-impl Serialize for Arguments {
+impl Serialize for EventArguments {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::Json(value) => (value,).serialize(serializer),
@@ -117,65 +117,68 @@ impl Serialize for Arguments {
 impl LocalDelivery {
     /// Spawns the delivery task. It exits when the last queue handle is dropped.
     pub(super) fn start(self) -> LocalQueue {
-        let (queue, mut waiting) = mpsc::channel(WAITING_MAX);
-        let figures = self.figures.clone();
+        let (queue, mut waiting) = mpsc::channel(QUEUED_MAX);
+        let metrics = self.metrics.clone();
         tokio::spawn(async move {
-            let mut known = Known::default();
+            let mut recent = RecentIds::default();
             while let Some(incoming) = waiting.recv().await {
                 match incoming {
-                    Incoming::Notice(bytes) => self.notice(&bytes, &mut known).await,
-                    Incoming::Node(bytes) => self.broadcast(&bytes).await,
+                    IncomingMessage::Notice(bytes) => self.notice(&bytes, &mut recent).await,
+                    IncomingMessage::Node(bytes) => self.broadcast(&bytes).await,
                 }
             }
         });
-        LocalQueue { queue, figures }
+        LocalQueue { queue, metrics }
     }
 
-    async fn notice(&self, bytes: &[u8], known: &mut Known) {
+    async fn notice(&self, bytes: &[u8], recent: &mut RecentIds) {
         let Some(Notice { id, order }) = Notice::decode(bytes) else {
-            self.figures.add(Count::Malformed, 1);
+            self.metrics.add(NoticeOutcome::Malformed, 1);
             return;
         };
-        if !known.add(id) {
-            self.figures.add(Count::Repeated, 1);
+        if !recent.add(id) {
+            self.metrics.add(NoticeOutcome::Repeated, 1);
             return;
         }
-        self.figures.add(Count::Done, 1);
+        self.metrics.add(NoticeOutcome::Done, 1);
         match order {
-            Order::Announce(Announcement { to, event, data }) => {
+            NoticeCommand::Announce(Announcement { to, event, data }) => {
                 let sockets = match to {
                     To::All => self.sessions.all_current(),
-                    To::Player(player) => self.of_player(player),
-                    To::Room(room) => self.of_room(room),
+                    To::Player(player) => self.player_sockets(player),
+                    To::Room(room) => self.room_sockets(room),
                 };
-                self.emit(sockets, &event, &Arguments::Json(data)).await;
+                self.emit(sockets, &event, &EventArguments::Json(data)).await;
             }
-            Order::Disconnect(player) => {
+            NoticeCommand::Disconnect(player) => {
                 let sockets = self.sessions.all().into_iter().map(|(socket, _)| socket);
                 for socket in sockets.filter(|socket| socket.session.player == player) {
-                    socket.dismiss(Cut::Disconnected);
+                    socket.dismiss(DisconnectReason::Disconnected);
                 }
             }
-            Order::Drain(node) if node == self.cluster.node() => self.condition.leave(),
-            Order::Drain(_) => {}
+            NoticeCommand::Drain(node) if node == self.cluster.node() => self.condition.leave(),
+            NoticeCommand::Drain(_) => {}
         }
     }
 
     async fn broadcast(&self, bytes: &[u8]) {
-        let Some(it) = Broadcast::decode(bytes) else {
+        let Some(it) = NodeBroadcast::decode(bytes) else {
             debug!(bytes = bytes.len(), "cannot decode a broadcast from a Node process");
-            self.figures.add(Count::Malformed, 1);
+            self.metrics.add(NoticeOutcome::Malformed, 1);
             return;
         };
         if it.uid == self.uid {
             return;
         }
         if !self.node_events.contains(&it.event) {
-            debug!(event = it.event, "ignoring an event that Node processes are not allowed to emit");
-            self.figures.add(Count::NotAllowed, 1);
+            debug!(
+                event = it.event,
+                "ignoring an event that Node processes are not allowed to emit"
+            );
+            self.metrics.add(NoticeOutcome::NotAllowed, 1);
             return;
         }
-        self.figures.add(Count::Done, 1);
+        self.metrics.add(NoticeOutcome::Done, 1);
         let mut sockets = if it.rooms.is_empty() {
             self.sessions.all_current()
         } else {
@@ -184,24 +187,24 @@ impl LocalDelivery {
         let except: HashSet<_> =
             self.in_rooms(&it.except).into_iter().map(|socket| socket.id.clone()).collect();
         sockets.retain(|socket| !except.contains(&socket.id));
-        self.emit(sockets, &it.event, &Arguments::Node(it.arguments)).await;
+        self.emit(sockets, &it.event, &EventArguments::Node(it.arguments)).await;
     }
 
-    async fn emit(&self, sockets: Vec<Arc<LocalSocket>>, event: &str, arguments: &Arguments) {
+    async fn emit(&self, sockets: Vec<Arc<LocalSocket>>, event: &str, arguments: &EventArguments) {
         info!(event, sockets = sockets.len(), "emitting an announcement");
-        for some in sockets.chunks(SOCKETS_AT_ONCE) {
-            some.iter().for_each(|socket| socket.announce(event, arguments));
+        for batch in sockets.chunks(EMIT_BATCH_SIZE) {
+            batch.iter().for_each(|socket| socket.announce(event, arguments));
             yield_now().await;
         }
     }
 
-    fn of_player(&self, player: PlayerId) -> Vec<Arc<LocalSocket>> {
+    fn player_sockets(&self, player: PlayerId) -> Vec<Arc<LocalSocket>> {
         let mut sockets = self.sessions.all_current();
         sockets.retain(|socket| socket.session.player == player);
         sockets
     }
 
-    fn of_room(&self, room: RoomId) -> Vec<Arc<LocalSocket>> {
+    fn room_sockets(&self, room: RoomId) -> Vec<Arc<LocalSocket>> {
         let seats = self.cluster.read(|machine, _| {
             machine.room(room).map(|room| room.seats.map(|seat| seat.session.clone()))
         });
@@ -214,11 +217,11 @@ impl LocalDelivery {
         let mut found = Vec::new();
         for room in rooms {
             match room {
-                Room::Player(id) => found.extend(self.of_player(PlayerId(*id))),
-                Room::Room(id) => found.extend(self.of_room(RoomId(*id))),
+                Room::Player(id) => found.extend(self.player_sockets(PlayerId(*id))),
+                Room::Room(id) => found.extend(self.room_sockets(RoomId(*id))),
                 Room::Either(id) => {
-                    found.extend(self.of_player(PlayerId(*id)));
-                    found.extend(self.of_room(RoomId(*id)));
+                    found.extend(self.player_sockets(PlayerId(*id)));
+                    found.extend(self.room_sockets(RoomId(*id)));
                 }
                 Room::Unknown => {}
             }
@@ -236,34 +239,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_is_new_once_and_the_oldest_are_forgotten() {
-        let mut known = Known::default();
+    fn recent_ids_detect_duplicates_and_evict_oldest() {
+        let mut recent = RecentIds::default();
         let first = random::nano_id();
-        assert!(known.add(first) && !known.add(first));
-        for _ in 0..KNOWN_MAX {
-            assert!(known.add(random::nano_id()));
+        assert!(recent.add(first) && !recent.add(first));
+        for _ in 0..RECENT_IDS_MAX {
+            assert!(recent.add(random::nano_id()));
         }
-        assert_eq!((known.ids.len(), known.order.len()), (KNOWN_MAX, KNOWN_MAX));
-        assert!(known.add(first), "the oldest id was evicted");
+        assert_eq!((recent.ids.len(), recent.order.len()), (RECENT_IDS_MAX, RECENT_IDS_MAX));
+        assert!(recent.add(first), "the oldest id was evicted");
     }
 
     #[test]
-    fn what_is_too_large_or_too_much_is_dropped_and_counted() {
-        let (queue, _waiting) = mpsc::channel(WAITING_MAX);
-        let queue = LocalQueue { queue, figures: Arc::default() };
-        assert!(!queue.put(Incoming::Node(vec![0; NOTICE_BYTES_MAX + 1])));
-        for _ in 0..WAITING_MAX {
-            assert!(queue.put(Incoming::Notice(vec![0; NOTICE_BYTES_MAX])));
+    fn oversized_and_excess_messages_are_dropped_and_counted() {
+        let (queue, _waiting) = mpsc::channel(QUEUED_MAX);
+        let queue = LocalQueue { queue, metrics: Arc::default() };
+        assert!(!queue.push(IncomingMessage::Node(vec![0; NOTICE_BYTES_MAX + 1])));
+        for _ in 0..QUEUED_MAX {
+            assert!(queue.push(IncomingMessage::Notice(vec![0; NOTICE_BYTES_MAX])));
         }
-        assert!(!queue.put(Incoming::Notice(Vec::new())));
-        let counted: Vec<_> = queue.figures.read().filter(|(_, count)| *count > 0).collect();
+        assert!(!queue.push(IncomingMessage::Notice(Vec::new())));
+        let counted: Vec<_> = queue.metrics.read().filter(|(_, count)| *count > 0).collect();
         assert_eq!(counted.len(), 2, "{counted:?}");
     }
 
     #[test]
-    fn arguments_are_told_one_by_one() {
-        let one = Arguments::Json(serde_json::json!([1, 2]));
-        let two = Arguments::Node(vec![1.into(), rmpv::Value::Map(vec![("a".into(), 2.into())])]);
+    fn arguments_are_serialised_separately() {
+        let one = EventArguments::Json(serde_json::json!([1, 2]));
+        let two =
+            EventArguments::Node(vec![1.into(), rmpv::Value::Map(vec![("a".into(), 2.into())])]);
         assert_eq!(serde_json::to_string(&one).unwrap(), "[[1,2]]");
         assert_eq!(serde_json::to_string(&two).unwrap(), r#"[1,{"a":2}]"#);
     }

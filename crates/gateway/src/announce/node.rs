@@ -24,7 +24,7 @@ pub const ROOMS_MAX: usize = 64;
 
 /// A broadcast from a Node process.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Broadcast {
+pub(super) struct NodeBroadcast {
     /// Sender id: a server's own id, or `emitter`.
     pub(super) uid: String,
     pub(super) event: String,
@@ -50,7 +50,7 @@ pub(super) enum Room {
 }
 
 impl Room {
-    fn of(value: &Value) -> Self {
+    fn from_value(value: &Value) -> Self {
         let text = value.as_str().unwrap_or_default();
         let (make, id): (fn(NanoId) -> Self, &str) = match text.split_once(':') {
             Some(("player", id)) => (Self::Player, id),
@@ -62,7 +62,7 @@ impl Room {
     }
 }
 
-impl Broadcast {
+impl NodeBroadcast {
     /// Decodes a broadcast published by a Node process. Returns `None` unless it is a well-formed event for this
     /// server's namespace.
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Self> {
@@ -82,7 +82,7 @@ impl Broadcast {
             None | Some(Value::Nil) => Some(Vec::new()),
             Some(rooms) => {
                 let rooms = rooms.as_array().filter(|rooms| rooms.len() <= ROOMS_MAX)?;
-                Some(rooms.iter().map(Room::of).collect())
+                Some(rooms.iter().map(Room::from_value).collect())
             }
         };
         Some(Self {
@@ -96,13 +96,16 @@ impl Broadcast {
 }
 
 /// Encodes an announcement as a Node broadcast. Returns the room to use in the channel name, and the payload.
-pub(super) fn encode(uid: &str, it: &Announcement) -> Option<(Option<String>, Vec<u8>)> {
-    let room = match it.to {
+pub(super) fn encode(uid: &str, announcement: &Announcement) -> Option<(Option<String>, Vec<u8>)> {
+    let room = match announcement.to {
         To::All => None,
         To::Player(id) => Some(format!("player:{id}")),
         To::Room(id) => Some(format!("room:{id}")),
     };
-    let data = vec![Value::from(it.event.as_str()), rmpv::ext::to_value(&it.data).ok()?];
+    let data = vec![
+        Value::from(announcement.event.as_str()),
+        rmpv::ext::to_value(&announcement.data).ok()?,
+    ];
     let map = |fields: Vec<(&str, Value)>| {
         Value::Map(fields.into_iter().map(|(name, value)| (name.into(), value)).collect())
     };
@@ -142,29 +145,29 @@ mod tests {
     }
 
     #[test]
-    fn what_node_was_seen_to_publish_is_read() {
-        let read = Broadcast::decode(&captured()).unwrap();
+    fn decodes_captured_node_broadcast() {
+        let read = NodeBroadcast::decode(&captured()).unwrap();
         assert_eq!((read.uid.as_str(), read.event.as_str()), ("WKoUVv", "room"));
         assert_eq!(read.arguments, [Value::from(1)]);
         assert_eq!((read.rooms, read.except), (vec![Room::Unknown], vec![]));
     }
 
     #[test]
-    fn what_is_published_is_read_again() {
+    fn encoded_announcement_round_trips() {
         let id: NanoId = "AAAAAAAAAAAAAAAAAAAAA".parse().unwrap();
         let to = To::Player(serverv2_machine::PlayerId(id));
         let it = Announcement { to, event: "news".into(), data: json!({"n": [1, "x", null]}) };
         let (room, bytes) = encode("me", &it).unwrap();
         assert_eq!(room, Some(format!("player:{id}")));
-        let read = Broadcast::decode(&bytes).unwrap();
+        let read = NodeBroadcast::decode(&bytes).unwrap();
         assert_eq!(read.rooms, [Room::Player(id)]);
         assert_eq!(read.arguments, [rmpv::ext::to_value(&it.data).unwrap()]);
     }
 
     #[test]
-    fn rooms_are_players_and_rooms_with_or_without_the_word() {
+    fn room_names_parse_with_or_without_prefix() {
         let id = "AAAAAAAAAAAAAAAAAAAAA";
-        let of = |text: &str| Room::of(&Value::from(text));
+        let of = |text: &str| Room::from_value(&Value::from(text));
         let parsed = id.parse().unwrap();
         assert_eq!(of(id), Room::Either(parsed));
         assert_eq!(of(&format!("player:{id}")), Room::Player(parsed));
@@ -172,24 +175,24 @@ mod tests {
         for unknown in ["", "x", "player:x", "battle:1", &format!("x:{id}")] {
             assert_eq!(of(unknown), Room::Unknown, "{unknown}");
         }
-        assert_eq!(Room::of(&Value::from(7)), Room::Unknown);
+        assert_eq!(Room::from_value(&Value::from(7)), Room::Unknown);
     }
 
     #[test]
-    fn a_broadcast_names_only_so_many_rooms() {
+    fn broadcast_with_too_many_rooms_is_rejected() {
         let of = |rooms: usize| {
             let mut value = rmpv::decode::read_value(&mut &captured()[..]).unwrap();
             let Value::Array(parts) = &mut value else { panic!("expected an array") };
             parts[2] = Value::Map(vec![("rooms".into(), Value::Array(vec!["x".into(); rooms]))]);
             let mut bytes = Vec::new();
             rmpv::encode::write_value(&mut bytes, &value).unwrap();
-            Broadcast::decode(&bytes).map(|read| read.rooms.len())
+            NodeBroadcast::decode(&bytes).map(|read| read.rooms.len())
         };
         assert_eq!([of(ROOMS_MAX), of(ROOMS_MAX + 1)], [Some(ROOMS_MAX), None]);
     }
 
     #[test]
-    fn a_broadcast_is_nested_only_so_deep() {
+    fn broadcast_nested_too_deeply_is_rejected() {
         let of = |lists: usize| {
             let mut value = rmpv::decode::read_value(&mut &captured()[..]).unwrap();
             let Value::Array(parts) = &mut value else { panic!("expected an array") };
@@ -197,7 +200,7 @@ mod tests {
             parts[2] = Value::Map(vec![("flags".into(), deep)]);
             let mut bytes = Vec::new();
             rmpv::encode::write_value(&mut bytes, &value).unwrap();
-            Broadcast::decode(&bytes).is_some()
+            NodeBroadcast::decode(&bytes).is_some()
         };
         // The outer array and the options map add two levels.
         assert_eq!([of(NESTED_MAX - 2), of(NESTED_MAX - 1)], [true, false]);
@@ -205,22 +208,22 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_do_harm(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-            let _ = Broadcast::decode(&bytes);
+        fn decoding_arbitrary_bytes_does_not_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+            let _ = NodeBroadcast::decode(&bytes);
         }
 
         #[test]
-        fn no_damage_does_harm(at in 0..60_usize, byte in any::<u8>(), cut in 0..80_usize) {
+        fn decoding_corrupted_broadcast_does_not_panic(at in 0..60_usize, byte in any::<u8>(), cut in 0..80_usize) {
             let mut bytes = captured();
             let length = bytes.len();
             bytes[at % length] = byte;
             bytes.truncate(cut);
-            let _ = Broadcast::decode(&bytes);
+            let _ = NodeBroadcast::decode(&bytes);
         }
     }
 
     #[test]
-    fn deep_nesting_costs_no_stack() {
-        assert_eq!(Broadcast::decode(&[0x91; 60_000]), None);
+    fn deep_nesting_does_not_overflow_stack() {
+        assert_eq!(NodeBroadcast::decode(&[0x91; 60_000]), None);
     }
 }

@@ -49,7 +49,7 @@ pub struct Announcement {
 
 /// Command that each node executes on receiving a notice.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) enum Order {
+pub(super) enum NoticeCommand {
     /// Emit an event.
     Announce(Announcement),
     /// Disconnect a player's sockets.
@@ -62,12 +62,12 @@ pub(super) enum Order {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Notice {
     pub(super) id: NanoId,
-    pub(super) order: Order,
+    pub(super) order: NoticeCommand,
 }
 
 /// Type of a request from a peer.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Asked {
+pub(super) enum PeerRequestKind {
     /// The bytes after the type byte are a notice.
     Notice,
     /// Request for this node's socket count.
@@ -77,28 +77,28 @@ pub(super) enum Asked {
 }
 
 /// Encodes a request for a node's socket count.
-pub(super) fn count_question() -> Vec<u8> {
+pub(super) fn count_request() -> Vec<u8> {
     vec![COUNT]
 }
 
 /// Encodes a request for a node's condition. The `balance` module parses the reply.
-pub fn condition_question() -> Vec<u8> {
+pub fn condition_request() -> Vec<u8> {
     vec![CONDITION]
 }
 
 /// Returns the type of a peer's request, or `None` if it is unknown.
-pub(super) fn asked(bytes: &[u8]) -> Option<Asked> {
+pub(super) fn request_kind(bytes: &[u8]) -> Option<PeerRequestKind> {
     match bytes {
-        [NOTICE, ..] => Some(Asked::Notice),
-        [COUNT] => Some(Asked::Count),
-        [CONDITION] => Some(Asked::Condition),
+        [NOTICE, ..] => Some(PeerRequestKind::Notice),
+        [COUNT] => Some(PeerRequestKind::Count),
+        [CONDITION] => Some(PeerRequestKind::Condition),
         _ => None,
     }
 }
 
 impl Notice {
     /// Creates a notice with a random id.
-    pub(super) fn new(order: Order) -> Self {
+    pub(super) fn new(order: NoticeCommand) -> Self {
         Self { id: random::nano_id(), order }
     }
 
@@ -129,38 +129,39 @@ mod tests {
 
     fn notice(to: To) -> Notice {
         let data = json!({"text": "x", "list": [1, null, true]});
-        Notice::new(Order::Announce(Announcement { to, event: "news".into(), data }))
+        Notice::new(NoticeCommand::Announce(Announcement { to, event: "news".into(), data }))
     }
 
     #[test]
-    fn a_notice_survives_its_way() {
+    fn notice_round_trips() {
         let id: NanoId = "AAAAAAAAAAAAAAAAAAAAA".parse().unwrap();
         for to in [To::All, To::Player(PlayerId(id)), To::Room(RoomId(id))] {
             let notice = notice(to);
             let bytes = notice.encode().unwrap();
-            assert_eq!(asked(&bytes), Some(Asked::Notice));
+            assert_eq!(request_kind(&bytes), Some(PeerRequestKind::Notice));
             assert_eq!(Notice::decode(&bytes), Some(notice));
             assert_eq!(Notice::decode(&bytes[..bytes.len() - 1]), None);
         }
-        assert_eq!(asked(&count_question()), Some(Asked::Count));
-        assert_eq!(asked(&condition_question()), Some(Asked::Condition));
+        assert_eq!(request_kind(&count_request()), Some(PeerRequestKind::Count));
+        assert_eq!(request_kind(&condition_request()), Some(PeerRequestKind::Condition));
     }
 
     #[test]
-    fn what_is_too_large_is_not_said() {
-        let said = |bytes: usize| {
+    fn oversized_notice_is_not_encoded() {
+        let encode_with_size = |bytes: usize| {
             let data = json!("x".repeat(bytes));
-            let order = Order::Announce(Announcement { to: To::All, event: "e".repeat(64), data });
+            let order =
+                NoticeCommand::Announce(Announcement { to: To::All, event: "e".repeat(64), data });
             Notice::new(order).encode()
         };
-        assert!(said(DATA_BYTES_MAX - 2).is_some(), "the largest data fits");
-        assert!(said(NOTICE_BYTES_MAX).is_none());
+        assert!(encode_with_size(DATA_BYTES_MAX - 2).is_some(), "the largest data fits");
+        assert!(encode_with_size(NOTICE_BYTES_MAX).is_none());
     }
 
     proptest! {
         #[test]
-        fn no_bytes_do_harm(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-            let _ = (asked(&bytes), Notice::decode(&bytes));
+        fn decoding_arbitrary_bytes_does_not_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+            let _ = (request_kind(&bytes), Notice::decode(&bytes));
             let _ = Notice::decode(&[&[NOTICE], &bytes[..]].concat());
         }
     }

@@ -16,7 +16,7 @@ use serverv2_machine::WallTime;
 /// `MessagePack`'s timestamp extension type.
 const TIMESTAMP: i8 = -1;
 /// Extension type that older notepack versions use for `undefined`, dates and buffers, distinguished by length.
-const OLDER: i8 = 0;
+const LEGACY_EXTENSION: i8 = 0;
 /// Length of the Gregorian calendar's 400-year cycle, in milliseconds.
 const ERA_MS: i64 = 146_097 * 86_400_000;
 /// Maximum distance of a JavaScript date from the Unix epoch, in milliseconds.
@@ -36,10 +36,10 @@ pub(super) fn plain(value: &Value) -> Option<Value> {
             let field = |(name, value): &(Value, Value)| Some((key(name)?, plain(value)?));
             Value::Map(fields.iter().filter_map(field).collect())
         }
-        Value::Ext(OLDER, bytes) if bytes.len() == 1 => return None,
-        Value::Ext(kind, bytes) => match moment(*kind, bytes) {
+        Value::Ext(LEGACY_EXTENSION, bytes) if bytes.len() == 1 => return None,
+        Value::Ext(kind, bytes) => match timestamp_ms(*kind, bytes) {
             Some(ms) => date(ms).map_or(Value::Nil, Value::from),
-            None if *kind == OLDER => Value::Binary(bytes.clone()),
+            None if *kind == LEGACY_EXTENSION => Value::Binary(bytes.clone()),
             None => Value::Array(vec![(*kind).into(), Value::Binary(bytes.clone())]),
         },
         other => other.clone(),
@@ -56,7 +56,7 @@ fn key(value: &Value) -> Option<Value> {
     Some(match value {
         Value::String(_) => plain(value)?,
         Value::Nil => "null".into(),
-        Value::Boolean(is) => is.to_string().into(),
+        Value::Boolean(flag) => flag.to_string().into(),
         Value::Integer(number) => number.to_string().into(),
         Value::F32(_) | Value::F64(_) => value.as_f64()?.to_string().into(),
         _ => return None,
@@ -64,12 +64,12 @@ fn key(value: &Value) -> Option<Value> {
 }
 
 /// Decodes a date extension into milliseconds since the Unix epoch. Returns `None` for other extensions.
-fn moment(kind: i8, bytes: &[u8]) -> Option<i64> {
+fn timestamp_ms(kind: i8, bytes: &[u8]) -> Option<i64> {
     let ms = |seconds: i64, nanos: u32| {
         seconds.checked_mul(1_000)?.checked_add(i64::from(nanos / 1_000_000))
     };
     // An out-of-range timestamp is still a date, but it has no string form.
-    let far = Some(i64::MAX);
+    let out_of_range = Some(i64::MAX);
     match (kind, bytes.len()) {
         (TIMESTAMP, 4) => ms(i64::from(u32::from_be_bytes(bytes.try_into().ok()?)), 0),
         (TIMESTAMP, 8) => {
@@ -79,9 +79,9 @@ fn moment(kind: i8, bytes: &[u8]) -> Option<i64> {
         (TIMESTAMP, 12) => {
             let (nanos, seconds) = bytes.split_first_chunk::<4>()?;
             let seconds = i64::from_be_bytes(seconds.try_into().ok()?);
-            ms(seconds, u32::from_be_bytes(*nanos)).or(far)
+            ms(seconds, u32::from_be_bytes(*nanos)).or(out_of_range)
         }
-        (OLDER, 8) => Some(i64::from_be_bytes(bytes.try_into().ok()?)),
+        (LEGACY_EXTENSION, 8) => Some(i64::from_be_bytes(bytes.try_into().ok()?)),
         _ => None,
     }
 }
@@ -91,8 +91,8 @@ fn date(ms: i64) -> Option<String> {
     if !(-DATE_MS_MAX..=DATE_MS_MAX).contains(&ms) {
         return None;
     }
-    let later = zulu(WallTime(u64::try_from(ms + ERAS * ERA_MS).ok()?));
-    let (year, rest) = later.split_once('-')?;
+    let shifted = zulu(WallTime(u64::try_from(ms + ERAS * ERA_MS).ok()?));
+    let (year, rest) = shifted.split_once('-')?;
     let year = year.parse::<i64>().ok()? - ERAS * 400;
     Some(match year {
         0..=9_999 => format!("{year:04}-{rest}"),
@@ -104,7 +104,7 @@ fn date(ms: i64) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn told(value: &Value) -> String {
+    fn to_json(value: &Value) -> String {
         serde_json::to_string(&plain_or_null(value)).unwrap()
     }
 
@@ -115,14 +115,14 @@ mod tests {
     }
 
     #[test]
-    fn dates_read_as_javascript_writes_them() {
+    fn dates_are_formatted_as_in_javascript() {
         let short = Value::Ext(TIMESTAMP, 1_750_406_400_u32.to_be_bytes().to_vec());
-        assert_eq!(told(&short), r#""2025-06-20T08:00:00.000Z""#);
+        assert_eq!(to_json(&short), r#""2025-06-20T08:00:00.000Z""#);
         let with_ms = (123_000_000_u64 << 34) | 1_750_406_400;
         let with_ms = Value::Ext(TIMESTAMP, with_ms.to_be_bytes().to_vec());
-        assert_eq!(told(&with_ms), r#""2025-06-20T08:00:00.123Z""#);
-        let older = Value::Ext(OLDER, 1_750_406_400_123_i64.to_be_bytes().to_vec());
-        assert_eq!(told(&older), r#""2025-06-20T08:00:00.123Z""#);
+        assert_eq!(to_json(&with_ms), r#""2025-06-20T08:00:00.123Z""#);
+        let older = Value::Ext(LEGACY_EXTENSION, 1_750_406_400_123_i64.to_be_bytes().to_vec());
+        assert_eq!(to_json(&older), r#""2025-06-20T08:00:00.123Z""#);
         for (seconds, nanos, text) in [
             (-1, 999_000_000, r#""1969-12-31T23:59:59.999Z""#),
             (-62_198_755_200, 0, r#""-000001-01-01T00:00:00.000Z""#),
@@ -131,21 +131,21 @@ mod tests {
             (8_640_000_000_001, 0, "null"),
             (i64::MIN, u32::MAX, "null"),
         ] {
-            assert_eq!(told(&timestamp(seconds, nanos)), text);
+            assert_eq!(to_json(&timestamp(seconds, nanos)), text);
         }
     }
 
     #[test]
-    fn what_json_has_no_word_for_is_left_out_or_null() {
-        let undefined = || Value::Ext(OLDER, vec![0]);
+    fn values_without_json_form_are_omitted_or_null() {
+        let undefined = || Value::Ext(LEGACY_EXTENSION, vec![0]);
         assert_eq!(
-            told(&Value::Array(vec![undefined(), f64::NAN.into(), 1.into()])),
+            to_json(&Value::Array(vec![undefined(), f64::NAN.into(), 1.into()])),
             "[null,null,1]"
         );
-        let map = |fields: Vec<(Value, Value)>| told(&Value::Map(fields));
+        let map = |fields: Vec<(Value, Value)>| to_json(&Value::Map(fields));
         assert_eq!(map(vec![("a".into(), undefined()), ("b".into(), 2.into())]), r#"{"b":2}"#);
         assert_eq!(map(vec![(7.into(), 1.into()), (true.into(), 2.into())]), r#"{"7":1,"true":2}"#);
-        assert_eq!(told(&Value::Ext(115, vec![1])), "[115,[1]]");
-        assert_eq!(told(&Value::Ext(OLDER, vec![1, 2])), "[1,2]", "bytes");
+        assert_eq!(to_json(&Value::Ext(115, vec![1])), "[115,[1]]");
+        assert_eq!(to_json(&Value::Ext(LEGACY_EXTENSION, vec![1, 2])), "[1,2]", "bytes");
     }
 }

@@ -7,25 +7,25 @@
 
 use serverv2_base::system::random;
 use serverv2_machine::{RevokeToken, TokenId};
-use serverv2_raft::{Cluster, SURE_FOR, seldom};
+use serverv2_raft::{Cluster, STALENESS_MAX, log_limited};
 use serverv2_stores::credentials::{Claims, TokenKeys};
 use serverv2_stores::redis::blacklist::Blacklist;
 
 /// Reason for rejecting a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refused {
+pub enum TokenRejection {
     /// The token was not issued by this server, or has expired.
     Invalid,
     /// The token's family is revoked.
     Revoked,
     /// This node's state is stale, so it may have missed a revocation.
-    Unsure,
+    Stale,
 }
 
 /// Validates an access token and returns its claims.
-fn accept(keys: &TokenKeys, cluster: &Cluster, text: &str) -> Result<Claims, Refused> {
-    let claims = keys.access(text, random::wall_ms()).map_err(|_| Refused::Invalid)?;
-    still_counts(cluster, claims.token)?;
+fn accept(keys: &TokenKeys, cluster: &Cluster, text: &str) -> Result<Claims, TokenRejection> {
+    let claims = keys.access(text, random::wall_ms()).map_err(|_| TokenRejection::Invalid)?;
+    check_still_valid(cluster, claims.token)?;
     Ok(claims)
 }
 
@@ -36,48 +36,48 @@ pub async fn accept_shared(
     cluster: &Cluster,
     blacklist: Option<&Blacklist>,
     text: &str,
-) -> Result<Claims, Refused> {
-    let ask = || accept_now(keys, cluster, blacklist, text);
-    match ask().await {
-        Err(Refused::Unsure) if cluster.becomes_sure().await => ask().await,
-        told => told,
+) -> Result<Claims, TokenRejection> {
+    let attempt = || try_accept_shared(keys, cluster, blacklist, text);
+    match attempt().await {
+        Err(TokenRejection::Stale) if cluster.wait_until_fresh().await => attempt().await,
+        result => result,
     }
 }
 
 /// A single attempt of `accept_shared`. Proposes revocations found in the blacklist to the Raft log.
-async fn accept_now(
+async fn try_accept_shared(
     keys: &TokenKeys,
     cluster: &Cluster,
     blacklist: Option<&Blacklist>,
     text: &str,
-) -> Result<Claims, Refused> {
+) -> Result<Claims, TokenRejection> {
     let claims = accept(keys, cluster, text)?;
     let Some(blacklist) = blacklist else { return Ok(claims) };
-    if !blacklist.has(claims.token).await {
+    if !blacklist.contains(claims.token).await {
         // The blacklist lookup may have been slow, so check again.
-        still_counts(cluster, claims.token)?;
+        check_still_valid(cluster, claims.token)?;
         return Ok(claims);
     }
     let revoke = RevokeToken { token: claims.token, remaining_ms: claims.remaining_ms };
     match cluster.propose(revoke, None).await {
         Ok(_) => tracing::info!(player.id = %claims.player, "token was revoked by another service"),
         Err(error) => {
-            seldom!(warn, error; %error, "failed to commit a token revocation made by another service");
+            log_limited!(warn, error; %error, "failed to commit a token revocation made by another service");
         }
     }
-    Err(Refused::Revoked)
+    Err(TokenRejection::Revoked)
 }
 
 /// Rechecks an accepted token. Call this if time has passed since it was validated.
-pub fn still_counts(cluster: &Cluster, token: TokenId) -> Result<(), Refused> {
+pub fn check_still_valid(cluster: &Cluster, token: TokenId) -> Result<(), TokenRejection> {
     if cluster.read(|machine, _| machine.is_revoked(token)).value {
-        return Err(Refused::Revoked);
+        return Err(TokenRejection::Revoked);
     }
-    if is_sure(cluster) { Ok(()) } else { Err(Refused::Unsure) }
+    if is_fresh(cluster) { Ok(()) } else { Err(TokenRejection::Stale) }
 }
 
 /// Whether this node's state is fresh enough to include every acknowledged revocation. A logout is only acknowledged
 /// after more than the maximum staleness has elapsed (see `rest/tokens.rs`).
-pub fn is_sure(cluster: &Cluster) -> bool {
-    cluster.uncertainty().is_some_and(|age| age < SURE_FOR)
+pub fn is_fresh(cluster: &Cluster) -> bool {
+    cluster.staleness().is_some_and(|age| age < STALENESS_MAX)
 }

@@ -12,7 +12,7 @@ use serverv2_base::system::random;
 use serverv2_base::text::time::zulu;
 use serverv2_machine::limits::BAN_TEXT_BYTES_MAX;
 use serverv2_machine::{
-    Ban, Banned, BansView, LiftBan, Network, PlayerId, PutBan, Rejection, WallTime,
+    Ban, BanTarget, BansView, LiftBan, Network, PlayerId, PutBan, Rejection, WallTime,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use serverv2_stores::records::Records;
@@ -20,28 +20,28 @@ use utoipa::ToSchema;
 
 /// Minimum prefix length of a banned network, for IPv4 and IPv6. A wider network would cover a huge region and is
 /// probably a mistake.
-const BITS_MIN: (u8, u8) = (8, 16);
+const PREFIX_BITS_MIN: (u8, u8) = (8, 16);
 /// Maximum duration of a temporary ban. Use a permanent ban for anything longer.
-pub const BAN_LONGEST: Duration = Duration::from_secs(100 * 365 * 86_400);
+pub const BAN_DURATION_MAX: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// Returns the active ban on the player or, failing that, on the IP address.
 pub fn find(cluster: &Cluster, player: Option<PlayerId>, address: Option<IpAddr>) -> Option<Ban> {
     let now = WallTime(random::wall_ms());
-    let look = |records: &dyn serverv2_machine::Records| {
-        let view = BansView::of(records);
-        let of_player = player.and_then(|player| view.get(Banned::Player(player), now));
-        of_player.or_else(|| Some(view.of_address(address?, now)?.1))
+    let lookup = |records: &dyn serverv2_machine::Records| {
+        let view = BansView::new(records);
+        let player_ban = player.and_then(|player| view.get(BanTarget::Player(player), now));
+        player_ban.or_else(|| Some(view.for_address(address?, now)?.1))
     };
-    cluster.read(|_, records| look(records)).value
+    cluster.read(|_, records| lookup(records)).value
 }
 
 /// A request to ban a player or network.
 #[derive(Clone, Debug)]
-pub struct Order {
+pub struct BanRequest {
     /// The player or network to ban.
-    pub whom: Banned,
+    pub target: BanTarget,
     /// Duration of the ban. `None` means until it is lifted.
-    pub lasts: Option<Duration>,
+    pub duration: Option<Duration>,
     /// Reason for the ban.
     pub reason: String,
     /// Name of the operator or admin who issues the ban.
@@ -50,9 +50,9 @@ pub struct Order {
 
 /// Error returned when a ban is not applied.
 #[derive(Debug, thiserror::Error)]
-pub enum NotBanned {
+pub enum BanError {
     /// The network is too large.
-    #[error("{0} is too wide: the prefix must be at least /{a} for IPv4 and /{b} for IPv6", a = BITS_MIN.0, b = BITS_MIN.1)]
+    #[error("{0} is too wide: the prefix must be at least /{a} for IPv4 and /{b} for IPv6", a = PREFIX_BITS_MIN.0, b = PREFIX_BITS_MIN.1)]
     TooWide(Network),
     /// The reason or the issuer's name is too long.
     #[error("the reason is too long: at most {BAN_TEXT_BYTES_MAX} bytes")]
@@ -62,7 +62,7 @@ pub enum NotBanned {
     Proposal(#[from] ProposeError),
 }
 
-impl NotBanned {
+impl BanError {
     /// Returns the machine-readable error code.
     pub fn code(&self) -> &'static str {
         match self {
@@ -74,37 +74,38 @@ impl NotBanned {
     }
 
     /// Whether the ban was rejected because the cluster's feature level is too low.
-    pub fn is_of_level(&self) -> bool {
+    pub fn needs_feature_level(&self) -> bool {
         matches!(self, Self::Proposal(ProposeError::Rejected(Rejection::NotEverywhere)))
     }
 }
 
 /// Bans a player or network. Returns the number of sessions closed.
-pub async fn put(cluster: &Cluster, order: Order) -> Result<u32, NotBanned> {
-    let Order { whom, lasts, reason, by } = order;
-    if let Banned::Network(network) = whom {
-        let (is_old, bits) = network.width();
-        if bits < if is_old { BITS_MIN.0 } else { BITS_MIN.1 } {
-            return Err(NotBanned::TooWide(network));
+pub async fn put(cluster: &Cluster, order: BanRequest) -> Result<u32, BanError> {
+    let BanRequest { target, duration, reason, by } = order;
+    if let BanTarget::Network(network) = target {
+        let (is_ipv4, bits) = network.family_and_prefix();
+        if bits < if is_ipv4 { PREFIX_BITS_MIN.0 } else { PREFIX_BITS_MIN.1 } {
+            return Err(BanError::TooWide(network));
         }
     }
     if reason.len() > BAN_TEXT_BYTES_MAX || by.len() > BAN_TEXT_BYTES_MAX {
-        return Err(NotBanned::TooLong);
+        return Err(BanError::TooLong);
     }
-    let until = lasts.map(|lasts| {
-        let ms = u64::try_from(lasts.min(BAN_LONGEST).as_millis()).unwrap_or(u64::MAX);
+    let until = duration.map(|duration| {
+        let ms = u64::try_from(duration.min(BAN_DURATION_MAX).as_millis()).unwrap_or(u64::MAX);
         WallTime(random::wall_ms().saturating_add(ms))
     });
-    let ban = PutBan { whom, until, reason: reason.into(), by: by.into() };
+    let ban = PutBan { whom: target, until, reason: reason.into(), by: by.into() };
     Ok(cluster.propose(ban, None).await?.reply.sessions)
 }
 
 /// Lifts a ban. Returns whether the player or network was banned.
-pub async fn lift(cluster: &Cluster, whom: Banned) -> Result<bool, ProposeError> {
+pub async fn lift(cluster: &Cluster, target: BanTarget) -> Result<bool, ProposeError> {
     let now = WallTime(random::wall_ms());
-    let was = cluster.read(|_, records| BansView::of(records).get(whom, now).is_some()).value;
-    cluster.propose(LiftBan { whom }, None).await?;
-    Ok(was)
+    let was_banned =
+        cluster.read(|_, records| BansView::new(records).get(target, now).is_some()).value;
+    cluster.propose(LiftBan { whom: target }, None).await?;
+    Ok(was_banned)
 }
 
 /// A page of active bans.
@@ -143,10 +144,10 @@ pub struct BanRow {
 
 impl BanRow {
     /// Converts a ban for display.
-    pub fn new(whom: Banned, ban: &Ban, name: Option<String>) -> Self {
-        let (player_id, network) = match whom {
-            Banned::Player(player) => (Some(player.to_string()), None),
-            Banned::Network(network) => (None, Some(network.to_string())),
+    pub fn new(target: BanTarget, ban: &Ban, name: Option<String>) -> Self {
+        let (player_id, network) = match target {
+            BanTarget::Player(player) => (Some(player.to_string()), None),
+            BanTarget::Network(network) => (None, Some(network.to_string())),
         };
         Self {
             player_id,
@@ -160,7 +161,7 @@ impl BanRow {
     }
 
     /// Returns the banned player's id or the banned network.
-    pub fn whom(&self) -> &str {
+    pub fn target(&self) -> &str {
         self.player_id.as_deref().or(self.network.as_deref()).unwrap_or_default()
     }
 }
@@ -169,21 +170,21 @@ impl BanRow {
 pub async fn list(
     cluster: &Cluster,
     records: &dyn Records,
-    after: Option<Banned>,
+    after: Option<BanTarget>,
     limit: usize,
 ) -> Bans {
     let now = WallTime(random::wall_ms());
-    let found = cluster.read(|_, records| BansView::of(records).after(after, limit + 1, now));
+    let found = cluster.read(|_, records| BansView::new(records).after(after, limit + 1, now));
     let mut found = found.value;
     let more = found.len() > limit;
     found.truncate(limit);
-    let player = |(whom, _): &(Banned, Ban)| match whom {
-        Banned::Player(player) => Some(*player),
-        Banned::Network(_) => None,
+    let player = |(target, _): &(BanTarget, Ban)| match target {
+        BanTarget::Player(player) => Some(*player),
+        BanTarget::Network(_) => None,
     };
     // The list is still useful if the names cannot be loaded.
     let names = records.names(found.iter().filter_map(player).collect()).await.unwrap_or_default();
-    let row = |it: &(Banned, Ban)| {
+    let row = |it: &(BanTarget, Ban)| {
         let name = player(it).and_then(|player| names.get(&player)).map(ToString::to_string);
         BanRow::new(it.0, &it.1, name)
     };

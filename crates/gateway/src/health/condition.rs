@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use serverv2_base::system::cpu::{self, Cpu};
-use serverv2_raft::{Cluster, MAJORITY_SILENT_MAX};
+use serverv2_base::system::cpu::{self, CpuSampler};
+use serverv2_raft::{Cluster, QUORUM_SILENCE_MAX};
 
 use super::LocalReadiness;
 use crate::sockets::sessions::LocalSessions;
 
 /// Maximum size of a node's status report, in bytes.
-const TOLD_BYTES_MAX: usize = 2_048;
+const REPORT_BYTES_MAX: usize = 2_048;
 /// Minimum idle percentage assumed, because even a fully loaded CPU makes some progress.
 const IDLE_MIN: f64 = 5.0;
 /// Upper bound on the duration of an election, even after a hung leader or between distant nodes.
@@ -55,7 +55,7 @@ pub struct Instance {
 /// A snapshot of a node's health and load.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Condition {
+pub struct NodeCondition {
     /// Whether the node is serving.
     pub health: Health,
     /// Number of open sockets.
@@ -66,25 +66,25 @@ pub struct Condition {
     pub load: f64,
 }
 
-impl Condition {
+impl NodeCondition {
     /// Returns whether the node can accept another client.
-    pub fn takes_more(&self) -> bool {
+    pub fn has_capacity(&self) -> bool {
         self.health == Health::Healthy && self.connections < self.connections_max
     }
 
-    /// Returns the cost of one more client, given `coming` clients that are about to connect: the resulting fraction of
+    /// Returns the cost of one more client, given `pending` clients that are about to connect: the resulting fraction of
     /// the connection limit, divided by the idle CPU. A half-idle node therefore gets half as many clients as an idle
     /// node of the same size.
-    pub fn cost(&self, coming: usize) -> f64 {
-        let share = self.connections.saturating_add(coming).saturating_add(1) as f64
+    pub fn cost(&self, pending: usize) -> f64 {
+        let share = self.connections.saturating_add(pending).saturating_add(1) as f64
             / self.connections_max.max(1) as f64;
         share / self.idle().max(IDLE_MIN)
     }
 
     /// Returns the spare capacity in connections or CPU, whichever is lower, from 1 to 100 percent. Returns 0 if the
     /// node accepts no clients.
-    pub fn left(&self) -> u32 {
-        if !self.takes_more() {
+    pub fn spare_percent(&self) -> u32 {
+        if !self.has_capacity() {
             return 0;
         }
         let room = 1.0 - self.connections as f64 / self.connections_max as f64;
@@ -98,17 +98,17 @@ impl Condition {
 
 /// An instance with its health and load.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Told {
+pub struct NodeReport {
     /// The instance's identity.
     pub instance: Instance,
     /// The instance's health and load.
-    pub condition: Condition,
+    pub condition: NodeCondition,
 }
 
-impl Told {
+impl NodeReport {
     /// Decodes another node's report. Returns `None` if it is not understood.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        (bytes.len() <= TOLD_BYTES_MAX).then(|| serde_json::from_slice(bytes).ok()).flatten()
+        (bytes.len() <= REPORT_BYTES_MAX).then(|| serde_json::from_slice(bytes).ok()).flatten()
     }
 }
 
@@ -120,7 +120,7 @@ pub struct LocalCondition {
     sessions: Arc<LocalSessions>,
     connections_max: usize,
     // Locked, because each sample is computed from the previous one.
-    load: Mutex<(Cpu, f64)>,
+    load: Mutex<(CpuSampler, f64)>,
     /// The last time at which the node was found healthy.
     healthy_at: Mutex<Option<Instant>>,
 }
@@ -151,8 +151,8 @@ impl LocalCondition {
     }
 
     /// Returns the current condition. The load is that between the last two samples.
-    pub fn now(&self) -> Condition {
-        Condition {
+    pub fn now(&self) -> NodeCondition {
+        NodeCondition {
             health: self.health(),
             connections: self.sessions.count(),
             connections_max: self.connections_max,
@@ -162,19 +162,20 @@ impl LocalCondition {
 
     /// Like [`Self::now`], but a node that was healthy a moment ago is still reported as healthy. This is for load
     /// balancers, which would otherwise have no node left during an election.
-    pub fn steady(&self) -> Condition {
+    pub fn steady(&self) -> NodeCondition {
         let now = self.now();
-        let lately = |at: Instant| at.elapsed() < ELECTION_MAX;
-        let may_elect = || self.is_sure() && self.healthy_at.lock().is_some_and(lately);
+        let is_recent = |at: Instant| at.elapsed() < ELECTION_MAX;
+        let may_elect =
+            || self.has_quorum_contact() && self.healthy_at.lock().is_some_and(is_recent);
         match now.health {
-            Health::Unhealthy if may_elect() => Condition { health: Health::Healthy, ..now },
+            Health::Unhealthy if may_elect() => NodeCondition { health: Health::Healthy, ..now },
             _ => now,
         }
     }
 
     fn health(&self) -> Health {
         let health = match self.readiness.health() {
-            Health::Healthy if !self.is_sure() => Health::Unhealthy,
+            Health::Healthy if !self.has_quorum_contact() => Health::Unhealthy,
             health => health,
         };
         if health == Health::Healthy {
@@ -183,8 +184,8 @@ impl LocalCondition {
         health
     }
 
-    fn is_sure(&self) -> bool {
-        self.cluster.uncertainty().is_some_and(|age| age < MAJORITY_SILENT_MAX)
+    fn has_quorum_contact(&self) -> bool {
+        self.cluster.staleness().is_some_and(|age| age < QUORUM_SILENCE_MAX)
     }
 
     /// Makes this process drain and exit.
@@ -194,14 +195,14 @@ impl LocalCondition {
     }
 
     /// Returns the encoded report for another node.
-    pub(crate) fn answer(&self) -> Vec<u8> {
+    pub(crate) fn encoded_report(&self) -> Vec<u8> {
         // Serialising strings and numbers cannot fail.
-        serde_json::to_vec(&self.told()).unwrap_or_default()
+        serde_json::to_vec(&self.report()).unwrap_or_default()
     }
 
     /// Returns this instance with its current health and load.
-    pub fn told(&self) -> Told {
-        Told { instance: self.instance.clone(), condition: self.now() }
+    pub fn report(&self) -> NodeReport {
+        NodeReport { instance: self.instance.clone(), condition: self.now() }
     }
 
     /// Samples the CPU load since the last call, and updates the health.
@@ -224,13 +225,13 @@ mod tests {
     use super::*;
 
     /// A healthy node with room for 100 connections.
-    fn with(connections: usize, load: f64) -> Condition {
-        Condition { health: Health::Healthy, connections, connections_max: 100, load }
+    fn with(connections: usize, load: f64) -> NodeCondition {
+        NodeCondition { health: Health::Healthy, connections, connections_max: 100, load }
     }
 
     #[test]
-    fn what_is_left_is_that_of_which_less_is_left() {
-        for (connections, load, left) in [
+    fn spare_capacity_is_minimum_of_connections_and_cpu() {
+        for (connections, load, spare_percent) in [
             (0, 0.0, 100),
             (25, 0.0, 75),
             (25, 10.0, 75),
@@ -241,31 +242,42 @@ mod tests {
             (100, 0.0, 0),
             (1_000, 0.0, 0),
         ] {
-            assert_eq!(with(connections, load).left(), left, "{connections} at {load}");
+            assert_eq!(
+                with(connections, load).spare_percent(),
+                spare_percent,
+                "{connections} at {load}"
+            );
         }
         for health in [Health::Unhealthy, Health::Stopping] {
-            assert_eq!(Condition { health, ..with(0, 0.0) }.left(), 0);
+            assert_eq!(NodeCondition { health, ..with(0, 0.0) }.spare_percent(), 0);
         }
     }
 
     #[test]
-    fn what_a_node_says_of_itself_is_understood_by_another_one() {
+    fn node_report_round_trips_and_rejects_invalid_input() {
         let instance = Instance { id: "node-1".into(), host: "h".repeat(255), port: 8102 };
-        let told = Told { instance, condition: with(7, 12.5) };
-        let bytes = serde_json::to_vec(&told).unwrap();
-        assert_eq!(Told::decode(&bytes), Some(told));
-        assert!(bytes.len() < TOLD_BYTES_MAX);
-        assert_eq!(Told::decode(&bytes[1..]), None);
-        assert_eq!(Told::decode(&[b' '; TOLD_BYTES_MAX + 1]), None);
+        let report = NodeReport { instance, condition: with(7, 12.5) };
+        let bytes = serde_json::to_vec(&report).unwrap();
+        assert_eq!(NodeReport::decode(&bytes), Some(report));
+        assert!(bytes.len() < REPORT_BYTES_MAX);
+        assert_eq!(NodeReport::decode(&bytes[1..]), None);
+        assert_eq!(NodeReport::decode(&[b' '; REPORT_BYTES_MAX + 1]), None);
         let text = String::from_utf8(bytes).unwrap();
         let newer = text.replacen('{', r#"{"more":[1],"#, 1);
-        assert!(Told::decode(newer.as_bytes()).is_some(), "unknown fields from a newer build are ignored");
+        assert!(
+            NodeReport::decode(newer.as_bytes()).is_some(),
+            "unknown fields from a newer build are ignored"
+        );
         let other = text.replace("healthy", "dreaming");
-        assert_eq!(Told::decode(other.as_bytes()), None, "an unknown health value is rejected");
+        assert_eq!(
+            NodeReport::decode(other.as_bytes()),
+            None,
+            "an unknown health value is rejected"
+        );
     }
 
     #[tokio::test]
-    async fn who_was_healthy_a_moment_ago_still_is_for_a_balancer_and_for_nobody_else() {
+    async fn recently_healthy_node_stays_healthy_only_for_balancers() {
         let node = SingleNode::start(&[]).await;
         let instance = Instance { id: "node-1".into(), host: "localhost".into(), port: 8102 };
         let readiness = Arc::new(LocalReadiness::default());
@@ -273,11 +285,11 @@ mod tests {
         let it = LocalCondition::new(instance, &node.cluster, &readiness, &Arc::default(), 100);
         let healths = || (it.now().health, it.steady().health);
         // The readiness task marks the node ready again ten times per second, so retry until a check falls in between.
-        let becomes = |healthy_at: Option<Instant>, wanted| {
+        let becomes = |healthy_at: Option<Instant>, expected| {
             (0..20).any(|_| {
                 readiness.set_ready(false);
                 *it.healthy_at.lock() = healthy_at;
-                healths() == wanted
+                healths() == expected
             })
         };
         assert_eq!(healths(), (Health::Healthy, Health::Healthy));
@@ -292,14 +304,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_and_no_numbers_do_harm(
+        fn arbitrary_bytes_and_numbers_do_not_panic(
             bytes in prop::collection::vec(any::<u8>(), 0..200),
-            connections: usize, connections_max: usize, coming: usize, load: f64,
+            connections: usize, connections_max: usize, pending: usize, load: f64,
         ) {
-            let _ = Told::decode(&bytes);
-            let it = Condition { health: Health::Healthy, connections, connections_max, load };
-            prop_assert!(it.left() <= 100);
-            let _ = it.cost(coming);
+            let _ = NodeReport::decode(&bytes);
+            let it = NodeCondition { health: Health::Healthy, connections, connections_max, load };
+            prop_assert!(it.spare_percent() <= 100);
+            let _ = it.cost(pending);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use serverv2_raft::{Lasting, Waiting};
+use serverv2_raft::{OngoingCondition, WaitStatus};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -10,7 +10,7 @@ use super::Health;
 
 /// Whether this node should receive traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum ReadinessState {
     /// Not ready: the Raft log is being replayed, or no leader is known.
     Starting,
     /// Ready for traffic.
@@ -21,7 +21,7 @@ pub enum State {
     Removed,
 }
 
-impl State {
+impl ReadinessState {
     /// Returns the machine-readable name.
     pub fn name(self) -> &'static str {
         match self {
@@ -33,43 +33,43 @@ impl State {
     }
 }
 
-/// This process's [`State`], the time of its last change, and the uptime.
+/// This process's [`ReadinessState`], the time of its last change, and the uptime.
 pub struct LocalReadiness {
     /// The reasons that the node reports while it cannot serve.
-    pub waiting: Waiting,
-    state: watch::Sender<(State, SystemTime)>,
+    pub waiting: WaitStatus,
+    state: watch::Sender<(ReadinessState, SystemTime)>,
     started: (Instant, SystemTime),
     /// Cancelled when an operator asks this process to drain and exit.
     pub leave: CancellationToken,
     /// Rate-limits the log lines about being unready, so that frequent leader changes do not flood the logs.
-    trouble: Lasting,
+    unready_log: OngoingCondition,
 }
 
 impl Default for LocalReadiness {
     fn default() -> Self {
         let now = SystemTime::now();
-        let trouble = Lasting::new();
+        let unready_log = OngoingCondition::new();
         // The node starts out unready.
-        trouble.met(&"");
+        unready_log.occurred(&"");
         Self {
-            waiting: Waiting::default(),
-            state: watch::Sender::new((State::Starting, now)),
+            waiting: WaitStatus::default(),
+            state: watch::Sender::new((ReadinessState::Starting, now)),
             started: (Instant::now(), now),
             leave: CancellationToken::new(),
-            trouble,
+            unready_log,
         }
     }
 }
 
 impl LocalReadiness {
     /// Returns the state and the time at which it was entered.
-    pub fn now(&self) -> (State, SystemTime) {
+    pub fn now(&self) -> (ReadinessState, SystemTime) {
         *self.state.borrow()
     }
 
     /// Returns the reasons why the node cannot serve, one human-readable line each.
     pub fn waits_for(&self) -> Vec<String> {
-        if self.now().0 == State::Starting { self.waiting.reasons() } else { Vec::new() }
+        if self.now().0 == ReadinessState::Starting { self.waiting.reasons() } else { Vec::new() }
     }
 
     /// Returns the time since this process started serving.
@@ -80,9 +80,9 @@ impl LocalReadiness {
     /// Returns the state as reported to other instances and services (contract 7.1).
     pub fn health(&self) -> Health {
         match self.now().0 {
-            State::Starting => Health::Unhealthy,
-            State::Ready => Health::Healthy,
-            State::Draining | State::Removed => Health::Stopping,
+            ReadinessState::Starting => Health::Unhealthy,
+            ReadinessState::Ready => Health::Healthy,
+            ReadinessState::Draining | ReadinessState::Removed => Health::Stopping,
         }
     }
 
@@ -93,38 +93,38 @@ impl LocalReadiness {
 
     /// Sets whether the node can currently serve. Has no effect once it is draining.
     pub fn set_ready(&self, ready: bool) {
-        self.change(if ready { State::Ready } else { State::Starting });
+        self.change(if ready { ReadinessState::Ready } else { ReadinessState::Starting });
     }
 
     /// Marks the node as draining.
     pub fn drain(&self) {
-        self.change(State::Draining);
+        self.change(ReadinessState::Draining);
     }
 
     /// Marks the node as removed from its cluster. Only draining can follow.
     pub fn remove(&self) {
-        self.change(State::Removed);
+        self.change(ReadinessState::Removed);
     }
 
     /// Waits until this state is reached.
-    pub async fn reached(&self, state: State) {
+    pub async fn reached(&self, state: ReadinessState) {
         // The sender is in `self`, so this cannot fail.
         let _ = self.state.subscribe().wait_for(|(now, _)| *now == state).await;
     }
 
-    fn change(&self, to: State) {
+    fn change(&self, to: ReadinessState) {
         self.state.send_if_modified(|(state, since)| {
-            let is_final =
-                *state == State::Draining || (*state == State::Removed && to != State::Draining);
+            let is_final = *state == ReadinessState::Draining
+                || (*state == ReadinessState::Removed && to != ReadinessState::Draining);
             if *state == to || is_final {
                 return false;
             }
-            let is_told = match to {
-                State::Starting => self.trouble.met(&"").is_some(),
-                State::Ready => self.trouble.over(),
-                State::Draining | State::Removed => true,
+            let should_log = match to {
+                ReadinessState::Starting => self.unready_log.occurred(&"").is_some(),
+                ReadinessState::Ready => self.unready_log.resolve(),
+                ReadinessState::Draining | ReadinessState::Removed => true,
             };
-            if is_told {
+            if should_log {
                 tracing::info!(from = ?state, ?to, "readiness changed");
             }
             (*state, *since) = (to, SystemTime::now());

@@ -77,10 +77,10 @@ impl Stats {
             instances.total += 1;
             *(if node.live { &mut instances.healthy } else { &mut instances.unhealthy }) += 1;
         }
-        let (mut lost, mut home_rooms) = (0, 0);
+        let (mut lost, mut coordinator_rooms) = (0, 0);
         for room in machine.rooms() {
             rooms.total += 1;
-            home_rooms += usize::from(room.is_live() && room.home == me);
+            coordinator_rooms += usize::from(room.is_live() && room.coordinator == me);
             lost += room.seats.iter().filter(|seat| seat.lost_until.is_some()).count();
             *(match (room.is_live(), has_started(&room)) {
                 (false, _) => &mut rooms.ended,
@@ -104,7 +104,7 @@ impl Stats {
                 queue_size: counts.tickets,
                 average_wait_time: waited / (counts.tickets as u64).max(1),
             },
-            home_rooms,
+            home_rooms: coordinator_rooms,
         }
     }
 }

@@ -20,22 +20,25 @@ const REAL_IP: &str = "x-real-ip";
 
 /// Returns the client's IP address, or `None` if the request has no connection (in tests).
 pub fn address(parts: &Parts, trusted: &[Network]) -> Option<IpAddr> {
-    let peer = Connection::of(parts)?.address();
-    Some(behind(peer, &parts.headers, trusted))
+    let peer = Connection::from_request(parts)?.address();
+    Some(resolve_client(peer, &parts.headers, trusted))
 }
 
-fn behind(peer: IpAddr, headers: &HeaderMap, trusted: &[Network]) -> IpAddr {
+fn resolve_client(peer: IpAddr, headers: &HeaderMap, trusted: &[Network]) -> IpAddr {
     let is_trusted = |address: IpAddr| trusted.iter().any(|network| network.contains(address));
     if !is_trusted(peer) {
         return peer;
     }
-    let Some(standard) = forwarded(&all(headers, FORWARDED)) else { return peer };
-    let usual = all(headers, FORWARDED_FOR);
-    let real = all(headers, REAL_IP);
-    let lists =
-        [usual.split(',').collect(), standard.iter().map(String::as_str).collect(), vec![&*real]];
+    let Some(standard) = forwarded(&joined_header(headers, FORWARDED)) else { return peer };
+    let forwarded_for = joined_header(headers, FORWARDED_FOR);
+    let real = joined_header(headers, REAL_IP);
+    let lists = [
+        forwarded_for.split(',').collect(),
+        standard.iter().map(String::as_str).collect(),
+        vec![&*real],
+    ];
     // For each list, find the first untrusted address from the end, or else the outermost trusted proxy.
-    let said = lists.map(|list: Vec<&str>| {
+    let candidates = lists.map(|list: Vec<&str>| {
         let mut client = peer;
         for hop in list.iter().rev().filter(|hop| !hop.trim().is_empty()) {
             match hop_address(hop) {
@@ -45,17 +48,17 @@ fn behind(peer: IpAddr, headers: &HeaderMap, trusted: &[Network]) -> IpAddr {
         }
         client
     });
-    let mut strangers = said.into_iter().filter(|address| !is_trusted(*address));
-    match strangers.next() {
-        Some(client) if strangers.all(|other| other == client) => client,
+    let mut untrusted = candidates.into_iter().filter(|address| !is_trusted(*address));
+    match untrusted.next() {
+        Some(client) if untrusted.all(|other| other == client) => client,
         Some(_) => peer,
         // All addresses are trusted proxies, so one of them is the client.
-        None => said.into_iter().find(|address| *address != peer).unwrap_or(peer),
+        None => candidates.into_iter().find(|address| *address != peer).unwrap_or(peer),
     }
 }
 
 /// Joins all values of a header into one list.
-fn all(headers: &HeaderMap, name: &str) -> String {
+fn joined_header(headers: &HeaderMap, name: &str) -> String {
     let lines = headers.get_all(name).iter().map(|line| line.to_str().unwrap_or("unknown"));
     lines.collect::<Vec<_>>().join(",")
 }
@@ -68,7 +71,7 @@ pub fn network(address: Ipv6Addr) -> [u16; 4] {
 }
 
 /// Returns the IP address by which limits identify a client: the address itself for IPv4, and its /64 prefix for IPv6.
-pub fn place(address: IpAddr) -> IpAddr {
+pub fn limit_key(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(_) => address,
         IpAddr::V6(address) => {
@@ -109,8 +112,9 @@ fn forwarded(list: &str) -> Option<Vec<String>> {
         }
         escaped = false;
     }
-    let said = elements.iter().filter(|pairs| pairs.iter().any(|pair| !pair.trim().is_empty()));
-    let hops = said.map(|pairs| {
+    let non_empty =
+        elements.iter().filter(|pairs| pairs.iter().any(|pair| !pair.trim().is_empty()));
+    let hops = non_empty.map(|pairs| {
         let mut pairs = pairs.iter().filter_map(|pair| pair.split_once('='));
         let hop = pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case("for"));
         hop.map_or("unknown", |(_, hop)| hop).to_owned()
@@ -131,11 +135,11 @@ mod tests {
             headers.append(*name, line.parse().unwrap());
         }
         let trusted = AuthSettings::trusting("10.0.0.0/8,192.0.2.1,fd00::/8").trusted_proxies;
-        behind(peer.parse().unwrap(), &headers, &trusted).to_string()
+        resolve_client(peer.parse().unwrap(), &headers, &trusted).to_string()
     }
 
     #[test]
-    fn only_what_trusted_proxies_wrote_counts() {
+    fn only_entries_from_trusted_proxies_are_used() {
         for (peer, lists, address) in [
             // No proxy, or an untrusted one.
             ("198.51.100.7", &[][..], "198.51.100.7"),
@@ -162,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_read_as_each_proxy_writes_it() {
+    fn addresses_parse_in_each_proxy_format() {
         for (name, line, address) in [
             // Azure's gateway, and Amazon's load balancer when it is configured to preserve ports.
             (FORWARDED_FOR, "203.0.113.9:54321", "203.0.113.9"),
@@ -192,17 +196,17 @@ mod tests {
     }
 
     #[test]
-    fn an_invented_header_beside_the_proxys_own_makes_no_other_client() {
+    fn forged_header_cannot_impersonate_another_client() {
         let own = [
             (FORWARDED_FOR, "203.0.113.9"),
             (FORWARDED, "for=203.0.113.9"),
             (REAL_IP, "203.0.113.9"),
         ];
-        let invented =
+        let forged =
             [(FORWARDED_FOR, "192.0.2.66"), (FORWARDED, "for=192.0.2.66"), (REAL_IP, "192.0.2.66")];
         for (at, own) in own.iter().enumerate() {
-            for (other, invented) in invented.iter().enumerate().filter(|(other, _)| *other != at) {
-                assert_eq!(client("10.0.0.1", &[*own, *invented]), "10.0.0.1", "{at} {other}");
+            for (other, forged) in forged.iter().enumerate().filter(|(other, _)| *other != at) {
+                assert_eq!(client("10.0.0.1", &[*own, *forged]), "10.0.0.1", "{at} {other}");
             }
         }
         assert_eq!(client("10.0.0.1", &own), "203.0.113.9", "all headers agree");
@@ -213,10 +217,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_a_client_says_a_proxy_that_appends_is_believed(said in "[ -~]{0,40}") {
-            let list = format!("{said}, 203.0.113.9:1");
+        fn entry_appended_by_proxy_wins_over_any_client_prefix(prefix in "[ -~]{0,40}") {
+            let list = format!("{prefix}, 203.0.113.9:1");
             prop_assert_eq!(client("10.0.0.1", &[(FORWARDED_FOR, &list)]), "203.0.113.9");
-            let list = format!("{said}, for=203.0.113.9");
+            let list = format!("{prefix}, for=203.0.113.9");
             let client = client("10.0.0.1", &[(FORWARDED, &list)]);
             prop_assert!(["203.0.113.9", "10.0.0.1"].contains(&&*client), "{}", client);
         }

@@ -9,22 +9,22 @@ use futures::task::AtomicWaker;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep, sleep_until};
 
-use super::{Connection, Place};
+use super::{Connection, ConnectionPermit};
 
 /// A stream that can be closed through its [`Connection`].
-pub struct CutStream<S> {
+pub struct ClosableStream<S> {
     stream: S,
     connection: Connection,
     /// Timer that runs while a write is blocked.
-    stalled: Option<Pin<Box<Sleep>>>,
+    write_timer: Option<Pin<Box<Sleep>>>,
     /// Timer for the read deadline.
-    silent: Option<Pin<Box<Sleep>>>,
-    place: Place,
+    read_timer: Option<Pin<Box<Sleep>>>,
+    permit: ConnectionPermit,
 }
 
-impl<S> CutStream<S> {
-    pub(super) fn new(stream: S, connection: Connection, place: Place) -> Self {
-        Self { stream, connection, stalled: None, silent: None, place }
+impl<S> ClosableStream<S> {
+    pub(super) fn new(stream: S, connection: Connection, permit: ConnectionPermit) -> Self {
+        Self { stream, connection, write_timer: None, read_timer: None, permit }
     }
 
     /// Returns the connection's handle.
@@ -32,11 +32,14 @@ impl<S> CutStream<S> {
         &self.connection
     }
 
-    fn check(&self, waker: &AtomicWaker, context: &Context<'_>) -> io::Result<()> {
+    fn ensure_open(&self, waker: &AtomicWaker, context: &Context<'_>) -> io::Result<()> {
         // Register before checking, so that a concurrent close wakes this task.
         waker.register(context.waker());
-        if self.connection.is_cut() {
-            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the server closed the connection"));
+        if self.connection.is_closed() {
+            return Err(io::Error::new(
+                io::ErrorKind::ConnectionAborted,
+                "the server closed the connection",
+            ));
         }
         Ok(())
     }
@@ -48,63 +51,63 @@ impl<S> CutStream<S> {
         written: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         if written.is_ready() {
-            self.stalled = None;
-            if self.connection.0.silence.took() {
+            self.write_timer = None;
+            if self.connection.0.silence.on_write() {
                 self.connection.0.reader.wake();
             }
             return written;
         }
-        let patience = self.place.connections.write_patience;
-        let stalled = self.stalled.get_or_insert_with(|| Box::pin(sleep(patience)));
-        ready!(stalled.as_mut().poll(context));
-        self.place.connections.stalled.fetch_add(1, Ordering::Relaxed);
+        let write_timeout = self.permit.connections.write_timeout;
+        let write_timer = self.write_timer.get_or_insert_with(|| Box::pin(sleep(write_timeout)));
+        ready!(write_timer.as_mut().poll(context));
+        self.permit.connections.stalled.fetch_add(1, Ordering::Relaxed);
         // Also fail the reader, which would otherwise keep serving a client that only sends.
         self.connection.close();
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client is not reading")))
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for CutStream<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for ClosableStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.check(&self.connection.0.reader, context)?;
-        let had = buffer.filled().len();
+        self.ensure_open(&self.connection.0.reader, context)?;
+        let filled_before = buffer.filled().len();
         if let Poll::Ready(read) = Pin::new(&mut self.stream).poll_read(context, buffer) {
-            if buffer.filled().len() > had {
-                self.connection.0.silence.break_off();
+            if buffer.filled().len() > filled_before {
+                self.connection.0.silence.on_read();
             }
             return Poll::Ready(read);
         }
-        let Some(until) = self.connection.0.silence.until() else {
-            self.silent = None;
+        let Some(until) = self.connection.0.silence.deadline() else {
+            self.read_timer = None;
             return Poll::Pending;
         };
-        let silent = self.silent.get_or_insert_with(|| Box::pin(sleep_until(until)));
-        if silent.deadline() != until {
-            silent.as_mut().reset(until);
+        let read_timer = self.read_timer.get_or_insert_with(|| Box::pin(sleep_until(until)));
+        if read_timer.deadline() != until {
+            read_timer.as_mut().reset(until);
         }
-        ready!(silent.as_mut().poll(context));
+        ready!(read_timer.as_mut().poll(context));
         // The read deadline has passed. Report end of file, as if the client had closed the connection.
         Poll::Ready(Ok(()))
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for CutStream<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for ClosableStream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.check(&self.connection.0.writer, context)?;
+        self.ensure_open(&self.connection.0.writer, context)?;
         let written = Pin::new(&mut self.stream).poll_write(context, bytes);
         self.written(context, written)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.check(&self.connection.0.writer, context)?;
+        self.ensure_open(&self.connection.0.writer, context)?;
         Pin::new(&mut self.stream).poll_flush(context)
     }
 
@@ -117,7 +120,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for CutStream<S> {
         context: &mut Context<'_>,
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.check(&self.connection.0.writer, context)?;
+        self.ensure_open(&self.connection.0.writer, context)?;
         let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
         self.written(context, written)
     }

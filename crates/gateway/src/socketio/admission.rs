@@ -17,30 +17,31 @@ use tokio::sync::watch;
 use tracing::warn;
 
 use super::Gateway;
-use crate::auth::access::{self, Refused};
-use crate::sockets::counters::Cut;
+use crate::auth::access::{self, TokenRejection};
+use crate::sockets::counters::DisconnectReason;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::{HeldToken, LocalSocket};
 use crate::sockets::wire::{HandshakeAuth, HandshakeError};
 
 /// Time without contact with a majority after which a node disconnects token-authenticated sockets, because it may have
 /// missed revocations.
-const ISOLATION_MAX: Duration = Duration::from_secs(5);
+const ISOLATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between isolation checks.
-const LOOK_PERIOD: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Maximum number of CONNECT attempts on one connection. The Socket.IO client library opens a new connection for each
 /// attempt.
-pub const KNOCKS_MAX: u32 = 16;
+pub const CONNECT_ATTEMPTS_MAX: u32 = 16;
 
 /// Counter of CONNECT attempts, stored in the extensions of the request that opened the connection.
 #[derive(Clone, Default)]
-pub(super) struct Knocks(Arc<AtomicU32>);
+pub(super) struct ConnectAttempts(Arc<AtomicU32>);
 
-impl Knocks {
+impl ConnectAttempts {
     /// Counts an attempt. Returns `false` if it exceeds the limit.
-    pub(super) fn are_few(socket: &SocketRef) -> bool {
-        let knocks = socket.req_parts().extensions.get::<Self>();
-        knocks.is_none_or(|Self(count)| count.fetch_add(1, Ordering::Relaxed) < KNOCKS_MAX)
+    pub(super) fn try_record(socket: &SocketRef) -> bool {
+        let attempts = socket.req_parts().extensions.get::<Self>();
+        attempts
+            .is_none_or(|Self(count)| count.fetch_add(1, Ordering::Relaxed) < CONNECT_ATTEMPTS_MAX)
     }
 }
 
@@ -71,15 +72,15 @@ impl Gateway {
     ) -> Result<Identity, HandshakeError> {
         let uri = &socket.req_parts().uri;
         let Query(handshake) = Query::<Handshake>::try_from_uri(uri).unwrap_or_default();
-        let given = |text: Option<String>| text.filter(|text| !text.is_empty());
-        let player = given(handshake.player_id).ok_or(HandshakeError::PlayerIdRequired)?;
+        let non_empty = |text: Option<String>| text.filter(|text| !text.is_empty());
+        let player = non_empty(handshake.player_id).ok_or(HandshakeError::PlayerIdRequired)?;
         let player: PlayerId = player.parse().map_err(|_| HandshakeError::PlayerNotFound)?;
-        let account = self.records.player_at_door(player).await;
+        let account = self.records.player_for_auth(player).await;
         let account = account.map_err(|_| HandshakeError::AuthenticationError)?;
         let account = account.ok_or(HandshakeError::PlayerNotFound)?;
         let needs_token = account.is_registered() || self.settings.guests_need_tokens;
         let token = if needs_token {
-            let text = auth.token().or_else(|| given(handshake.token));
+            let text = auth.token().or_else(|| non_empty(handshake.token));
             let text = text.ok_or(HandshakeError::TokenRequired)?;
             let claims = access::accept_shared(
                 &self.tokens,
@@ -96,28 +97,30 @@ impl Gateway {
         } else {
             None
         };
-        Ok(Identity { account, session: given(handshake.session_id), token })
+        Ok(Identity { account, session: non_empty(handshake.session_id), token })
     }
 
     /// Rechecks the token of a socket that is now in the session table. If the check fails, disconnects the socket and
     /// returns `false`.
-    pub(super) fn may_stay(&self, socket: &LocalSocket) -> bool {
+    pub(super) fn recheck_token(&self, socket: &LocalSocket) -> bool {
         let Some(token) = socket.token else { return true };
-        match access::still_counts(&self.cluster, token.id) {
+        match access::check_still_valid(&self.cluster, token.id) {
             Ok(()) => return true,
-            Err(Refused::Unsure) => socket.cut(Cut::Isolated),
-            Err(Refused::Revoked | Refused::Invalid) => socket.dismiss(Cut::Revoked),
+            Err(TokenRejection::Stale) => socket.disconnect(DisconnectReason::Isolated),
+            Err(TokenRejection::Revoked | TokenRejection::Invalid) => {
+                socket.dismiss(DisconnectReason::Revoked)
+            }
         }
         false
     }
 }
 
-impl From<Refused> for HandshakeError {
-    fn from(refused: Refused) -> Self {
+impl From<TokenRejection> for HandshakeError {
+    fn from(refused: TokenRejection) -> Self {
         match refused {
-            Refused::Invalid => Self::InvalidToken,
-            Refused::Revoked => Self::TokenBlacklisted,
-            Refused::Unsure => Self::AuthenticationError,
+            TokenRejection::Invalid => Self::InvalidToken,
+            TokenRejection::Revoked => Self::TokenBlacklisted,
+            TokenRejection::Stale => Self::AuthenticationError,
         }
     }
 }
@@ -130,14 +133,17 @@ pub(super) async fn watch_isolation(
     delivered: watch::Receiver<u64>,
 ) {
     while delivered.has_changed().is_ok() {
-        tokio::time::sleep(LOOK_PERIOD).await;
-        if cluster.uncertainty().is_none_or(|age| age <= ISOLATION_MAX) {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        if cluster.staleness().is_none_or(|age| age <= ISOLATION_TIMEOUT) {
             continue;
         }
-        let held = sessions.with_token(|_| true);
-        if !held.is_empty() {
-            warn!(sockets = held.len(), "cannot reach a majority: disconnecting token-authenticated sockets");
+        let sockets = sessions.with_token(|_| true);
+        if !sockets.is_empty() {
+            warn!(
+                sockets = sockets.len(),
+                "cannot reach a majority: disconnecting token-authenticated sockets"
+            );
         }
-        held.iter().for_each(|socket| socket.cut(Cut::Isolated));
+        sockets.iter().for_each(|socket| socket.disconnect(DisconnectReason::Isolated));
     }
 }

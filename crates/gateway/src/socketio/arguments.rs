@@ -46,21 +46,22 @@ pub(crate) enum BadArguments {
     /// `requestId` is not 1 to 64 characters from `A-Za-z0-9_-`.
     BadRequestId,
     /// A string contains a NUL character, which some databases cannot store.
-    NotLasting,
+    ContainsNul,
 }
 
 /// Parses an event's text. Arguments after the payload and the options are ignored.
 pub(super) fn arguments(event: Event, text: &str) -> Result<Arguments, BadArguments> {
     let all = match event {
-        Event::JoinMatchmaking => picked(&text::mended(text))?,
+        Event::JoinMatchmaking => filtered(&text::replace_lone_surrogates(text))?,
         _ if text.len() > EVENT_BYTES_MAX => return Err(BadArguments::TooLarge),
-        _ => serde_json::from_str(&text::mended(text)).map_err(|_| BadArguments::NotJson)?,
+        _ => serde_json::from_str(&text::replace_lone_surrogates(text))
+            .map_err(|_| BadArguments::NotJson)?,
     };
     let mut rest = all.into_iter().skip(1);
     let payload = if event.has_payload() { rest.next() } else { None };
-    let is_kept = matches!(event, Event::JoinMatchmaking | Event::SubmitPlayerSelection);
-    if is_kept && payload.as_ref().is_some_and(|payload| !text::is_all_lasting(payload)) {
-        return Err(BadArguments::NotLasting);
+    let is_persisted = matches!(event, Event::JoinMatchmaking | Event::SubmitPlayerSelection);
+    if is_persisted && payload.as_ref().is_some_and(|payload| !text::is_json_storable(payload)) {
+        return Err(BadArguments::ContainsNul);
     }
     let key = match rest.next().as_ref().and_then(|options| options.get(REQUEST_ID)) {
         None => None,
@@ -69,7 +70,7 @@ pub(super) fn arguments(event: Event, text: &str) -> Result<Arguments, BadArgume
         }
     };
     let is_join = event == Event::JoinMatchmaking;
-    let whole_team = is_join.then(|| whole_team(&text::mended(text))).flatten();
+    let whole_team = is_join.then(|| whole_team(&text::replace_lone_surrogates(text))).flatten();
     Ok(Arguments { payload, whole_team, key })
 }
 
@@ -90,7 +91,7 @@ fn whole_team(text: &str) -> Option<Json> {
         let is_object = value.get().starts_with('{');
         if is_object { serde_json::from_str(value.get()).ok() } else { Some(Keys::default()) }
     }
-    // `picked` has already bounded the number of arguments.
+    // `filtered` has already bounded the number of arguments.
     let all: Vec<&RawValue> = serde_json::from_str(text).ok()?;
     let Some(&payload) = all.get(1) else { return Some(Json::Null) };
     let schema = keys(payload)?.schema.unwrap_or(payload);
@@ -99,11 +100,12 @@ fn whole_team(text: &str) -> Option<Json> {
 }
 
 /// Parses all arguments, dropping the keys that are not part of a team.
-fn picked(text: &str) -> Result<Vec<Json>, BadArguments> {
+fn filtered(text: &str) -> Result<Vec<Json>, BadArguments> {
     let left = Cell::new(Some(EVENT_BYTES_MAX));
     let mut json = serde_json::Deserializer::from_str(text);
-    let picked = Pick(&left).deserialize(&mut json).and_then(|all| json.end().map(|()| all));
-    match picked {
+    let filtered =
+        TeamKeyFilter(&left).deserialize(&mut json).and_then(|all| json.end().map(|()| all));
+    match filtered {
         Ok(Json::Array(all)) => Ok(all),
         Err(_) if left.get().is_none() => Err(BadArguments::TooLarge),
         _ => Err(BadArguments::NotJson),
@@ -112,21 +114,21 @@ fn picked(text: &str) -> Result<Vec<Json>, BadArguments> {
 
 /// Deserialiser that retains only team keys, and fails once its byte budget is used up.
 #[derive(Clone, Copy)]
-struct Pick<'a>(&'a Cell<Option<usize>>);
+struct TeamKeyFilter<'a>(&'a Cell<Option<usize>>);
 
-impl Pick<'_> {
-    fn pay<E: Error>(self, text_bytes: usize) -> Result<(), E> {
+impl TeamKeyFilter<'_> {
+    fn charge<E: Error>(self, text_bytes: usize) -> Result<(), E> {
         let left = self.0.get().and_then(|left| left.checked_sub(VALUE_BYTES + text_bytes));
         self.0.set(left);
         left.map(|_| ()).ok_or_else(|| E::custom("too large"))
     }
 
-    fn paid<E: Error>(self, value: Json) -> Result<Json, E> {
-        self.pay(0).map(|()| value)
+    fn charged<E: Error>(self, value: Json) -> Result<Json, E> {
+        self.charge(0).map(|()| value)
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Pick<'_> {
+impl<'de> DeserializeSeed<'de> for TeamKeyFilter<'_> {
     type Value = Json;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Json, D::Error> {
@@ -134,7 +136,7 @@ impl<'de> DeserializeSeed<'de> for Pick<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Pick<'_> {
+impl<'de> Visitor<'de> for TeamKeyFilter<'_> {
     type Value = Json;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -142,32 +144,32 @@ impl<'de> Visitor<'de> for Pick<'_> {
     }
 
     fn visit_unit<E: Error>(self) -> Result<Json, E> {
-        self.paid(Json::Null)
+        self.charged(Json::Null)
     }
 
     fn visit_bool<E: Error>(self, value: bool) -> Result<Json, E> {
-        self.paid(Json::Bool(value))
+        self.charged(Json::Bool(value))
     }
 
     fn visit_u64<E: Error>(self, value: u64) -> Result<Json, E> {
-        self.paid(value.into())
+        self.charged(value.into())
     }
 
     fn visit_i64<E: Error>(self, value: i64) -> Result<Json, E> {
-        self.paid(value.into())
+        self.charged(value.into())
     }
 
     fn visit_f64<E: Error>(self, value: f64) -> Result<Json, E> {
-        self.paid(Number::from_f64(value).map_or(Json::Null, Json::Number))
+        self.charged(Number::from_f64(value).map_or(Json::Null, Json::Number))
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Json, E> {
-        self.pay(text.len())?;
+        self.charge(text.len())?;
         Ok(Json::String(text.to_owned()))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Json, A::Error> {
-        self.pay(0)?;
+        self.charge(0)?;
         let mut values = Vec::new();
         while let Some(value) = seq.next_element_seed(self)? {
             values.push(value);
@@ -176,7 +178,7 @@ impl<'de> Visitor<'de> for Pick<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Json, A::Error> {
-        self.pay(0)?;
+        self.charge(0)?;
         let mut kept = Map::new();
         while let Some(key) = map.next_key::<std::borrow::Cow<'de, str>>()? {
             if key == REQUEST_ID || team::KEYS.contains(&&*key) {
@@ -196,71 +198,76 @@ mod tests {
     use super::*;
 
     /// Parses an event with the given arguments, each a JSON string.
-    fn taken(event: Event, rest: &[&str]) -> Result<Arguments, BadArguments> {
+    fn parse_args(event: Event, rest: &[&str]) -> Result<Arguments, BadArguments> {
         let name = format!("{:?}", event.name());
         let all: Vec<&str> = std::iter::once(name.as_str()).chain(rest.iter().copied()).collect();
         arguments(event, &format!("[{}]", all.join(",")))
     }
 
     #[test]
-    fn the_payload_is_the_first_argument_and_the_request_id_stands_behind_it() {
+    fn payload_is_first_argument_and_request_id_follows() {
         for event in [Event::JoinMatchmaking, Event::SubmitPlayerSelection] {
-            let found = taken(event, &[r#"{"name":1}"#, r#"{"requestId":"x-1"}"#]).unwrap();
+            let found = parse_args(event, &[r#"{"name":1}"#, r#"{"requestId":"x-1"}"#]).unwrap();
             assert_eq!(found.payload, Some(json!({"name": 1})));
             assert_eq!(found.key, Some("x-1".parse().unwrap()));
         }
     }
 
     #[test]
-    fn an_event_without_payload_may_carry_a_request_id() {
-        let found = taken(Event::CancelMatchmaking, &[r#"{"requestId":"x"}"#]).unwrap();
+    fn event_without_payload_can_have_request_id() {
+        let found = parse_args(Event::CancelMatchmaking, &[r#"{"requestId":"x"}"#]).unwrap();
         assert_eq!(found.key, Some("x".parse().unwrap()));
     }
 
     #[test]
-    fn a_missing_payload_differs_from_null() {
-        assert_eq!(taken(Event::JoinMatchmaking, &[]).unwrap().payload, None);
-        assert_eq!(taken(Event::JoinMatchmaking, &["null"]).unwrap().payload, Some(Json::Null));
+    fn missing_payload_differs_from_null() {
+        assert_eq!(parse_args(Event::JoinMatchmaking, &[]).unwrap().payload, None);
+        assert_eq!(
+            parse_args(Event::JoinMatchmaking, &["null"]).unwrap().payload,
+            Some(Json::Null)
+        );
     }
 
     #[test]
-    fn what_is_no_callback_in_the_callbacks_place_is_ignored() {
-        assert_eq!(taken(Event::GetState, &["7", "\"x\"", "[]"]), Ok(Arguments::default()));
+    fn non_callback_trailing_arguments_are_ignored() {
+        assert_eq!(parse_args(Event::GetState, &["7", "\"x\"", "[]"]), Ok(Arguments::default()));
     }
 
     #[test]
-    fn a_malformed_request_id_is_refused_not_ignored() {
-        let bad = taken(Event::Ready, &[r#"{"requestId":"a b"}"#]);
+    fn malformed_request_id_is_rejected() {
+        let bad = parse_args(Event::Ready, &[r#"{"requestId":"a b"}"#]);
         assert_eq!(bad, Err(BadArguments::BadRequestId));
     }
 
     #[test]
-    fn deep_nesting_and_large_payloads_are_refused() {
+    fn deep_nesting_and_large_payloads_are_rejected() {
         let deep = format!("{}{}", "[".repeat(10_000), "]".repeat(10_000));
         let large = format!("{:?}", "x".repeat(EVENT_BYTES_MAX));
         for event in [Event::JoinMatchmaking, Event::SubmitPlayerSelection] {
-            assert_eq!(taken(event, &[&deep]), Err(BadArguments::NotJson));
-            assert_eq!(taken(event, &[&large]), Err(BadArguments::TooLarge));
+            assert_eq!(parse_args(event, &[&deep]), Err(BadArguments::NotJson));
+            assert_eq!(parse_args(event, &[&large]), Err(BadArguments::TooLarge));
         }
         let many = format!(r#"{{"team":[{}0]}}"#, "0,".repeat(EVENT_BYTES_MAX));
-        assert_eq!(taken(Event::JoinMatchmaking, &[&many]), Err(BadArguments::TooLarge));
+        assert_eq!(parse_args(Event::JoinMatchmaking, &[&many]), Err(BadArguments::TooLarge));
     }
 
     #[test]
-    fn half_a_character_is_replaced_and_a_nul_is_refused() {
+    fn lone_surrogate_is_replaced_and_nul_is_rejected() {
         for event in [Event::JoinMatchmaking, Event::SubmitPlayerSelection] {
-            let found = taken(event, &[r#"{"name":"A\ud83d"}"#]).unwrap();
+            let found = parse_args(event, &[r#"{"name":"A\ud83d"}"#]).unwrap();
             assert_eq!(found.payload, Some(json!({"name": "A\u{fffd}"})));
-            let refused = taken(event, &[r#"{"team":[{"name":"A\u0000"}]}"#]);
-            assert_eq!(refused, Err(BadArguments::NotLasting));
+            let rejected = parse_args(event, &[r#"{"team":[{"name":"A\u0000"}]}"#]);
+            assert_eq!(rejected, Err(BadArguments::ContainsNul));
         }
-        let beside = taken(Event::JoinMatchmaking, &[r#"{"name":"A","notes":"\u0000"}"#]);
-        assert_eq!(beside.unwrap().payload, Some(json!({"name": "A"})));
+        let with_extra_key =
+            parse_args(Event::JoinMatchmaking, &[r#"{"name":"A","notes":"\u0000"}"#]);
+        assert_eq!(with_extra_key.unwrap().payload, Some(json!({"name": "A"})));
     }
 
     #[test]
-    fn the_team_is_also_read_with_the_keys_that_only_a_studio_knows() {
-        let whole = |payload: &str| taken(Event::JoinMatchmaking, &[payload]).unwrap().whole_team;
+    fn whole_team_keeps_keys_for_scripted_rules() {
+        let whole =
+            |payload: &str| parse_args(Event::JoinMatchmaking, &[payload]).unwrap().whole_team;
         for payload in [
             r#"{"power": 3}"#,
             r#"{"team": {"power": 3}, "notes": 1}"#,
@@ -274,14 +281,14 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_beside_a_team_costs_nothing_however_large() {
+    fn unknown_keys_do_not_count_towards_size_limit() {
         let mut payload = json!({"playerSchema": {"name": "Ann", "team": [{"level": 5}]}});
         let expected = payload.clone();
         payload["notes"] = json!("x".repeat(20 * EVENT_BYTES_MAX));
         payload["playerSchema"]["team"][0]["history"] = json!(vec![[1, 2]; EVENT_BYTES_MAX]);
         let deep = format!(r#"{}1{}, "playerSchema""#, "[".repeat(90_000), "]".repeat(90_000));
         let text = payload.to_string().replacen(r#""playerSchema""#, &format!(r#""x": {deep}"#), 1);
-        let found = taken(Event::JoinMatchmaking, &[&text]).unwrap();
+        let found = parse_args(Event::JoinMatchmaking, &[&text]).unwrap();
         assert_eq!(found.payload, Some(expected));
     }
 }

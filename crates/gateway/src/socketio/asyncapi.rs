@@ -4,7 +4,7 @@
 //! server messages are derived from the serialised types. `tests/it/docs.rs` validates all messages of complete battles
 //! against the document.
 
-mod parties;
+mod private_rooms;
 mod texts;
 
 use serde_json::{Map, Value, json};
@@ -14,15 +14,15 @@ use serverv2_battle::schema::{self, NanoIdText, SelectionForm, TeamForm, Wrapped
 use serverv2_battle::view::BattleView;
 use utoipa::ToSchema;
 
-use crate::sockets::parties::{PartyEvent, PartyInfo};
+use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo};
 use crate::sockets::wire::{
     BattleReconnect, HandshakeError, MatchSuccess, OpponentDisconnected, OpponentReconnected,
     RateLimitWarning, ReconnectTest, RoomClosed, ServerState, Status, TimerSnapshot,
 };
 
 /// Documentation of a client event.
-struct Spoken {
-    about: About,
+struct EventDoc {
+    about: EventText,
     /// Schema of the first argument.
     payload: Option<Value>,
     /// Schema of the ack's `data`, or `None` if the event is never acked.
@@ -32,23 +32,23 @@ struct Spoken {
 }
 
 /// An event's one-sentence summary and its description.
-type About = (&'static str, &'static str);
+type EventText = (&'static str, &'static str);
 
-fn spoken(event: Event) -> Spoken {
+fn event_doc(event: Event) -> EventDoc {
     let (payload, data, codes): (_, _, &[&str]) = match event {
-        Event::GetServerState => (None, Some(of::<ServerState>()), &[]),
+        Event::GetServerState => (None, Some(schema_ref::<ServerState>()), &[]),
         Event::JoinMatchmaking => (
-            Some(json!({"oneOf": [of::<TeamForm>(), of::<WrappedForm>()]})),
+            Some(json!({"oneOf": [schema_ref::<TeamForm>(), schema_ref::<WrappedForm>()]})),
             Some(status(Status::QUEUED)),
             &[],
         ),
         Event::CancelMatchmaking => (None, Some(status(Status::CANCELED)), &[]),
         Event::Ready => (None, Some(status(Status::READY)), &["ROOM_NOT_FOUND"]),
         Event::SubmitPlayerSelection => {
-            (Some(of::<SelectionForm>()), Some(status(Status::ACTION_ACCEPTED)), &[])
+            (Some(schema_ref::<SelectionForm>()), Some(status(Status::ACTION_ACCEPTED)), &[])
         }
-        Event::GetState => (None, Some(of::<BattleView>()), &[]),
-        Event::GetAvailableSelection => (None, Some(list(&of::<SelectionForm>())), &[]),
+        Event::GetState => (None, Some(schema_ref::<BattleView>()), &[]),
+        Event::GetAvailableSelection => (None, Some(list(&schema_ref::<SelectionForm>())), &[]),
         Event::IsTimerEnabled => (None, Some(json!({"type": "boolean"})), &[]),
         Event::GetPlayerTimerState => (
             Some(json!({
@@ -57,13 +57,15 @@ fn spoken(event: Event) -> Spoken {
                     "playerId": {"type": "string", "description": "The player whose clocks to return. Defaults to the caller."},
                 },
             })),
-            Some(json!({"oneOf": [of::<TimerState>(), {"type": "null"}]})),
+            Some(json!({"oneOf": [schema_ref::<TimerState>(), {"type": "null"}]})),
             &[],
         ),
-        Event::GetAllPlayerTimerStates => (None, Some(list(&of::<TimerState>())), &[]),
+        Event::GetAllPlayerTimerStates => (None, Some(list(&schema_ref::<TimerState>())), &[]),
         Event::GetTimerConfig => (
             None,
-            Some(json!({"oneOf": [of::<TimerConfig>(), {"type": "object", "maxProperties": 0}]})),
+            Some(
+                json!({"oneOf": [schema_ref::<TimerConfig>(), {"type": "object", "maxProperties": 0}]}),
+            ),
             &[],
         ),
         Event::StartAnimation => (
@@ -75,7 +77,7 @@ fn spoken(event: Event) -> Spoken {
                     "expectedDuration": {
                         "type": "number", "exclusiveMinimum": 0, "description": "Expected duration in milliseconds.",
                     },
-                    "ownerId": of::<NanoIdText>(),
+                    "ownerId": schema_ref::<NanoIdText>(),
                 },
             })),
             Some(json!({"type": "string", "description": "The animation's id, or `disabled`."})),
@@ -93,52 +95,52 @@ fn spoken(event: Event) -> Spoken {
             None,
             &[],
         ),
-        _ => return parties::spoken(event),
+        _ => return private_rooms::event_doc(event),
     };
-    Spoken { about: texts::of_event(event), payload, data, codes }
+    EventDoc { about: texts::for_event(event), payload, data, codes }
 }
 
 /// Returns the schema of a pushed event's argument, if it has one.
-fn told(push: Push) -> Option<Value> {
+fn push_schema(push: Push) -> Option<Value> {
     match push {
         Push::Ping => None,
-        Push::UpdateState => Some(of::<ServerState>()),
-        Push::MatchSuccess => Some(success(Some(&of::<MatchSuccess<'static>>()))),
+        Push::UpdateState => Some(schema_ref::<ServerState>()),
+        Push::MatchSuccess => Some(success(Some(&schema_ref::<MatchSuccess<'static>>()))),
         Push::BattleEvent => Some(json!({"$ref": "#/components/schemas/BattleMessage"})),
-        Push::RoomClosed => Some(of::<RoomClosed>()),
-        Push::TimerSnapshot => Some(of::<TimerSnapshot<'static>>()),
-        Push::BattleReconnect => Some(of::<BattleReconnect<'static>>()),
-        Push::ReconnectTest => Some(of::<ReconnectTest>()),
-        Push::OpponentDisconnected => Some(of::<OpponentDisconnected>()),
-        Push::OpponentReconnected => Some(of::<OpponentReconnected>()),
-        Push::RateLimitWarning => Some(of::<RateLimitWarning>()),
+        Push::RoomClosed => Some(schema_ref::<RoomClosed>()),
+        Push::TimerSnapshot => Some(schema_ref::<TimerSnapshot<'static>>()),
+        Push::BattleReconnect => Some(schema_ref::<BattleReconnect<'static>>()),
+        Push::ReconnectTest => Some(schema_ref::<ReconnectTest>()),
+        Push::OpponentDisconnected => Some(schema_ref::<OpponentDisconnected>()),
+        Push::OpponentReconnected => Some(schema_ref::<OpponentReconnected>()),
+        Push::RateLimitWarning => Some(schema_ref::<RateLimitWarning>()),
         Push::MatchmakingError => Some(error(&[Event::JoinMatchmaking.error_code()])),
-        Push::PrivateRoomEvent => Some(of::<PartyEvent<'static>>()),
+        Push::PrivateRoomEvent => Some(schema_ref::<PrivateRoomEvent<'static>>()),
     }
 }
 
 /// Builds the document.
 pub fn document() -> Value {
-    let mut parts = Parts::default();
+    let mut parts = DocumentParts::default();
     for event in Event::ALL {
         parts.event(event);
     }
-    parts.heard(PONG, texts::PONG, None);
+    parts.add_client_event(PONG, texts::PONG, None);
     for push in Push::ALL {
-        parts.said(push.name(), texts::of_push(push), told(push));
+        parts.add_server_event(push.name(), texts::for_push(push), push_schema(push));
     }
     let errors = HandshakeError::ALL.map(HandshakeError::text);
-    let refusal = json!({
+    let connect_error = json!({
         "type": "object",
         "required": ["message"],
         "properties": {"message": {"enum": errors, "description": "Why."}},
     });
-    parts.said("connect_error", texts::REFUSED, Some(refusal));
+    parts.add_server_event("connect_error", texts::CONNECT_ERROR, Some(connect_error));
     let query = json!({
         "type": "object",
         "required": ["playerId"],
         "properties": {
-            "playerId": of::<NanoIdText>(),
+            "playerId": schema_ref::<NanoIdText>(),
             "sessionId": {"type": "string", "maxLength": 64, "description": "Identifies this tab or app. Reconnecting with the same id resumes a battle."},
             "token": {"type": "string", "description": "The access token, for clients that cannot send it in `auth`."},
         },
@@ -148,7 +150,7 @@ pub fn document() -> Value {
         "info": {
             "title": "ServerV2: Socket.IO events",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": texts::ALL,
+            "description": texts::OVERVIEW,
         },
         "defaultContentType": "application/json",
         "channels": {
@@ -170,17 +172,17 @@ pub fn document() -> Value {
 }
 
 #[derive(Default)]
-struct Parts {
+struct DocumentParts {
     messages: Map<String, Value>,
     acks: Map<String, Value>,
     operations: Map<String, Value>,
 }
 
-impl Parts {
+impl DocumentParts {
     fn event(&mut self, event: Event) {
-        let Spoken { about, payload, data, codes } = spoken(event);
+        let EventDoc { about, payload, data, codes } = event_doc(event);
         let name = event.name();
-        self.heard(name, about, payload);
+        self.add_client_event(name, about, payload);
         let Some(data) = data else { return };
         let codes: Vec<_> =
             std::iter::once(event.error_code()).chain(codes.iter().copied()).collect();
@@ -202,12 +204,12 @@ impl Parts {
     }
 
     /// Adds an event that clients send.
-    fn heard(&mut self, name: &str, about: About, payload: Option<Value>) {
+    fn add_client_event(&mut self, name: &str, about: EventText, payload: Option<Value>) {
         self.add("receive", name, about, payload);
     }
 
     /// Adds an event that the server sends.
-    fn said(&mut self, name: &str, about: About, payload: Option<Value>) {
+    fn add_server_event(&mut self, name: &str, about: EventText, payload: Option<Value>) {
         self.add("send", name, about, payload);
     }
 
@@ -215,7 +217,7 @@ impl Parts {
         &mut self,
         action: &str,
         name: &str,
-        (summary, description): About,
+        (summary, description): EventText,
         payload: Option<Value>,
     ) {
         let operation = json!({
@@ -266,7 +268,7 @@ fn list(item: &Value) -> Value {
     json!({"type": "array", "items": item})
 }
 
-fn of<T: ToSchema>() -> Value {
+fn schema_ref<T: ToSchema>() -> Value {
     json!({"$ref": format!("#/components/schemas/{}", T::name())})
 }
 
@@ -287,8 +289,8 @@ fn schemas() -> Value {
     collect::<OpponentDisconnected>(&mut found);
     collect::<OpponentReconnected>(&mut found);
     collect::<RateLimitWarning>(&mut found);
-    collect::<PartyInfo<'static>>(&mut found);
-    collect::<PartyEvent<'static>>(&mut found);
+    collect::<PrivateRoomInfo<'static>>(&mut found);
+    collect::<PrivateRoomEvent<'static>>(&mut found);
     collect::<serverv2_battle::message::Event>(&mut found);
     let mut schemas: Map<String, Value> = found
         .into_iter()
@@ -297,8 +299,7 @@ fn schemas() -> Value {
     schemas.remove("Event");
     schemas.insert(SelectionForm::name().into(), schema::selection());
     schemas.insert("BattleMessage".into(), schema::battle_message());
-    let delta =
-        "A state difference in jsondiffpatch format. If there is no previous state, it contains the whole state.";
+    let delta = "A state difference in jsondiffpatch format. If there is no previous state, it contains the whole state.";
     schemas.insert("StateDelta".into(), json!({"type": "object", "description": delta}));
     schemas.into()
 }

@@ -25,14 +25,14 @@ use serverv2_machine::{
     AppendInput, Command, Input, Machine, Numbered, PlayerId, Rejection, Reply, RoomId, Seat,
     WallTime,
 };
-use serverv2_raft::seldom;
+use serverv2_raft::log_limited;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::dispatcher::Failure;
-use super::{ANSWER_PATIENCE, ANSWER_TIMEOUT, Asked, Gateway, OnAnswer};
+use super::dispatcher::ProposalFailure;
+use super::{ACK_TIMEOUT, COMMIT_TIMEOUT, EventRequest, Gateway, OnOutcome};
 use crate::sockets::socket::{LocalSocket, NO_ANIMATION, Responder};
-use crate::sockets::wire::{Refusal, Status, unavailable_error};
+use crate::sockets::wire::{AckError, Status, unavailable_error};
 
 /// Payload of `startAnimation`.
 #[derive(Debug, Deserialize)]
@@ -44,50 +44,50 @@ struct StartAnimation {
 }
 
 /// Polling interval while waiting for the replica of a live battle.
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const REPLICA_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Timeout for a query while its battle is being replayed. The player's clock is paused during the replay.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(120);
 
-impl Asked {
+impl EventRequest {
     /// Awaits a replica's reply. If the wait used up the commit deadline, as a replay can, the deadline is reset.
-    async fn after<T>(&mut self, answer: impl Future<Output = T>) -> T {
+    async fn await_replica<T>(&mut self, answer: impl Future<Output = T>) -> T {
         let had_time = Instant::now() < self.deadline;
         let answer = answer.await;
         if had_time && Instant::now() >= self.deadline {
-            self.deadline = Instant::now() + ANSWER_PATIENCE;
+            self.deadline = Instant::now() + COMMIT_TIMEOUT;
         }
         answer
     }
 }
 
 /// Error returned when the battle's worker did not run a query in time, or has no replica yet.
-struct Busy;
+struct WorkerBusy;
 
 /// A query for a replica. It is returned to the caller if there is no replica or the worker's queue is full.
-struct Question<Ask, Answer> {
-    ask: Option<Ask>,
-    reply: Option<oneshot::Sender<Result<Answer, Ask>>>,
+struct ReplicaQuery<Query, Output> {
+    query: Option<Query>,
+    reply: Option<oneshot::Sender<Result<Output, Query>>>,
 }
 
-impl<Ask, Answer> Question<Ask, Answer> {
-    fn put(mut self, replica: Option<&mut Replica>)
+impl<Query, Output> ReplicaQuery<Query, Output> {
+    fn run(mut self, replica: Option<&mut Replica>)
     where
-        Ask: FnOnce(Option<&mut Replica>) -> Answer,
+        Query: FnOnce(Option<&mut Replica>) -> Output,
     {
         if replica.is_some()
-            && let (Some(ask), Some(reply)) = (self.ask.take(), self.reply.take())
+            && let (Some(query), Some(reply)) = (self.query.take(), self.reply.take())
         {
             // The caller may have stopped waiting.
-            let _ = reply.send(Ok(ask(replica)));
+            let _ = reply.send(Ok(query(replica)));
         }
     }
 }
 
-impl<Ask, Answer> Drop for Question<Ask, Answer> {
+impl<Query, Output> Drop for ReplicaQuery<Query, Output> {
     fn drop(&mut self) {
-        if let (Some(ask), Some(reply)) = (self.ask.take(), self.reply.take()) {
-            let _ = reply.send(Err(ask));
+        if let (Some(query), Some(reply)) = (self.query.take(), self.reply.take()) {
+            let _ = reply.send(Err(query));
         }
     }
 }
@@ -105,42 +105,43 @@ impl Gateway {
         found.value
     }
 
-    pub(super) async fn ready(&self, mut asked: Asked) {
-        let Some((room, seat)) = self.room_of(&asked.socket) else {
-            return self.refuse(asked, Refusal::new("ROOM_NOT_FOUND", "BATTLE_NOT_FOUND")).await;
+    pub(super) async fn ready(&self, mut req: EventRequest) {
+        let Some((room, seat)) = self.room_of(&req.socket) else {
+            return self.reject(req, AckError::new("ROOM_NOT_FOUND", "BATTLE_NOT_FOUND")).await;
         };
-        let is_ready = self.look(room, soon(), move |replica| Some(replica?.is_ready(seat)));
-        match asked.after(is_ready).await {
+        let is_ready = self
+            .query_replica(room, worker_deadline(), move |replica| Some(replica?.is_ready(seat)));
+        match req.await_replica(is_ready).await {
             Ok(Some(true)) => {
-                asked.responder.success(Status::READY);
-                let (page, cluster) = (asked.socket, self.cluster.clone());
+                req.responder.success(Status::READY);
+                let (socket, cluster) = (req.socket, self.cluster.clone());
                 self.host.visit(room, move |replica| {
                     if let Some(replica) = replica {
-                        replica.loaded(seat, page.as_ref(), cluster.log_time(), wall_time());
+                        replica.loaded(seat, socket.as_ref(), cluster.log_time(), wall_time());
                     }
                 });
             }
-            Ok(Some(false)) => self.input(asked, room, Input::Ready(seat)).await,
-            Ok(None) => too_late(asked.responder),
-            Err(Busy) => unavailable(asked.responder),
+            Ok(Some(false)) => self.propose_input(req, room, Input::Ready(seat)).await,
+            Ok(None) => reject_too_late(req.responder),
+            Err(WorkerBusy) => unavailable(req.responder),
         }
     }
 
-    pub(super) async fn submit_selection(&self, mut asked: Asked) {
-        let event = asked.responder.event();
-        let refused = |details: &str| Refusal::new(event.error_code(), details);
-        let Some((room, seat)) = self.room_of(&asked.socket) else {
-            return self.refuse(asked, refused(TOO_LATE)).await;
+    pub(super) async fn submit_selection(&self, mut req: EventRequest) {
+        let event = req.responder.event();
+        let rejection_with = |details: &str| AckError::new(event.error_code(), details);
+        let Some((room, seat)) = self.room_of(&req.socket) else {
+            return self.reject(req, rejection_with(TOO_LATE)).await;
         };
-        let payload = asked.payload();
-        let selection = match self.has_own_rules(room) {
-            true => Selection::own(payload),
-            false => selection::parse(payload, asked.socket.session.player),
+        let payload = req.payload();
+        let selection = match self.has_scripted_rules(room) {
+            true => Selection::scripted(payload),
+            false => selection::parse(payload, req.socket.session.player),
         };
         let Ok(selection) = selection else {
-            return asked.responder.error("INVALID_SELECTION_DATA");
+            return req.responder.error("INVALID_SELECTION_DATA");
         };
-        let resolved = self.look(room, soon(), move |replica| {
+        let resolved = self.query_replica(room, worker_deadline(), move |replica| {
             let replica = replica?;
             let awaited = replica.progress().pending.contains(&seat);
             // Replacing an earlier choice is an optional input, which the replica may decline.
@@ -149,29 +150,31 @@ impl Gateway {
                 false => Err(Verdict::NotLegal),
             })
         });
-        match asked.after(resolved).await {
-            Err(Busy) => self.refuse(asked, unavailable_error(event)).await,
-            Ok(None) => self.refuse(asked, refused(TOO_LATE)).await,
+        match req.await_replica(resolved).await {
+            Err(WorkerBusy) => self.reject(req, unavailable_error(event)).await,
+            Ok(None) => self.reject(req, rejection_with(TOO_LATE)).await,
             Ok(Some(Ok(selection))) => {
-                self.input(asked, room, Input::Select(seat, selection.to_log().into())).await;
+                self.propose_input(req, room, Input::Select(seat, selection.to_log().into())).await;
             }
-            Ok(Some(Err(verdict))) => self.refuse(asked, refused(verdict_details(verdict))).await,
+            Ok(Some(Err(verdict))) => {
+                self.reject(req, rejection_with(verdict_details(verdict))).await
+            }
         }
     }
 
     /// Returns whether the battle uses scripted rules, in which case only the rules define the format of a choice.
-    fn has_own_rules(&self, room: RoomId) -> bool {
+    fn has_scripted_rules(&self, room: RoomId) -> bool {
         let has =
             |machine: &Machine| machine.room(room).is_some_and(|it| it.setup.pack.is_stored());
         self.cluster.read(|machine, _| has(machine)).value
     }
 
-    pub(super) async fn start_animation(&self, asked: Asked) {
-        let found = self.room_of(&asked.socket).zip(animation(asked.payload()));
+    pub(super) async fn start_animation(&self, req: EventRequest) {
+        let found = self.room_of(&req.socket).zip(parse_animation(req.payload()));
         let Some(((room, seat), (source, expected_ms, owner_id))) = found else {
-            return asked.responder.success(NO_ANIMATION);
+            return req.responder.success(NO_ANIMATION);
         };
-        let owner = self.look(room, soon(), move |replica| {
+        let owner = self.query_replica(room, worker_deadline(), move |replica| {
             let replica = replica?;
             let players = &replica.setup().players;
             let owner =
@@ -181,74 +184,75 @@ impl Gateway {
         match owner.await {
             Ok(Some(owner)) => {
                 let input = Input::StartAnimation { by: seat, source, expected_ms, owner };
-                self.input(asked, room, input).await;
+                self.propose_input(req, room, input).await;
             }
-            Ok(None) | Err(Busy) => asked.responder.success(NO_ANIMATION),
+            Ok(None) | Err(WorkerBusy) => req.responder.success(NO_ANIMATION),
         }
     }
 
     /// Handles `endAnimation` and `reportAnimationEnd`. Neither is acked, and invalid payloads are ignored.
-    pub(super) async fn end_animation(&self, asked: Asked) {
-        let id = asked.payload().get("animationId").and_then(Json::as_str);
+    pub(super) async fn end_animation(&self, req: EventRequest) {
+        let id = req.payload().get("animationId").and_then(Json::as_str);
         let id = id.and_then(|id| id.parse().ok());
-        let (Some(id), Some((room, seat))) = (id, self.room_of(&asked.socket)) else {
-            return asked.responder.silent();
+        let (Some(id), Some((room, seat))) = (id, self.room_of(&req.socket)) else {
+            return req.responder.no_ack();
         };
-        let worth_it = self.look(room, soon(), move |replica| {
+        let is_needed = self.query_replica(room, worker_deadline(), move |replica| {
             replica.is_some_and(|it| it.battle().animations() > 0 && it.admits_optional(seat))
         });
-        if let Ok(true) = worth_it.await {
-            self.input(asked, room, Input::EndAnimation { by: seat, id }).await;
+        if let Ok(true) = is_needed.await {
+            self.propose_input(req, room, Input::EndAnimation { by: seat, id }).await;
         } else {
-            asked.responder.silent();
+            req.responder.no_ack();
         }
     }
 
     /// Proposes an input. It is acked with the result from this node's replica.
-    async fn input(&self, asked: Asked, room: RoomId, input: Input) {
-        let command = AppendInput { session: asked.socket.session.clone(), room, input };
+    async fn propose_input(&self, req: EventRequest, room: RoomId, input: Input) {
+        let command = AppendInput { session: req.socket.session.clone(), room, input };
         let host = self.host.clone();
-        let answer: OnAnswer = Box::new(move |responder, outcome| match outcome {
+        let answer: OnOutcome = Box::new(move |responder, outcome| match outcome {
             Ok(Reply::Numbered(Numbered { room, number })) => host.on_input(
                 room,
                 number,
                 Box::new(move |result| match result {
-                    Some(result) => answer_input(responder, result),
-                    None => too_late(responder),
+                    Some(result) => ack_input(responder, result),
+                    None => reject_too_late(responder),
                 }),
             ),
             Ok(other) => {
-                seldom!(error, ""; ?other, "unexpected reply type for the command");
+                log_limited!(error, ""; ?other, "unexpected reply type for the command");
                 responder.error("INTERNAL_ERROR");
             }
-            Err(Failure::Unavailable) => unavailable(responder),
-            Err(Failure::Rejected(
+            Err(ProposalFailure::Unavailable) => unavailable(responder),
+            Err(ProposalFailure::Rejected(
                 Rejection::RoomUnknown | Rejection::NotSeated | Rejection::BattleOver,
-            )) => too_late(responder),
-            Err(Failure::Rejected(rejection)) => responder.error(rejection.code()),
+            )) => reject_too_late(responder),
+            Err(ProposalFailure::Rejected(rejection)) => responder.error(rejection.code()),
         });
-        self.commit(Command::AppendInput(command), asked, answer).await;
+        self.commit(Command::AppendInput(command), req, answer).await;
     }
 
-    /// Runs `ask` on the battle's worker, in order with the battle's messages. It receives `None` if the battle is over
+    /// Runs `query` on the battle's worker, in order with the battle's messages. It receives `None` if the battle is over
     /// and has no replica. If a live battle has no replica here yet, retries until the deadline `until`, which is
     /// extended while the battle is being replayed.
-    async fn look<T: Send + 'static>(
+    async fn query_replica<T: Send + 'static>(
         &self,
         room: RoomId,
         mut until: Instant,
-        mut ask: impl FnOnce(Option<&mut Replica>) -> T + Send + 'static,
-    ) -> Result<T, Busy> {
-        let last = until + REPLAY_TIMEOUT;
+        mut query: impl FnOnce(Option<&mut Replica>) -> T + Send + 'static,
+    ) -> Result<T, WorkerBusy> {
+        let latest_deadline = until + REPLAY_TIMEOUT;
         loop {
             let (reply, mut replied) = oneshot::channel();
-            let question = Question { ask: Some(ask), reply: Some(reply) };
-            self.host.visit(room, move |replica| question.put(replica));
+            let pending_query = ReplicaQuery { query: Some(query), reply: Some(reply) };
+            self.host.visit(room, move |replica| pending_query.run(replica));
             let replied = loop {
                 let replied =
-                    timeout_at(until.min(Instant::now() + LOOK_AGAIN), &mut replied).await;
+                    timeout_at(until.min(Instant::now() + REPLICA_POLL_INTERVAL), &mut replied)
+                        .await;
                 if replied.is_err() && self.host.is_replaying(room) {
-                    until = until.max(soon()).min(last);
+                    until = until.max(worker_deadline()).min(latest_deadline);
                 }
                 if replied.is_ok() || Instant::now() >= until {
                     break replied;
@@ -256,44 +260,44 @@ impl Gateway {
             };
             match replied {
                 Ok(Ok(Ok(answer))) => return Ok(answer),
-                Ok(Ok(Err(back))) => ask = back,
+                Ok(Ok(Err(back))) => query = back,
                 // A query that is already queued still runs when the worker reaches it.
-                Ok(Err(_)) | Err(_) => return Err(Busy),
+                Ok(Err(_)) | Err(_) => return Err(WorkerBusy),
             }
-            let lives = |machine: &Machine| machine.room(room).is_some_and(|room| room.is_live());
-            if !self.cluster.read(|machine, _| lives(machine)).value {
-                return Ok(ask(None));
+            let is_live = |machine: &Machine| machine.room(room).is_some_and(|room| room.is_live());
+            if !self.cluster.read(|machine, _| is_live(machine)).value {
+                return Ok(query(None));
             }
-            if Instant::now() + LOOK_AGAIN > until {
-                return Err(Busy);
+            if Instant::now() + REPLICA_POLL_INTERVAL > until {
+                return Err(WorkerBusy);
             }
-            sleep(LOOK_AGAIN).await;
+            sleep(REPLICA_POLL_INTERVAL).await;
         }
     }
 
     /// Passes a query to the replica, which acks it in order with the battle's messages.
-    pub(super) async fn ask_battle(&self, asked: Asked) {
-        let player = asked.payload().get("playerId").and_then(Json::as_str).map(str::to_owned);
-        let Asked { socket, responder, deadline, answered, .. } = asked;
+    pub(super) async fn query_battle(&self, req: EventRequest) {
+        let player = req.payload().get("playerId").and_then(Json::as_str).map(str::to_owned);
+        let EventRequest { socket, responder, deadline, acked, .. } = req;
         let Some((room, seat)) = self.room_of(&socket) else {
             return match responder.event() {
                 // The session may be spectating a battle.
                 Event::GetState => {
-                    self.galleries.state(socket, responder);
+                    self.spectator_replicas.state(socket, responder);
                     // Wait for the ack. This bounds the spectator replicas' queue by the number of sockets, and keeps
                     // acks in order.
-                    let _ = answered.await;
+                    let _ = acked.await;
                 }
-                _ => answer_without_battle(responder),
+                _ => ack_without_battle(responder),
             };
         };
         let own = socket.session.player;
         let cluster = self.cluster.clone();
-        let ask = move |replica: Option<&mut Replica>| {
-            let Some(replica) = replica else { return answer_without_battle(responder) };
+        let query = move |replica: Option<&mut Replica>| {
+            let Some(replica) = replica else { return ack_without_battle(responder) };
             let timers = || replica.timers(cluster.log_time(), wall_time());
             match responder.event() {
-                Event::GetState => responder.success(replica.battle().look(Viewer::Player(seat))),
+                Event::GetState => responder.success(replica.battle().view(Viewer::Player(seat))),
                 Event::GetAvailableSelection => {
                     let choices = replica.available(seat);
                     responder.success(
@@ -316,23 +320,23 @@ impl Gateway {
         };
         // The socket's next event waits for this, so acks stay in order. If the query never runs, dropping its
         // responder reports the battle as busy.
-        let _ = self.look(room, deadline.max(soon()), ask).await;
+        let _ = self.query_replica(room, deadline.max(worker_deadline()), query).await;
     }
 }
 
 /// Acks a retried request with the reply to its first attempt.
-pub(super) fn answer_retry(host: &BattleHost, responder: Responder, reply: &Reply) {
+pub(super) fn ack_retry(host: &BattleHost, responder: Responder, reply: &Reply) {
     match (responder.event(), reply) {
         (Event::JoinMatchmaking, Reply::Queued(_)) => responder.success(Status::QUEUED),
         (Event::CancelMatchmaking, Reply::Done(_)) => responder.success(Status::CANCELED),
         (_, Reply::Numbered(Numbered { room, number })) => {
             let answer = move |result: Option<&InputResult>| match (result, responder.event()) {
-                (Some(result), _) => answer_input(responder, result),
+                (Some(result), _) => ack_input(responder, result),
                 // The room has since been removed. The input was validated before it was proposed.
                 (None, Event::SubmitPlayerSelection) => responder.success(Status::ACTION_ACCEPTED),
                 (None, Event::Ready) => responder.success(Status::READY),
                 (None, Event::StartAnimation) => responder.success(NO_ANIMATION),
-                (None, _) => responder.silent(),
+                (None, _) => responder.no_ack(),
             };
             host.on_input(*room, *number, Box::new(answer));
         }
@@ -341,7 +345,7 @@ pub(super) fn answer_retry(host: &BattleHost, responder: Responder, reply: &Repl
 }
 
 /// Sends the ack that contract 3.5 specifies for a session without a room.
-fn answer_without_battle(responder: Responder) {
+fn ack_without_battle(responder: Responder) {
     match responder.event() {
         Event::IsTimerEnabled => responder.success(false),
         Event::GetPlayerTimerState => responder.success(None::<TimerState>),
@@ -354,10 +358,10 @@ fn answer_without_battle(responder: Responder) {
     }
 }
 
-fn answer_input(responder: Responder, result: &InputResult) {
+fn ack_input(responder: Responder, result: &InputResult) {
     match (responder.event(), result) {
         (Event::Ready, _) => responder.success(Status::READY),
-        (Event::EndAnimation | Event::ReportAnimationEnd, _) => responder.silent(),
+        (Event::EndAnimation | Event::ReportAnimationEnd, _) => responder.no_ack(),
         (_, InputResult::Choice(Verdict::Accepted)) => responder.success(Status::ACTION_ACCEPTED),
         (_, InputResult::Choice(verdict)) => responder.error(verdict_details(*verdict)),
         (_, InputResult::Animation(AnimationStart::Started { id })) => responder.success(id),
@@ -382,7 +386,7 @@ fn verdict_details(verdict: Verdict) -> &'static str {
 const TOO_LATE: &str = "INVALID_SELECTION";
 
 /// Rejects an event because the battle is over.
-fn too_late(responder: Responder) {
+fn reject_too_late(responder: Responder) {
     match responder.event() {
         Event::SubmitPlayerSelection => responder.error(TOO_LATE),
         _ => responder.error("BATTLE_NOT_FOUND"),
@@ -391,12 +395,12 @@ fn too_late(responder: Responder) {
 
 fn unavailable(responder: Responder) {
     let refusal = unavailable_error(responder.event());
-    responder.refuse(refusal);
+    responder.reject(refusal);
 }
 
 /// Returns the deadline for waiting on a battle's worker, after which the player is asked to retry.
-fn soon() -> Instant {
-    Instant::now() + ANSWER_TIMEOUT
+fn worker_deadline() -> Instant {
+    Instant::now() + ACK_TIMEOUT
 }
 
 fn wall_time() -> WallTime {
@@ -405,7 +409,7 @@ fn wall_time() -> WallTime {
 
 /// Parses the payload of `startAnimation`. All three fields are required and must not be empty or zero (contract
 /// 3.5.9).
-pub(super) fn animation(payload: &Json) -> Option<(Arc<str>, u32, PlayerId)> {
+pub(super) fn parse_animation(payload: &Json) -> Option<(Arc<str>, u32, PlayerId)> {
     // Without this check, serde would also accept an array of the three values.
     let payload = payload.as_object()?;
     let StartAnimation { source, expected_duration, owner_id } =

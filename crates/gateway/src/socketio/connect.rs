@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serverv2_base::events::{Event, PONG, Push};
 use serverv2_machine::{CloseSession, OpenSession, Player, Rejection, SessionId, SessionKey};
-use serverv2_raft::{ProposeError, seldom};
+use serverv2_raft::{ProposeError, log_limited};
 use socketioxide::SocketIo;
 use socketioxide::extract::{AckSender, Event as Name, SocketRef, TryData};
 use tokio::sync::OwnedSemaphorePermit;
@@ -18,52 +18,52 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use super::Gateway;
-use super::admission::{Identity, Knocks};
-use super::inbox::{Admission, Inbound, Inbox, Inlet, Raw};
+use super::admission::{ConnectAttempts, Identity};
+use super::inbox::{Admission, InboundEvent, Inbox, InboxSender, RawEvent};
 use crate::auth::bans;
 use crate::net::client;
-use crate::sockets::counters::{Counters, Cut};
-use crate::sockets::cutter::Cutter;
-use crate::sockets::gates::Who;
-use crate::sockets::sessions::Arrival;
-use crate::sockets::socket::{LocalSocket, Pulse, Responder, Visitor};
+use crate::sockets::counters::{DisconnectReason, SocketCounters};
+use crate::sockets::disconnector::Disconnector;
+use crate::sockets::rate_limiter::RateSubject;
+use crate::sockets::sessions::PendingSession;
+use crate::sockets::socket::{AdmittedClient, HeartbeatTracker, LocalSocket, Responder};
 use crate::sockets::wire::{
-    Envelope, HandshakeAuth, HandshakeError, RateLimitWarning, Refusal, unavailable_error,
+    AckError, Envelope, HandshakeAuth, HandshakeError, RateLimitWarning, unavailable_error,
 };
 
 /// How long `OpenSession` is retried before the socket is disconnected.
-const OPEN_PATIENCE: Duration = Duration::from_secs(15);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Rate limit cost of a handshake for its IP address, in events. A handshake causes two Raft log entries.
 const HANDSHAKE_TOKENS: f64 = 5.0;
 /// Delay between retries.
-const RETRY_PAUSE: Duration = Duration::from_millis(250);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// A socket that has been admitted but whose connection is not yet confirmed.
-struct Admitted {
+struct AdmittedSocket {
     account: Player,
-    visitor: Visitor,
-    pulse: Arc<Pulse>,
+    visitor: AdmittedClient,
+    pulse: Arc<HeartbeatTracker>,
     inbox: Inbox,
     closed: CancellationToken,
-    arrival: Arrival,
-    place: OwnedSemaphorePermit,
+    arrival: PendingSession,
+    permit: OwnedSemaphorePermit,
 }
 
 /// A socket whose attempt to open its session has finished.
-struct Guest {
+struct ActiveSocket {
     socket: Arc<LocalSocket>,
     account: Box<Player>,
     inbox: Inbox,
     closed: CancellationToken,
-    place: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
     /// Whether the session is open, so that events are handled.
-    serves: bool,
+    is_session_open: bool,
 }
 
-impl Guest {
+impl ActiveSocket {
     /// Returns the next event to handle, or `None` once the connection is closed.
-    async fn next(&mut self) -> Option<Inbound> {
-        if !self.serves {
+    async fn next(&mut self) -> Option<InboundEvent> {
+        if !self.is_session_open {
             return None;
         }
         tokio::select! {
@@ -76,7 +76,7 @@ impl Guest {
 
 /// Passes the admitted socket from the middleware to the connect handler, through the socket's extensions.
 #[derive(Clone)]
-struct Handover(Arc<Mutex<Option<Admitted>>>);
+struct Handover(Arc<Mutex<Option<AdmittedSocket>>>);
 
 /// Registers the handlers of the default namespace.
 pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
@@ -87,7 +87,7 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
             // An `auth` value that is not an object is treated as missing.
             async move {
                 let admitted = gateway.admit(&socket, auth.unwrap_or_default()).await;
-                admitted.inspect_err(|why| gateway.counters.turned_away(*why))
+                admitted.inspect_err(|error| gateway.counters.handshake_rejected(*error))
             }
         }
     };
@@ -95,7 +95,7 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
         let gateway = gateway.clone();
         move |socket: SocketRef| {
             let gateway = gateway.clone();
-            async move { gateway.accompany(socket).await }
+            async move { gateway.run_socket(socket).await }
         }
     };
     use socketioxide::handler::ConnectHandler as _;
@@ -105,15 +105,15 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
 impl Gateway {
     /// Admits or rejects a client. On success, attaches all event handlers.
     async fn admit(&self, socket: &SocketRef, auth: HandshakeAuth) -> Result<(), HandshakeError> {
-        if !Knocks::are_few(socket) {
-            self.cutter.cut(socket, Cut::Flood);
+        if !ConnectAttempts::try_record(socket) {
+            self.disconnector.disconnect(socket, DisconnectReason::Flood);
             return Err(HandshakeError::AuthenticationError);
         }
-        let place = self.places.clone().try_acquire_owned();
-        let place = place.map_err(|_| HandshakeError::AuthenticationError)?;
+        let permit = self.socket_permits.clone().try_acquire_owned();
+        let permit = permit.map_err(|_| HandshakeError::AuthenticationError)?;
         let address = client::address(socket.req_parts(), &self.settings.trusted_proxies);
-        let from = address.map(Who::Address);
-        if from.is_some_and(|from| !self.gates.pass(from, HANDSHAKE_TOKENS).is_served()) {
+        let from = address.map(RateSubject::Address);
+        if from.is_some_and(|from| !self.rate_limiter.check(from, HANDSHAKE_TOKENS).is_served()) {
             return Err(HandshakeError::AuthenticationError);
         }
         if bans::find(&self.cluster, None, address).is_some() {
@@ -125,52 +125,55 @@ impl Gateway {
         }
         let session = match &chosen {
             Some(id) => id.parse().map_err(|_| HandshakeError::AuthenticationError)?,
-            None => invented_session_id(),
+            None => generate_session_id(),
         };
-        let pulse = Arc::new(Pulse::new());
-        let (rate, gates) = (self.settings.event_rate, self.gates.clone());
-        let (inlet, inbox) = Inlet::new(pulse.clone(), rate, gates, account.id, address);
+        let pulse = Arc::new(HeartbeatTracker::new());
+        let (rate, rate_limiter) = (self.settings.event_rate, self.rate_limiter.clone());
+        let (inlet, inbox) =
+            InboxSender::new(pulse.clone(), rate, rate_limiter, account.id, address);
         let session = SessionKey { player: account.id, session };
         let address =
             address.map_or_else(|| Arc::from("unknown"), |address| address.to_string().into());
-        let admitted = Admitted {
+        let admitted = AdmittedSocket {
             account,
-            arrival: self.sessions.arriving(&session),
-            visitor: Visitor { session, address, chosen: chosen.is_some(), token },
+            arrival: self.sessions.register_pending(&session),
+            visitor: AdmittedClient { session, address, chosen: chosen.is_some(), token },
             pulse,
             inbox,
             closed: inlet.closed.clone(),
-            place,
+            permit,
         };
-        subscribe(socket, &Arc::new(inlet), &self.cutter, &self.counters);
+        subscribe(socket, &Arc::new(inlet), &self.disconnector, &self.counters);
         socket.extensions.insert(Handover(Arc::new(Mutex::new(Some(admitted)))));
         Ok(())
     }
 
     /// The task of one socket. It is idle most of the time, so the other futures are boxed to keep it small.
-    async fn accompany(self: Arc<Self>, io: SocketRef) {
-        let Some(mut guest) = Box::pin(self.receive(io)).await else { return };
-        while let Some(inbound) = guest.next().await {
-            Box::pin(self.handle(&guest.socket, inbound)).await;
+    async fn run_socket(self: Arc<Self>, io: SocketRef) {
+        let Some(mut active) = Box::pin(self.activate_socket(io)).await else { return };
+        while let Some(inbound) = active.next().await {
+            Box::pin(self.handle(&active.socket, inbound)).await;
         }
-        guest.closed.cancelled().await;
-        Box::pin(self.take_leave(guest)).await;
+        active.closed.cancelled().await;
+        Box::pin(self.finish_socket(active)).await;
     }
 
     /// Registers a confirmed connection and opens its session.
-    async fn receive(&self, io: SocketRef) -> Option<Guest> {
+    async fn activate_socket(&self, io: SocketRef) -> Option<ActiveSocket> {
         let handover = io.extensions.remove::<Handover>();
         let admitted = handover.and_then(|handover| handover.0.lock().take())?;
-        let Admitted { account, visitor, pulse, mut inbox, closed, arrival, place } = admitted;
-        let cutter = self.cutter.clone();
-        let socket = Arc::new(LocalSocket::new(io, visitor, pulse, cutter, closed.clone()));
+        let AdmittedSocket { account, visitor, pulse, mut inbox, closed, arrival, permit } =
+            admitted;
+        let disconnector = self.disconnector.clone();
+        let socket = Arc::new(LocalSocket::new(io, visitor, pulse, disconnector, closed.clone()));
         self.sessions.connected(&socket);
-        self.heartbeat.begin(&socket);
+        self.heartbeat.register(&socket);
         let mut first = None;
-        let open = async { self.may_stay(&socket) && self.open_session(&socket, &account).await };
+        let open =
+            async { self.recheck_token(&socket) && self.open_session(&socket, &account).await };
         let opened = tokio::select! {
             opened = open => opened,
-            never = refuse_late(&socket, &mut inbox, &mut first) => match never {},
+            never = reject_expired(&socket, &mut inbox, &mut first) => match never {},
         };
         drop(arrival);
         if opened {
@@ -178,24 +181,31 @@ impl Gateway {
                 self.handle(&socket, inbound).await;
             }
         } else {
-            socket.cut(Cut::NoSession);
+            socket.disconnect(DisconnectReason::NoSession);
         }
-        Some(Guest { socket, account: Box::new(account), inbox, closed, place, serves: opened })
+        Some(ActiveSocket {
+            socket,
+            account: Box::new(account),
+            inbox,
+            closed,
+            permit,
+            is_session_open: opened,
+        })
     }
 
     /// Cleans up after the connection has closed.
-    async fn take_leave(&self, guest: Guest) {
-        let Guest { socket, account, place, .. } = guest;
+    async fn finish_socket(&self, active: ActiveSocket) {
+        let ActiveSocket { socket, account, permit, .. } = active;
         self.sessions.disconnected(&socket);
         // Wait for a newer socket of the same session, at most as long as opening its session can take.
         let _ =
-            tokio::time::timeout(OPEN_PATIENCE, self.sessions.newcomer_decided(&socket.session))
+            tokio::time::timeout(OPEN_TIMEOUT, self.sessions.wait_for_takeover(&socket.session))
                 .await;
         if !self.is_stopping() {
-            self.pass_on(&socket, &account).await;
+            self.hand_over_session(&socket, &account).await;
             self.close_session(&socket).await;
         }
-        drop(place);
+        drop(permit);
     }
 
     /// Commits `OpenSession`. It is idempotent, so it is retried if the outcome is unknown.
@@ -207,10 +217,10 @@ impl Gateway {
             chosen: socket.chosen,
             authenticated: socket.token.is_some(),
         };
-        let command = self.records.session(open, account);
-        let tries = tokio::time::timeout(OPEN_PATIENCE, async {
+        let command = self.records.open_session_command(open, account);
+        let tries = tokio::time::timeout(OPEN_TIMEOUT, async {
             loop {
-                match self.commit_seen(command.clone()).await {
+                match self.commit_and_deliver(command.clone()).await {
                     // The session may already be closed again, unnoticed because of a gap in the effect feed.
                     Ok(()) => return self.has_session(socket),
                     // This process was marked dead and is rejoining under its next incarnation, which may not be known
@@ -218,14 +228,14 @@ impl Gateway {
                     Err(ProposeError::Rejected(
                         Rejection::StaleIncarnation | Rejection::NodeUnknown,
                     )) => {
-                        tokio::time::sleep(RETRY_PAUSE).await;
+                        tokio::time::sleep(RETRY_DELAY).await;
                     }
                     Err(ProposeError::Rejected(rejection)) => {
                         debug!(session = %socket.session, %rejection, "OpenSession was rejected");
                         return false;
                     }
                     Err(ProposeError::Stopped) => return false,
-                    Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+                    Err(_) => tokio::time::sleep(RETRY_DELAY).await,
                 }
             }
         });
@@ -238,17 +248,17 @@ impl Gateway {
 
     /// Hands the session to this node's newest remaining socket before closing it. The state machine normally does that
     /// itself, but it does not track older sockets if there are many or if they connected below feature level 3.
-    async fn pass_on(&self, socket: &LocalSocket, account: &Player) {
+    async fn hand_over_session(&self, socket: &LocalSocket, account: &Player) {
         let is_last = self.cluster.read(|machine, _| {
             let session = machine.session(&socket.session);
-            session.is_some_and(|known| *known.socket == socket.id && known.older == 0)
+            session.is_some_and(|known| *known.socket == socket.id && known.older_sockets == 0)
         });
         if !is_last.value {
             return;
         }
         while let Some(next) = self.sessions.newest(&socket.session) {
-            let is_its = self.open_session(&next, account).await;
-            if !is_its || !next.is_closed() {
+            let is_open = self.open_session(&next, account).await;
+            if !is_open || !next.is_closed() {
                 return;
             }
             // That socket's own `CloseSession` may have been committed before it was reopened.
@@ -271,10 +281,10 @@ impl Gateway {
                 | Err(ProposeError::Rejected(Rejection::StaleIncarnation)) => return,
                 // This node has too many outstanding replies. The session must still be closed.
                 Err(ProposeError::Rejected(rejection)) => {
-                    seldom!(warn, rejection; session = %socket.session, %rejection, "retrying CloseSession");
-                    tokio::time::sleep(RETRY_PAUSE).await;
+                    log_limited!(warn, rejection; session = %socket.session, %rejection, "retrying CloseSession");
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
-                Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+                Err(_) => tokio::time::sleep(RETRY_DELAY).await,
             }
         }
     }
@@ -282,10 +292,10 @@ impl Gateway {
 
 /// While the session is opening, rejects events whose deadline passes. `first` holds the event already taken from the
 /// front of the inbox.
-async fn refuse_late(
+async fn reject_expired(
     socket: &Arc<LocalSocket>,
     inbox: &mut Inbox,
-    first: &mut Option<Inbound>,
+    first: &mut Option<InboundEvent>,
 ) -> Infallible {
     loop {
         let Some(inbound) = first else {
@@ -296,28 +306,33 @@ async fn refuse_late(
             continue;
         };
         tokio::time::sleep_until(inbound.deadline()).await;
-        if let Some(Inbound { event, ack, .. }) = first.take() {
-            Responder::new(socket.clone(), event, ack).0.refuse(unavailable_error(event));
+        if let Some(InboundEvent { event, ack, .. }) = first.take() {
+            Responder::new(socket.clone(), event, ack).0.reject(unavailable_error(event));
         }
     }
 }
 
 /// Attaches one handler for all events. Its body runs synchronously in order of arrival, so the tasks that the library
 /// spawns have nothing left to do. Unknown events count towards the rate limit and are dropped.
-fn subscribe(socket: &SocketRef, inlet: &Arc<Inlet>, cutter: &Cutter, counters: &Arc<Counters>) {
-    let door = Arc::new((inlet.clone(), cutter.clone(), counters.clone()));
-    socket.on_fallback(move |io: SocketRef, Name(name): Name, raw: Raw, ack: AckSender| {
-        let (inlet, cutter, counters) = &*door;
-        if let Some(event) = Event::of(&name) {
+fn subscribe(
+    socket: &SocketRef,
+    inlet: &Arc<InboxSender>,
+    disconnector: &Disconnector,
+    counters: &Arc<SocketCounters>,
+) {
+    let context = Arc::new((inlet.clone(), disconnector.clone(), counters.clone()));
+    socket.on_fallback(move |io: SocketRef, Name(name): Name, raw: RawEvent, ack: AckSender| {
+        let (inlet, disconnector, counters) = &*context;
+        if let Some(event) = Event::from_name(&name) {
             counters.received(event);
-            let inbound = Inbound { event, raw, ack, received: Instant::now() };
-            receive(inlet, cutter, counters, &io, inbound);
+            let inbound = InboundEvent { event, raw, ack, received: Instant::now() };
+            receive(inlet, disconnector, counters, &io, inbound);
         } else {
             if name == PONG {
                 inlet.pong();
             }
-            if !inlet.ignore(&raw, |warning| warn(&io, warning)) {
-                end_flood(inlet, cutter, &io);
+            if !inlet.charge_unhandled(&raw, |warning| send_rate_limit_warning(&io, warning)) {
+                disconnect_flooder(inlet, disconnector, &io);
             }
         }
         std::future::ready(())
@@ -329,34 +344,40 @@ fn subscribe(socket: &SocketRef, inlet: &Arc<Inlet>, cutter: &Cutter, counters: 
     });
 }
 
-fn receive(inlet: &Inlet, cutter: &Cutter, counters: &Counters, io: &SocketRef, inbound: Inbound) {
-    match inlet.admit(inbound, |warning| warn(io, warning)) {
+fn receive(
+    inlet: &InboxSender,
+    disconnector: &Disconnector,
+    counters: &SocketCounters,
+    io: &SocketRef,
+    inbound: InboundEvent,
+) {
+    match inlet.admit(inbound, |warning| send_rate_limit_warning(io, warning)) {
         Admission::Queued => {}
-        Admission::Refused(Inbound { event, ack, .. }) => {
-            counters.refused();
-            let refusal = Refusal::new(event.error_code(), "RATE_LIMIT_EXCEEDED");
+        Admission::Rejected(InboundEvent { event, ack, .. }) => {
+            counters.rejected();
+            let refusal = AckError::new(event.error_code(), "RATE_LIMIT_EXCEEDED");
             // A full outbox here means a flood, and the next event will disconnect the socket.
             let _ = ack.send(&Envelope::<()>::Error(refusal));
         }
-        Admission::Flood => end_flood(inlet, cutter, io),
+        Admission::Flood => disconnect_flooder(inlet, disconnector, io),
     }
 }
 
-fn warn(io: &SocketRef, warning: RateLimitWarning) {
+fn send_rate_limit_warning(io: &SocketRef, warning: RateLimitWarning) {
     // A client that is not reading misses the warning.
     let _ = io.emit(Push::RateLimitWarning.name(), &warning);
 }
 
-fn end_flood(inlet: &Inlet, cutter: &Cutter, io: &SocketRef) {
+fn disconnect_flooder(inlet: &InboxSender, disconnector: &Disconnector, io: &SocketRef) {
     // Events that were sent before the disconnect took effect are not counted as another flood.
     if !inlet.closed.is_cancelled() {
         inlet.closed.cancel();
-        cutter.cut(io, Cut::Flood);
+        disconnector.disconnect(io, DisconnectReason::Flood);
     }
 }
 
 /// Generates a session id in the Node server's format: milliseconds in base 36, `_`, and 8 characters.
-fn invented_session_id() -> SessionId {
+fn generate_session_id() -> SessionId {
     let id = serverv2_base::system::random::nano_id();
     let millis = serverv2_base::system::random::base36(serverv2_base::system::random::wall_ms());
     format!("{millis}_{}", &id.as_str()[..8]).parse().expect("the id is short and printable")

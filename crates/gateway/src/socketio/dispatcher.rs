@@ -5,7 +5,7 @@
 //! when that is full, and work for a worker is queued (`battle/host/mailbox.rs`). After a gap in the effect feed,
 //! sockets are reconciled with the state machine (`dispatcher/reconcile.rs`).
 
-mod parties;
+mod private_rooms;
 mod reconcile;
 mod tickets;
 
@@ -14,25 +14,28 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serverv2_base::events::Push;
-use serverv2_base::traces::{self, Step};
-use serverv2_battle::host::{Audience, BattleHost, Cause, Ending, Opening, Statement, Watcher};
-use serverv2_machine::{
-    AppliedEntry, BattleSetup, Digest, Effect, Input, LeaveReason, NodeId, PartyChanged, PlayerId,
-    Rejection, Reply, RequestId, RoomId, Seat, SessionKey, SetupSeat, SocketId, TokenId,
+use serverv2_base::traces::{self, TraceStage};
+use serverv2_battle::host::{
+    BattleHost, BattleSubscriber, CommittedEnd, InputCause, OpenReplica, PeerDigest, Watcher,
 };
-use serverv2_raft::{Cluster, EffectFeed, FeedItem, Hold};
+use serverv2_machine::{
+    AppliedEntry, BattleSetup, Digest, Effect, Input, LeaveReason, NodeId, PlayerId,
+    PrivateRoomChanged, Rejection, Reply, RequestId, RoomId, Seat, SessionKey, SetupSeat, SocketId,
+    TokenId,
+};
+use serverv2_raft::{Cluster, EffectFeed, FeedItem, RequestGuard};
 use serverv2_stores::records::Records;
-use serverv2_stores::redis::mirror::Marks;
+use serverv2_stores::redis::mirror::DirtySet;
 use serverv2_stores::reports::LocalReports;
 use tokio::sync::watch;
 use tracing::field::display;
 use tracing::{Span, debug, info, warn};
 
-use self::parties::Role;
-use self::reconcile::Place;
-use super::galleries::Galleries;
-use super::parties::former::FormerParties;
-use crate::sockets::counters::{Counters, Cut};
+use self::private_rooms::MemberRole;
+use self::reconcile::SeatInfo;
+use super::private_rooms::former_members::FormerMembers;
+use super::spectator_replicas::SpectatorReplicas;
+use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::{
@@ -44,7 +47,7 @@ pub const TRANSCRIPT: &str = "transcript";
 
 /// Error outcome of a proposal.
 #[derive(Debug)]
-pub(crate) enum Failure {
+pub(crate) enum ProposalFailure {
     /// The state machine rejected the command, and nothing changed.
     Rejected(Rejection),
     /// The outcome is unknown. Retrying with the same client request id is safe.
@@ -52,46 +55,51 @@ pub(crate) enum Failure {
 }
 
 /// Callback for a proposal's outcome. It runs in log order and must not block.
-pub(crate) type OnCommitted = Box<dyn FnOnce(Result<Reply, Failure>) + Send>;
+pub(crate) type OnCommitted = Box<dyn FnOnce(Result<Reply, ProposalFailure>) + Send>;
 
 /// This node's pending acks, by request id. Bounded by the cluster's limit on waiting proposals.
 #[derive(Default)]
 pub(crate) struct Acks {
-    owed: Mutex<HashMap<RequestId, (OnCommitted, Hold)>>,
+    pending: Mutex<HashMap<RequestId, (OnCommitted, RequestGuard)>>,
 }
 
 impl Acks {
     /// Registers a pending ack. Call this before submitting the request. `hold` is kept until the ack is taken, so the
     /// state machine retains the outcome in case the feed skips it.
-    pub(crate) fn owe(&self, request: RequestId, hold: Hold, answer: OnCommitted) {
-        self.owed.lock().insert(request, (answer, hold));
+    pub(crate) fn register(
+        &self,
+        request: RequestId,
+        hold: RequestGuard,
+        on_committed: OnCommitted,
+    ) {
+        self.pending.lock().insert(request, (on_committed, hold));
     }
 
     /// Removes and returns a pending ack. Exactly one caller receives it.
     pub(crate) fn take(&self, request: RequestId) -> Option<OnCommitted> {
-        let (answer, _hold) = self.owed.lock().remove(&request)?;
-        Some(answer)
+        let (on_committed, _hold) = self.pending.lock().remove(&request)?;
+        Some(on_committed)
     }
 
     /// Returns the ids of the requests with pending acks.
     fn requests(&self) -> Vec<RequestId> {
-        self.owed.lock().keys().copied().collect()
+        self.pending.lock().keys().copied().collect()
     }
 }
 
 /// This node's sockets in a room, by seat.
-type Sockets = [Option<Watcher>; 2];
+type SeatSockets = [Option<Watcher>; 2];
 
-const NOBODY: Sockets = [None, None];
+const NO_SOCKETS: SeatSockets = [None, None];
 
-fn alone(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> Sockets {
-    let mut sockets = NOBODY;
+fn single_seat(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> SeatSockets {
+    let mut sockets = NO_SOCKETS;
     sockets[seat.index()] = Some(Watcher { audience: socket, returned });
     sockets
 }
 
 /// Returns the trace span name for an effect that a player caused, or `None` for any other effect.
-fn of_a_player(effect: &Effect) -> Option<&'static str> {
+fn player_span_name(effect: &Effect) -> Option<&'static str> {
     match effect {
         Effect::TicketAdded { .. } => Some("applied: queued"),
         Effect::InputAppended { input, .. }
@@ -109,14 +117,14 @@ pub(crate) struct Dispatcher {
     pub(crate) sessions: Arc<LocalSessions>,
     pub(crate) host: Arc<BattleHost>,
     pub(crate) acks: Arc<Acks>,
-    pub(crate) counters: Arc<Counters>,
+    pub(crate) counters: Arc<SocketCounters>,
     pub(crate) records: Arc<dyn Records>,
     pub(crate) reports: Arc<LocalReports>,
     /// Records changes for the Redis mirror.
-    pub(crate) marks: Option<Arc<Marks>>,
+    pub(crate) marks: Option<Arc<DirtySet>>,
     /// Former members of private rooms.
-    pub(super) former: Arc<FormerParties>,
-    pub(super) galleries: Arc<Galleries>,
+    pub(super) former_members: Arc<FormerMembers>,
+    pub(super) spectator_replicas: Arc<SpectatorReplicas>,
     /// Log index up to which everything has been delivered.
     pub(crate) delivered: watch::Sender<u64>,
 }
@@ -124,24 +132,27 @@ pub(crate) struct Dispatcher {
 impl Dispatcher {
     /// Runs until the feed ends, which happens when the node stops.
     pub(crate) async fn run(self, mut feed: EffectFeed) {
-        self.open_homes();
+        self.open_coordinated_rooms();
         // Index of the last reconciliation. It covers all effects up to there, including those that the feed has yet to
         // deliver.
-        let mut known = 0;
+        let mut reconciled_index = 0;
         while let Some(item) = feed.recv().await {
             match item {
-                FeedItem::Applied(entry) => self.deliver(&entry, entry.index > known),
+                FeedItem::Applied(entry) => self.deliver(&entry, entry.index > reconciled_index),
                 FeedItem::Reset { index } => {
-                    warn!(raft.index = index, "effects were skipped: reconciling with the state machine");
-                    known = self.reconcile();
+                    warn!(
+                        raft.index = index,
+                        "effects were skipped: reconciling with the state machine"
+                    );
+                    reconciled_index = self.reconcile();
                     // Clear the cache after reading the state, because the effects that the state includes will not be
                     // delivered.
-                    self.records.forget_all();
-                    self.reports.skipped(known);
+                    self.records.invalidate_all();
+                    self.reports.skipped(reconciled_index);
                     if let Some(marks) = &self.marks {
-                        marks.skipped();
+                        marks.mark_skipped();
                     }
-                    self.delivered.send_replace(known);
+                    self.delivered.send_replace(reconciled_index);
                 }
             }
         }
@@ -149,66 +160,73 @@ impl Dispatcher {
     }
 
     /// Delivers an entry's acks, and its effects unless a reconciliation has already covered them.
-    fn deliver(&self, entry: &AppliedEntry, news: bool) {
+    fn deliver(&self, entry: &AppliedEntry, is_new: bool) {
         self.reports.applied(entry);
         for applied in entry.applied.iter() {
             if let (Some(marks), Ok(Reply::Issued(issued))) = (&self.marks, &applied.outcome) {
-                marks.login(issued.player.id);
+                marks.mark_logins(issued.player.id);
             }
-            if let Some(answer) = self.acks.take(applied.request) {
-                answer(applied.outcome.clone().map_err(Failure::Rejected));
+            if let Some(on_committed) = self.acks.take(applied.request) {
+                on_committed(applied.outcome.clone().map_err(ProposalFailure::Rejected));
             }
-            let cause = Cause { request: applied.request, index: entry.index, term: entry.term };
+            let cause =
+                InputCause { request: applied.request, index: entry.index, term: entry.term };
             let _cause = cause.span().entered();
-            let follows = applied.effects.iter().filter(|_| news).find_map(of_a_player);
-            let step = follows.and_then(|name| traces::begin(Step::Applied, name, applied.request));
-            for effect in applied.effects.iter().filter(|_| news) {
+            let span_name = applied.effects.iter().filter(|_| is_new).find_map(player_span_name);
+            let step = span_name
+                .and_then(|name| traces::start_span(TraceStage::Applied, name, applied.request));
+            for effect in applied.effects.iter().filter(|_| is_new) {
                 debug!(target: TRANSCRIPT, { raft.index = entry.index }, "{effect}");
                 self.effect(effect, cause);
                 if let Some(marks) = &self.marks {
-                    marks.effect(effect);
+                    marks.mark_effect(effect);
                 }
             }
             if let Some(step) = step {
                 step.end(&[("raft.index", &entry.index)]);
             }
         }
-        if news {
+        if is_new {
             self.delivered.send_replace(entry.index);
         }
     }
 
-    fn effect(&self, effect: &Effect, cause: Cause) {
+    fn effect(&self, effect: &Effect, cause: InputCause) {
         match effect {
             Effect::SessionOpened { session, socket, node } => {
                 // The session moved to another node, so detach the local socket from its seat.
                 if *node != self.me()
-                    && let Some(former) = self.sessions.current(session)
+                    && let Some(previous) = self.sessions.current(session)
                 {
-                    self.unseat(session, &former.id);
+                    self.detach_from_seat(session, &previous.id);
                 }
                 if let Some(local) = self.sessions.opened(session, socket) {
                     self.seat(session, &local);
                 }
             }
             Effect::SessionClosed { session, socket, .. } => {
-                self.unseat(session, socket);
+                self.detach_from_seat(session, socket);
                 self.sessions.closed(session, socket);
             }
-            Effect::RoomOpened { room, setup, home } => {
+            Effect::RoomOpened { room, setup, coordinator } => {
                 let audience = self.audience(setup);
-                if *home == self.me() {
+                if *coordinator == self.me() {
                     self.reports.paired(*room);
                 }
-                if *home == self.me() || audience.iter().any(Option::is_some) {
+                if *coordinator == self.me() || audience.iter().any(Option::is_some) {
                     self.host.open(
                         *room,
-                        Opening { setup: setup.clone(), inputs: Vec::new(), home: *home, audience },
+                        OpenReplica {
+                            setup: setup.clone(),
+                            inputs: Vec::new(),
+                            coordinator: *coordinator,
+                            audience,
+                        },
                     );
                 }
             }
             Effect::MatchFound { session, room, seat, opponent, opponent_name } => {
-                self.matched(session, *room, *seat, *opponent, opponent_name);
+                self.send_match_success(session, *room, *seat, *opponent, opponent_name);
             }
             Effect::SeatBound { session, .. } => {
                 if let Some(local) = self.sessions.current(session) {
@@ -221,56 +239,56 @@ impl Dispatcher {
                 }
                 self.host.input(*room, input.clone(), cause);
             }
-            Effect::DigestStated { room, by, number, digest, rebuilt } => {
+            Effect::DigestReported { room, by, number, digest, rebuilt } => {
                 let (by, number, digest, rebuilt) = (*by, *number, *digest, *rebuilt);
-                self.host.stated(*room, Statement { by, number, digest, rebuilt });
+                self.host.compare_digest(*room, PeerDigest { by, number, digest, rebuilt });
             }
-            Effect::BattleEnded { room, digest, sessions, party, .. } => {
-                self.ended(*room, *digest, sessions, party.as_ref());
+            Effect::BattleEnded { room, digest, sessions, private_room, .. } => {
+                self.ended(*room, *digest, sessions, private_room.as_ref());
             }
             Effect::RoomRemoved { room } => self.host.removed(*room),
-            Effect::ReportClosed { room, home, messages } => {
-                self.reports.closed(self.me(), *room, *home, *messages);
+            Effect::ReportClosed { room, coordinator, messages } => {
+                self.reports.closed(self.me(), *room, *coordinator, *messages);
             }
-            Effect::HomeMoved { room, home } => {
-                if *home == self.me() {
-                    self.open_room(*room, NOBODY);
+            Effect::CoordinatorMoved { room, coordinator } => {
+                if *coordinator == self.me() {
+                    self.open_room(*room, NO_SOCKETS);
                     self.reports.opened(*room);
                 }
-                self.host.home_moved(*room, *home);
+                self.host.coordinator_moved(*room, *coordinator);
             }
-            Effect::PlayerProved { player } => self.records.forget(*player),
+            Effect::PlayerVerified { player } => self.records.invalidate(*player),
             Effect::PlayerErased { player } => {
-                self.records.forget(*player);
+                self.records.invalidate(*player);
                 self.reports.erased(*player);
             }
             Effect::TicketAdded { .. } | Effect::TicketRemoved { .. } => {}
-            Effect::TicketRechecked { session, refusal } => {
-                refusal.iter().for_each(|reason| self.tell_refused(session, reason));
+            Effect::TicketRechecked { session, rejection } => {
+                rejection.iter().for_each(|reason| self.notify_ticket_rejected(session, reason));
             }
-            Effect::PartyChanged(changed) => self.tell_party(changed),
+            Effect::PrivateRoomChanged(changed) => self.notify_private_room(changed),
             Effect::SeatLost { room, player, opponent, grace_ms, .. } => {
-                self.tell_presence(opponent, *room, *player, Some(*grace_ms));
+                self.notify_presence(opponent, *room, *player, Some(*grace_ms));
             }
-            Effect::SeatBack { room, player, opponent, .. } => {
+            Effect::SeatReconnected { room, player, opponent, .. } => {
                 self.returned(*room, true);
-                self.tell_presence(opponent, *room, *player, None);
+                self.notify_presence(opponent, *room, *player, None);
             }
             Effect::SessionEnded { socket, .. } => {
                 if let Some(local) = self.sessions.socket(socket) {
-                    local.dismiss(Cut::Ended);
+                    local.dismiss(DisconnectReason::Ended);
                 }
             }
             Effect::TokensRevoked { token, .. } => {
-                let of_family = |held: TokenId| held.family() == token.family();
-                let held = self.sessions.with_token(of_family);
-                held.iter().for_each(|socket| socket.dismiss(Cut::Revoked));
+                let in_family = |held: TokenId| held.family() == token.family();
+                let held = self.sessions.with_token(in_family);
+                held.iter().for_each(|socket| socket.dismiss(DisconnectReason::Revoked));
             }
-            Effect::NodeCountedOut { node, .. } => {
+            Effect::NodeMarkedDead { node, .. } => {
                 // The sessions were lost with this node's previous incarnation. Clients reconnect with new ones.
                 if *node == self.me() {
                     let known = self.sessions.all_opened();
-                    known.iter().for_each(|socket| socket.cut(Cut::CountedOut));
+                    known.iter().for_each(|socket| socket.disconnect(DisconnectReason::MarkedDead));
                 }
             }
         }
@@ -279,15 +297,16 @@ impl Dispatcher {
     /// Counts a reconnect or an expired grace period. Only the battle's coordinator does, so that it is counted once
     /// per cluster.
     fn returned(&self, room: RoomId, in_time: bool) {
-        let home = self.cluster.read(|machine, _| machine.room(room).map(|room| room.home));
-        if home.value == Some(self.me()) {
-            self.counters.returned(in_time);
+        let coordinator =
+            self.cluster.read(|machine, _| machine.room(room).map(|room| room.coordinator));
+        if coordinator.value == Some(self.me()) {
+            self.counters.reconnected(in_time);
         }
     }
 
     /// Sends `matchSuccess` after all pending messages of the session's previous room. The client would take a late
     /// `roomClosed` as the end of the new battle.
-    fn matched(
+    fn send_match_success(
         &self,
         session: &SessionKey,
         room: RoomId,
@@ -298,7 +317,7 @@ impl Dispatcher {
         let Some(local) = self.sessions.current(session) else { return };
         Span::current().record("room.id", display(room));
         let name = name.clone();
-        let tell = move |local: &LocalSocket| {
+        let send = move |local: &LocalSocket| {
             let data = Some(MatchSuccess {
                 room_id: room,
                 opponent: Opponent { id: opponent, name: &name },
@@ -306,10 +325,10 @@ impl Dispatcher {
             local.push(Push::MatchSuccess, &Envelope::Success { data });
         };
         let last = self.sessions.room(session).filter(|(last, _)| *last != room);
-        self.sessions.told(&local, room, seat);
+        self.sessions.mark_match_notified(&local, room, seat);
         match last {
-            Some((last, _)) => self.host.after(last, move || tell(&local)),
-            None => tell(&local),
+            Some((last, _)) => self.host.after(last, move || send(&local)),
+            None => send(&local),
         }
     }
 
@@ -317,52 +336,58 @@ impl Dispatcher {
     /// the current state and then all messages. An ended battle stays readable for a while, on this node as on those
     /// where it was played.
     fn seat(&self, session: &SessionKey, local: &Arc<LocalSocket>) {
-        let place = self.cluster.read(|machine, _| reconcile::place(machine, session)).value;
-        let Some(Place { room, seat, opponent, name, ended, known, away_ms }) = place else {
+        let place = self.cluster.read(|machine, _| reconcile::seat_info(machine, session)).value;
+        let Some(SeatInfo { room, seat, opponent, opponent_name, ended, was_ready, grace_left_ms }) =
+            place
+        else {
             return;
         };
         if let Some(digest) = ended {
-            self.open_room(room, NOBODY);
-            self.host.ended(room, Ending { digest, audience: Vec::new(), before: None });
+            self.open_room(room, NO_SOCKETS);
+            self.host.ended(room, CommittedEnd { digest, audience: Vec::new(), before: None });
         } else if self.sessions.seated(local, room, seat) {
-            if !known {
+            if !was_ready {
                 // The player may have missed `matchSuccess`, if their node died before sending it.
-                self.matched(session, room, seat, opponent, &name);
+                self.send_match_success(session, room, seat, opponent, &opponent_name);
             }
-            self.open_room(room, alone(seat, local.clone(), true));
-            self.tell_presence_after(session, room, opponent, away_ms);
+            self.open_room(room, single_seat(seat, local.clone(), true));
+            self.notify_presence_in_order(session, room, opponent, grace_left_ms);
         }
     }
 
     /// Notifies a session that its opponent has disconnected, with the remaining grace period, or has reconnected. Each
     /// change is sent once.
-    fn tell_presence(
+    fn notify_presence(
         &self,
         session: &SessionKey,
         room: RoomId,
         opponent: PlayerId,
-        away_ms: Option<u64>,
+        grace_left_ms: Option<u64>,
     ) {
-        if let Some(local) = self.sessions.left_alone(session, room, away_ms.is_some()) {
-            tell_presence(&local, opponent, away_ms);
+        if let Some(local) =
+            self.sessions.set_opponent_disconnected(session, room, grace_left_ms.is_some())
+        {
+            notify_presence(&local, opponent, grace_left_ms);
         }
     }
 
-    /// Like `tell_presence`, but ordered after the work already queued on the room's worker.
-    fn tell_presence_after(
+    /// Like `notify_presence`, but ordered after the work already queued on the room's worker.
+    fn notify_presence_in_order(
         &self,
         session: &SessionKey,
         room: RoomId,
         opponent: PlayerId,
-        away_ms: Option<u64>,
+        grace_left_ms: Option<u64>,
     ) {
-        if let Some(local) = self.sessions.left_alone(session, room, away_ms.is_some()) {
-            self.host.after(room, move || tell_presence(&local, opponent, away_ms));
+        if let Some(local) =
+            self.sessions.set_opponent_disconnected(session, room, grace_left_ms.is_some())
+        {
+            self.host.after(room, move || notify_presence(&local, opponent, grace_left_ms));
         }
     }
 
     /// Detaches a socket that is no longer its session's current one from its seat.
-    fn unseat(&self, session: &SessionKey, socket: &SocketId) {
+    fn detach_from_seat(&self, session: &SessionKey, socket: &SocketId) {
         if let Some((room, seat)) = self.sessions.room(session) {
             self.host.detach(room, seat, socket.clone());
         }
@@ -375,18 +400,22 @@ impl Dispatcher {
         room: RoomId,
         digest: Option<Digest>,
         sessions: &[SessionKey; 2],
-        party: Option<&PartyChanged>,
+        private_room: Option<&PrivateRoomChanged>,
     ) {
-        let here = |session| Some(self.sessions.current(session)? as Arc<dyn Audience>);
-        let audience = sessions.iter().filter_map(here).collect();
-        let before = party.map(|changed| self.telling_party(changed, Role::Player));
-        self.galleries
-            .over(room, party.map(|changed| self.telling_party(changed, Role::Spectator)));
-        self.host.ended(room, Ending { digest, audience, before });
+        let local_audience =
+            |session| Some(self.sessions.current(session)? as Arc<dyn BattleSubscriber>);
+        let audience = sessions.iter().filter_map(local_audience).collect();
+        let before =
+            private_room.map(|changed| self.deferred_notification(changed, MemberRole::Player));
+        self.spectator_replicas.over(
+            room,
+            private_room.map(|changed| self.deferred_notification(changed, MemberRole::Spectator)),
+        );
+        self.host.ended(room, CommittedEnd { digest, audience, before });
     }
 
     /// Returns the local sockets of a new room's players.
-    fn audience(&self, setup: &BattleSetup) -> Sockets {
+    fn audience(&self, setup: &BattleSetup) -> SeatSockets {
         setup.players.each_ref().map(|SetupSeat { player, session, .. }| {
             let key = SessionKey { player: *player, session: session.clone() };
             Some(Watcher { audience: self.sessions.current(&key)?, returned: false })
@@ -395,28 +424,28 @@ impl Dispatcher {
 
     /// Builds a room's replica from the current state. That may include inputs whose effects are still to be delivered;
     /// the replica recognises those by their numbers.
-    fn open_room(&self, room: RoomId, audience: Sockets) {
+    fn open_room(&self, room: RoomId, audience: SeatSockets) {
         let state = self.cluster.read(|machine, _| {
             let room = machine.room(room)?;
-            Some((room.setup.clone(), room.inputs.to_vec(), room.home))
+            Some((room.setup.clone(), room.inputs.to_vec(), room.coordinator))
         });
-        if let Some((setup, inputs, home)) = state.value {
-            self.host.open(room, Opening { setup, inputs, home, audience });
+        if let Some((setup, inputs, coordinator)) = state.value {
+            self.host.open(room, OpenReplica { setup, inputs, coordinator, audience });
         }
     }
 
     /// Opens the replicas of all live battles that this node coordinates, as needed after a restart.
-    fn open_homes(&self) {
+    fn open_coordinated_rooms(&self) {
         let me = self.me();
-        let homes = self.cluster.read(|machine, _| {
+        let rooms = self.cluster.read(|machine, _| {
             machine
                 .rooms()
-                .filter(|room| room.is_live() && room.home == me)
+                .filter(|room| room.is_live() && room.coordinator == me)
                 .map(|room| room.id)
                 .collect::<Vec<_>>()
         });
-        for room in homes.value {
-            self.open_room(room, NOBODY);
+        for room in rooms.value {
+            self.open_room(room, NO_SOCKETS);
             self.reports.opened(room);
         }
     }
@@ -426,8 +455,8 @@ impl Dispatcher {
     }
 }
 
-fn tell_presence(local: &LocalSocket, opponent: PlayerId, away_ms: Option<u64>) {
-    match away_ms {
+fn notify_presence(local: &LocalSocket, opponent: PlayerId, grace_left_ms: Option<u64>) {
+    match grace_left_ms {
         Some(grace_time_remaining) => local.push(
             Push::OpponentDisconnected,
             &OpponentDisconnected { disconnected_player_id: opponent, grace_time_remaining },

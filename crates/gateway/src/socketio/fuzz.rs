@@ -9,7 +9,7 @@ use proptest::test_runner::TestCaseError;
 use serde_json::{Value, json};
 use serverv2_base::events::Event;
 use serverv2_battle::engine::{
-    AnimationRequest, Battle, BattleEngine, Call, Selection, Sink, Viewer, Visible,
+    AnimationRequest, Battle, BattleEngine, CallContext, Selection, Sink, Viewer, Visible,
 };
 use serverv2_battle::message::Message;
 use serverv2_battle::starter::sample_team;
@@ -17,15 +17,15 @@ use serverv2_battle::team::{self, Team, TeamError};
 use serverv2_battle::{BuiltinEngine, Pack, selection};
 use serverv2_machine::limits::{ANIMATION_TEXT_MAX, SELECTION_BYTES_MAX, TEAM_BYTES_MAX};
 use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, SetupSeat, WallTime};
-use serverv2_testkit::fuzz::{any_json, changed, changes, slipped, slips};
+use serverv2_testkit::fuzz::{any_json, json_mutations, mutate_json, mutate_text, text_mutations};
 
 use super::arguments::{BadArguments, EVENT_BYTES_MAX, VALUE_BYTES, arguments};
-use super::battle::animation;
+use super::battle::parse_animation;
 
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
 const PET: &str = "pQ7rS8tU9vW0xY1zA2bC3";
 /// Maximum size of an error text in bytes: 300 messages of maximum length.
-const REFUSAL_BYTES_MAX: usize = 300 * 512;
+const ERROR_BYTES_MAX: usize = 300 * 512;
 
 static ENGINE: LazyLock<BuiltinEngine> =
     LazyLock::new(|| BuiltinEngine::new(Arc::new(Pack::starter())));
@@ -39,7 +39,7 @@ fn event() -> impl Strategy<Value = Event> {
 }
 
 /// JSON fragments used for mutations.
-const BITS: &[&str] = &[
+const FRAGMENTS: &[&str] = &[
     "[",
     "]",
     "{",
@@ -63,7 +63,7 @@ const BITS: &[&str] = &[
     "9999999999999999999999",
 ];
 
-fn fresh() -> impl FnMut() -> NanoId {
+fn id_generator() -> impl FnMut() -> NanoId {
     let mut count = 0;
     move || {
         count += 1;
@@ -72,14 +72,17 @@ fn fresh() -> impl FnMut() -> NanoId {
 }
 
 /// Checks that a team is either rejected with a readable error or is usable by the queue, the Raft log and a battle.
-fn is_refused_or_a_team(payload: &Value) -> Result<(), TestCaseError> {
-    let text = match team::normalize(Some(payload), ann(), &mut fresh()) {
+fn check_team(payload: &Value) -> Result<(), TestCaseError> {
+    let text = match team::normalize(Some(payload), ann(), &mut id_generator()) {
         Ok(text) => text,
         Err(TeamError::PlayerIdMismatch) => return Ok(()),
         Err(error) => {
-            let said = error.to_string();
-            prop_assert!(said.starts_with("Invalid player data: ") && said.len() > 25, "{said}");
-            prop_assert!(said.len() <= REFUSAL_BYTES_MAX, "{} bytes", said.len());
+            let message = error.to_string();
+            prop_assert!(
+                message.starts_with("Invalid player data: ") && message.len() > 25,
+                "{message}"
+            );
+            prop_assert!(message.len() <= ERROR_BYTES_MAX, "{} bytes", message.len());
             return Ok(());
         }
     };
@@ -90,42 +93,42 @@ fn is_refused_or_a_team(payload: &Value) -> Result<(), TestCaseError> {
     prop_assert_eq!(ids.len(), read.team.len(), "two pets have the same id");
     // Normalisation is idempotent.
     let again = serde_json::from_str(&text).unwrap();
-    let again = team::normalize(Some(&again), ann(), &mut fresh());
+    let again = team::normalize(Some(&again), ann(), &mut id_generator());
     prop_assert_eq!(again.as_ref(), Ok(&text));
     if ENGINE.knows_team(&text) {
         let mut battle = ENGINE.init(&setup(&text)).unwrap();
-        battle.start(call(1), &mut Silent);
+        battle.start(call(1), &mut NullSink);
         for number in 2..6 {
             for seat in Seat::BOTH {
                 if let Some(choice) = battle.available(seat).first() {
-                    battle.submit(seat, choice, call(number), &mut Silent);
+                    battle.submit(seat, choice, call(number), &mut NullSink);
                 }
-                serde_json::to_string(&battle.look(Viewer::Player(seat))).unwrap();
+                serde_json::to_string(&battle.view(Viewer::Player(seat))).unwrap();
             }
         }
     }
     Ok(())
 }
 
-struct Silent;
+struct NullSink;
 
-impl Sink for Silent {
+impl Sink for NullSink {
     fn message(&mut self, message: Message, state: &dyn Visible) {
         assert!(!format!("{message:?}").is_empty());
-        state.look(Viewer::Observer);
+        state.view(Viewer::Observer);
     }
 }
 
-fn call(input: u32) -> Call {
+fn call(input: u32) -> CallContext {
     let now = u64::from(input) * 1_000;
-    Call { now: LogTime(now), wall: WallTime(now), input }
+    CallContext { now: LogTime(now), wall: WallTime(now), input }
 }
 
 /// Returns a battle setup of the given team against a valid one.
 fn setup(text: &str) -> BattleSetup {
     let opponent: PlayerId = PET.parse().unwrap();
     let good = sample_team(opponent, "opponent", 3);
-    let good = team::normalize(Some(&good), opponent, &mut fresh()).unwrap();
+    let good = team::normalize(Some(&good), opponent, &mut id_generator()).unwrap();
     let seat = |player, team: &str| SetupSeat {
         player,
         session: "s".parse().unwrap(),
@@ -143,14 +146,15 @@ fn setup(text: &str) -> BattleSetup {
 }
 
 fn started() -> Box<dyn Battle> {
-    let text = team::normalize(Some(&sample_team(ann(), "Ann", 0)), ann(), &mut fresh()).unwrap();
+    let text =
+        team::normalize(Some(&sample_team(ann(), "Ann", 0)), ann(), &mut id_generator()).unwrap();
     let mut battle = ENGINE.init(&setup(&text)).unwrap();
-    battle.start(call(1), &mut Silent);
+    battle.start(call(1), &mut NullSink);
     battle
 }
 
 /// Checks that a choice is either rejected or round-trips through the Raft log and gets a verdict from a battle.
-fn is_refused_or_a_choice(payload: &Value) -> Result<(), TestCaseError> {
+fn check_choice(payload: &Value) -> Result<(), TestCaseError> {
     let Ok(choice) = selection::parse(payload, ann()) else { return Ok(()) };
     let text = choice.to_log();
     prop_assert!(text.len() <= SELECTION_BYTES_MAX);
@@ -158,30 +162,30 @@ fn is_refused_or_a_choice(payload: &Value) -> Result<(), TestCaseError> {
     prop_assert_eq!(again.as_ref(), Some(&choice));
     prop_assert_eq!(&serde_json::to_value(choice.on_wire(ann())).unwrap(), payload);
     let mut battle = started();
-    let said = battle.check(Seat::A, &choice);
-    let (verdict, _) = battle.submit(Seat::A, &choice, call(2), &mut Silent);
-    prop_assert_eq!(said, verdict);
+    let predicted = battle.check(Seat::A, &choice);
+    let (verdict, _) = battle.submit(Seat::A, &choice, call(2), &mut NullSink);
+    prop_assert_eq!(predicted, verdict);
     Ok(())
 }
 
-fn is_refused_or_an_animation(payload: &Value) -> Result<(), TestCaseError> {
-    let Some((source, expected_ms, owner)) = animation(payload) else { return Ok(()) };
+fn check_animation(payload: &Value) -> Result<(), TestCaseError> {
+    let Some((source, expected_ms, owner)) = parse_animation(payload) else { return Ok(()) };
     prop_assert!((1..=ANIMATION_TEXT_MAX).contains(&source.len()));
     prop_assert!(expected_ms > 0);
     prop_assert_eq!(payload["ownerId"].as_str(), Some(owner.as_str()));
     let mut battle = started();
     let (by, owner) = (Seat::B, Seat::A);
     let animation = AnimationRequest { by, owner, source: &source, expected_ms };
-    battle.start_animation(&animation, call(2), &mut Silent);
-    battle.end_animation(&source, call(3), &mut Silent);
+    battle.start_animation(&animation, call(2), &mut NullSink);
+    battle.end_animation(&source, call(3), &mut NullSink);
     Ok(())
 }
 
 /// Counts the JSON values in `value`, including itself.
-fn values_in(value: &Value) -> usize {
+fn count_values(value: &Value) -> usize {
     1 + match value {
-        Value::Array(items) => items.iter().map(values_in).sum(),
-        Value::Object(fields) => fields.values().map(values_in).sum(),
+        Value::Array(items) => items.iter().map(count_values).sum(),
+        Value::Object(fields) => fields.values().map(count_values).sum(),
         _ => 0,
     }
 }
@@ -197,22 +201,24 @@ fn choice() -> impl Strategy<Value = Value> {
 }
 
 #[test]
-fn an_animation_is_an_object_and_no_list_of_its_values() {
-    assert!(animation(&json!({"source": PET, "expectedDuration": 5, "ownerId": ANN})).is_some());
-    assert!(animation(&json!([PET, 5, ANN])).is_none());
+fn animation_payload_must_be_an_object() {
+    assert!(
+        parse_animation(&json!({"source": PET, "expectedDuration": 5, "ownerId": ANN})).is_some()
+    );
+    assert!(parse_animation(&json!([PET, 5, ANN])).is_none());
 }
 
 proptest! {
     #[test]
-    fn the_text_of_an_event_is_taken_apart_or_refused(
+    fn event_text_is_parsed_or_rejected(
         event in event(),
         values in vec(any_json(), 0..4),
-        slips in prop::option::of(slips(BITS)),
+        slips in prop::option::of(text_mutations(FRAGMENTS)),
     ) {
         let mut all = vec![json!(event.name())];
         all.extend(values);
         let whole = Value::Array(all.clone()).to_string();
-        let text = slips.as_ref().map_or_else(|| whole.clone(), |slips| slipped(&whole, slips));
+        let text = slips.as_ref().map_or_else(|| whole.clone(), |slips| mutate_text(&whole, slips));
         match arguments(event, &text) {
             Ok(found) => {
                 let team = event == Event::JoinMatchmaking;
@@ -222,7 +228,7 @@ proptest! {
                     let sent: Vec<Value> = serde_json::from_str(&whole).unwrap();
                     let (found, sent) = (found.payload.as_ref(), sent.get(1));
                     if team {
-                        let read = |payload| team::normalize(payload, ann(), &mut fresh());
+                        let read = |payload| team::normalize(payload, ann(), &mut id_generator());
                         prop_assert_eq!(read(found), read(sent), "filtering must not drop team keys");
                     } else {
                         prop_assert_eq!(found, sent);
@@ -231,7 +237,7 @@ proptest! {
             }
             Err(_) if slips.is_some() => {}
             Err(BadArguments::TooLarge) => {
-                let counted = if event == Event::JoinMatchmaking { values_in(&all.into()) } else { 0 };
+                let counted = if event == Event::JoinMatchmaking { count_values(&all.into()) } else { 0 };
                 prop_assert!(whole.len() + counted * VALUE_BYTES > EVENT_BYTES_MAX);
             }
             Err(_) => prop_assert!(whole.contains("requestId") || whole.contains("\\u0000")),
@@ -239,41 +245,41 @@ proptest! {
     }
 
     #[test]
-    fn texts_that_are_no_event_are_refused(event in event(), text in ".{0,200}") {
+    fn arbitrary_text_does_not_panic_the_parser(event in event(), text in ".{0,200}") {
         let _ = arguments(event, &text);
     }
 
     #[test]
-    fn any_json_is_no_team_or_a_good_one(payload in any_json()) {
-        is_refused_or_a_team(&payload)?;
-        is_refused_or_a_team(&json!({"playerSchema": payload}))?;
+    fn arbitrary_json_is_rejected_or_a_valid_team(payload in any_json()) {
+        check_team(&payload)?;
+        check_team(&json!({"playerSchema": payload}))?;
     }
 
     #[test]
-    fn a_spoilt_team_is_refused_or_a_good_one(variant in 0..9usize, changes in changes()) {
-        let payload = changed(sample_team(ann(), "Ann", variant), &changes);
-        is_refused_or_a_team(&payload)?;
+    fn mutated_team_is_rejected_or_valid(variant in 0..9usize, changes in json_mutations()) {
+        let payload = mutate_json(sample_team(ann(), "Ann", variant), &changes);
+        check_team(&payload)?;
     }
 
     #[test]
-    fn any_json_is_no_choice_or_a_good_one(payload in any_json()) {
-        is_refused_or_a_choice(&payload)?;
-        is_refused_or_an_animation(&payload)?;
+    fn arbitrary_json_is_rejected_or_a_valid_choice_or_animation(payload in any_json()) {
+        check_choice(&payload)?;
+        check_animation(&payload)?;
     }
 
     #[test]
-    fn a_spoilt_choice_is_refused_or_a_good_one(payload in choice(), changes in changes()) {
-        is_refused_or_a_choice(&payload)?;
-        is_refused_or_a_choice(&changed(payload, &changes))?;
+    fn mutated_choice_is_rejected_or_valid(payload in choice(), changes in json_mutations()) {
+        check_choice(&payload)?;
+        check_choice(&mutate_json(payload, &changes))?;
     }
 
     #[test]
-    fn a_spoilt_animation_is_refused_or_a_good_one(
+    fn mutated_animation_is_rejected_or_valid(
         duration in any::<f64>(),
-        changes in changes(),
+        changes in json_mutations(),
     ) {
         let good = json!({"source": PET, "expectedDuration": duration, "ownerId": ANN});
-        is_refused_or_an_animation(&good)?;
-        is_refused_or_an_animation(&changed(good, &changes))?;
+        check_animation(&good)?;
+        check_animation(&mutate_json(good, &changes))?;
     }
 }

@@ -9,45 +9,45 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use serverv2_machine::PartyCode;
+use serverv2_machine::PrivateRoomCode;
 
-use crate::net::client::place;
+use crate::net::client::limit_key;
 
 /// Maximum number of distinct unknown codes per window.
 pub const GUESSES_MAX: usize = 30;
 const WINDOW: Duration = Duration::from_secs(600);
 /// Maximum number of tracked addresses. Further addresses are not tracked until a window expires.
-const PLACES_MAX: usize = 50_000;
+const ADDRESSES_MAX: usize = 50_000;
 
 /// Failed room code lookups by IP address. Each node counts separately.
 #[derive(Default)]
-pub(super) struct Guesses(Mutex<HashMap<IpAddr, Window>>);
+pub(super) struct RoomCodeGuesses(Mutex<HashMap<IpAddr, GuessWindow>>);
 
-struct Window {
+struct GuessWindow {
     since: Instant,
-    codes: BTreeSet<PartyCode>,
+    codes: BTreeSet<PrivateRoomCode>,
 }
 
-impl Guesses {
+impl RoomCodeGuesses {
     /// Returns whether the address has reached the limit.
-    pub(super) fn are_too_many(&self, address: &str) -> bool {
-        let Ok(from) = address.parse().map(place) else { return false };
+    pub(super) fn is_blocked(&self, address: &str) -> bool {
+        let Ok(from) = address.parse().map(limit_key) else { return false };
         let windows = self.0.lock();
         let window = windows.get(&from).filter(|window| window.since.elapsed() < WINDOW);
         window.is_some_and(|window| window.codes.len() >= GUESSES_MAX)
     }
 
     /// Records a lookup of an unknown code.
-    pub(super) fn note(&self, address: &str, code: &PartyCode) {
-        let Ok(from) = address.parse().map(place) else { return };
+    pub(super) fn record_miss(&self, address: &str, code: &PrivateRoomCode) {
+        let Ok(from) = address.parse().map(limit_key) else { return };
         let mut windows = self.0.lock();
-        if windows.len() >= PLACES_MAX && !windows.contains_key(&from) {
+        if windows.len() >= ADDRESSES_MAX && !windows.contains_key(&from) {
             windows.retain(|_, window| window.since.elapsed() < WINDOW);
-            if windows.len() >= PLACES_MAX {
+            if windows.len() >= ADDRESSES_MAX {
                 return;
             }
         }
-        let fresh = || Window { since: Instant::now(), codes: BTreeSet::new() };
+        let fresh = || GuessWindow { since: Instant::now(), codes: BTreeSet::new() };
         let window = windows.entry(from).or_insert_with(fresh);
         if window.since.elapsed() >= WINDOW {
             *window = fresh();
@@ -62,27 +62,27 @@ impl Guesses {
 mod tests {
     use super::*;
 
-    fn code(number: usize) -> PartyCode {
+    fn code(number: usize) -> PrivateRoomCode {
         format!("A{number:05}").parse().unwrap()
     }
 
     #[test]
-    fn who_tries_many_codes_finds_no_room_and_who_repeats_one_does() {
-        let guesses = Guesses::default();
-        (0..1_000).for_each(|_| guesses.note("192.0.2.1", &code(7)));
-        assert!(!guesses.are_too_many("192.0.2.1"));
-        (0..GUESSES_MAX).for_each(|number| guesses.note("192.0.2.1", &code(number)));
-        assert!(guesses.are_too_many("192.0.2.1"));
-        assert!(!guesses.are_too_many("192.0.2.2"));
+    fn distinct_codes_block_an_address_but_repeats_do_not() {
+        let guesses = RoomCodeGuesses::default();
+        (0..1_000).for_each(|_| guesses.record_miss("192.0.2.1", &code(7)));
+        assert!(!guesses.is_blocked("192.0.2.1"));
+        (0..GUESSES_MAX).for_each(|number| guesses.record_miss("192.0.2.1", &code(number)));
+        assert!(guesses.is_blocked("192.0.2.1"));
+        assert!(!guesses.is_blocked("192.0.2.2"));
     }
 
     #[test]
-    fn a_network_of_the_sixth_version_is_one_place() {
-        let guesses = Guesses::default();
+    fn ipv6_addresses_in_one_network_share_a_limit() {
+        let guesses = RoomCodeGuesses::default();
         for number in 0..GUESSES_MAX {
-            guesses.note(&format!("2001:db8::{number:x}"), &code(number));
+            guesses.record_miss(&format!("2001:db8::{number:x}"), &code(number));
         }
-        assert!(guesses.are_too_many("2001:db8::ffff"));
-        assert!(!guesses.are_too_many("2001:db9::1"));
+        assert!(guesses.is_blocked("2001:db8::ffff"));
+        assert!(!guesses.is_blocked("2001:db9::1"));
     }
 }

@@ -15,61 +15,61 @@ use serverv2_raft::Cluster;
 use tokio::time::{Instant, sleep_until};
 
 use super::state::server_state;
-use crate::sockets::counters::Cut;
+use crate::sockets::counters::DisconnectReason;
 use crate::sockets::socket::LocalSocket;
 
 /// Heartbeat interval.
 const PERIOD: Duration = Duration::from_secs(5);
 /// Time without a reply after which a client is disconnected, in milliseconds.
-pub const SILENT_MS_MAX: u64 = 10_000;
+pub const PONG_TIMEOUT_MS: u64 = 10_000;
 /// If a check is later than this, the process itself has stalled, so the client is not disconnected.
 const LATE_MAX: Duration = Duration::from_secs(1);
 /// Maximum sleep between checks. It is shorter than `PERIOD`, so a socket added to an empty queue is not missed.
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The sockets that receive heartbeats, ordered by due time.
 #[derive(Default)]
-pub(super) struct Heartbeat(Mutex<VecDeque<Due>>);
+pub(super) struct Heartbeat(Mutex<VecDeque<ScheduledBeat>>);
 
-struct Due {
+struct ScheduledBeat {
     at: Instant,
     /// Weak, because the connection may close before the heartbeat is due.
     socket: Weak<LocalSocket>,
-    tells_counts: bool,
+    sends_counts: bool,
 }
 
 impl Heartbeat {
     /// Starts sending heartbeats to a socket until it closes.
-    pub(super) fn begin(&self, socket: &Arc<LocalSocket>) {
-        self.put(Arc::downgrade(socket), true);
+    pub(super) fn register(&self, socket: &Arc<LocalSocket>) {
+        self.schedule(Arc::downgrade(socket), true);
     }
 
-    fn put(&self, socket: Weak<LocalSocket>, tells_counts: bool) {
-        let mut all = self.0.lock();
+    fn schedule(&self, socket: Weak<LocalSocket>, sends_counts: bool) {
+        let mut queue = self.0.lock();
         // Take the time under the lock, so that the queue stays ordered.
-        all.push_back(Due { at: Instant::now() + PERIOD, socket, tells_counts });
+        queue.push_back(ScheduledBeat { at: Instant::now() + PERIOD, socket, sends_counts });
     }
 
-    fn next(&self, now: Instant) -> Option<Due> {
-        let mut all = self.0.lock();
-        if all.front()?.at > now { None } else { all.pop_front() }
+    fn next(&self, now: Instant) -> Option<ScheduledBeat> {
+        let mut queue = self.0.lock();
+        if queue.front()?.at > now { None } else { queue.pop_front() }
     }
 
     /// Sends all heartbeats that are due, and returns when the next one is.
     fn beat(&self, cluster: &Cluster) -> Option<Instant> {
         let now = Instant::now();
         let mut counts = None;
-        while let Some(Due { at, socket, tells_counts }) = self.next(now) {
+        while let Some(ScheduledBeat { at, socket, sends_counts }) = self.next(now) {
             let Some(local) = socket.upgrade().filter(|local| !local.is_closed()) else { continue };
-            if at.elapsed() <= LATE_MAX && local.silent_ms() > SILENT_MS_MAX {
-                local.cut(Cut::Silent);
+            if at.elapsed() <= LATE_MAX && local.silent_ms() > PONG_TIMEOUT_MS {
+                local.disconnect(DisconnectReason::HeartbeatTimeout);
                 continue;
             }
             local.ping();
-            if tells_counts {
+            if sends_counts {
                 local.push(Push::UpdateState, counts.get_or_insert_with(|| server_state(cluster)));
             }
-            self.put(socket, !tells_counts);
+            self.schedule(socket, !sends_counts);
         }
         self.0.lock().front().map(|due| due.at)
     }
@@ -82,7 +82,7 @@ pub(super) async fn beat(heartbeat: Weak<Heartbeat>, cluster: Cluster) {
             Some(heartbeat) => heartbeat.beat(&cluster),
             None => return,
         };
-        let look = Instant::now() + LOOK_PERIOD;
-        sleep_until(next.map_or(look, |next| next.min(look))).await;
+        let next_check = Instant::now() + CHECK_INTERVAL;
+        sleep_until(next.map_or(next_check, |next| next.min(next_check))).await;
     }
 }

@@ -21,26 +21,28 @@ use socketioxide::socket::Socket;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::ANSWER_PATIENCE;
-use crate::sockets::gates::{EventRate, Gate, Gates, Pass, Shared, Who};
-use crate::sockets::socket::Pulse;
+use super::COMMIT_TIMEOUT;
+use crate::sockets::rate_limiter::{
+    EventRate, RateLimiter, RateLimiters, RateSubject, RateVerdict, SharedRateLimiter,
+};
+use crate::sockets::socket::HeartbeatTracker;
 use crate::sockets::wire::RateLimitWarning;
 
 /// Maximum number of queued events per socket. Beyond that, the socket is disconnected.
 pub const INBOX_MAX: usize = 64;
 /// Timeout for a query about a battle that is not available yet, for example just after a reconnect. It is long because
 /// newer clients leave the battle on an error, but wait indefinitely.
-const BATTLE_PATIENCE: Duration = Duration::from_secs(30);
+const BATTLE_QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// An event costs one rate limit token per this many bytes, rounded up, so that large events cannot keep the decoder
 /// busy.
 pub const BYTES_PER_TOKEN: usize = 128 * 1024;
 /// Number of unhandled events, such as `pong` or unknown names, that together cost one token.
-pub const UNSERVED_PER_TOKEN: u32 = 10;
+pub const UNHANDLED_PER_TOKEN: u32 = 10;
 
 /// The raw text of an event, `["name", argument…]`.
-pub(crate) struct Raw(Value);
+pub(crate) struct RawEvent(Value);
 
-impl<A: Adapter> FromMessageParts<A> for Raw {
+impl<A: Adapter> FromMessageParts<A> for RawEvent {
     type Error = Infallible;
 
     fn from_message_parts(
@@ -52,7 +54,7 @@ impl<A: Adapter> FromMessageParts<A> for Raw {
     }
 }
 
-impl Raw {
+impl RawEvent {
     /// Returns the event's rate limit cost.
     fn tokens(&self) -> f64 {
         self.text().len().div_ceil(BYTES_PER_TOKEN).max(1) as f64
@@ -68,22 +70,23 @@ impl Raw {
 }
 
 /// A received event.
-pub(crate) struct Inbound {
+pub(crate) struct InboundEvent {
     /// The event's type.
     pub(crate) event: Event,
     /// The event's raw text.
-    pub(crate) raw: Raw,
+    pub(crate) raw: RawEvent,
     /// Sender for the ack.
     pub(crate) ack: AckSender,
     /// Time of arrival.
     pub(crate) received: Instant,
 }
 
-impl Inbound {
+impl InboundEvent {
     /// Returns the deadline by which the event must be acked, even if its outcome is unknown.
     pub(crate) fn deadline(&self) -> tokio::time::Instant {
-        let patience = if self.event.asks_battle() { BATTLE_PATIENCE } else { ANSWER_PATIENCE };
-        (self.received + patience).into()
+        let timeout =
+            if self.event.is_battle_query() { BATTLE_QUERY_TIMEOUT } else { COMMIT_TIMEOUT };
+        (self.received + timeout).into()
     }
 
     /// Returns the raw text, `["name", argument…]`.
@@ -94,14 +97,14 @@ impl Inbound {
 
 /// The sending half of an inbox, used by the event handlers. It must not hold a reference to the library's socket,
 /// which would create a reference cycle.
-pub(crate) struct Inlet {
-    queue: Arc<Queue>,
-    pulse: Arc<Pulse>,
-    gate: Mutex<Gate>,
+pub(crate) struct InboxSender {
+    queue: Arc<InboxQueue>,
+    pulse: Arc<HeartbeatTracker>,
+    limiter: Mutex<RateLimiter>,
     /// The rate limiters of the socket's player and IP address, if they have limits.
-    shared: Vec<Shared>,
+    shared_limiters: Vec<SharedRateLimiter>,
     /// Provides the limiters for events that have their own limit.
-    gates: Arc<Gates>,
+    rate_limiter: Arc<RateLimiters>,
     player: PlayerId,
     /// Cancelled when the connection closes.
     pub(crate) closed: CancellationToken,
@@ -109,43 +112,43 @@ pub(crate) struct Inlet {
 
 /// The queue shared by both halves. It frees its buffer when empty, because most sockets are idle most of the time.
 #[derive(Default)]
-struct Queue {
-    waiting: Mutex<Waiting>,
+struct InboxQueue {
+    waiting: Mutex<InboxState>,
     changed: Notify,
 }
 
 #[derive(Default)]
-struct Waiting {
-    events: VecDeque<Inbound>,
+struct InboxState {
+    events: VecDeque<InboundEvent>,
     /// Whether either half has been dropped.
-    over: bool,
+    is_closed: bool,
 }
 
 /// The receiving half of an inbox.
-pub(crate) struct Inbox(Arc<Queue>);
+pub(crate) struct Inbox(Arc<InboxQueue>);
 
-impl Queue {
-    fn end(&self) {
-        self.waiting.lock().over = true;
+impl InboxQueue {
+    fn close(&self) {
+        self.waiting.lock().is_closed = true;
         self.changed.notify_one();
     }
 }
 
-impl Drop for Inlet {
+impl Drop for InboxSender {
     fn drop(&mut self) {
-        self.queue.end();
+        self.queue.close();
     }
 }
 
 impl Drop for Inbox {
     fn drop(&mut self) {
-        self.0.end();
+        self.0.close();
     }
 }
 
 impl Inbox {
     /// Returns the next event, or `None` once the inbox is closed and empty. This method is cancel safe.
-    pub(crate) async fn recv(&mut self) -> Option<Inbound> {
+    pub(crate) async fn recv(&mut self) -> Option<InboundEvent> {
         loop {
             {
                 let mut waiting = self.0.waiting.lock();
@@ -155,7 +158,7 @@ impl Inbox {
                     }
                     return Some(event);
                 }
-                if waiting.over {
+                if waiting.is_closed {
                     return None;
                 }
             }
@@ -170,62 +173,75 @@ pub(crate) enum Admission {
     /// The event was queued.
     Queued,
     /// The event exceeds the rate limit and must be rejected.
-    Refused(Inbound),
+    Rejected(InboundEvent),
     /// The client keeps exceeding its limits and must be disconnected.
     Flood,
 }
 
-impl Inlet {
+impl InboxSender {
     /// Creates both halves of an inbox.
     pub(crate) fn new(
-        pulse: Arc<Pulse>,
+        pulse: Arc<HeartbeatTracker>,
         rate: EventRate,
-        gates: Arc<Gates>,
+        rate_limiter: Arc<RateLimiters>,
         player: PlayerId,
         address: Option<IpAddr>,
     ) -> (Self, Inbox) {
-        let queue = Arc::<Queue>::default();
-        let gate = Mutex::new(Gate::new(Who::Socket(player), rate, Instant::now()));
-        let sharers = [Who::Player(player)].into_iter().chain(address.map(Who::Address));
-        let shared = sharers.filter_map(|who| gates.of(who)).collect();
+        let queue = Arc::<InboxQueue>::default();
+        let limiter =
+            Mutex::new(RateLimiter::new(RateSubject::Socket(player), rate, Instant::now()));
+        let limit_keys =
+            [RateSubject::Player(player)].into_iter().chain(address.map(RateSubject::Address));
+        let shared_limiters = limit_keys.filter_map(|key| rate_limiter.shared(key)).collect();
         let (inbox, closed) = (Inbox(queue.clone()), CancellationToken::new());
-        (Self { queue, pulse, gate, shared, gates, player, closed }, inbox)
+        (Self { queue, pulse, limiter, shared_limiters, rate_limiter, player, closed }, inbox)
     }
 
     /// Records the client's reply to a heartbeat.
     pub(crate) fn pong(&self) {
-        self.pulse.beat();
+        self.pulse.record();
     }
 
     /// Charges each rate limiter in turn. An event that one limiter rejects is not charged to the later ones.
-    fn pass(&self, event: Option<Event>, tokens: f64, warn: impl Fn(RateLimitWarning)) -> Pass {
+    fn pass(
+        &self,
+        event: Option<Event>,
+        tokens: f64,
+        warn: impl Fn(RateLimitWarning),
+    ) -> RateVerdict {
         let now = Instant::now();
-        let of_event = event.and_then(|event| self.gates.of(Who::Event(self.player, event)));
-        let shared = of_event.iter().chain(&self.shared).map(|gate| &**gate);
-        for gate in [&self.gate].into_iter().chain(shared) {
-            let pass = gate.lock().pass(now, tokens);
+        let event_limiter = event
+            .and_then(|event| self.rate_limiter.shared(RateSubject::Event(self.player, event)));
+        let shared_limiters =
+            event_limiter.iter().chain(&self.shared_limiters).map(|limiter| &**limiter);
+        for limiter in [&self.limiter].into_iter().chain(shared_limiters) {
+            let pass = limiter.lock().check(now, tokens);
             match pass {
-                Pass::Free => {}
-                Pass::Warned(warning) => warn(warning),
-                Pass::Held | Pass::Flood => return pass,
+                RateVerdict::Allowed => {}
+                RateVerdict::Warned(warning) => warn(warning),
+                RateVerdict::Rejected | RateVerdict::Flood => return pass,
             }
         }
-        Pass::Free
+        RateVerdict::Allowed
     }
 
     /// Charges the rate limiters for an event that is not handled. Returns `false` if the socket must be disconnected
     /// for flooding.
-    pub(crate) fn ignore(&self, raw: &Raw, warn: impl Fn(RateLimitWarning)) -> bool {
-        self.pass(None, raw.tokens() / f64::from(UNSERVED_PER_TOKEN), warn) != Pass::Flood
+    pub(crate) fn charge_unhandled(&self, raw: &RawEvent, warn: impl Fn(RateLimitWarning)) -> bool {
+        self.pass(None, raw.tokens() / f64::from(UNHANDLED_PER_TOKEN), warn) != RateVerdict::Flood
     }
 
     /// Applies the rate limits to an event and queues it.
-    pub(crate) fn admit(&self, inbound: Inbound, warn: impl Fn(RateLimitWarning)) -> Admission {
+    pub(crate) fn admit(
+        &self,
+        inbound: InboundEvent,
+        warn: impl Fn(RateLimitWarning),
+    ) -> Admission {
         match self.pass(Some(inbound.event), inbound.raw.tokens(), warn) {
-            Pass::Free | Pass::Warned(_) => {
+            RateVerdict::Allowed | RateVerdict::Warned(_) => {
                 let mut waiting = self.queue.waiting.lock();
-                if waiting.over {
-                    return Admission::Refused(inbound);
+                if waiting.is_closed {
+                    return Admission::Rejected(inbound);
                 }
                 if waiting.events.len() >= INBOX_MAX {
                     return Admission::Flood;
@@ -235,8 +251,8 @@ impl Inlet {
                 self.queue.changed.notify_one();
                 Admission::Queued
             }
-            Pass::Held => Admission::Refused(inbound),
-            Pass::Flood => Admission::Flood,
+            RateVerdict::Rejected => Admission::Rejected(inbound),
+            RateVerdict::Flood => Admission::Flood,
         }
     }
 }

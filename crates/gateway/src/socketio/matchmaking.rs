@@ -4,50 +4,51 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
-use serverv2_battle::team::gate::{Candidate, Purpose};
+use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_machine::{
-    AbandonBattle, Abandoned, Command, JoinChecked, JoinLine, JoinQueue, LeaveQueue, PartyRefusal,
-    Rejection, RoomId,
+    AbandonBattle, Abandoned, Command, JoinChecked, JoinLine, JoinQueue, LeaveQueue,
+    PrivateRoomRejection, Rejection, RoomId,
 };
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
-use super::dispatcher::Failure;
-use super::{Asked, Gateway, OnAnswer};
+use super::dispatcher::ProposalFailure;
+use super::{EventRequest, Gateway, OnOutcome};
 use crate::sockets::socket::{LocalSocket, Responder};
-use crate::sockets::wire::{Refusal, Status, unavailable_error};
+use crate::sockets::wire::{AckError, Status, unavailable_error};
 
 /// How long to wait for an abandoned battle to end before creating the ticket anyway.
-const ABANDON_PATIENCE: Duration = Duration::from_secs(3);
+const ABANDON_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Gateway {
-    pub(super) async fn join_matchmaking(&self, mut asked: Asked) {
+    pub(super) async fn join_matchmaking(&self, mut req: EventRequest) {
         let Some(active) = self.active_pack().await else {
-            return asked.responder.refuse(unavailable_error(Event::JoinMatchmaking));
+            return req.responder.reject(unavailable_error(Event::JoinMatchmaking));
         };
-        let whole = asked.whole_team.take();
-        let (socket, payload) = (&asked.socket, asked.payload());
-        let named = payload.get("ruleSetId").and_then(Json::as_str);
-        let choice = active.engine.rule_sets().choice(named, payload.get("playerSchema").is_some());
-        let candidate = Candidate::queued(socket.session.player, asked.payload.as_ref(), whole);
-        let admitted = match active.admit(candidate, &choice, Purpose::Battle).await {
+        let whole = req.whole_team.take();
+        let (socket, payload) = (&req.socket, req.payload());
+        let rule_set_id = payload.get("ruleSetId").and_then(Json::as_str);
+        let choice =
+            active.engine.rule_sets().choice(rule_set_id, payload.get("playerSchema").is_some());
+        let candidate = SubmittedTeam::queued(socket.session.player, req.payload.as_ref(), whole);
+        let admitted = match active.admit(candidate, &choice, TeamPurpose::Battle).await {
             Ok(admitted) => admitted,
-            Err(refused) => return asked.responder.error(refused.to_string()),
+            Err(error) => return req.responder.error(error.to_string()),
         };
-        let (line, clocks) = (admitted.rule_set.line(), self.clocks_for(&admitted));
-        self.abandon_inherited_battle(socket, asked.deadline).await;
+        let (queue_key, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
+        self.abandon_inherited_battle(socket, req.deadline).await;
         let (session, socket) = (socket.session.clone(), socket.id.clone());
-        let known = self.reports.ratings.known(session.player, &line.rule_set).await;
+        let known = self.reports.ratings.stored_rating(session.player, &queue_key.rule_set).await;
         let join = JoinQueue { session, socket, team: admitted.team, clocks };
-        let in_line = JoinLine { join: join.clone(), line, known };
-        let checked = JoinChecked { join: in_line.clone(), pack: active.pack, choice };
-        let command = self.newest_supported([checked.into(), in_line.into()], join.into());
-        let answer: OnAnswer = Box::new(|responder, outcome| match outcome {
+        let join_line = JoinLine { join: join.clone(), line: queue_key, known };
+        let checked = JoinChecked { join: join_line.clone(), pack: active.pack, choice };
+        let command = self.newest_supported([checked.into(), join_line.into()], join.into());
+        let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
             Ok(_) => responder.success(Status::QUEUED),
-            Err(failure) => refuse(responder, &failure),
+            Err(failure) => ack_failure(responder, &failure),
         });
-        self.commit(command, asked, answer).await;
+        self.commit(command, req, on_outcome).await;
     }
 
     /// Abandons a battle that the session inherited but does not know about, so that `BATTLE_END` and `roomClosed` are
@@ -64,13 +65,13 @@ impl Gateway {
             && let Abandoned { room: Some(room) } = committed.reply
         {
             // On timeout, the ticket waits in the queue until the seat is free.
-            let patience = deadline.min(Instant::now() + ABANDON_PATIENCE);
-            let _ = timeout_at(patience, self.closed(room)).await;
+            let wait_until = deadline.min(Instant::now() + ABANDON_TIMEOUT);
+            let _ = timeout_at(wait_until, self.wait_for_room_closed(room)).await;
         }
     }
 
     /// Waits until the room's end is committed and all local sockets have been notified.
-    async fn closed(&self, room: RoomId) {
+    async fn wait_for_room_closed(&self, room: RoomId) {
         let mut delivered = self.delivered.clone();
         while self
             .cluster
@@ -81,41 +82,41 @@ impl Gateway {
                 return;
             }
         }
-        let (told, heard) = oneshot::channel();
+        let (done_tx, done_rx) = oneshot::channel();
         self.host.visit(room, move |_| {
-            let _ = told.send(());
+            let _ = done_tx.send(());
         });
-        let _ = heard.await;
+        let _ = done_rx.await;
     }
 
-    pub(super) async fn cancel_matchmaking(&self, asked: Asked) {
-        let command = LeaveQueue { session: asked.socket.session.clone() };
-        let answer: OnAnswer = Box::new(|responder, outcome| match outcome {
+    pub(super) async fn cancel_matchmaking(&self, req: EventRequest) {
+        let command = LeaveQueue { session: req.socket.session.clone() };
+        let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
             Ok(_) => responder.success(Status::CANCELED),
-            Err(failure) => refuse(responder, &failure),
+            Err(failure) => ack_failure(responder, &failure),
         });
-        self.commit(Command::LeaveQueue(command), asked, answer).await;
+        self.commit(Command::LeaveQueue(command), req, on_outcome).await;
     }
 }
 
-fn refuse(responder: Responder, failure: &Failure) {
+fn ack_failure(responder: Responder, failure: &ProposalFailure) {
     let event = responder.event();
     match failure {
-        Failure::Unavailable => responder.refuse(unavailable_error(event)),
-        Failure::Rejected(rejection) => responder.refuse(refusal(event, rejection)),
+        ProposalFailure::Unavailable => responder.reject(unavailable_error(event)),
+        ProposalFailure::Rejected(rejection) => responder.reject(refusal(event, rejection)),
     }
 }
 
 /// Maps a rejection to an error ack. The contract has a single text for all failures to enqueue, so the actual cause is
 /// logged.
-fn refusal(event: Event, rejection: &Rejection) -> Refusal {
+fn refusal(event: Event, rejection: &Rejection) -> AckError {
     debug!(event = event.name(), %rejection, "refused");
     match event {
-        Event::JoinMatchmaking if *rejection == PartyRefusal::Elsewhere.into() => {
-            Refusal::new("STATE_CONFLICT", "当前在私人房间中，请先离开房间")
+        Event::JoinMatchmaking if *rejection == PrivateRoomRejection::Elsewhere.into() => {
+            AckError::new("STATE_CONFLICT", "当前在私人房间中，请先离开房间")
         }
         Event::JoinMatchmaking => unavailable_error(event),
-        _ => Refusal::new(event.error_code(), rejection.code()),
+        _ => AckError::new(event.error_code(), rejection.code()),
     }
 }
 
@@ -124,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_failure_to_store_an_entry_has_the_contracts_one_text() {
+    fn all_enqueue_failures_use_the_contract_error_text() {
         for rejection in [Rejection::QueueFull, Rejection::SessionGone, Rejection::NoPack] {
             let text = serde_json::to_value(refusal(Event::JoinMatchmaking, &rejection)).unwrap();
             assert_eq!(text["code"], "VALIDATION_ERROR");

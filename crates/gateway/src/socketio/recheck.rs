@@ -11,25 +11,25 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serverv2_base::events::{Event, Push};
-use serverv2_battle::team::gate::{Candidate, Purpose, Refused};
+use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
 use serverv2_machine::{
-    ChangeParty, Machine, Member, PartyChange, Readmission, RecheckTicket, Records, RuleSetChoice,
-    SessionKey,
+    ChangePrivateRoom, Machine, Member, PrivateRoomChange, Readmission, RecheckTicket, Records,
+    RuleSetChoice, SessionKey,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::debug;
 
 use super::Gateway;
-use super::parties::purpose;
+use super::private_rooms::purpose;
 use super::teams::ActivePack;
 use crate::sockets::socket::LocalSocket;
-use crate::sockets::wire::{Envelope, Refusal, unavailable_error};
+use crate::sockets::wire::{AckError, Envelope, unavailable_error};
 
 /// Minimum interval between checks of the state.
-const PAUSE: Duration = Duration::from_millis(50);
+const MIN_INTERVAL: Duration = Duration::from_millis(50);
 /// Maximum interval between checks, after which an uncommitted verdict is proposed again.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of verdicts proposed together. The remaining tickets wait for the next batch.
 const BATCH: usize = 64;
 
@@ -44,25 +44,25 @@ pub(super) async fn run(gateway: Weak<Gateway>, mut delivered: watch::Receiver<u
             gateway.recheck_rooms().await;
         }
         drop(gateway);
-        tokio::time::sleep(PAUSE).await;
-        if let Ok(Err(_)) = tokio::time::timeout(RETRY, delivered.changed()).await {
+        tokio::time::sleep(MIN_INTERVAL).await;
+        if let Ok(Err(_)) = tokio::time::timeout(RETRY_INTERVAL, delivered.changed()).await {
             return;
         }
     }
 }
 
 /// Notifies a player that their team was rejected, with the reason.
-pub(super) fn tell_refused(socket: &LocalSocket, reason: &str) {
-    let refusal = Refusal::new(Event::JoinMatchmaking.error_code(), reason);
-    socket.push(Push::MatchmakingError, &Envelope::<()>::Error(refusal));
+pub(super) fn notify_rejected(socket: &LocalSocket, reason: &str) {
+    let error = AckError::new(Event::JoinMatchmaking.error_code(), reason);
+    socket.push(Push::MatchmakingError, &Envelope::<()>::Error(error));
 }
 
 /// A ticket that is waiting for its verdict.
 struct HeldTicket {
     session: SessionKey,
-    place: u64,
+    position: u64,
     choice: RuleSetChoice,
-    candidate: Candidate,
+    candidate: SubmittedTeam,
 }
 
 impl Gateway {
@@ -81,12 +81,12 @@ impl Gateway {
         let pack = active.as_ref().map_or(pack, |active| active.pack.clone());
         let mut commands = Vec::new();
         for ticket in tickets {
-            let (session, place) = (ticket.session.clone(), ticket.place);
+            let (session, position) = (ticket.session.clone(), ticket.position);
             let verdict = match &active {
                 Some(active) => self.verdict(active, ticket).await,
                 None => Err(unavailable_error(Event::JoinMatchmaking).details),
             };
-            commands.push(RecheckTicket::new(session, place, pack.clone(), verdict));
+            commands.push(RecheckTicket::new(session, position, pack.clone(), verdict));
         }
         let mut proposals = JoinSet::new();
         for command in commands {
@@ -109,9 +109,9 @@ impl Gateway {
             let name = machine.display_name(records, ticket.session);
             HeldTicket {
                 session: ticket.session.clone(),
-                place: ticket.place,
-                choice: machine.choice_of(ticket.session),
-                candidate: Candidate::stored(ticket.session.player, &name, ticket.team),
+                position: ticket.position,
+                choice: machine.rule_set_choice(ticket.session),
+                candidate: SubmittedTeam::stored(ticket.session.player, &name, ticket.team),
             }
         });
         held.collect()
@@ -122,10 +122,10 @@ impl Gateway {
         active: &ActivePack,
         ticket: HeldTicket,
     ) -> Result<Readmission, String> {
-        let admitted = active.admit(ticket.candidate, &ticket.choice, Purpose::Battle).await;
+        let admitted = active.admit(ticket.candidate, &ticket.choice, TeamPurpose::Battle).await;
         let admitted = admitted.map_err(|refused| refused.to_string())?;
-        let (line, clocks) = (admitted.rule_set.line(), self.clocks_for(&admitted));
-        let known = self.reports.ratings.known(ticket.session.player, &line.rule_set).await;
+        let (line, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
+        let known = self.reports.ratings.stored_rating(ticket.session.player, &line.rule_set).await;
         Ok(Readmission { team: admitted.team, clocks, line, known })
     }
 
@@ -133,8 +133,10 @@ impl Gateway {
     async fn recheck_rooms(&self) {
         let me = self.cluster.node();
         let players = self.cluster.read(|machine, _| {
-            let waiting = machine.parties().filter(|party| party.is_waiting());
-            let sessions = waiting.flat_map(|party| &party.players).map(|member| &member.session);
+            let waiting = machine.private_rooms().filter(|private_room| private_room.is_waiting());
+            let sessions = waiting
+                .flat_map(|private_room| &private_room.players)
+                .map(|member| &member.session);
             let ours = sessions.filter(|it| machine.session(it).is_none_or(|held| held.node == me));
             ours.cloned().collect::<Vec<_>>()
         });
@@ -146,38 +148,45 @@ impl Gateway {
     /// If the room's rule set no longer exists or the player's team is no longer valid, marks the player as not ready
     /// and sends them the reason.
     pub(super) async fn recheck_player(&self, session: &SessionKey) {
-        let look = || self.cluster.read(|machine, _| machine.party_of(session).cloned()).value;
+        let read_room =
+            || self.cluster.read(|machine, _| machine.private_room_of(session).cloned()).value;
         let Some(active) = self.active_pack().await else { return };
-        let Some(party) = look().filter(|party| party.is_waiting()) else { return };
-        let Some(member) = party.member(session) else { return };
-        let rule_set = party.config.rule_set.clone();
+        let Some(private_room) = read_room().filter(|private_room| private_room.is_waiting())
+        else {
+            return;
+        };
+        let Some(member) = private_room.member(session) else { return };
+        let rule_set = private_room.config.rule_set.clone();
         let choice = RuleSetChoice::Named(rule_set.clone());
         let checked = match ready_team(member) {
             Some(team) => {
-                let candidate = Candidate::stored(session.player, &member.name, team);
-                active.admit(candidate, &choice, purpose(&party)).await.map(drop)
+                let candidate = SubmittedTeam::stored(session.player, &member.name, team);
+                active.admit(candidate, &choice, purpose(&private_room)).await.map(drop)
             }
-            None => {
-                active.engine.rule_sets().chosen(&choice).map(drop).map_err(Refused::RuleSetGone)
-            }
+            None => active
+                .engine
+                .rule_sets()
+                .resolve(&choice)
+                .map(drop)
+                .map_err(TeamRejection::RuleSetGone),
         };
         let Err(refused) = checked else { return };
         // The player may have submitted another team during validation.
-        let now = look();
+        let now = read_room();
         if now.as_ref().and_then(|now| now.member(session)).map(ready_team)
             != Some(ready_team(member))
         {
             return;
         }
         if member.is_ready {
-            let change = PartyChange::GetReady { team: None, rule_set };
-            let command = ChangeParty { session: session.clone(), change };
-            if let Err(error) = self.commit_seen(command.into()).await {
+            let change = PrivateRoomChange::GetReady { team: None, rule_set };
+            let command = ChangePrivateRoom { session: session.clone(), change };
+            if let Err(error) = self.commit_and_deliver(command.into()).await {
                 debug!(%error, "failed to clear the ready flag of a player whose team is no longer valid");
             }
         }
         if let Some(socket) = self.sessions.current(session) {
-            tell_refused(&socket, &refused.to_string());
+            notify_rejected(&socket, &refused.to_string());
         }
     }
 }

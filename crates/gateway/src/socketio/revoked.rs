@@ -1,8 +1,8 @@
 //! Disconnects clients whose token was revoked by another service.
 //!
 //! This cluster's own revocations arrive immediately as effects. Redis gives no notification of other services'
-//! revocations, so a background task looks up the tokens of all open sockets about every [`ROUND`], one page at a time
-//! with [`PAUSE`] in between. A socket whose token is found is dismissed immediately, and the revocation is proposed to
+//! revocations, so a background task looks up the tokens of all open sockets about every [`SCAN_INTERVAL`], one page at a time
+//! with [`PAGE_DELAY`] in between. A socket whose token is found is dismissed immediately, and the revocation is proposed to
 //! the Raft log so that it holds on all nodes and without Redis. No socket is disconnected because Redis is down: as in
 //! the handshake, only the Raft log is consulted then.
 
@@ -13,19 +13,19 @@ use std::time::Duration;
 use futures::future::join_all;
 use serverv2_base::system::random;
 use serverv2_machine::{RevokeToken, TokenId};
-use serverv2_raft::{Cluster, seldom};
+use serverv2_raft::{Cluster, log_limited};
 use serverv2_stores::redis::blacklist::{Blacklist, PAGE};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, info};
 
-use crate::sockets::counters::Cut;
+use crate::sockets::counters::DisconnectReason;
 use crate::sockets::sessions::LocalSessions;
 
 /// Interval between the starts of two scans of all tokens.
-const ROUND: Duration = Duration::from_secs(3);
+const SCAN_INTERVAL: Duration = Duration::from_secs(3);
 /// Delay between pages, which limits lookups to 10,000 tokens per second.
-const PAUSE: Duration = Duration::from_millis(20);
+const PAGE_DELAY: Duration = Duration::from_millis(20);
 
 /// Runs until the dispatcher, whose progress `delivered` reports, exits.
 pub(super) async fn watch(
@@ -34,7 +34,7 @@ pub(super) async fn watch(
     delivered: watch::Receiver<u64>,
 ) {
     while delivered.has_changed().is_ok() {
-        let next = Instant::now() + ROUND;
+        let next = Instant::now() + SCAN_INTERVAL;
         let held = sessions.with_token(|_| true);
         // Several sockets may use the same token.
         let tokens: BTreeMap<TokenId, u64> = held
@@ -45,7 +45,7 @@ pub(super) async fn watch(
         drop(held);
         let all: Vec<TokenId> = tokens.keys().copied().collect();
         for page in all.chunks(PAGE) {
-            let revoked = match blacklist.those_of(page).await {
+            let revoked = match blacklist.filter_revoked(page).await {
                 Ok(revoked) => revoked,
                 Err(error) => {
                     debug!(%error, "failed to look up the tokens of open sockets");
@@ -57,8 +57,13 @@ pub(super) async fn watch(
                 dismiss(&sessions, *token);
             }
             let expires = |token| tokens.get(&token).copied().unwrap_or_default();
-            join_all(revoked.into_iter().map(|token| tell(&cluster, token, expires(token)))).await;
-            sleep(PAUSE).await;
+            join_all(
+                revoked
+                    .into_iter()
+                    .map(|token| propose_revocation(&cluster, token, expires(token))),
+            )
+            .await;
+            sleep(PAGE_DELAY).await;
         }
         sleep_until(next).await;
     }
@@ -67,14 +72,14 @@ pub(super) async fn watch(
 fn dismiss(sessions: &LocalSessions, token: TokenId) {
     for socket in sessions.with_token(|held| held == token) {
         info!(player.id = %socket.session.player, "another service revoked a token that is in use");
-        socket.dismiss(Cut::Revoked);
+        socket.dismiss(DisconnectReason::Revoked);
     }
 }
 
 /// Proposes the revocation. Until it is committed, every authentication depends on the Redis lookup.
-async fn tell(cluster: &Cluster, token: TokenId, expires_ms: u64) {
+async fn propose_revocation(cluster: &Cluster, token: TokenId, expires_ms: u64) {
     let remaining_ms = expires_ms.saturating_sub(random::wall_ms()).max(1);
     if let Err(error) = cluster.propose(RevokeToken { token, remaining_ms }, None).await {
-        seldom!(warn, error; %error, "failed to commit another service's revocation to the Raft log");
+        log_limited!(warn, error; %error, "failed to commit another service's revocation to the Raft log");
     }
 }

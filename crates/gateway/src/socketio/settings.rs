@@ -21,7 +21,7 @@ pub struct GatewaySettings {
     /// node.
     pub clocks: Clocks,
     /// Whether the operator set these limits, in which case they override those of every rule set.
-    pub clocks_count: bool,
+    pub clocks_override: bool,
     /// The spectator delay for matchmaking battles, or `None` if they are not open to spectators.
     pub public_battles: Option<Duration>,
     /// Rate limit for one socket.
@@ -31,7 +31,7 @@ pub struct GatewaySettings {
     /// Rate limit shared by all sockets and REST requests from one IP address.
     pub address_rate: EventRate,
     /// Per-player rate limits for individual events.
-    pub rates_of_events: Vec<(Event, EventRate)>,
+    pub per_event_rates: Vec<(Event, EventRate)>,
     /// Maximum size of a message or a polling body, in bytes.
     pub payload_bytes_max: usize,
     /// Whether guests must also authenticate with a token.
@@ -45,14 +45,14 @@ pub struct GatewaySettings {
 
 impl GatewaySettings {
     /// Returns a rule set's clocks, with the operator's limits applied if they are set.
-    pub(super) fn clocks_of(&self, own: Clocks) -> Clocks {
+    pub(super) fn effective_clocks(&self, own: Clocks) -> Clocks {
         let Clocks { turn_s, total_s, .. } = self.clocks;
-        if self.clocks_count { Clocks { turn_s, total_s, ..own } } else { own }
+        if self.clocks_override { Clocks { turn_s, total_s, ..own } } else { own }
     }
 }
 
 /// The gateway's dependencies for authenticating clients.
-pub struct Door {
+pub struct GatewayAuth {
     /// Keys for verifying tokens.
     pub tokens: Arc<TokenKeys>,
     /// Account storage.

@@ -1,11 +1,13 @@
-//! Validates teams ([`gate::admit`]) against the active pack, without blocking the async threads.
+//! Validates teams ([`admission::admit`]) against the active pack, without blocking the async threads.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_base::system::random;
 use serverv2_battle::engine::BattleEngine;
-use serverv2_battle::team::gate::{self, Admitted, Candidate, Purpose, Refused};
+use serverv2_battle::team::admission::{
+    self, AdmittedTeam, SubmittedTeam, TeamPurpose, TeamRejection,
+};
 use serverv2_machine::{Clocks, Command, PackRef, PacksView, RuleSetChoice};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -13,8 +15,8 @@ use tokio::time::Instant;
 use super::Gateway;
 
 /// How long a player waits for a new cluster's rules to be stored, and the polling interval.
-const STORED_PATIENCE: Duration = Duration::from_secs(3);
-const STORED_LOOK: Duration = Duration::from_millis(20);
+const STORED_TIMEOUT: Duration = Duration::from_secs(3);
+const STORED_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The pack that was active at one moment, with its engine. Commands include it, so that the state machine knows which
 /// pack a team was validated for.
@@ -27,17 +29,17 @@ impl ActivePack {
     /// Validates a team. Scripted rules run in another process, so they are called on a blocking thread.
     pub(super) async fn admit(
         &self,
-        candidate: Candidate,
+        candidate: SubmittedTeam,
         choice: &RuleSetChoice,
-        purpose: Purpose,
-    ) -> Result<Admitted, Refused> {
+        purpose: TeamPurpose,
+    ) -> Result<AdmittedTeam, TeamRejection> {
         let (engine, choice) = (self.engine.clone(), choice.clone());
         let admit =
-            move || gate::admit(&*engine, &candidate, &choice, purpose, &mut random::nano_id);
+            move || admission::admit(&*engine, &candidate, &choice, purpose, &mut random::nano_id);
         if !self.pack.is_stored() {
             return admit();
         }
-        let failed = |_| Err(Refused::Rules("The rules can't read this team".to_owned()));
+        let failed = |_| Err(TeamRejection::Rules("The rules can't read this team".to_owned()));
         spawn_blocking(admit).await.unwrap_or_else(failed)
     }
 }
@@ -47,7 +49,7 @@ impl Gateway {
     pub(super) async fn active_pack(&self) -> Option<ActivePack> {
         let pack = self.cluster.read(|machine, _| machine.active_pack().cloned()).value?;
         if pack.is_stored() {
-            self.stored(&pack).await;
+            self.wait_until_stored(&pack).await;
         }
         let engine = if self.engines.is_loaded(&pack) {
             self.engines.get(&pack)
@@ -59,12 +61,12 @@ impl Gateway {
     }
 
     /// Waits briefly until a new cluster's rules are in its Raft log.
-    async fn stored(&self, pack: &PackRef) {
+    async fn wait_until_stored(&self, pack: &PackRef) {
         let is_whole =
-            || self.cluster.read(|_, records| PacksView::of(records).is_whole(pack)).value;
-        let until = Instant::now() + STORED_PATIENCE;
+            || self.cluster.read(|_, records| PacksView::new(records).is_complete(pack)).value;
+        let until = Instant::now() + STORED_TIMEOUT;
         while !is_whole() && Instant::now() < until {
-            tokio::time::sleep(STORED_LOOK).await;
+            tokio::time::sleep(STORED_POLL_INTERVAL).await;
         }
     }
 
@@ -79,10 +81,10 @@ impl Gateway {
     }
 
     /// Returns the clocks for the battle of an admitted team.
-    pub(super) fn clocks_for(&self, admitted: &Admitted) -> Clocks {
+    pub(super) fn clocks_for(&self, admitted: &AdmittedTeam) -> Clocks {
         match admitted.is_legacy {
             true => self.settings.clocks,
-            false => self.settings.clocks_of(admitted.rule_set.clocks()),
+            false => self.settings.effective_clocks(admitted.rule_set.clocks()),
         }
     }
 }

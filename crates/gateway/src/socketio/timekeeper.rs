@@ -9,38 +9,38 @@ use tokio::sync::watch;
 use tracing::debug;
 
 /// Maximum sleep, because a deadline may have been added or this node may have become the leader.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// Minimum interval between ticks.
-const TICK_PAUSE: Duration = Duration::from_millis(10);
+const TICK_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
 /// Runs until the dispatcher exits. The dispatcher's progress wakes it when the state changes.
-pub(crate) async fn keep_time(cluster: Cluster, mut delivered: watch::Receiver<u64>) {
+pub(crate) async fn run_ticks(cluster: Cluster, mut delivered: watch::Receiver<u64>) {
     loop {
-        let patience = if cluster.status().is_leader {
+        let delay = if cluster.status().is_leader {
             match cluster.read(|machine, _| machine.next_deadline()).value {
                 Some(deadline) => {
-                    Duration::from_millis(deadline.ms_since(cluster.log_time())).min(LOOK_AGAIN)
+                    Duration::from_millis(deadline.ms_since(cluster.log_time())).min(SLEEP_MAX)
                 }
-                None => LOOK_AGAIN,
+                None => SLEEP_MAX,
             }
         } else {
-            LOOK_AGAIN
+            SLEEP_MAX
         };
-        if patience.is_zero() {
+        if delay.is_zero() {
             if let Err(error) = cluster.propose(Tick, None).await {
                 debug!(%error, "failed to commit a tick");
             }
-            tokio::time::sleep(TICK_PAUSE).await;
+            tokio::time::sleep(TICK_INTERVAL_MIN).await;
             continue;
         }
         tokio::select! {
-            () = tokio::time::sleep(patience) => {}
+            () = tokio::time::sleep(delay) => {}
             changed = delivered.changed() => {
                 if changed.is_err() {
                     return;
                 }
                 // Any entry may add a deadline, but one check per interval is enough.
-                tokio::time::sleep(TICK_PAUSE).await;
+                tokio::time::sleep(TICK_INTERVAL_MIN).await;
             }
         }
     }

@@ -14,39 +14,40 @@ use tower::ServiceExt;
 use tracing::debug;
 
 use super::Gateway;
-use crate::sockets::cutter::ToClose;
+use crate::sockets::disconnector::PollingCloseQueue;
 
 /// An Engine.IO *close* packet.
 const CLOSE: &str = "1";
 
 /// Closes polling sessions through the service that serves them.
-pub(crate) async fn close_polling(mut waiting: ToClose, service: Router) {
-    while let Some(session) = waiting.recv().await {
+pub(crate) async fn close_polling(mut sessions: PollingCloseQueue, service: Router) {
+    while let Some(session) = sessions.recv().await {
         let uri = format!("/socket.io/?EIO=4&transport=polling&sid={session}");
         let request = Request::post(uri).body(Body::from(CLOSE));
-        let request = request.expect("the library's session IDs contain only letters, digits, _ and -");
-        let Ok(answer) = service.clone().oneshot(request).await;
-        debug!(socket.id = session, status = %answer.status(), "closed a polling session");
+        let request =
+            request.expect("the library's session IDs contain only letters, digits, _ and -");
+        let Ok(response) = service.clone().oneshot(request).await;
+        debug!(socket.id = session, status = %response.status(), "closed a polling session");
     }
 }
 
 /// Middleware that refuses new sessions while the node is stopping, so that clients retry and reach another node.
-pub(super) async fn refuse_newcomers(
+pub(super) async fn refuse_new_sessions(
     State(gateway): State<Arc<Gateway>>,
     request: Request,
     next: Next,
 ) -> Response {
     let query = request.uri().query().unwrap_or_default();
-    let wants_in = gateway.is_stopping()
+    let is_refused = gateway.is_stopping()
         && request.uri().path().starts_with("/socket.io")
         && !query.split('&').any(|pair| pair.starts_with("sid="));
-    if wants_in {
-        return not_now();
+    if is_refused {
+        return retry_later();
     }
     next.run(request).await
 }
 
 /// Returns a 503 that asks the client to retry.
-pub(super) fn not_now() -> Response {
+pub(super) fn retry_later() -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "1")]).into_response()
 }

@@ -15,19 +15,19 @@ use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
 /// A server frame with the text `3probe`, the reply to a probe.
-pub(super) const PROBED: &[u8] = b"\x81\x063probe";
+pub(super) const PROBE_REPLY: &[u8] = b"\x81\x063probe";
 /// The client's probe and upgrade packets.
 const PROBE: &[u8] = b"2probe";
-const MOVED: &[u8] = b"5";
+const UPGRADE: &[u8] = b"5";
 /// Maximum time that an upgrading client waits for its poll to finish.
-const POLL_PATIENCE: Duration = Duration::from_millis(50);
+const POLL_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// The sessions that currently have a poll or an upgrading WebSocket. Bounded by the number of requests being served.
 #[derive(Default)]
-pub(super) struct Upgrades(Mutex<HashMap<String, Weak<Upgrade>>>);
+pub(super) struct Upgrades(Mutex<HashMap<String, Weak<SessionUpgrade>>>);
 
 /// State shared between the polls and the WebSocket of one session.
-pub(super) struct Upgrade {
+pub(super) struct SessionUpgrade {
     all: Arc<Upgrades>,
     sid: String,
     has_websocket: AtomicBool,
@@ -35,12 +35,12 @@ pub(super) struct Upgrade {
 }
 
 impl Upgrades {
-    pub(super) fn of(self: &Arc<Self>, sid: &str) -> Arc<Upgrade> {
+    pub(super) fn get_or_create(self: &Arc<Self>, sid: &str) -> Arc<SessionUpgrade> {
         let mut all = self.0.lock();
         if let Some(upgrade) = all.get(sid).and_then(Weak::upgrade) {
             return upgrade;
         }
-        let upgrade = Arc::new(Upgrade {
+        let upgrade = Arc::new(SessionUpgrade {
             all: self.clone(),
             sid: sid.to_owned(),
             has_websocket: AtomicBool::new(false),
@@ -51,7 +51,7 @@ impl Upgrades {
     }
 }
 
-impl Drop for Upgrade {
+impl Drop for SessionUpgrade {
     fn drop(&mut self) {
         let mut all = self.all.0.lock();
         // The entry may already belong to a newer one.
@@ -61,14 +61,14 @@ impl Drop for Upgrade {
     }
 }
 
-impl Upgrade {
+impl SessionUpgrade {
     /// Waits until the client's upgrade is blocked only by its pending poll.
-    pub(super) async fn waits_for_polls(&self) {
+    pub(super) async fn blocked_by_poll(&self) {
         let mut probed = self.probed.subscribe();
         loop {
             // The sender is in `self`, so this cannot fail.
             let _ = probed.wait_for(|probed| *probed).await;
-            tokio::time::sleep(POLL_PATIENCE).await;
+            tokio::time::sleep(POLL_TIMEOUT).await;
             if *probed.borrow() {
                 return;
             }
@@ -77,17 +77,17 @@ impl Upgrade {
 }
 
 /// Guard that ensures a session has only one WebSocket, until it is dropped.
-pub(super) struct Trial(Arc<Upgrade>);
+pub(super) struct WebSocketGuard(Arc<SessionUpgrade>);
 
-impl Trial {
+impl WebSocketGuard {
     /// Returns `None` if the session already has a WebSocket.
-    pub(super) fn begin(upgrade: Arc<Upgrade>) -> Option<Self> {
+    pub(super) fn acquire(upgrade: Arc<SessionUpgrade>) -> Option<Self> {
         let has_one = upgrade.has_websocket.swap(true, Ordering::Relaxed);
         (!has_one).then(|| Self(upgrade))
     }
 }
 
-impl Drop for Trial {
+impl Drop for WebSocketGuard {
     fn drop(&mut self) {
         self.0.probed.send_replace(false);
         self.0.has_websocket.store(false, Ordering::Relaxed);
@@ -95,46 +95,47 @@ impl Drop for Trial {
 }
 
 /// Waits until the client has upgraded to this WebSocket, and returns all bytes received on it.
-pub(super) async fn moved<S>(stream: &mut S, trial: &Trial) -> io::Result<Vec<u8>>
+pub(super) async fn await_upgrade<S>(stream: &mut S, guard: &WebSocketGuard) -> io::Result<Vec<u8>>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let mut heard = Vec::new();
-    let probe = hear(stream, &mut heard, 0, PROBE).await?;
-    stream.write_all(PROBED).await?;
+    let mut received = Vec::new();
+    let probe = read_frame(stream, &mut received, 0, PROBE).await?;
+    stream.write_all(PROBE_REPLY).await?;
     stream.flush().await?;
-    trial.0.probed.send_replace(true);
-    hear(stream, &mut heard, probe, MOVED).await?;
-    Ok(heard)
+    guard.0.probed.send_replace(true);
+    read_frame(stream, &mut received, probe, UPGRADE).await?;
+    Ok(received)
 }
 
 /// Reads until the buffer contains a frame with this text at offset `from`, and returns the frame's end.
-async fn hear<S: AsyncRead + Unpin>(
+async fn read_frame<S: AsyncRead + Unpin>(
     stream: &mut S,
-    heard: &mut Vec<u8>,
+    received: &mut Vec<u8>,
     from: usize,
     text: &[u8],
 ) -> io::Result<usize> {
     loop {
-        let mut rest = io::Cursor::new(&heard[from..]);
+        let mut rest = io::Cursor::new(&received[from..]);
         if let Some((header, length)) = FrameHeader::parse(&mut rest).map_err(io::Error::other)? {
-            let begin = from + usize::try_from(rest.position()).map_err(io::Error::other)?;
+            let start = from + usize::try_from(rest.position()).map_err(io::Error::other)?;
             let is_text = header.is_final && header.opcode == OpCode::Data(Data::Text);
             if !is_text || length != text.len() as u64 {
                 return Err(io::Error::other("unexpected frame during the upgrade"));
             }
-            let end = begin + text.len();
-            if let Some(payload) = heard.get(begin..end) {
+            let end = start + text.len();
+            if let Some(payload) = received.get(start..end) {
                 let mask = header.mask.unwrap_or_default();
-                let is_it = payload.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask);
-                return if is_it.eq(text.iter().copied()) {
+                let unmasked =
+                    payload.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask);
+                return if unmasked.eq(text.iter().copied()) {
                     Ok(end)
                 } else {
                     Err(io::Error::other("unexpected frame during the upgrade"))
                 };
             }
         }
-        if stream.read_buf(heard).await? == 0 {
+        if stream.read_buf(received).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
@@ -156,21 +157,21 @@ mod tests {
 
     proptest! {
         #[test]
-        fn frames_of_a_move_are_kept_as_they_came_or_refused(
+        fn upgrade_frames_are_returned_verbatim_or_rejected(
             mask in any::<[u8; 4]>(),
-            behind in vec(any::<u8>(), 0..20),
+            trailing in vec(any::<u8>(), 0..20),
             damage in vec(any::<(Index, u8)>(), 0..4),
-            parted in any::<Index>(),
+            split in any::<Index>(),
         ) {
-            let mut said = [frame(PROBE, mask), frame(MOVED, mask), behind].concat();
+            let mut sent = [frame(PROBE, mask), frame(UPGRADE, mask), trailing].concat();
             for (at, byte) in &damage {
-                *at.get_mut(&mut said) = *byte;
+                *at.get_mut(&mut sent) = *byte;
             }
-            let (first, second) = said.split_at(parted.index(said.len()));
+            let (first, second) = sent.split_at(split.index(sent.len()));
             let mut stream = tokio::io::join(first.chain(second), Vec::new());
-            let trial = Trial::begin(Arc::<Upgrades>::default().of("session")).unwrap();
-            match moved(&mut stream, &trial).now_or_never().unwrap() {
-                Ok(heard) => prop_assert!(said.starts_with(&heard)),
+            let guard = WebSocketGuard::acquire(Arc::<Upgrades>::default().get_or_create("session")).unwrap();
+            match await_upgrade(&mut stream, &guard).now_or_never().unwrap() {
+                Ok(received) => prop_assert!(sent.starts_with(&received)),
                 Err(_) => prop_assert!(!damage.is_empty()),
             }
         }

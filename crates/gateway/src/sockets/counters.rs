@@ -11,17 +11,17 @@ use super::wire::HandshakeError;
 
 /// The reason why the server disconnected a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cut {
+pub(crate) enum DisconnectReason {
     /// It exceeded the rate limit for too long.
     Flood,
     /// Its outbound queue was full.
     SlowReader,
     /// It did not respond to the heartbeat.
-    Silent,
+    HeartbeatTimeout,
     /// Its session could not be opened in the Raft log.
     NoSession,
     /// Its session was lost when this node was marked dead.
-    CountedOut,
+    MarkedDead,
     /// Its token was revoked.
     Revoked,
     /// Its session was ended on request.
@@ -34,13 +34,13 @@ pub(crate) enum Cut {
     Disconnected,
 }
 
-impl Cut {
+impl DisconnectReason {
     const ALL: [Self; 10] = [
         Self::Flood,
         Self::SlowReader,
-        Self::Silent,
+        Self::HeartbeatTimeout,
         Self::NoSession,
-        Self::CountedOut,
+        Self::MarkedDead,
         Self::Revoked,
         Self::Ended,
         Self::Isolated,
@@ -53,9 +53,9 @@ impl Cut {
         match self {
             Self::Flood => "exceeded the rate limit",
             Self::SlowReader => "reads too slowly",
-            Self::Silent => "did not respond to the heartbeat",
+            Self::HeartbeatTimeout => "did not respond to the heartbeat",
             Self::NoSession => "its session could not be opened",
-            Self::CountedOut => "this node was marked dead",
+            Self::MarkedDead => "this node was marked dead",
             Self::Revoked => "its token was revoked",
             Self::Ended => "its session was ended",
             Self::Isolated => "its token cannot be validated",
@@ -69,9 +69,9 @@ impl Cut {
         match self {
             Self::Flood => "flood",
             Self::SlowReader => "slow_reader",
-            Self::Silent => "silent",
+            Self::HeartbeatTimeout => "silent",
             Self::NoSession => "no_session",
-            Self::CountedOut => "counted_out",
+            Self::MarkedDead => "counted_out",
             Self::Revoked => "revoked",
             Self::Ended => "ended",
             Self::Isolated => "isolated",
@@ -83,44 +83,44 @@ impl Cut {
 
 /// This node's socket counters.
 #[derive(Default)]
-pub struct Counters {
+pub struct SocketCounters {
     received: [AtomicU64; Event::ALL.len()],
-    cut: [AtomicU64; Cut::ALL.len()],
-    refused: AtomicU64,
-    turned_away: [AtomicU64; HandshakeError::ALL.len()],
+    disconnected: [AtomicU64; DisconnectReason::ALL.len()],
+    rejected: AtomicU64,
+    handshake_rejected: [AtomicU64; HandshakeError::ALL.len()],
     /// Players who did not reconnect to their battle in time, and players who did.
-    returned: [AtomicU64; 2],
+    reconnected: [AtomicU64; 2],
 }
 
-impl Counters {
+impl SocketCounters {
     /// Counts a received event.
     pub(crate) fn received(&self, event: Event) {
         add(&self.received[event as usize]);
     }
 
     /// Counts an event rejected by the rate limit.
-    pub(crate) fn refused(&self) {
-        add(&self.refused);
+    pub(crate) fn rejected(&self) {
+        add(&self.rejected);
     }
 
     /// Counts a rejected handshake.
-    pub(crate) fn turned_away(&self, why: HandshakeError) {
-        add(&self.turned_away[why as usize]);
+    pub(crate) fn handshake_rejected(&self, reason: HandshakeError) {
+        add(&self.handshake_rejected[reason as usize]);
     }
 
     /// Counts a disconnected client.
-    pub(crate) fn cut(&self, why: Cut) {
-        add(&self.cut[why as usize]);
+    pub(crate) fn disconnected(&self, reason: DisconnectReason) {
+        add(&self.disconnected[reason as usize]);
     }
 
     /// Counts a player who reconnected to a battle, or whose grace period expired.
-    pub(crate) fn returned(&self, in_time: bool) {
-        add(&self.returned[usize::from(in_time)]);
+    pub(crate) fn reconnected(&self, in_time: bool) {
+        add(&self.reconnected[usize::from(in_time)]);
     }
 
     /// Returns the reconnect counts by outcome.
-    pub fn returns(&self) -> [(&'static str, u64); 2] {
-        [("too_late", get(&self.returned[0])), ("back", get(&self.returned[1]))]
+    pub fn reconnects(&self) -> [(&'static str, u64); 2] {
+        [("too_late", get(&self.reconnected[0])), ("back", get(&self.reconnected[1]))]
     }
 
     /// Returns the received events by name, including rejected ones.
@@ -129,19 +129,21 @@ impl Counters {
     }
 
     /// Returns the number of events rejected by the rate limit.
-    pub fn events_refused(&self) -> u64 {
-        get(&self.refused)
+    pub fn events_rejected(&self) -> u64 {
+        get(&self.rejected)
     }
 
     /// Returns the rejected handshakes by error code.
-    pub fn handshakes_refused(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        let count = |why| get(&self.turned_away[why as usize]);
-        HandshakeError::ALL.into_iter().map(move |why| (why.text(), count(why)))
+    pub fn handshakes_rejected(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let count = |reason| get(&self.handshake_rejected[reason as usize]);
+        HandshakeError::ALL.into_iter().map(move |reason| (reason.text(), count(reason)))
     }
 
     /// Returns the disconnected clients by reason.
-    pub fn cuts(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        Cut::ALL.into_iter().map(|why| (why.label(), get(&self.cut[why as usize])))
+    pub fn disconnects(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        DisconnectReason::ALL
+            .into_iter()
+            .map(|reason| (reason.label(), get(&self.disconnected[reason as usize])))
     }
 }
 
@@ -158,18 +160,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_event_and_each_reason_has_a_counter_of_its_own() {
-        let counters = Counters::default();
+    fn each_event_and_reason_has_its_own_counter() {
+        let counters = SocketCounters::default();
         for event in Event::ALL {
             counters.received(event);
         }
-        for why in Cut::ALL {
-            counters.cut(why);
+        for reason in DisconnectReason::ALL {
+            counters.disconnected(reason);
         }
-        for why in HandshakeError::ALL {
-            counters.turned_away(why);
+        for reason in HandshakeError::ALL {
+            counters.handshake_rejected(reason);
         }
-        let all = counters.events().chain(counters.cuts()).chain(counters.handshakes_refused());
+        let all =
+            counters.events().chain(counters.disconnects()).chain(counters.handshakes_rejected());
         assert!(all.map(|(_, count)| count).all(|count| count == 1));
     }
 }

@@ -15,46 +15,46 @@ use super::socket::LocalSocket;
 /// This node's sockets. None of this is replicated.
 #[derive(Default)]
 pub struct LocalSessions {
-    tables: RwLock<Tables>,
+    tables: RwLock<SocketTables>,
     /// The last room of each current session, so that the room's remaining messages are sent before those of the next
     /// room.
-    rooms: Mutex<HashMap<SessionKey, Seated>>,
-    arrivals: Mutex<HashMap<SessionKey, CancellationToken>>,
+    rooms: Mutex<HashMap<SessionKey, SeatBinding>>,
+    pending: Mutex<HashMap<SessionKey, CancellationToken>>,
 }
 
 /// Guard for a socket that has been admitted but whose session is not yet open in the Raft log. Dropped when that is
 /// decided, or when the client disconnects first.
-pub(crate) struct Arrival {
+pub(crate) struct PendingSession {
     sessions: Arc<LocalSessions>,
     session: SessionKey,
     decided: CancellationToken,
 }
 
-impl Drop for Arrival {
+impl Drop for PendingSession {
     fn drop(&mut self) {
         self.decided.cancel();
-        let mut arrivals = self.sessions.arrivals.lock();
+        let mut pending = self.sessions.pending.lock();
         // The entry may belong to a newer socket of the same session.
-        if arrivals.get(&self.session).is_some_and(CancellationToken::is_cancelled) {
-            arrivals.remove(&self.session);
+        if pending.get(&self.session).is_some_and(CancellationToken::is_cancelled) {
+            pending.remove(&self.session);
         }
     }
 }
 
 #[derive(Clone)]
-struct Seated {
+struct SeatBinding {
     room: RoomId,
     seat: Seat,
     /// The socket that follows the room.
     socket: SocketId,
     /// Whether this node has sent the session the match notification for the room.
-    told: bool,
+    match_notified: bool,
     /// Whether the socket was last notified that the opponent is disconnected.
-    alone: bool,
+    opponent_disconnected: bool,
 }
 
 #[derive(Default)]
-struct Tables {
+struct SocketTables {
     sockets: HashMap<SocketId, Arc<LocalSocket>>,
     /// The sockets that have been opened in the Raft log, by session and in log order.
     opened: HashMap<SessionKey, Vec<Arc<LocalSocket>>>,
@@ -64,17 +64,17 @@ struct Tables {
 impl LocalSessions {
     /// Registers a client that is being admitted under this session. Must be called before the client gets its
     /// confirmation.
-    pub(crate) fn arriving(self: &Arc<Self>, session: &SessionKey) -> Arrival {
+    pub(crate) fn register_pending(self: &Arc<Self>, session: &SessionKey) -> PendingSession {
         let decided = CancellationToken::new();
-        self.arrivals.lock().insert(session.clone(), decided.clone());
-        Arrival { sessions: self.clone(), session: session.clone(), decided }
+        self.pending.lock().insert(session.clone(), decided.clone());
+        PendingSession { sessions: self.clone(), session: session.clone(), decided }
     }
 
     /// Waits until no newer socket is about to take over this session. The close of an older socket must follow the
     /// takeover in the Raft log, where it then has no effect. A client that closes its old connection after the new one
     /// was confirmed therefore loses nothing.
-    pub(crate) async fn newcomer_decided(&self, session: &SessionKey) {
-        let newcomer = self.arrivals.lock().get(session).cloned();
+    pub(crate) async fn wait_for_takeover(&self, session: &SessionKey) {
+        let newcomer = self.pending.lock().get(session).cloned();
         if let Some(decided) = newcomer {
             decided.cancelled().await;
         }
@@ -175,10 +175,10 @@ impl LocalSessions {
     }
 
     /// Returns all sockets on this node that authenticated with a token that matches the predicate.
-    pub(crate) fn with_token(&self, such: impl Fn(TokenId) -> bool) -> Vec<Arc<LocalSocket>> {
+    pub(crate) fn with_token(&self, matches: impl Fn(TokenId) -> bool) -> Vec<Arc<LocalSocket>> {
         let tables = self.tables.read();
-        let is_such = |socket: &LocalSocket| socket.token.is_some_and(|held| such(held.id));
-        tables.sockets.values().filter(|socket| is_such(socket)).cloned().collect()
+        let has_match = |socket: &LocalSocket| socket.token.is_some_and(|held| matches(held.id));
+        tables.sockets.values().filter(|socket| has_match(socket)).cloned().collect()
     }
 
     /// Returns the number of sockets on this node.
@@ -197,8 +197,11 @@ impl LocalSessions {
     }
 
     /// Returns whether this node has sent the session the match notification for this room.
-    pub(crate) fn is_told(&self, session: &SessionKey, room: RoomId) -> bool {
-        self.rooms.lock().get(session).is_some_and(|seated| seated.room == room && seated.told)
+    pub(crate) fn is_match_notified(&self, session: &SessionKey, room: RoomId) -> bool {
+        self.rooms
+            .lock()
+            .get(session)
+            .is_some_and(|seated| seated.room == room && seated.match_notified)
     }
 
     /// Records that the session's socket is seated in this room, whether or not it has been notified. Returns `false`
@@ -209,31 +212,39 @@ impl LocalSessions {
         if known.is_some_and(|seated| seated.socket == local.id) {
             return false;
         }
-        let told = known.is_some_and(|seated| seated.told);
-        let seated = Seated { room, seat, socket: local.id.clone(), told, alone: false };
+        let match_notified = known.is_some_and(|seated| seated.match_notified);
+        let seated = SeatBinding {
+            room,
+            seat,
+            socket: local.id.clone(),
+            match_notified,
+            opponent_disconnected: false,
+        };
         rooms.insert(local.session.clone(), seated);
         true
     }
 
     /// Records that the session was sent the match notification for this room.
-    pub(crate) fn told(&self, local: &LocalSocket, room: RoomId, seat: Seat) {
+    pub(crate) fn mark_match_notified(&self, local: &LocalSocket, room: RoomId, seat: Seat) {
         self.seated(local, room, seat);
         if let Some(seated) = self.rooms.lock().get_mut(&local.session) {
-            seated.told = true;
+            seated.match_notified = true;
         }
     }
 
     /// Records whether the opponent in this room is disconnected. Returns the socket to notify if that is a change.
-    pub(crate) fn left_alone(
+    pub(crate) fn set_opponent_disconnected(
         &self,
         session: &SessionKey,
         room: RoomId,
-        alone: bool,
+        opponent_disconnected: bool,
     ) -> Option<Arc<LocalSocket>> {
         let local = self.current(session)?;
         let mut rooms = self.rooms.lock();
         let seated = rooms.get_mut(session).filter(|seated| seated.room == room)?;
-        (std::mem::replace(&mut seated.alone, alone) != alone).then_some(local)
+        (std::mem::replace(&mut seated.opponent_disconnected, opponent_disconnected)
+            != opponent_disconnected)
+            .then_some(local)
     }
 }
 
@@ -242,24 +253,24 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_goodbye_waits_for_the_newest_arrival_of_its_session_only() {
+    async fn close_waits_only_for_newest_pending_socket_of_its_session() {
         let sessions = Arc::<LocalSessions>::default();
         let key = |session: &str| SessionKey {
             player: "AAAAAAAAAAAAAAAAAAAAA".parse().unwrap(),
             session: session.parse().unwrap(),
         };
-        let first = sessions.arriving(&key("a"));
-        let second = sessions.arriving(&key("a"));
-        let _other = sessions.arriving(&key("b"));
+        let first = sessions.register_pending(&key("a"));
+        let second = sessions.register_pending(&key("a"));
+        let _other = sessions.register_pending(&key("b"));
         drop(first);
-        let goodbye = tokio::spawn({
+        let close = tokio::spawn({
             let sessions = sessions.clone();
-            async move { sessions.newcomer_decided(&key("a")).await }
+            async move { sessions.wait_for_takeover(&key("a")).await }
         });
         tokio::task::yield_now().await;
-        assert!(!goodbye.is_finished(), "the second socket is still pending");
+        assert!(!close.is_finished(), "the second socket is still pending");
         drop(second);
-        goodbye.await.unwrap();
-        assert_eq!(sessions.arrivals.lock().len(), 1, "decided entries are removed");
+        close.await.unwrap();
+        assert_eq!(sessions.pending.lock().len(), 1, "decided entries are removed");
     }
 }

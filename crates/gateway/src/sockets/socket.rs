@@ -11,8 +11,8 @@ use std::time::Instant;
 use serde::Serialize;
 use serverv2_base::events::{Event, Push};
 use serverv2_battle::engine::ClockSnapshot;
-use serverv2_battle::host::Audience;
-use serverv2_battle::message::OnWire;
+use serverv2_battle::host::BattleSubscriber;
+use serverv2_battle::message::WireMessage;
 use serverv2_battle::view::View;
 use serverv2_machine::{RoomId, SessionKey, SocketId, TokenId};
 use socketioxide::extract::{AckSender, SocketRef};
@@ -20,11 +20,11 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use super::counters::Cut;
-use super::cutter::Cutter;
-use super::line::Line;
+use super::counters::DisconnectReason;
+use super::disconnector::Disconnector;
+use super::outbox::Outbox;
 use super::wire::{
-    BattleReconnect, Envelope, ReconnectTest, Refusal, RoomClosed, Status, TimerSnapshot,
+    AckError, BattleReconnect, Envelope, ReconnectTest, RoomClosed, Status, TimerSnapshot,
     unavailable_error,
 };
 
@@ -38,7 +38,7 @@ pub(crate) struct HeldToken {
 }
 
 /// A client that passed the handshake.
-pub(crate) struct Visitor {
+pub(crate) struct AdmittedClient {
     /// The client's session.
     pub(crate) session: SessionKey,
     /// The client's IP address.
@@ -61,25 +61,25 @@ pub(crate) struct LocalSocket {
     pub(crate) chosen: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
-    line: Arc<Line>,
-    pulse: Arc<Pulse>,
+    outbox: Arc<Outbox>,
+    heartbeat: Arc<HeartbeatTracker>,
 }
 
 /// The time of a client's last heartbeat response. It is separate from the socket to avoid a reference cycle through
 /// the event handlers, which live as long as the library's socket.
-pub(crate) struct Pulse {
-    born: Instant,
+pub(crate) struct HeartbeatTracker {
+    created: Instant,
     last_ms: AtomicU64,
 }
 
-impl Pulse {
+impl HeartbeatTracker {
     /// Starts counting from now.
     pub(crate) fn new() -> Self {
-        Self { born: Instant::now(), last_ms: AtomicU64::new(0) }
+        Self { created: Instant::now(), last_ms: AtomicU64::new(0) }
     }
 
     /// Records a heartbeat response.
-    pub(crate) fn beat(&self) {
+    pub(crate) fn record(&self) {
         self.last_ms.store(self.age_ms(), Ordering::Relaxed);
     }
 
@@ -89,7 +89,7 @@ impl Pulse {
     }
 
     fn age_ms(&self) -> u64 {
-        u64::try_from(self.born.elapsed().as_millis()).unwrap_or(u64::MAX)
+        u64::try_from(self.created.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 }
 
@@ -97,64 +97,64 @@ impl LocalSocket {
     /// Wraps a connected socket.
     pub(crate) fn new(
         io: SocketRef,
-        visitor: Visitor,
-        pulse: Arc<Pulse>,
-        cutter: Cutter,
+        client: AdmittedClient,
+        heartbeat: Arc<HeartbeatTracker>,
+        disconnector: Disconnector,
         closed: CancellationToken,
     ) -> Self {
         let id: SocketId =
             io.id.to_string().parse().expect("the library's ids are short and printable");
-        let Visitor { session, address, chosen, token } = visitor;
-        let line = Line::new(id.clone(), session.player, io, cutter, closed);
-        Self { id, session, address, chosen, token, line, pulse }
+        let AdmittedClient { session, address, chosen, token } = client;
+        let outbox = Outbox::new(id.clone(), session.player, io, disconnector, closed);
+        Self { id, session, address, chosen, token, outbox, heartbeat }
     }
 
     /// Returns whether the connection is closed.
     pub(crate) fn is_closed(&self) -> bool {
-        self.line.is_closed()
+        self.outbox.is_closed()
     }
 
     /// Returns the milliseconds since the client last responded to a heartbeat.
     pub(crate) fn silent_ms(&self) -> u64 {
-        self.pulse.silent_ms()
+        self.heartbeat.silent_ms()
     }
 
     /// Sends an event with one argument. A match notification is delayed until shortly after the queue ack.
     pub(crate) fn push<T: Serialize>(&self, push: Push, argument: &T) {
         if push == Push::MatchSuccess {
-            self.line.rest();
+            self.outbox.pause();
         }
-        self.line.tell(push.name(), argument);
+        self.outbox.emit(push.name(), argument);
         debug!(player.id = %self.session.player, socket.id = %self.id, event = push.name(), "sent an event");
     }
 
     /// Sends a non-game event with a tuple of arguments.
     pub(crate) fn announce<T: Serialize>(&self, event: &str, arguments: &T) {
-        self.line.tell_all(event, arguments);
+        self.outbox.emit_args(event, arguments);
     }
 
     /// Sends the heartbeat, which has no argument.
     pub(crate) fn ping(&self) {
-        self.line.tell_all(Push::Ping.name(), &[(); 0]);
+        self.outbox.emit_args(Push::Ping.name(), &[(); 0]);
     }
 
     /// Closes the transport, so that the client reconnects automatically.
-    pub(crate) fn cut(&self, why: Cut) {
-        self.line.cut(why);
+    pub(crate) fn disconnect(&self, reason: DisconnectReason) {
+        self.outbox.disconnect(reason);
     }
 
     /// Disconnects the client so that it does not reconnect automatically.
-    pub(crate) fn dismiss(&self, why: Cut) {
-        self.line.dismiss(why);
+    pub(crate) fn dismiss(&self, reason: DisconnectReason) {
+        self.outbox.dismiss(reason);
     }
 }
 
-impl Audience for LocalSocket {
+impl BattleSubscriber for LocalSocket {
     fn id(&self) -> &SocketId {
         &self.id
     }
 
-    fn battle_event(&self, message: &OnWire<'_>) {
+    fn battle_event(&self, message: &WireMessage<'_>) {
         self.push(Push::BattleEvent, message);
     }
 
@@ -170,7 +170,7 @@ impl Audience for LocalSocket {
         self.push(Push::BattleReconnect, &BattleReconnect::new(room, state));
     }
 
-    fn returned(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot; 2]) {
+    fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot; 2]) {
         self.clocks(clocks);
         self.state(room, state);
         self.push(
@@ -213,41 +213,41 @@ impl Responder {
     pub(crate) fn success<T: Serialize>(mut self, data: T) {
         self.send(&Envelope::Success { data: Some(data) });
         if self.event == Event::JoinMatchmaking {
-            self.socket.line.queued();
+            self.socket.outbox.queued();
         }
     }
 
     /// Sends the ack for having stopped spectating.
     pub(crate) fn left_spectate(self) {
-        self.answer(&Envelope::<()>::LeftSpectate { data: Status::of("LEFT_SPECTATE") });
+        self.respond(&Envelope::<()>::LeftSpectate { data: Status::new("LEFT_SPECTATE") });
     }
 
     /// Sends an error ack.
-    pub(crate) fn refuse(self, refusal: Refusal) {
+    pub(crate) fn reject(self, error: AckError) {
         if self.event == Event::StartAnimation {
             return self.success(NO_ANIMATION);
         }
-        self.answer(&Envelope::<()>::Error(refusal));
+        self.respond(&Envelope::<()>::Error(error));
     }
 
     /// Sends an error ack with the event's own error code.
     pub(crate) fn error(self, details: impl Into<String>) {
         let code = self.event.error_code();
-        self.refuse(Refusal::new(code, details));
+        self.reject(AckError::new(code, details));
     }
 
     /// Sends nothing, for an event that has no ack.
-    pub(crate) fn silent(mut self) {
+    pub(crate) fn no_ack(mut self) {
         self.ack = None;
     }
 
-    fn answer<T: Serialize>(mut self, envelope: &Envelope<T>) {
+    fn respond<T: Serialize>(mut self, envelope: &Envelope<T>) {
         self.send(envelope);
     }
 
     fn send<T: Serialize>(&mut self, envelope: &Envelope<T>) {
         if let Some(ack) = self.ack.take() {
-            self.socket.line.answer(ack, envelope);
+            self.socket.outbox.send_ack(ack, envelope);
         }
         if let Some(done) = self.done.take() {
             // The socket's task may have ended and dropped the receiver.
@@ -261,8 +261,8 @@ impl Drop for Responder {
         if self.ack.is_some() && self.event == Event::StartAnimation {
             self.send(&Envelope::Success { data: Some(NO_ANIMATION) });
         } else if self.ack.is_some() {
-            let refusal = unavailable_error(self.event);
-            self.send(&Envelope::<()>::Error(refusal));
+            let error = unavailable_error(self.event);
+            self.send(&Envelope::<()>::Error(error));
         }
     }
 }

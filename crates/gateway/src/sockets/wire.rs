@@ -11,17 +11,17 @@ use serverv2_machine::{PlayerId, RoomId};
 use utoipa::ToSchema;
 
 /// Returns the error ack for when there is no quorum in time (contract 3.3) or the battle's worker is too busy. The
-    /// event may have taken effect; a retry with the same request ID is safe.
-pub(crate) fn unavailable_error(event: Event) -> Refusal {
+/// event may have taken effect; a retry with the same request ID is safe.
+pub(crate) fn unavailable_error(event: Event) -> AckError {
     match event {
         Event::JoinMatchmaking => {
-            Refusal::new("VALIDATION_ERROR", "Failed to add to matchmaking queue")
+            AckError::new("VALIDATION_ERROR", "Failed to add to matchmaking queue")
         }
-        Event::CancelMatchmaking => Refusal::new("CANCEL_FAILED", "CLUSTER_UNAVAILABLE"),
-        other if other.is_of_private_rooms() => {
-            Refusal::new(other.error_code(), "CLUSTER_UNAVAILABLE")
+        Event::CancelMatchmaking => AckError::new("CANCEL_FAILED", "CLUSTER_UNAVAILABLE"),
+        other if other.is_private_room_event() => {
+            AckError::new(other.error_code(), "CLUSTER_UNAVAILABLE")
         }
-        other => Refusal::new(other.error_code(), "BATTLE_OWNER_TEMP_UNAVAILABLE"),
+        other => AckError::new(other.error_code(), "BATTLE_OWNER_TEMP_UNAVAILABLE"),
     }
 }
 
@@ -38,7 +38,7 @@ pub(crate) enum Envelope<T> {
     },
     /// Failure.
     #[serde(rename = "ERROR")]
-    Error(Refusal),
+    Error(AckError),
     /// The status by which newer clients recognise that `leaveSpectateBattle` succeeded.
     #[serde(rename = "LEFT_SPECTATE")]
     LeftSpectate {
@@ -49,14 +49,14 @@ pub(crate) enum Envelope<T> {
 
 /// An error ack: a stable code, and details that clients search for known keywords.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Refusal {
+pub(crate) struct AckError {
     /// A stable error code.
     pub(crate) code: &'static str,
     /// Free text.
     pub(crate) details: String,
 }
 
-impl Refusal {
+impl AckError {
     /// Creates an error.
     pub(crate) fn new(code: &'static str, details: impl Into<String>) -> Self {
         Self { code, details: details.into() }
@@ -80,7 +80,7 @@ impl Status {
     pub(crate) const ACTION_ACCEPTED: Self = Self { status: "ACTION_ACCEPTED" };
 
     /// Creates any other status.
-    pub(crate) const fn of(status: &'static str) -> Self {
+    pub(crate) const fn new(status: &'static str) -> Self {
         Self { status }
     }
 

@@ -9,13 +9,13 @@
 //!
 //! HAProxy keeps each state until it is overridden, so the line always has all keywords: `ready` cancels `drain`, and
 //! `up` cancels `down`. Input from the client is discarded. At most [`CHECKS_MAX`] checks are served concurrently, each
-//! for at most [`PATIENCE`]. Further connections are closed.
+//! for at most [`TIMEOUT`]. Further connections are closed.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_gateway::health::{Condition, Health};
-use serverv2_raft::seldom;
+use serverv2_gateway::health::{Health, NodeCondition};
+use serverv2_raft::log_limited;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -25,16 +25,16 @@ use tracing::{debug, info};
 /// Maximum number of concurrent checks.
 pub const CHECKS_MAX: usize = 64;
 /// Timeout for one check.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of bytes read and discarded from a client. HAProxy's `agent-send` is at most one line.
-pub const THROWN_AWAY_MAX: u64 = 1_024;
+pub const DISCARD_BYTES_MAX: u64 = 1_024;
 /// Delay after a failed accept, which usually means that file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Returns the agent check line for a condition. `None` means that the node is still starting.
-pub fn line(now: Option<Condition>) -> String {
+pub fn line(now: Option<NodeCondition>) -> String {
     match now {
-        Some(it) if it.health == Health::Healthy => format!("ready up {}%\n", it.left()),
+        Some(it) if it.health == Health::Healthy => format!("ready up {}%\n", it.spare_percent()),
         Some(it) if it.health == Health::Stopping => "drain\n".to_owned(),
         Some(_) | None => format!("down#{}\n", Health::Unhealthy.name()),
     }
@@ -42,7 +42,7 @@ pub fn line(now: Option<Condition>) -> String {
 
 /// Serves agent checks until the future is dropped.
 pub async fn serve(listener: TcpListener, line: impl Fn() -> String) {
-    let places = Arc::new(Semaphore::new(CHECKS_MAX));
+    let permits = Arc::new(Semaphore::new(CHECKS_MAX));
     match listener.local_addr() {
         Ok(address) => info!(%address, "listening for HAProxy agent checks"),
         Err(error) => debug!(%error, "cannot get the address of the agent check listener"),
@@ -51,30 +51,30 @@ pub async fn serve(listener: TcpListener, line: impl Fn() -> String) {
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                seldom!(warn, error; %error, "failed to accept an agent check");
+                log_limited!(warn, error; %error, "failed to accept an agent check");
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             }
         };
-        let Ok(place) = places.clone().try_acquire_owned() else {
+        let Ok(permit) = permits.clone().try_acquire_owned() else {
             debug!(%from, "too many concurrent agent checks; closing the connection");
             continue;
         };
         let line = line();
         tokio::spawn(async move {
-            let _place = place;
-            if !matches!(timeout(PATIENCE, answer(stream, &line)).await, Ok(Ok(()))) {
+            let _permit = permit;
+            if !matches!(timeout(TIMEOUT, respond(stream, &line)).await, Ok(Ok(()))) {
                 debug!(%from, "failed to respond to an agent check");
             }
         });
     }
 }
 
-async fn answer(mut stream: TcpStream, line: &str) -> std::io::Result<()> {
+async fn respond(mut stream: TcpStream, line: &str) -> std::io::Result<()> {
     stream.write_all(line.as_bytes()).await?;
     stream.shutdown().await?;
     // Closing a connection with unread data resets it, and the client could lose the line.
-    let mut rest = stream.take(THROWN_AWAY_MAX);
+    let mut rest = stream.take(DISCARD_BYTES_MAX);
     tokio::io::copy(&mut rest, &mut tokio::io::sink()).await?;
     Ok(())
 }
@@ -87,60 +87,64 @@ mod tests {
     use crate::balance::testing::with;
 
     #[test]
-    fn each_condition_has_its_line() {
-        let is = |health| Condition { health, ..with(25, 0.0) };
-        for (now, said) in [
+    fn line_matches_node_condition() {
+        let with_health = |health| NodeCondition { health, ..with(25, 0.0) };
+        for (now, response) in [
             (Some(with(25, 0.0)), "ready up 75%\n"),
             (Some(with(25, 90.0)), "ready up 10%\n"),
             (Some(with(100, 0.0)), "ready up 0%\n"),
-            (Some(is(Health::Unhealthy)), "down#unhealthy\n"),
-            (Some(is(Health::Stopping)), "drain\n"),
+            (Some(with_health(Health::Unhealthy)), "down#unhealthy\n"),
+            (Some(with_health(Health::Stopping)), "drain\n"),
             (None, "down#unhealthy\n"),
         ] {
-            assert_eq!(line(now), said, "{now:?}");
+            assert_eq!(line(now), response, "{now:?}");
         }
     }
 
-    async fn said(stream: &mut TcpStream) -> String {
+    async fn response(stream: &mut TcpStream) -> String {
         let mut text = String::new();
         stream.read_to_string(&mut text).await.unwrap();
         text
     }
 
     #[tokio::test]
-    async fn who_holds_on_to_all_places_keeps_them_for_a_moment_only() {
+    async fn idle_connections_release_permits_after_timeout() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let serving = tokio::spawn(serve(listener, || "drain\n".to_owned()));
         let mut held = Vec::new();
         for _ in 0..CHECKS_MAX {
             let mut stream = TcpStream::connect(address).await.unwrap();
-            assert_eq!(said(&mut stream).await, "drain\n", "the line is sent regardless of input");
+            assert_eq!(
+                response(&mut stream).await,
+                "drain\n",
+                "the line is sent regardless of input"
+            );
             held.push(stream);
         }
         let mut one_more = TcpStream::connect(address).await.unwrap();
-        assert_eq!(said(&mut one_more).await, "", "the connection limit is reached");
+        assert_eq!(response(&mut one_more).await, "", "the connection limit is reached");
         let served = async {
             loop {
                 let mut stream = TcpStream::connect(address).await.unwrap();
-                if said(&mut stream).await == "drain\n" {
+                if response(&mut stream).await == "drain\n" {
                     return;
                 }
                 sleep(Duration::from_millis(20)).await;
             }
         };
-        timeout(10 * PATIENCE, served).await.expect("permits are released after the timeout");
+        timeout(10 * TIMEOUT, served).await.expect("permits are released after the timeout");
         serving.abort();
     }
 
     #[tokio::test]
-    async fn what_is_sent_is_thrown_away_and_the_line_comes() {
+    async fn client_input_is_discarded_and_line_is_sent() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let serving = tokio::spawn(serve(listener, || line(None)));
         let mut stream = TcpStream::connect(address).await.unwrap();
         stream.write_all(b"node-1\n").await.unwrap();
-        assert_eq!(said(&mut stream).await, "down#unhealthy\n");
+        assert_eq!(response(&mut stream).await, "down#unhealthy\n");
         serving.abort();
     }
 }

@@ -1,6 +1,6 @@
 //! Node selection, as a pure function of the nodes' reported conditions.
 
-use serverv2_gateway::health::Condition;
+use serverv2_gateway::health::NodeCondition;
 use serverv2_machine::NodeId;
 
 /// A node to which a client may be assigned.
@@ -8,18 +8,18 @@ use serverv2_machine::NodeId;
 pub(super) struct Candidate {
     pub(super) id: NodeId,
     /// Whether this is the node handling the request, which the client has already reached.
-    pub(super) is_asked: bool,
-    pub(super) condition: Condition,
+    pub(super) is_local: bool,
+    pub(super) condition: NodeCondition,
     /// Clients assigned to the node that may not have connected yet.
-    pub(super) coming: usize,
+    pub(super) pending: usize,
 }
 
 /// Returns the node where one more client costs least. Ties go to the local node, then to the lowest id.
 pub(super) fn best(candidates: impl Iterator<Item = Candidate>) -> Option<NodeId> {
-    let takers = candidates.filter(|it| it.condition.takes_more());
-    let cheapest = takers.min_by(|a, b| {
-        let cost = |it: &Candidate| it.condition.cost(it.coming);
-        let rank = |it: &Candidate| (!it.is_asked, it.id);
+    let accepting = candidates.filter(|it| it.condition.has_capacity());
+    let cheapest = accepting.min_by(|a, b| {
+        let cost = |it: &Candidate| it.condition.cost(it.pending);
+        let rank = |it: &Candidate| (!it.is_local, it.id);
         cost(a).total_cmp(&cost(b)).then_with(|| rank(a).cmp(&rank(b)))
     });
     cheapest.map(|it| it.id)
@@ -27,61 +27,65 @@ pub(super) fn best(candidates: impl Iterator<Item = Candidate>) -> Option<NodeId
 
 #[cfg(test)]
 mod tests {
-    use serverv2_gateway::health::{Condition, Health};
+    use serverv2_gateway::health::{Health, NodeCondition};
 
     use super::*;
     use crate::balance::testing::with;
 
     /// Returns the index of the best node. Each entry is a condition and a count of pending clients. The second node is
     /// the local one.
-    fn best_of(nodes: &[(Condition, usize)]) -> Option<usize> {
-        let candidates = nodes.iter().enumerate().map(|(at, (condition, coming))| Candidate {
+    fn best_of(nodes: &[(NodeCondition, usize)]) -> Option<usize> {
+        let candidates = nodes.iter().enumerate().map(|(at, (condition, pending))| Candidate {
             id: NodeId(at as u64),
-            is_asked: at == 1,
+            is_local: at == 1,
             condition: *condition,
-            coming: *coming,
+            pending: *pending,
         });
         best(candidates).map(|id| id.0 as usize)
     }
 
     #[test]
-    fn it_is_the_emptiest_of_idle_nodes_and_the_most_idle_of_equal_ones() {
+    fn choice_weighs_connections_and_cpu_load() {
         let idle = [(with(12, 0.0), 0), (with(10, 0.0), 0), (with(4, 0.0), 0)];
         assert_eq!(best_of(&idle), Some(2));
         let busy = [(with(10, 30.0), 0), (with(10, 60.0), 0), (with(10, 90.0), 0)];
         assert_eq!(best_of(&busy), Some(0));
         let both = [(with(9, 80.0), 0), (with(20, 10.0), 0), (with(30, 0.0), 0)];
         assert_eq!(best_of(&both), Some(1), "neither the fewest connections nor the lowest load");
-        let larger = Condition { connections_max: 1_000, ..with(40, 0.0) };
+        let larger = NodeCondition { connections_max: 1_000, ..with(40, 0.0) };
         assert_eq!(best_of(&[(larger, 0), (with(9, 0.0), 0)]), Some(0), "free capacity decides");
     }
 
     #[test]
-    fn those_on_their_way_count_so_that_a_crowd_is_spread() {
+    fn pending_clients_count_so_that_a_burst_is_spread() {
         let mut nodes = [(with(3, 0.0), 0), (with(0, 0.0), 0), (with(0, 0.0), 0)];
         for _ in 0..12 {
-            let named = best_of(&nodes).unwrap();
-            nodes[named].1 += 1;
+            let chosen = best_of(&nodes).unwrap();
+            nodes[chosen].1 += 1;
         }
-        assert_eq!(nodes.map(|(condition, coming)| condition.connections + coming), [5, 5, 5]);
+        assert_eq!(nodes.map(|(condition, pending)| condition.connections + pending), [5, 5, 5]);
     }
 
     #[test]
-    fn among_equals_it_is_the_one_that_is_asked_and_then_the_first() {
+    fn ties_go_to_local_node_then_lowest_id() {
         let equal = (with(5, 5.0), 0);
         assert_eq!(best_of(&[equal; 3]), Some(1));
         assert_eq!(best_of(&[equal, (with(6, 5.0), 0), equal]), Some(0));
     }
 
     #[test]
-    fn who_does_not_serve_or_is_full_is_never_named() {
-        let with_health = |health| (Condition { health, ..with(0, 0.0) }, 0);
+    fn unhealthy_stopping_or_full_node_is_never_chosen() {
+        let with_health = |health| (NodeCondition { health, ..with(0, 0.0) }, 0);
         let stopping = with_health(Health::Stopping);
         let starting = with_health(Health::Unhealthy);
         assert_eq!(best_of(&[stopping, starting, (with(99, 99.0), 0)]), Some(2));
         assert_eq!(best_of(&[stopping, starting, (with(100, 0.0), 0)]), None);
         assert_eq!(best_of(&[]), None);
         let sent = (with(0, 0.0), 1_000);
-        assert_eq!(best_of(&[stopping, sent]), Some(1), "pending clients alone never make a node full");
+        assert_eq!(
+            best_of(&[stopping, sent]),
+            Some(1),
+            "pending clients alone never make a node full"
+        );
     }
 }

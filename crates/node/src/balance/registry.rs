@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use redis::cmd;
-use serverv2_gateway::health::{Condition, Health, Instance, LocalCondition};
+use serverv2_gateway::health::{Health, Instance, LocalCondition, NodeCondition};
 use serverv2_stores::redis::{Operation, Redis, RedisError, keys};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -17,15 +17,15 @@ use tracing::{debug, info};
 /// Interval between refreshes of the entry.
 const HEARTBEAT: Duration = Duration::from_secs(2);
 /// Interval between checks for a change in health.
-const LOOK: Duration = Duration::from_millis(250);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Time to live of an entry.
-const SILENCE: Duration = Duration::from_secs(120);
+const ENTRY_TTL: Duration = Duration::from_secs(120);
 /// Interval between removals of expired instances' ids.
-const SWEEP: Duration = Duration::from_secs(60);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Metadata published with an instance's entry.
 #[derive(Clone, Debug)]
-pub struct Member {
+pub struct InstanceMetadata {
     /// Node id within the cluster.
     pub node: u64,
     /// Cluster name.
@@ -36,20 +36,20 @@ pub struct Member {
 pub struct Registration {
     redis: Redis,
     id: String,
-    keeping: JoinHandle<()>,
+    heartbeat_task: JoinHandle<()>,
 }
 
 impl Registration {
     /// Registers the instance and starts the heartbeat task.
-    pub fn start(redis: Redis, member: Member, local: Arc<LocalCondition>) -> Self {
+    pub fn start(redis: Redis, member: InstanceMetadata, local: Arc<LocalCondition>) -> Self {
         let id = local.instance().id.clone();
-        let keeping = tokio::spawn(keep(redis.clone(), member, local));
-        Self { redis, id, keeping }
+        let heartbeat_task = tokio::spawn(heartbeat_loop(redis.clone(), member, local));
+        Self { redis, id, heartbeat_task }
     }
 
     /// Stops the heartbeat and, if Redis is reachable, removes the instance's entry.
     pub async fn leave(&self) {
-        self.keeping.abort();
+        self.heartbeat_task.abort();
         if let Err(error) = remove(&self.redis, &self.id).await {
             debug!(%error, "failed to remove this instance from the registry");
         }
@@ -63,57 +63,58 @@ async fn remove(redis: &Redis, id: &str) -> Result<(), RedisError> {
     redis.call(Operation::Registry, cmd("SREM").arg(set).arg(id)).await
 }
 
-async fn keep(redis: Redis, member: Member, local: Arc<LocalCondition>) {
-    let mut said: Option<(Instant, Health)> = None;
+async fn heartbeat_loop(redis: Redis, member: InstanceMetadata, local: Arc<LocalCondition>) {
+    let mut last_written: Option<(Instant, Health)> = None;
     let mut swept = Instant::now();
     let mut presence = redis.watch();
     loop {
         let now = local.now();
-        let due = said.is_none_or(|(at, health)| at.elapsed() >= HEARTBEAT || health != now.health);
+        let due = last_written
+            .is_none_or(|(at, health)| at.elapsed() >= HEARTBEAT || health != now.health);
         if due {
             match write(&redis, &member, local.instance(), now).await {
-                Ok(()) => said = Some((Instant::now(), now.health)),
+                Ok(()) => last_written = Some((Instant::now(), now.health)),
                 Err(error) => debug!(%error, "failed to update this instance in the registry"),
             }
         }
-        if swept.elapsed() >= SWEEP {
+        if swept.elapsed() >= SWEEP_INTERVAL {
             swept = Instant::now();
             if let Err(error) = sweep(&redis).await {
                 debug!(%error, "failed to sweep the registry");
             }
         }
         tokio::select! {
-            () = sleep(LOOK) => {}
+            () = sleep(HEALTH_CHECK_INTERVAL) => {}
             // Redis may have lost its data while it was unreachable.
-            _ = presence.changed() => said = None,
+            _ = presence.changed() => last_written = None,
         }
     }
 }
 
 async fn write(
     redis: &Redis,
-    member: &Member,
-    it: &Instance,
-    now: Condition,
+    member: &InstanceMetadata,
+    instance: &Instance,
+    now: NodeCondition,
 ) -> Result<(), RedisError> {
     let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     let metadata = serde_json::json!({
         "version": env!("CARGO_PKG_VERSION"), "node": member.node, "cluster": member.cluster,
     });
-    let key = keys::instance(redis.prefix(), &it.id);
+    let key = keys::instance(redis.prefix(), &instance.id);
     let mut hash = redis::pipe();
-    hash.cmd("HSET").arg(&key).arg("id").arg(&it.id);
-    hash.arg("host").arg(&it.host).arg("port").arg(it.port);
+    hash.cmd("HSET").arg(&key).arg("id").arg(&instance.id);
+    hash.arg("host").arg(&instance.host).arg("port").arg(instance.port);
     hash.arg("status").arg(now.health.name());
     hash.arg("lastHeartbeat").arg(u64::try_from(wall).unwrap_or(u64::MAX));
     hash.arg("connections").arg(now.connections);
     hash.arg("load").arg(format!("{:.1}", now.load));
     hash.arg("metadata").arg(metadata.to_string()).ignore();
-    hash.cmd("EXPIRE").arg(&key).arg(SILENCE.as_secs()).ignore();
+    hash.cmd("EXPIRE").arg(&key).arg(ENTRY_TTL.as_secs()).ignore();
     // The set is in another hash slot, so it needs a separate round trip.
     let () = redis.pipe(Operation::Registry, &hash).await?;
     let set = keys::instances(redis.prefix());
-    redis.call(Operation::Registry, cmd("SADD").arg(set).arg(&it.id)).await
+    redis.call(Operation::Registry, cmd("SADD").arg(set).arg(&instance.id)).await
 }
 
 /// Removes ids whose instance has expired.
@@ -122,8 +123,8 @@ async fn sweep(redis: &Redis) -> Result<(), RedisError> {
     let ids: Vec<String> = redis.call(Operation::Registry, cmd("SMEMBERS").arg(&set)).await?;
     for id in ids {
         let key = keys::instance(redis.prefix(), &id);
-        let lives: bool = redis.call(Operation::Registry, cmd("EXISTS").arg(key)).await?;
-        if !lives {
+        let exists: bool = redis.call(Operation::Registry, cmd("EXISTS").arg(key)).await?;
+        if !exists {
             info!(instance = id, "removing an expired instance from the registry");
             let () = redis.call(Operation::Registry, cmd("SREM").arg(&set).arg(&id)).await?;
         }

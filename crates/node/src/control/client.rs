@@ -19,31 +19,31 @@ use tokio::net::UnixStream;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::find::is_taken;
-use super::routes::OPERATOR;
-use super::{Address, SOCKET};
-use crate::operator::Refusal;
+use super::find::is_locked;
+use super::routes::OPERATOR_HEADER;
+use super::{SOCKET, SocketPath};
+use crate::operator::OperatorError;
 
 /// Connect timeout, so that a hung node does not hang the command.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval for polling whether a process has exited.
-const END_PAUSE: Duration = Duration::from_millis(10);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Maximum response size, in bytes.
-const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
+const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Error returned by a control command.
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
     /// No node is running in this data directory.
-    #[error("no node is running in the data directory {}: {}", .0.display(), nobody(.0))]
-    Nobody(PathBuf),
+    #[error("no node is running in the data directory {}: {}", .0.display(), not_running_hint(.0))]
+    NotRunning(PathBuf),
     /// No node runs in the directory itself, but some run in its subdirectories.
     #[error(
         "no node is running in the data directory {} itself. Choose one of the nodes in its subdirectories:{}",
         .0.display(),
-        choice(.1)
+        format_candidates(.1)
     )]
-    Others(PathBuf, Vec<PathBuf>),
+    Ambiguous(PathBuf, Vec<PathBuf>),
     /// This user may not connect to the control socket in this data directory.
     #[error(
         "the node in the data directory {} can only be operated by the user that runs it: run the command as {}, \
@@ -51,32 +51,32 @@ pub enum ControlError {
         .0.display(),
         owner(.0)
     )]
-    Denied(PathBuf),
+    PermissionDenied(PathBuf),
     /// Any other failure, with its message.
     #[error("{0}")]
-    Broken(String),
+    Failed(String),
     /// The node did not respond within the timeout. Also holds its process id, if known.
     #[error(
         "the node did not respond within {} s, so the command may or may not have taken effect. Check `serverv2 \
          cluster status`. If that also times out, the node is hung: check its logs for the cause. Killing it ({}) \
          and restarting it loses no acknowledged data",
         .0.as_secs(),
-        kill(.1)
+        kill_command(.1)
     )]
-    Late(Duration, Option<i32>),
+    Timeout(Duration, Option<i32>),
     /// The node is in a state other than ready.
     #[error("node {0} is {1}{reasons}", reasons = reasons(.2))]
     NotReady(u64, String, Vec<String>),
     /// The node rejected the command.
     #[error("{} ({})", .0.message, .0.code)]
-    Refused(Refusal),
+    Rejected(OperatorError),
 }
 
 /// Explains why no node is running in the directory and what to do, based on the directory's state.
-fn nobody(folder: &Path) -> &'static str {
-    if !folder.exists() {
+fn not_running_hint(dir: &Path) -> &'static str {
+    if !dir.exists() {
         "the directory does not exist. Pass the node's directory with --data-dir; a node prints it when it is ready"
-    } else if is_taken(folder) {
+    } else if is_locked(dir) {
         "a process has locked the directory but does not accept commands. It may be starting or stopping, so try \
          again in a moment. Otherwise its logs explain why it has no control socket; signals still reach it"
     } else {
@@ -84,16 +84,16 @@ fn nobody(folder: &Path) -> &'static str {
     }
 }
 
-fn choice(running: &[PathBuf]) -> String {
-    running.iter().map(|folder| format!("\n  --data-dir {}", folder.display())).collect()
+fn format_candidates(running: &[PathBuf]) -> String {
+    running.iter().map(|dir| format!("\n  --data-dir {}", dir.display())).collect()
 }
 
-fn owner(folder: &Path) -> String {
-    let owner = std::fs::metadata(folder.join(SOCKET)).or_else(|_| std::fs::metadata(folder));
-    owner.map_or_else(|_| "that user".to_owned(), |about| format!("user {}", about.uid()))
+fn owner(dir: &Path) -> String {
+    let owner = std::fs::metadata(dir.join(SOCKET)).or_else(|_| std::fs::metadata(dir));
+    owner.map_or_else(|_| "that user".to_owned(), |metadata| format!("user {}", metadata.uid()))
 }
 
-fn kill(process: &Option<i32>) -> String {
+fn kill_command(process: &Option<i32>) -> String {
     process.map_or_else(|| "kill -9".to_owned(), |process| format!("kill -9 {process}"))
 }
 
@@ -102,49 +102,51 @@ fn reasons(reasons: &[String]) -> String {
 }
 
 /// A connection to a node's control socket.
-pub struct Node {
+pub struct ControlClient {
     sender: SendRequest<Full<Bytes>>,
     connection: JoinHandle<()>,
     /// The node's process id, if it is visible to this process.
     process: Option<i32>,
 }
 
-impl Node {
+impl ControlClient {
     /// Connects to the node that runs in the given data directory.
-    pub async fn of(folder: &Path) -> Result<Self, ControlError> {
+    pub async fn connect(dir: &Path) -> Result<Self, ControlError> {
         let failed = |error: io::Error| match error.kind() {
             ErrorKind::NotFound | ErrorKind::ConnectionRefused | ErrorKind::NotADirectory => {
-                ControlError::Nobody(folder.to_owned())
+                ControlError::NotRunning(dir.to_owned())
             }
-            ErrorKind::PermissionDenied => ControlError::Denied(folder.to_owned()),
-            _ => ControlError::Broken(format!(
+            ErrorKind::PermissionDenied => ControlError::PermissionDenied(dir.to_owned()),
+            _ => ControlError::Failed(format!(
                 "cannot reach the node in {}: {error}; check its logs",
-                folder.display()
+                dir.display()
             )),
         };
-        let address = Address::in_folder(folder, SOCKET).map_err(failed)?;
-        let connecting = timeout(CONNECT_PATIENCE, UnixStream::connect(address.path())).await;
-        let stream = connecting.map_err(|_| ControlError::Late(CONNECT_PATIENCE, None))?;
+        let address = SocketPath::in_dir(dir, SOCKET).map_err(failed)?;
+        let connecting = timeout(CONNECT_TIMEOUT, UnixStream::connect(address.path())).await;
+        let stream = connecting.map_err(|_| ControlError::Timeout(CONNECT_TIMEOUT, None))?;
         let stream = stream.map_err(failed)?;
         let process = stream.peer_cred().ok().and_then(|node| node.pid());
-        let shaken = http1::handshake(TokioIo::new(stream)).await;
-        let (sender, connection) = shaken.map_err(|error| broken(&error))?;
+        let handshake = http1::handshake(TokioIo::new(stream)).await;
+        let (sender, connection) = handshake.map_err(|error| connection_error(&error))?;
         // Connection errors surface through the request.
         let connection = tokio::spawn(async move { drop(connection.await) });
         Ok(Self { sender, connection, process })
     }
 
     /// Sends a request and reads the response, with a timeout.
-    pub async fn ask<T: DeserializeOwned>(
+    pub async fn request<T: DeserializeOwned>(
         &mut self,
         method: Method,
         path: &str,
         body: &impl Serialize,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<T, ControlError> {
         let process = self.process;
-        let asking = self.exchange(method, path, body);
-        timeout(patience, asking).await.map_err(|_| ControlError::Late(patience, process))?
+        let exchange = self.exchange(method, path, body);
+        timeout(time_limit, exchange)
+            .await
+            .map_err(|_| ControlError::Timeout(time_limit, process))?
     }
 
     async fn exchange<T: DeserializeOwned>(
@@ -153,95 +155,98 @@ impl Node {
         path: &str,
         body: &impl Serialize,
     ) -> Result<T, ControlError> {
-        let body = serde_json::to_vec(body).map_err(|error| broken(&error))?;
+        let body = serde_json::to_vec(body).map_err(|error| connection_error(&error))?;
         let request = Request::builder()
             .method(method)
             .uri(path)
             .header(HOST, "node")
             .header(CONTENT_TYPE, "application/json")
-            .header(OPERATOR, operator())
+            .header(OPERATOR_HEADER, operator())
             .body(Full::new(Bytes::from(body)))
-            .map_err(|error| broken(&error))?;
-        self.sender.ready().await.map_err(|error| broken(&error))?;
-        let answer = self.sender.send_request(request).await.map_err(|error| broken(&error))?;
-        if !answer.status().is_success() {
-            return Err(refusal(answer).await);
+            .map_err(|error| connection_error(&error))?;
+        self.sender.ready().await.map_err(|error| connection_error(&error))?;
+        let response =
+            self.sender.send_request(request).await.map_err(|error| connection_error(&error))?;
+        if !response.status().is_success() {
+            return Err(error_from_response(response).await);
         }
-        serde_json::from_slice(&read(answer.into_body()).await?).map_err(|error| broken(&error))
+        serde_json::from_slice(&read(response.into_body()).await?)
+            .map_err(|error| connection_error(&error))
     }
 
-    /// Downloads a file and writes it to `to` as it arrives. `patience` applies to the response head and to each chunk.
-    /// `far` is called with the number of bytes received so far.
+    /// Downloads a file and writes it to `to` as it arrives. `time_limit` applies to the response head and to each chunk.
+    /// `on_progress` is called with the number of bytes received so far.
     pub async fn download(
         &mut self,
         path: &str,
         to: &mut impl Write,
-        patience: Duration,
-        far: impl Fn(u64),
+        time_limit: Duration,
+        on_progress: impl Fn(u64),
     ) -> Result<(), ControlError> {
         let mut bytes_done = 0;
         let request = Request::builder().uri(path).header(HOST, "node").body(Full::default());
-        let request = request.map_err(|error| broken(&error))?;
-        self.sender.ready().await.map_err(|error| broken(&error))?;
-        let answer = timeout(patience, self.sender.send_request(request)).await;
-        let answer = answer.map_err(|_| ControlError::Late(patience, self.process))?;
-        let answer = answer.map_err(|error| broken(&error))?;
-        if !answer.status().is_success() {
-            return Err(refusal(answer).await);
+        let request = request.map_err(|error| connection_error(&error))?;
+        self.sender.ready().await.map_err(|error| connection_error(&error))?;
+        let response = timeout(time_limit, self.sender.send_request(request)).await;
+        let response = response.map_err(|_| ControlError::Timeout(time_limit, self.process))?;
+        let response = response.map_err(|error| connection_error(&error))?;
+        if !response.status().is_success() {
+            return Err(error_from_response(response).await);
         }
-        let mut body = answer.into_body();
+        let mut body = response.into_body();
         loop {
-            let frame = timeout(patience, body.frame()).await;
-            let Some(frame) = frame.map_err(|_| ControlError::Late(patience, self.process))? else {
+            let frame = timeout(time_limit, body.frame()).await;
+            let Some(frame) = frame.map_err(|_| ControlError::Timeout(time_limit, self.process))?
+            else {
                 return Ok(());
             };
-            if let Ok(bytes) = frame.map_err(|error| broken(&error))?.into_data() {
-                let full = |error| {
-                    ControlError::Broken(format!(
+            if let Ok(bytes) = frame.map_err(|error| connection_error(&error))?.into_data() {
+                let write_error = |error| {
+                    ControlError::Failed(format!(
                         "write the file: {error}; free up disk space and try again"
                     ))
                 };
-                to.write_all(&bytes).map_err(full)?;
+                to.write_all(&bytes).map_err(write_error)?;
                 bytes_done += bytes.len() as u64;
-                far(bytes_done);
+                on_progress(bytes_done);
             }
         }
     }
 
     /// Waits until the node's process has exited. Its connections close at exit or shortly before.
-    pub async fn ended(&mut self) {
+    pub async fn wait_for_exit(&mut self) {
         let _ = (&mut self.connection).await;
         while self.process.is_some_and(is_running) {
-            sleep(END_PAUSE).await;
+            sleep(EXIT_POLL_INTERVAL).await;
         }
     }
 }
 
 async fn read(body: Incoming) -> Result<Bytes, ControlError> {
-    let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
-    Ok(body.map_err(|error| broken(&error))?.to_bytes())
+    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
+    Ok(body.map_err(|error| connection_error(&error))?.to_bytes())
 }
 
 /// Converts an error response into a [`ControlError`].
-async fn refusal(answer: Response<Incoming>) -> ControlError {
-    let status = answer.status();
-    let body = match read(answer.into_body()).await {
+async fn error_from_response(response: Response<Incoming>) -> ControlError {
+    let status = response.status();
+    let body = match read(response.into_body()).await {
         Ok(body) => body,
         Err(error) => return error,
     };
     serde_json::from_slice(&body).map_or_else(
         |_| {
             let text = String::from_utf8_lossy(&body);
-            ControlError::Broken(format!(
+            ControlError::Failed(format!(
                 "the node responded with {status}: {text}; it may run a different version, check its logs"
             ))
         },
-        ControlError::Refused,
+        ControlError::Rejected,
     )
 }
 
-fn broken(error: &dyn std::fmt::Display) -> ControlError {
-    ControlError::Broken(format!(
+fn connection_error(error: &dyn std::fmt::Display) -> ControlError {
+    ControlError::Failed(format!(
         "the node closed the connection before responding ({error}), so the command may or may not have taken \
          effect. Check its logs and `serverv2 cluster status`, then try again"
     ))

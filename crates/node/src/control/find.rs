@@ -5,32 +5,31 @@ use std::io::ErrorKind;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-use super::{Address, SOCKET};
+use super::{SOCKET, SocketPath};
 
 /// Maximum search depth. `dev` uses `data/single`, and `dev --nodes 3` uses `data/node-1` and so on.
 const DEPTH_MAX: usize = 2;
 /// Maximum number of directory entries to examine. With more than that, the user must specify the directory.
-const FOLDERS_MAX: usize = 1_000;
+const DIRS_MAX: usize = 1_000;
 /// The file that a running node keeps locked (see `storage`).
 const LOCK: &str = "lock";
 
-/// Returns the subdirectories of `folder` in which a node is running.
-pub fn running_below(folder: &Path) -> Vec<PathBuf> {
+/// Returns the subdirectories of `dir` in which a node is running.
+pub fn running_below(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let (mut level, mut seen) = (vec![folder.to_owned()], 0);
+    let (mut level, mut seen) = (vec![dir.to_owned()], 0);
     for _ in 0..DEPTH_MAX {
         let mut next = Vec::new();
-        for entry in level.iter().filter_map(|folder| fs::read_dir(folder).ok()).flatten().flatten()
-        {
+        for entry in level.iter().filter_map(|dir| fs::read_dir(dir).ok()).flatten().flatten() {
             seen += 1;
-            if seen > FOLDERS_MAX {
+            if seen > DIRS_MAX {
                 break;
             }
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                 next.push(entry.path());
             }
         }
-        found.extend(next.iter().filter(|folder| is_heard(folder)).cloned());
+        found.extend(next.iter().filter(|dir| has_listener(dir)).cloned());
         level = next;
     }
     found.sort();
@@ -38,8 +37,8 @@ pub fn running_below(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns whether a node listens on the directory's control socket, even if this user may not connect to it.
-fn is_heard(folder: &Path) -> bool {
-    let Ok(address) = Address::in_folder(folder, SOCKET) else { return false };
+fn has_listener(dir: &Path) -> bool {
+    let Ok(address) = SocketPath::in_dir(dir, SOCKET) else { return false };
     match UnixStream::connect(address.path()) {
         Ok(_) => true,
         Err(error) => error.kind() == ErrorKind::PermissionDenied,
@@ -47,8 +46,8 @@ fn is_heard(folder: &Path) -> bool {
 }
 
 /// Returns whether a process holds the directory's lock.
-pub(crate) fn is_taken(folder: &Path) -> bool {
-    let lock = File::open(folder.join(LOCK));
+pub(crate) fn is_locked(dir: &Path) -> bool {
+    let lock = File::open(dir.join(LOCK));
     lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
@@ -59,15 +58,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_that_run_are_found_and_what_dead_ones_left_is_not() {
+    fn running_nodes_are_found_and_stale_sockets_are_ignored() {
         let root = tempfile::tempdir().unwrap();
-        let folder = |name: &str| {
-            let folder = root.path().join(name);
-            fs::create_dir_all(&folder).unwrap();
-            folder
+        let dir = |name: &str| {
+            let dir = root.path().join(name);
+            fs::create_dir_all(&dir).unwrap();
+            dir
         };
-        let [one, two, dead] = ["node-1", "far/node-2", "dead"].map(folder);
-        let listen = |folder: &Path| UnixListener::bind(folder.join(SOCKET)).unwrap();
+        let [one, two, dead] = ["node-1", "far/node-2", "dead"].map(dir);
+        let listen = |dir: &Path| UnixListener::bind(dir.join(SOCKET)).unwrap();
         let _listening = [listen(&one), listen(&two)];
         drop(listen(&dead));
         assert_eq!(running_below(root.path()), [two, one]);

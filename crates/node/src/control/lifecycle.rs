@@ -14,25 +14,27 @@ use serverv2_gateway::health::backups;
 use serverv2_machine::{PackRef, PacksView, Rejection};
 use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 
-use crate::operator::Refusal;
+use crate::operator::OperatorError;
 use crate::packs;
 use crate::rest::App;
 
 /// Streams a backup file. The client detects a truncated body when it verifies the file.
-pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, Refusal> {
+pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, OperatorError> {
     let backup = app.cluster.backup().await.map_err(|error| {
         let text = error.to_string();
         match error {
-            BackupError::Busy | BackupError::Stopped => Refusal::for_now("BACKUP_BUSY", text),
-            BackupError::Storage(_) => Refusal::new("BACKUP_FAILED", text),
+            BackupError::Busy | BackupError::Stopped => {
+                OperatorError::retryable("BACKUP_BUSY", text)
+            }
+            BackupError::Storage(_) => OperatorError::new("BACKUP_FAILED", text),
         }
     })?;
-    let folder = app.settings.data_dir.clone();
+    let dir = app.settings.data_dir.clone();
     let bytes =
-        stream::unfold((backup, folder), async |(mut backup, folder)| match backup.next().await {
-            Some(next) => Some((next.map(Bytes::from), (backup, folder))),
+        stream::unfold((backup, dir), async |(mut backup, dir)| match backup.next().await {
+            Some(next) => Some((next.map(Bytes::from), (backup, dir))),
             None => {
-                backups::made(&folder);
+                backups::record(&dir);
                 None
             }
         });
@@ -52,23 +54,25 @@ pub struct LevelsState {
 }
 
 pub(super) async fn levels(State(app): State<Arc<App>>) -> Json<LevelsState> {
-    Json(look(&app))
+    Json(levels_state(&app))
 }
 
-fn look(app: &App) -> LevelsState {
+fn levels_state(app: &App) -> LevelsState {
     let levels = app.cluster.levels();
-    let due = levels.due();
-    LevelsState { in_force: levels.in_force, known_here: levels.known_here, due }
+    let due = levels.available_upgrade();
+    LevelsState { in_force: levels.active, known_here: levels.supported, due }
 }
 
-pub(super) async fn upgrade(State(app): State<Arc<App>>) -> Result<Json<LevelsState>, Refusal> {
-    app.cluster.upgrade().await.map_err(|error| refused(&error))?;
-    Ok(Json(look(&app)))
+pub(super) async fn upgrade(
+    State(app): State<Arc<App>>,
+) -> Result<Json<LevelsState>, OperatorError> {
+    app.cluster.upgrade().await.map_err(|error| upgrade_rejection(&error))?;
+    Ok(Json(levels_state(&app)))
 }
 
 /// Request to activate a pack, identified by its id or a prefix of its digest.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct WantedPack {
+pub struct ActivatePackRequest {
     /// The pack's id, or a prefix of its digest.
     pub pack: String,
 }
@@ -82,37 +86,37 @@ pub struct ActivePack {
 
 pub(super) async fn activate(
     State(app): State<Arc<App>>,
-    Json(wanted): Json<WantedPack>,
-) -> Result<Json<ActivePack>, Refusal> {
-    let pack = match own_rules(&app, &wanted.pack).await? {
+    Json(request): Json<ActivatePackRequest>,
+) -> Result<Json<ActivePack>, OperatorError> {
+    let pack = match find_scripted_rules(&app, &request.pack).await? {
         Some(rules) => {
             let stored = packs::store(&app.cluster, &app.engines, &rules).await;
-            stored.map_err(|error| Refusal::new("PACK_NOT_STORED", error.to_string()))?;
+            stored.map_err(|error| OperatorError::new("PACK_NOT_STORED", error.to_string()))?;
             rules
         }
         None => {
-            let found = app.engines.find(&wanted.pack);
-            found.map_err(|text| Refusal::new("PACK_UNKNOWN", text))?.clone()
+            let found = app.engines.find(&request.pack);
+            found.map_err(|text| OperatorError::new("PACK_UNKNOWN", text))?.clone()
         }
     };
-    app.cluster.activate_pack(pack.clone()).await.map_err(|error| refused(&error))?;
+    app.cluster.activate_pack(pack.clone()).await.map_err(|error| upgrade_rejection(&error))?;
     Ok(Json(ActivePack { pack: pack.to_string() }))
 }
 
 /// Finds scripted rules by id or digest prefix: first by rescanning the packs directory, then among the packs stored in
 /// the Raft log.
-async fn own_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRef>, Refusal> {
-    let (engines, folder) = (app.engines.clone(), app.settings.packs_dir.clone());
-    let looking = tokio::task::spawn_blocking(move || {
-        folder.map_or_else(|| Ok(Default::default()), |folder| engines.look_again(&folder))
+async fn find_scripted_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRef>, OperatorError> {
+    let (engines, dir) = (app.engines.clone(), app.settings.packs_dir.clone());
+    let rescan = tokio::task::spawn_blocking(move || {
+        dir.map_or_else(|| Ok(Default::default()), |dir| engines.rescan(&dir))
     });
-    let unusable = |text: String| Refusal::new("PACK_UNUSABLE", text);
-    let found = looking.await.map_err(|error| unusable(error.to_string()))?;
+    let unusable = |text: String| OperatorError::new("PACK_UNUSABLE", text);
+    let found = rescan.await.map_err(|error| unusable(error.to_string()))?;
     let (found, broken) = found.map_err(|error| unusable(error.to_string()))?;
-    let is_it = |id: &str, pack: &PackRef| {
+    let is_match = |id: &str, pack: &PackRef| {
         id == name || name.len() >= 6 && pack.digest.to_string().starts_with(name)
     };
-    let mut found: Vec<_> = found.into_iter().filter(|(id, pack)| is_it(id, pack)).collect();
+    let mut found: Vec<_> = found.into_iter().filter(|(id, pack)| is_match(id, pack)).collect();
     found.sort();
     found.dedup();
     if let [(id, _), _, ..] = &found[..] {
@@ -122,14 +126,14 @@ async fn own_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRef>, Refusa
             found.len(),
             digests.join(", ")
         );
-        return Err(Refusal::new("PACK_UNKNOWN", text));
+        return Err(OperatorError::new("PACK_UNKNOWN", text));
     }
     if let Some((_, pack)) = found.pop() {
         return Ok(Some(pack));
     }
-    let stored = app.cluster.read(|_, records| PacksView::of(records).list()).value;
-    let stored = stored.into_iter().filter(|stored| stored.whole).map(|stored| stored.pack);
-    let stored = stored.into_iter().find(|pack| is_it("", pack));
+    let stored = app.cluster.read(|_, records| PacksView::new(records).list()).value;
+    let stored = stored.into_iter().filter(|stored| stored.complete).map(|stored| stored.pack);
+    let stored = stored.into_iter().find(|pack| is_match("", pack));
     // A pack that failed to load may be the requested one, so report its error.
     match broken.first() {
         Some(error) if stored.is_none() && app.engines.find(name).is_err() => {
@@ -139,20 +143,20 @@ async fn own_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRef>, Refusa
     }
 }
 
-fn refused(error: &UpgradeError) -> Refusal {
+fn upgrade_rejection(error: &UpgradeError) -> OperatorError {
     let text = error.to_string();
     match error {
-        UpgradeError::Away(_) => Refusal::for_now("NODE_AWAY", text),
-        UpgradeError::Older { .. } => Refusal::new("NODE_OLDER", text),
-        UpgradeError::LacksPack(_) => Refusal::new("NODE_LACKS_PACK", text),
+        UpgradeError::MemberDown(_) => OperatorError::retryable("NODE_AWAY", text),
+        UpgradeError::OlderBuild { .. } => OperatorError::new("NODE_OLDER", text),
+        UpgradeError::PackMissing(_) => OperatorError::new("NODE_LACKS_PACK", text),
         UpgradeError::Propose(ProposeError::Rejected(Rejection::NotEverywhere)) => {
-            Refusal::for_now("NOT_EVERYWHERE", text)
+            OperatorError::retryable("NOT_EVERYWHERE", text)
         }
         UpgradeError::Propose(ProposeError::Rejected(_) | ProposeError::TooLarge) => {
-            Refusal::new("REFUSED", text)
+            OperatorError::new("REFUSED", text)
         }
         UpgradeError::Propose(
             ProposeError::Busy | ProposeError::Unknown | ProposeError::Stopped,
-        ) => Refusal::for_now("CLUSTER_UNAVAILABLE", text),
+        ) => OperatorError::retryable("CLUSTER_UNAVAILABLE", text),
     }
 }

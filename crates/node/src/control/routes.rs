@@ -17,34 +17,35 @@ use serverv2_base::text::time::zulu;
 use serverv2_config::addresses::reachable;
 use serverv2_gateway::health;
 use serverv2_machine::WallTime;
-use serverv2_raft::{Change, Changed, MembersView};
-use serverv2_stores::credentials::{Pass, Role};
+use serverv2_raft::{ChangeApplied, MembersView, MembershipChange};
+use serverv2_stores::credentials::{ConsoleToken, Role};
 use tokio_util::sync::CancellationToken;
 
 use super::lifecycle;
-use crate::operator::{self, Desk, Operator, Refusal};
+use crate::operator::{self, Operator, OperatorError, OperatorState};
 use crate::rest::App;
 
 /// Reason reported by a node that was removed from its cluster.
 const REMOVED: &str = "this node was permanently removed from its cluster. To reuse its host, start a node with an empty data directory \
  and a new id";
 /// Header in which the client sends the operator's name.
-pub(super) const OPERATOR: &str = "x-operator";
+pub(super) const OPERATOR_HEADER: &str = "x-operator";
 
 /// State shared by the route handlers.
 #[derive(Clone)]
-struct Operated {
+struct ControlState {
     app: Arc<App>,
     /// Cancel to make the process drain and exit. Cancelling again has no effect.
     drain: CancellationToken,
 }
 
 /// Returns the routes of a node that has started. `drain` is cancelled when the node is asked to stop.
-pub fn router(desk: Desk, drain: CancellationToken) -> Router {
-    let app = desk.app.clone();
-    let operated =
-        operator::views(desk.clone()).merge(operator::deeds(desk)).layer(from_fn(name_operator));
-    let life = Router::new()
+pub fn router(context: OperatorState, drain: CancellationToken) -> Router {
+    let app = context.app.clone();
+    let operator_routes = operator::query_routes(context.clone())
+        .merge(operator::action_routes(context))
+        .layer(from_fn(identify_operator));
+    let lifecycle_routes = Router::new()
         .route("/v1/backup", get(lifecycle::backup))
         .route("/v1/levels", get(lifecycle::levels))
         .route("/v1/upgrade", post(lifecycle::upgrade))
@@ -56,18 +57,18 @@ pub fn router(desk: Desk, drain: CancellationToken) -> Router {
         .route("/v1/cluster", get(members))
         .route("/v1/cluster/change", post(change))
         .route("/v1/console", post(console))
-        .with_state(Operated { app, drain })
-        .merge(life)
-        .merge(operated)
+        .with_state(ControlState { app, drain })
+        .merge(lifecycle_routes)
+        .merge(operator_routes)
         .fallback(unknown)
         .method_not_allowed_fallback(unknown)
 }
 
 /// Middleware that records the operator's name. The header is trusted, because the client has access to the data
 /// directory.
-async fn name_operator(mut request: Request, next: Next) -> Response {
-    let name = request.headers().get(OPERATOR).and_then(|name| name.to_str().ok());
-    let operator = name.map_or_else(Operator::of_folder, |name| Operator(name.into()));
+async fn identify_operator(mut request: Request, next: Next) -> Response {
+    let name = request.headers().get(OPERATOR_HEADER).and_then(|name| name.to_str().ok());
+    let operator = name.map_or_else(Operator::control_socket, |name| Operator(name.into()));
     request.extensions_mut().insert(operator);
     next.run(request).await
 }
@@ -94,7 +95,7 @@ pub struct NodeState {
 
 /// Request for a console token.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct WantedPass {
+pub struct ConsoleTokenRequest {
     /// The role that the token grants.
     pub role: Role,
     /// User name, for the logs.
@@ -105,7 +106,7 @@ pub struct WantedPass {
 
 /// A console login link.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ConsolePass {
+pub struct ConsoleLogin {
     /// URL of the console, including the token.
     pub url: String,
     /// Expiry time of the token, in UTC.
@@ -123,11 +124,11 @@ pub struct ClusterState {
     pub waits_for: Vec<String>,
 }
 
-async fn node(State(of): State<Operated>) -> Json<NodeState> {
-    Json(look(&of.app))
+async fn node(State(state): State<ControlState>) -> Json<NodeState> {
+    Json(node_state(&state.app))
 }
 
-fn look(app: &App) -> NodeState {
+fn node_state(app: &App) -> NodeState {
     NodeState {
         node: app.settings.node_id,
         pid: std::process::id(),
@@ -140,46 +141,51 @@ fn look(app: &App) -> NodeState {
 }
 
 /// Starts draining, like SIGTERM. Idempotent.
-async fn drain_node(State(of): State<Operated>) -> Json<NodeState> {
-    if !of.drain.is_cancelled() {
+async fn drain_node(State(state): State<ControlState>) -> Json<NodeState> {
+    if !state.drain.is_cancelled() {
         tracing::info!("drain requested");
-        of.drain.cancel();
+        state.drain.cancel();
         // Wait, so that the response reports the draining state.
-        of.app.readiness.reached(health::State::Draining).await;
+        state.app.readiness.reached(health::ReadinessState::Draining).await;
     }
-    Json(look(&of.app))
+    Json(node_state(&state.app))
 }
 
 async fn console(
-    State(of): State<Operated>,
-    wanted: Result<Json<WantedPass>, JsonRejection>,
-) -> Result<Json<ConsolePass>, Refusal> {
-    let Json(wanted) = wanted.map_err(|why| Refusal::new("VALIDATION_ERROR", why.body_text()))?;
-    if !of.app.settings.pages.console {
+    State(state): State<ControlState>,
+    request: Result<Json<ConsoleTokenRequest>, JsonRejection>,
+) -> Result<Json<ConsoleLogin>, OperatorError> {
+    let Json(request) =
+        request.map_err(|error| OperatorError::new("VALIDATION_ERROR", error.body_text()))?;
+    if !state.app.settings.pages.console {
         let text = "the console is disabled on this node: start it without CONSOLE=false";
-        return Err(Refusal::new("NO_CONSOLE", text));
+        return Err(OperatorError::new("NO_CONSOLE", text));
     }
-    tracing::info!(operator = wanted.name, role = ?wanted.role, hours = wanted.hours, "issued a console token");
-    Ok(Json(console_pass(&of.app, wanted)))
+    tracing::info!(operator = request.name, role = ?request.role, hours = request.hours, "issued a console token");
+    Ok(Json(issue_console_login(&state.app, request)))
 }
 
 /// Signs a console token and returns the login link.
-pub fn console_pass(app: &App, WantedPass { role, name, hours }: WantedPass) -> ConsolePass {
-    let until_s = random::wall_ms() / 1_000 + hours.saturating_mul(3_600);
-    let pass = app.tokens.sign_pass(&Pass::new(role, name, until_s));
+pub fn issue_console_login(
+    app: &App,
+    ConsoleTokenRequest { role, name, hours }: ConsoleTokenRequest,
+) -> ConsoleLogin {
+    let expires_at_s = random::wall_ms() / 1_000 + hours.saturating_mul(3_600);
+    let token = app.tokens.sign_console_token(&ConsoleToken::new(role, name, expires_at_s));
     let settings = &app.settings;
-    let at = settings.pages.console_bind;
-    let at = reachable(at.unwrap_or_else(|| SocketAddr::new(settings.bind_host, settings.port)));
-    ConsolePass {
-        url: format!("http://{at}/console/#token={pass}"),
-        until: zulu(WallTime(until_s.saturating_mul(1_000))),
+    let address = settings.pages.console_bind;
+    let address =
+        reachable(address.unwrap_or_else(|| SocketAddr::new(settings.bind_host, settings.port)));
+    ConsoleLogin {
+        url: format!("http://{address}/console/#token={token}"),
+        until: zulu(WallTime(expires_at_s.saturating_mul(1_000))),
     }
 }
 
-async fn members(State(of): State<Operated>) -> Json<ClusterState> {
-    let mut view = of.app.cluster.members().await;
-    let mut waits_for = of.app.readiness.waits_for();
-    if of.app.cluster.is_removed() {
+async fn members(State(state): State<ControlState>) -> Json<ClusterState> {
+    let mut view = state.app.cluster.members().await;
+    let mut waits_for = state.app.readiness.waits_for();
+    if state.app.cluster.is_removed() {
         waits_for.push(REMOVED.to_owned());
     }
     if !waits_for.is_empty() {
@@ -192,24 +198,24 @@ async fn members(State(of): State<Operated>) -> Json<ClusterState> {
 /// Request for a membership change, with a timeout.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ChangeOrder {
+pub struct MembershipChangeRequest {
     /// The membership change to make.
-    pub change: Change,
+    pub change: MembershipChange,
     /// Timeout for the change, in milliseconds.
     pub timeout_ms: u64,
 }
 
 async fn change(
-    State(of): State<Operated>,
-    order: Result<Json<ChangeOrder>, JsonRejection>,
-) -> Result<Json<Changed>, Refusal> {
-    let Json(order) = order.map_err(|why| Refusal::new("VALIDATION_ERROR", why.body_text()))?;
-    let patience = Duration::from_millis(order.timeout_ms);
-    Ok(Json(of.app.cluster.change(order.change, patience).await?))
+    State(state): State<ControlState>,
+    request: Result<Json<MembershipChangeRequest>, JsonRejection>,
+) -> Result<Json<ChangeApplied>, OperatorError> {
+    let Json(request) =
+        request.map_err(|error| OperatorError::new("VALIDATION_ERROR", error.body_text()))?;
+    let timeout = Duration::from_millis(request.timeout_ms);
+    Ok(Json(state.app.cluster.change(request.change, timeout).await?))
 }
 
 async fn unknown(method: Method, uri: Uri) -> Response {
-    let text =
-        format!("{method} {} is not supported by this version of the server", uri.path());
-    (StatusCode::NOT_FOUND, Json(Refusal::new("UNKNOWN_COMMAND", text))).into_response()
+    let text = format!("{method} {} is not supported by this version of the server", uri.path());
+    (StatusCode::NOT_FOUND, Json(OperatorError::new("UNKNOWN_COMMAND", text))).into_response()
 }

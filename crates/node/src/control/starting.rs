@@ -10,10 +10,10 @@ use serverv2_raft::MembersView;
 use tokio_util::sync::CancellationToken;
 
 use super::routes::{ClusterState, NodeState};
-use crate::operator::Refusal;
+use crate::operator::OperatorError;
 
 #[derive(Clone)]
-struct Starting {
+struct StartingNode {
     node: u64,
     readiness: Arc<LocalReadiness>,
     drain: CancellationToken,
@@ -26,15 +26,15 @@ pub fn starting_router(
     drain: CancellationToken,
 ) -> Router {
     Router::new()
-        .route("/v1/node", get(look))
-        .route("/v1/drain", post(end))
+        .route("/v1/node", get(node_state))
+        .route("/v1/drain", post(stop))
         .route("/v1/cluster", get(members))
-        .fallback(not_yet)
-        .method_not_allowed_fallback(not_yet)
-        .with_state(Starting { node, readiness, drain })
+        .fallback(reject_while_starting)
+        .method_not_allowed_fallback(reject_while_starting)
+        .with_state(StartingNode { node, readiness, drain })
 }
 
-impl Starting {
+impl StartingNode {
     fn state(&self) -> NodeState {
         NodeState {
             node: self.node,
@@ -48,21 +48,21 @@ impl Starting {
     }
 }
 
-async fn look(State(of): State<Starting>) -> Json<NodeState> {
-    Json(of.state())
+async fn node_state(State(starting): State<StartingNode>) -> Json<NodeState> {
+    Json(starting.state())
 }
 
 /// Stops the node immediately: it has no clients to drain.
-async fn end(State(of): State<Starting>) -> Json<NodeState> {
+async fn stop(State(starting): State<StartingNode>) -> Json<NodeState> {
     tracing::info!("stop requested during startup");
-    of.readiness.drain();
-    of.drain.cancel();
-    Json(of.state())
+    starting.readiness.drain();
+    starting.drain.cancel();
+    Json(starting.state())
 }
 
-async fn members(State(of): State<Starting>) -> Json<ClusterState> {
-    let nothing = || MembersView {
-        seen_by: of.node,
+async fn members(State(starting): State<StartingNode>) -> Json<ClusterState> {
+    let empty_view = || MembersView {
+        seen_by: starting.node,
         leader: None,
         term: 0,
         committed: 0,
@@ -71,16 +71,17 @@ async fn members(State(of): State<Starting>) -> Json<ClusterState> {
         members: Vec::new(),
         removed: Vec::new(),
     };
-    let view = of.readiness.waiting.members().unwrap_or_else(nothing);
-    Json(ClusterState { view, waits_for: of.readiness.waits_for() })
+    let view = starting.readiness.waiting.members().unwrap_or_else(empty_view);
+    Json(ClusterState { view, waits_for: starting.readiness.waits_for() })
 }
 
-async fn not_yet(State(of): State<Starting>) -> Refusal {
-    let state = of.readiness.now().0.name();
-    let mut text = format!("node {} is {state} and cannot run this command", of.node);
-    for reason in of.readiness.waits_for() {
+async fn reject_while_starting(State(starting): State<StartingNode>) -> OperatorError {
+    let state = starting.readiness.now().0.name();
+    let mut text = format!("node {} is {state} and cannot run this command", starting.node);
+    for reason in starting.readiness.waits_for() {
         text += &format!("\n  waiting: {reason}");
     }
-    text += "\nRun the command against a node that is serving (--data-dir), or retry when this one is";
-    Refusal::for_now("STARTING", text)
+    text +=
+        "\nRun the command against a node that is serving (--data-dir), or retry when this one is";
+    OperatorError::retryable("STARTING", text)
 }

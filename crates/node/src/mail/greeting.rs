@@ -5,29 +5,29 @@ use serverv2_config::MailSettings;
 use serverv2_config::addresses::mail::{domain_of, is_host_name};
 
 /// File from which the host name is read.
-const OWN_NAME: &str = "/proc/sys/kernel/hostname";
+const HOSTNAME_FILE: &str = "/proc/sys/kernel/hostname";
 
 /// Returns `SMTP_HELO_NAME` if set, otherwise this host's name, or the sender's domain if that name is not fully
 /// qualified.
 pub(super) fn name(settings: &MailSettings) -> String {
-    let own = || std::fs::read_to_string(OWN_NAME).ok();
+    let hostname = || std::fs::read_to_string(HOSTNAME_FILE).ok();
     let domain = || Some(domain_of(&settings.from).to_owned());
-    chosen(settings.smtp_helo_name.clone(), own, domain)
+    choose(settings.smtp_helo_name.clone(), hostname, domain)
 }
 
-fn chosen(
-    set: Option<String>,
-    own: impl FnOnce() -> Option<String>,
+fn choose(
+    configured: Option<String>,
+    hostname: impl FnOnce() -> Option<String>,
     domain: impl FnOnce() -> Option<String>,
 ) -> String {
-    let fine = |name: String| {
+    let validated = |name: String| {
         let name = name.trim().trim_end_matches('.').to_owned();
         (is_host_name(&name) && !name.eq_ignore_ascii_case("localhost")).then_some(name)
     };
-    let name = set.or_else(|| {
-        let own = own().and_then(fine);
-        let full = own.clone().filter(|name| name.contains('.'));
-        full.or_else(|| domain().and_then(fine)).or(own)
+    let name = configured.or_else(|| {
+        let hostname = hostname().and_then(validated);
+        let full = hostname.clone().filter(|name| name.contains('.'));
+        full.or_else(|| domain().and_then(validated)).or(hostname)
     });
     name.unwrap_or_else(|| "[127.0.0.1]".to_owned())
 }
@@ -37,10 +37,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_that_is_none_or_half_of_one_gives_way_to_the_senders_domain() {
-        let greeting = |set: Option<&str>, own: &str, domain: &str| {
+    fn invalid_or_unqualified_hostname_falls_back_to_sender_domain() {
+        let greeting = |configured: Option<&str>, hostname: &str, domain: &str| {
             let owned = |text: &str| Some(text.to_owned());
-            chosen(set.map(str::to_owned), || owned(own), || owned(domain))
+            choose(configured.map(str::to_owned), || owned(hostname), || owned(domain))
         };
         assert_eq!(greeting(None, "game-1.example\n", "mail.example"), "game-1.example");
         assert_eq!(greeting(None, "3f2a9c1b7d2e", "mail.example"), "mail.example");

@@ -3,7 +3,7 @@
 use serverv2_machine::Purpose;
 
 /// Content of an email.
-pub(super) struct Letter {
+pub(super) struct EmailContent {
     /// Subject line.
     pub(super) subject: String,
     /// Plain text body.
@@ -13,7 +13,7 @@ pub(super) struct Letter {
 }
 
 /// Builds the email for a code. `player_name` is used in the salutation, if known.
-pub(super) fn letter(code: &str, purpose: Purpose, player_name: Option<&str>) -> Letter {
+pub(super) fn code_email(code: &str, purpose: Purpose, player_name: Option<&str>) -> EmailContent {
     let purpose_text = purpose_text(purpose);
     let subject = format!("{purpose_text}验证码 - 阿卡迪亚永恒");
     let greeting = match player_name {
@@ -29,11 +29,11 @@ pub(super) fn letter(code: &str, purpose: Purpose, player_name: Option<&str>) ->
     let html = format!(
         include_str!("code.html"),
         subject = subject,
-        greeting = escaped(&greeting),
+        greeting = escape_html(&greeting),
         purpose_text = purpose_text,
         code = code
     );
-    Letter { subject, text, html }
+    EmailContent { subject, text, html }
 }
 
 fn purpose_text(purpose: Purpose) -> &'static str {
@@ -44,7 +44,7 @@ fn purpose_text(purpose: Purpose) -> &'static str {
 }
 
 /// Escapes text for HTML. Player names are untrusted input.
-fn escaped(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {
         match character {
@@ -64,24 +64,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_purpose_has_the_contracts_subject() {
+    fn subject_matches_contract_for_each_purpose() {
         for (purpose, subject) in [
             (Purpose::Bind, "绑定邮箱验证码 - 阿卡迪亚永恒"),
             (Purpose::Recover, "恢复玩家ID验证码 - 阿卡迪亚永恒"),
         ] {
-            let letter = letter("123456", purpose, None);
-            assert_eq!(letter.subject, subject);
-            for part in [&letter.text, &letter.html] {
+            let code_email = code_email("123456", purpose, None);
+            assert_eq!(code_email.subject, subject);
+            for part in [&code_email.text, &code_email.html] {
                 assert!(part.contains("123456") && part.contains(purpose_text(purpose)), "{part}");
             }
         }
     }
 
     #[test]
-    fn a_players_name_is_a_name_and_never_markup_or_a_placeholder() {
-        let letter = letter("123456", Purpose::Bind, Some("<b>{code}&\"'"));
-        assert!(letter.text.contains("您好，<b>{code}&\"'："));
-        assert!(letter.html.contains("您好，&lt;b&gt;{code}&amp;&quot;&#39;："));
-        assert!(!letter.html.contains("<b>{"));
+    fn player_name_is_never_treated_as_markup_or_placeholder() {
+        let code_email = code_email("123456", Purpose::Bind, Some("<b>{code}&\"'"));
+        assert!(code_email.text.contains("您好，<b>{code}&\"'："));
+        assert!(code_email.html.contains("您好，&lt;b&gt;{code}&amp;&quot;&#39;："));
+        assert!(!code_email.html.contains("<b>{"));
     }
 }

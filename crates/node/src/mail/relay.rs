@@ -19,8 +19,8 @@ use mail_send::smtp::message::Parameters;
 use mail_send::{Credentials, Error, SmtpClient};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName};
-use serverv2_base::certificates::cryptography;
-use serverv2_base::certificates::verifier::{Check, Verifier};
+use serverv2_base::certificates::crypto_provider;
+use serverv2_base::certificates::verifier::{ServiceCertVerifier, VerifyMode};
 use serverv2_base::text;
 use serverv2_config::MailSettings;
 use serverv2_raft::Stream;
@@ -31,34 +31,34 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use super::{MailError, MailSetupError, PATIENCE, greeting};
+use super::{MailError, MailSetupError, TIMEOUT, greeting};
 
 /// Port for implicit TLS.
 const TLS_PORT: u16 = 465;
 /// Connect timeout for one of the relay's IP addresses, after which the next is tried. It allows for the kernel's SYN
 /// retransmission after one second.
-const ADDRESS_PATIENCE: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for `QUIT`, which runs in the background.
-const GOODBYE: Duration = Duration::from_secs(2);
+const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum bytes read from the relay for one email, including its certificates. Beyond that, the connection is treated
 /// as closed.
-const HEARD_BYTES_MAX: u64 = 256 * 1024;
-/// `Username:` and `Password:` in Base64.
-const LOGIN_QUESTIONS: [&str; 2] = ["VXNlcm5hbWU6", "UGFzc3dvcmQ6"];
+const READ_BYTES_MAX: u64 = 256 * 1024;
+/// `Username:` and `HashedPassword:` in Base64.
+const LOGIN_CHALLENGES: [&str; 2] = ["VXNlcm5hbWU6", "UGFzc3dvcmQ6"];
 /// Reply code of an authentication challenge.
-const GO_ON: u16 = 334;
+const AUTH_CHALLENGE_CODE: u16 = 334;
 
 type Client = SmtpClient<Stream>;
 /// Capabilities from the relay's EHLO response.
-type Offers = EhloResponse<String>;
+type Capabilities = EhloResponse<String>;
 
 /// Client for the configured SMTP relay.
-pub(super) struct Relay {
+pub(super) struct SmtpRelay {
     host: String,
     port: u16,
     greeting: String,
     credentials: Option<Credentials<String>>,
-    security: Security,
+    tls_mode: TlsMode,
     tls: TlsConnector,
 }
 
@@ -71,18 +71,18 @@ pub(super) struct Envelope {
 
 /// TLS mode of the connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Security {
+enum TlsMode {
     /// Implicit TLS, from the first byte.
-    Always,
+    Implicit,
     /// STARTTLS, which the relay must offer.
     Required,
     /// STARTTLS, if the relay offers it.
-    Offered,
+    Opportunistic,
 }
 
 /// Step of the SMTP session at which the relay rejected a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum SmtpStep {
     /// Connecting and EHLO.
     Greeting,
     /// Authentication.
@@ -90,77 +90,81 @@ pub enum Step {
     /// `MAIL FROM`, with `EMAIL_FROM`.
     Sender,
     /// `RCPT TO`.
-    Receiver,
+    Recipient,
     /// `DATA`.
     Message,
 }
 
-impl Relay {
+impl SmtpRelay {
     pub(super) fn new(settings: &MailSettings, host: &str) -> Result<Self, MailSetupError> {
         let host = host.trim_start_matches('[').trim_end_matches(']');
         let credentials = settings.smtp_user.clone().zip(settings.smtp_pass.as_ref());
         let credentials =
             credentials.map(|(user, pass)| Credentials::new(user, pass.reveal().to_owned()));
-        let (is_here, has_own) = (is_this_machine(host), settings.smtp_ca_file.is_some());
-        let security = match settings.smtp_secure.unwrap_or(settings.smtp_port == TLS_PORT) {
-            true => Security::Always,
-            false if has_own || (credentials.is_some() && !is_here) => Security::Required,
-            false => Security::Offered,
+        let (is_local, has_ca_file) = (is_localhost(host), settings.smtp_ca_file.is_some());
+        let tls_mode = match settings.smtp_secure.unwrap_or(settings.smtp_port == TLS_PORT) {
+            true => TlsMode::Implicit,
+            false if has_ca_file || (credentials.is_some() && !is_local) => TlsMode::Required,
+            false => TlsMode::Opportunistic,
         };
-        let own = settings.smtp_ca_file.as_ref().map(|file| certificates(Path::new(file)));
-        let check = if is_here && !has_own { Check::Nothing } else { Check::NameUnlessOwn };
-        let tls = connector(own.transpose()?.unwrap_or_default(), check)?;
+        let trusted = settings.smtp_ca_file.as_ref().map(|file| certificates(Path::new(file)));
+        let check =
+            if is_local && !has_ca_file { VerifyMode::Skip } else { VerifyMode::NameUnlessPinned };
+        let tls = connector(trusted.transpose()?.unwrap_or_default(), check)?;
         let (host, port) = (host.to_owned(), settings.smtp_port);
         let greeting = greeting::name(settings);
-        Ok(Self { host, port, greeting, credentials, security, tls })
+        Ok(Self { host, port, greeting, credentials, tls_mode, tls })
     }
 
     /// Sends one email.
     pub(super) async fn send(&self, envelope: &Envelope) -> Result<(), MailError> {
-        let (mut client, offers) = self.open().await.map_err(failed(Step::Greeting))?;
-        let sent = self.talk(&mut client, offers, envelope).await;
-        tokio::spawn(timeout(GOODBYE, client.quit()));
+        let (mut client, capabilities) =
+            self.open().await.map_err(to_mail_error(SmtpStep::Greeting))?;
+        let sent = self.transact(&mut client, capabilities, envelope).await;
+        tokio::spawn(timeout(QUIT_TIMEOUT, client.quit()));
         sent
     }
 
-    async fn talk(
+    async fn transact(
         &self,
         client: &mut Client,
-        mut offers: Offers,
+        mut capabilities: Capabilities,
         Envelope { from, to, message }: &Envelope,
     ) -> Result<(), MailError> {
         if let Some(credentials) = &self.credentials {
-            log_in(client, credentials, &mut offers).await.map_err(failed(Step::Login))?;
+            log_in(client, credentials, &mut capabilities)
+                .await
+                .map_err(to_mail_error(SmtpStep::Login))?;
         }
         // Headers and body are always encoded as ASCII. Only the addresses may contain other characters.
         let mut parameters = Parameters::new();
-        if !(from.is_ascii() && to.is_ascii()) && offers.has_capability(EXT_SMTP_UTF8) {
+        if !(from.is_ascii() && to.is_ascii()) && capabilities.has_capability(EXT_SMTP_UTF8) {
             parameters.add(("BODY", "8BITMIME")).add("SMTPUTF8");
         }
-        client.mail_from(from, &parameters).await.map_err(failed(Step::Sender))?;
-        client.rcpt_to(to, &Parameters::new()).await.map_err(failed(Step::Receiver))?;
-        client.data(message).await.map(drop).map_err(failed(Step::Message))
+        client.mail_from(from, &parameters).await.map_err(to_mail_error(SmtpStep::Sender))?;
+        client.rcpt_to(to, &Parameters::new()).await.map_err(to_mail_error(SmtpStep::Recipient))?;
+        client.data(message).await.map(drop).map_err(to_mail_error(SmtpStep::Message))
     }
 
-    async fn open(&self) -> Result<(Client, Offers), Error> {
+    async fn open(&self) -> Result<(Client, Capabilities), Error> {
         let (from, to) = self.connect().await?.into_split();
-        let stream = Box::new(tokio::io::join(from.take(HEARD_BYTES_MAX), to));
-        let mut client = Client { stream, timeout: PATIENCE };
-        if self.security == Security::Always {
+        let stream = Box::new(tokio::io::join(from.take(READ_BYTES_MAX), to));
+        let mut client = Client { stream, timeout: TIMEOUT };
+        if self.tls_mode == TlsMode::Implicit {
             client = self.encrypt(client).await?;
         }
         client.read().await?.assert_positive_completion()?;
-        let offers = client.ehlo(&self.greeting).await?;
-        match (self.security, offers.has_capability(EXT_START_TLS)) {
-            (Security::Always, _) | (Security::Offered, false) => Ok((client, offers)),
-            (Security::Required, false) => Err(Error::MissingStartTls),
-            (Security::Required | Security::Offered, true) => {
+        let capabilities = client.ehlo(&self.greeting).await?;
+        match (self.tls_mode, capabilities.has_capability(EXT_START_TLS)) {
+            (TlsMode::Implicit, _) | (TlsMode::Opportunistic, false) => Ok((client, capabilities)),
+            (TlsMode::Required, false) => Err(Error::MissingStartTls),
+            (TlsMode::Required | TlsMode::Opportunistic, true) => {
                 // The client discards any data after a reply, so injected plaintext cannot be mistaken for encrypted
                 // data.
                 client.cmd("STARTTLS\r\n").await?.assert_positive_completion()?;
                 let mut client = self.encrypt(client).await?;
-                let offers = client.ehlo(&self.greeting).await?;
-                Ok((client, offers))
+                let capabilities = client.ehlo(&self.greeting).await?;
+                Ok((client, capabilities))
             }
         }
     }
@@ -169,10 +173,10 @@ impl Relay {
     async fn connect(&self) -> io::Result<TcpStream> {
         let mut last = io::Error::other("the host name resolves to no address");
         for address in lookup_host((self.host.as_str(), self.port)).await? {
-            match timeout(ADDRESS_PATIENCE, TcpStream::connect(address)).await {
+            match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
                 Ok(Ok(stream)) => return Ok(stream),
                 Ok(Err(error)) => last = error,
-                Err(late) => last = late.into(),
+                Err(elapsed) => last = elapsed.into(),
             }
         }
         Err(last)
@@ -189,30 +193,30 @@ impl Relay {
 async fn log_in(
     client: &mut Client,
     credentials: &Credentials<String>,
-    offers: &mut Offers,
+    capabilities: &mut Capabilities,
 ) -> Result<(), Error> {
     // The library would otherwise try mechanisms that it was built without.
-    offers.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
-    if offers.auth_mechanisms != AUTH_LOGIN {
-        return client.authenticate(credentials, &*offers).await.map(drop);
+    capabilities.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
+    if capabilities.auth_mechanisms != AUTH_LOGIN {
+        return client.authenticate(credentials, &*capabilities).await.map(drop);
     }
     // Relays word the two challenges differently, and the library only recognises a few variants. Their order is always
     // the same.
     let mut reply = client.cmd("AUTH LOGIN\r\n").await?;
-    for question in LOGIN_QUESTIONS {
-        reply.assert_code(GO_ON)?;
-        reply = client.cmd(credentials.encode(AUTH_LOGIN, question)? + "\r\n").await?;
+    for challenge in LOGIN_CHALLENGES {
+        reply.assert_code(AUTH_CHALLENGE_CODE)?;
+        reply = client.cmd(credentials.encode(AUTH_LOGIN, challenge)? + "\r\n").await?;
     }
     reply.assert_positive_completion()
 }
 
 /// Converts an SMTP error at this step, dropping the relay's reply text because it may quote the email address.
-fn failed(step: Step) -> impl Fn(Error) -> MailError {
-    let unusable = |why: &str| MailError::Relay(why.to_owned());
+fn to_mail_error(step: SmtpStep) -> impl Fn(Error) -> MailError {
+    let unusable = |reason: &str| MailError::Relay(reason.to_owned());
     move |error| match error {
         Error::UnexpectedReply(reply) | Error::AuthenticationFailed(reply) => {
-            let for_now = (400..500).contains(&reply.code);
-            MailError::Refused { step, code: reply.code.to_string(), for_now }
+            let is_temporary = (400..500).contains(&reply.code);
+            MailError::Rejected { step, code: reply.code.to_string(), is_temporary }
         }
         Error::Timeout => MailError::TimedOut,
         Error::Io(error) if error.kind() == io::ErrorKind::TimedOut => MailError::TimedOut,
@@ -227,48 +231,50 @@ fn failed(step: Step) -> impl Fn(Error) -> MailError {
     }
 }
 
-fn with_advice(told: &str) -> String {
-    let advice = if told.contains("certificate") {
+fn with_advice(message: &str) -> String {
+    let advice = if message.contains("certificate") {
         ": SMTP_HOST must match a name in the relay's certificate; if no public CA signed that certificate, add \
          it to SMTP_CA_FILE"
-    } else if told.contains("corrupt message") {
+    } else if message.contains("corrupt message") {
         ": the relay does not use implicit TLS on this port, which SMTP_SECURE=true requires"
     } else {
         ""
     };
-    format!("{told}{advice}")
+    format!("{message}{advice}")
 }
 
 /// Builds a TLS connector that trusts the public CAs and the given certificates.
 fn connector(
-    own: Vec<CertificateDer<'static>>,
-    check: Check,
+    trusted: Vec<CertificateDer<'static>>,
+    check: VerifyMode,
 ) -> Result<TlsConnector, MailSetupError> {
-    let provider = cryptography();
+    let provider = crypto_provider();
     let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
-    roots.add_parsable_certificates(own.iter().cloned());
+    roots.add_parsable_certificates(trusted.iter().cloned());
     let config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Verifier::new(provider, roots, own, check)))
+        .with_custom_certificate_verifier(Arc::new(ServiceCertVerifier::new(
+            provider, roots, trusted, check,
+        )))
         .with_no_client_auth();
     Ok(Arc::new(config).into())
 }
 
 /// Reads the certificates in a PEM file.
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, MailSetupError> {
-    let refused = |why: String| MailSetupError::Authority { path: path.to_owned(), why };
-    let pem = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
+    let ca_error = |reason: String| MailSetupError::CaFile { path: path.to_owned(), reason };
+    let pem = std::fs::read(path).map_err(|error| ca_error(error.to_string()))?;
     let pem = text::file::pem(&pem);
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
-    let all = all.map_err(|error| refused(error.to_string()))?;
+    let all = all.map_err(|error| ca_error(error.to_string()))?;
     if all.is_empty() {
-        return Err(refused("it contains no certificate in PEM format".into()));
+        return Err(ca_error("it contains no certificate in PEM format".into()));
     }
     Ok(all)
 }
 
-fn is_this_machine(host: &str) -> bool {
+fn is_localhost(host: &str) -> bool {
     host.trim_end_matches('.').eq_ignore_ascii_case("localhost")
         || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
 }

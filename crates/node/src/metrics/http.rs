@@ -59,7 +59,11 @@ impl LocalRequests {
         registry.register(duration, help, self.duration.clone());
         let ours = registry.sub_registry_with_prefix("serverv2");
         ours.register(count, "Completed HTTP requests", self.count.clone());
-        ours.register(duration, "Time from receiving the request headers to sending the response headers", self.duration.clone());
+        ours.register(
+            duration,
+            "Time from receiving the request headers to sending the response headers",
+            self.duration.clone(),
+        );
     }
 
     /// Returns the number of 5xx responses.
@@ -74,7 +78,7 @@ pub(crate) async fn measure(
     request: Request,
     next: Next,
 ) -> Response {
-    let began = Instant::now();
+    let started = Instant::now();
     let method = method(request.method());
     let route = match request.extensions().get::<MatchedPath>() {
         _ if request.uri().path().starts_with(SOCKET_IO) => SOCKET_IO,
@@ -88,7 +92,7 @@ pub(crate) async fn measure(
     let status = response.status();
     let labels = Labels { method, route, status_code: status.as_u16() };
     let requests = &metrics.requests;
-    requests.duration.get_or_create(&labels).observe(began.elapsed().as_secs_f64());
+    requests.duration.get_or_create(&labels).observe(started.elapsed().as_secs_f64());
     requests.count.get_or_create(&labels).inc();
     if status.is_server_error() {
         requests.failed.fetch_add(1, Ordering::Relaxed);

@@ -2,172 +2,188 @@
 //!
 //! Counters get the suffix `_total`, and [`BUILD`] gets `_info`.
 
-use super::page::Name;
+use super::page::MetricName;
 
-pub(super) const BUILD: Name = ("serverv2_build", "Build information");
-pub(super) const READY: Name = ("serverv2_ready", "1 if this node is ready for traffic");
-pub(super) const STATE: Name = ("serverv2_state", "1 for this node's current state");
+pub(super) const BUILD: MetricName = ("serverv2_build", "Build information");
+pub(super) const READY: MetricName = ("serverv2_ready", "1 if this node is ready for traffic");
+pub(super) const STATE: MetricName = ("serverv2_state", "1 for this node's current state");
 
 // Raft.
-pub(super) const IS_LEADER: Name = ("serverv2_raft_is_leader", "1 if this node is the leader");
-pub(super) const HAS_LEADER: Name = ("serverv2_raft_has_leader", "1 if this node has a known leader");
-pub(super) const TERM: Name = ("serverv2_raft_term", "Current Raft term");
-pub(super) const MEMBERS: Name = ("serverv2_raft_members", "Number of cluster members");
-pub(super) const INDEX: Name = (
+pub(super) const IS_LEADER: MetricName =
+    ("serverv2_raft_is_leader", "1 if this node is the leader");
+pub(super) const HAS_LEADER: MetricName =
+    ("serverv2_raft_has_leader", "1 if this node has a known leader");
+pub(super) const TERM: MetricName = ("serverv2_raft_term", "Current Raft term");
+pub(super) const MEMBERS: MetricName = ("serverv2_raft_members", "Number of cluster members");
+pub(super) const INDEX: MetricName = (
     "serverv2_raft_index",
     "Last Raft log index that is written, committed, applied, in a snapshot, or purged",
 );
-pub(super) const ELECTIONS: Name =
+pub(super) const ELECTIONS: MetricName =
     ("serverv2_raft_elections", "Leader elections observed by this node");
-pub(super) const ENTRIES: Name = ("serverv2_raft_entries_applied", "Raft log entries applied by this node");
-pub(super) const COMMANDS: Name =
+pub(super) const ENTRIES: MetricName =
+    ("serverv2_raft_entries_applied", "Raft log entries applied by this node");
+pub(super) const COMMANDS: MetricName =
     ("serverv2_raft_commands_applied", "Commands applied by this node, from any proposer");
-pub(super) const PROPOSALS: Name = (
+pub(super) const PROPOSALS: MetricName = (
     "serverv2_raft_proposals",
     "Proposals by this node, by outcome; unknown means that the proposal may have been committed",
 );
-pub(super) const ANSWERS: Name =
-    ("serverv2_raft_proposal_duration_seconds", "Time from a proposal until it is applied on this node");
-pub(super) const SYNCS: Name = (
-    "serverv2_log_sync_duration_seconds",
-    "Time spent syncing the Raft log to disk, per commit",
+pub(super) const PROPOSAL_DURATION: MetricName = (
+    "serverv2_raft_proposal_duration_seconds",
+    "Time from a proposal until it is applied on this node",
 );
-pub(super) const SIZES: Name =
+pub(super) const SYNC_DURATION: MetricName =
+    ("serverv2_log_sync_duration_seconds", "Time spent syncing the Raft log to disk, per commit");
+pub(super) const ENTRY_SIZE: MetricName =
     ("serverv2_log_entry_size_bytes", "Size of the Raft log entries persisted by this node");
 
 // Cluster state, according to this node's state machine.
-pub(super) const NODES: Name = ("serverv2_cluster_nodes", "Nodes that have ever been up, by state");
-pub(super) const PLAYERS: Name = ("serverv2_cluster_players", "Players with a session, by state");
-pub(super) const ROOMS: Name = ("serverv2_cluster_rooms", "Rooms in the cluster, by state");
-pub(super) const QUEUE: Name = ("serverv2_cluster_queue_size", "Tickets in the cluster's queue");
-pub(super) const QUEUE_WAIT: Name =
+pub(super) const NODES: MetricName =
+    ("serverv2_cluster_nodes", "Nodes that have ever been up, by state");
+pub(super) const PLAYERS: MetricName =
+    ("serverv2_cluster_players", "Players with a session, by state");
+pub(super) const ROOMS: MetricName = ("serverv2_cluster_rooms", "Rooms in the cluster, by state");
+pub(super) const QUEUE: MetricName =
+    ("serverv2_cluster_queue_size", "Tickets in the cluster's queue");
+pub(super) const QUEUE_WAIT: MetricName =
     ("serverv2_cluster_queue_wait_seconds", "Average time that the queued players have waited");
 
 // This node.
-pub(super) const CONNECTIONS: Name = ("serverv2_connections", "Open client connections");
-pub(super) const CONNECTIONS_MAX: Name = ("serverv2_connections_max", "Maximum number of client connections");
-pub(super) const CONNECTIONS_REFUSED: Name =
+pub(super) const CONNECTIONS: MetricName = ("serverv2_connections", "Open client connections");
+pub(super) const CONNECTIONS_MAX: MetricName =
+    ("serverv2_connections_max", "Maximum number of client connections");
+pub(super) const CONNECTIONS_REFUSED: MetricName =
     ("serverv2_connections_refused", "Connections refused because a connection limit was reached");
-pub(super) const CONNECTIONS_STALLED: Name =
+pub(super) const CONNECTIONS_STALLED: MetricName =
     ("serverv2_connections_stalled", "Connections closed because the client stopped reading");
-pub(super) const SOCKETS: Name = ("serverv2_sockets", "Socket.IO sockets on this node");
-pub(super) const SESSIONS: Name = ("serverv2_sessions", "Sessions whose current socket is on this node");
-pub(super) const SOCKETS_CUT: Name =
+pub(super) const SOCKETS: MetricName = ("serverv2_sockets", "Socket.IO sockets on this node");
+pub(super) const SESSIONS: MetricName =
+    ("serverv2_sessions", "Sessions whose current socket is on this node");
+pub(super) const SOCKETS_DISCONNECTED: MetricName =
     ("serverv2_sockets_cut", "Sockets disconnected by this node, by reason");
-pub(super) const HANDSHAKES_REFUSED: Name =
+pub(super) const HANDSHAKES_REFUSED: MetricName =
     ("serverv2_handshakes_refused", "Rejected Socket.IO handshakes, by reason");
-pub(super) const EVENTS: Name = ("serverv2_socket_events", "Events received, by name");
-pub(super) const RATE_LIMITED: Name =
+pub(super) const EVENTS: MetricName = ("serverv2_socket_events", "Events received, by name");
+pub(super) const RATE_LIMITED: MetricName =
     ("serverv2_rate_limited", "Socket events and HTTP requests rejected by rate limits");
-pub(super) const HOME_ROOMS: Name = ("serverv2_home_rooms", "Live rooms coordinated by this node");
-pub(super) const REPORTS: Name = (
+pub(super) const COORDINATOR_ROOMS: MetricName =
+    ("serverv2_home_rooms", "Live rooms coordinated by this node");
+pub(super) const REPORTS: MetricName = (
     "serverv2_battle_reports",
     "Battles coordinated by this node, by whether their messages were stored or why not; no_report: there was no \
      space for a report",
 );
-pub(super) const REPORTS_PENDING: Name = (
+pub(super) const REPORTS_PENDING: MetricName = (
     "serverv2_cluster_battle_reports_pending",
     "Ended battles in the cluster whose report has yet to be rendered or written to the database",
 );
-pub(super) const DATABASE_AWAY: Name = (
+pub(super) const DATABASE_UNREACHABLE: MetricName = (
     "serverv2_database_away",
     "1 if this node's last query to the database of players and reports got no response",
 );
-pub(super) const REDIS_AWAY: Name = ("serverv2_redis_away", "1 if Redis is unreachable");
-pub(super) const REDIS_REFUSES: Name = (
+pub(super) const REDIS_UNREACHABLE: MetricName =
+    ("serverv2_redis_away", "1 if Redis is unreachable");
+pub(super) const REDIS_REJECTS_WRITES: MetricName = (
     "serverv2_redis_refuses_writes",
     "1 if Redis is reachable but rejects writes, for example because it is out of memory",
 );
-pub(super) const REDIS_FAILURES: Name = (
+pub(super) const REDIS_FAILURES: MetricName = (
     "serverv2_redis_failures",
     "Failed Redis commands; away and busy: not sent, lost: may have been executed, refused: Redis returned an error",
 );
-pub(super) const REDIS_CONNECTS: Name =
+pub(super) const REDIS_CONNECTS: MetricName =
     ("serverv2_redis_connects", "Attempts to connect to Redis, by outcome");
-pub(super) const NOTICES: Name = (
+pub(super) const NOTICES: MetricName = (
     "serverv2_notices",
     "Socket-related notices between nodes, by outcome on this node; lost is counted once per node that may have \
      missed one",
 );
-pub(super) const ASSIGNMENTS: Name = (
+pub(super) const ASSIGNMENTS: MetricName = (
     "serverv2_assignments",
     "Client requests for a node assignment; named: an instance was assigned, none: no instance was available",
 );
-pub(super) const MIRROR_WRITES: Name = (
+pub(super) const MIRROR_WRITES: MetricName = (
     "serverv2_mirror_writes",
     "Key writes to the Redis mirror, by outcome; refused: a newer value existed",
 );
-pub(super) const MIRROR_LEADS: Name =
+pub(super) const MIRROR_IS_WRITER: MetricName =
     ("serverv2_mirror_is_writer", "1 if this node writes the Redis mirror");
-pub(super) const MIRROR_LAG_ENTRIES: Name = (
+pub(super) const MIRROR_LAG_ENTRIES: MetricName = (
     "serverv2_mirror_lag_entries",
     "Entries applied by this node but not yet mirrored; 0 if another node writes the mirror",
 );
-pub(super) const MIRROR_LAG: Name =
+pub(super) const MIRROR_LAG: MetricName =
     ("serverv2_mirror_lag_seconds", "Age of the oldest change that is not yet mirrored");
-pub(super) const MIRROR_PROJECTIONS: Name =
+pub(super) const MIRROR_PROJECTIONS: MetricName =
     ("serverv2_mirror_projections", "Full rewrites of the Redis mirror");
-pub(super) const RETURNS: Name = (
+pub(super) const RECONNECTS: MetricName = (
     "serverv2_battle_returns",
     "Players who disconnected from a battle coordinated by this node, by whether they reconnected in time",
 );
-pub(super) const BACKUP: Name = (
+pub(super) const BACKUP: MetricName = (
     "serverv2_last_backup_timestamp_seconds",
     "Unix time of the last backup made through this node; 0 if there was none",
 );
-pub(super) const REPLICAS: Name =
+pub(super) const REPLICAS: MetricName =
     ("serverv2_battle_replicas", "Battle replicas on this node");
-pub(super) const RULES_CALLS: Name = ("serverv2_rules_calls", "Calls to scripted rules");
-pub(super) const RULES_CPU: Name = ("serverv2_rules_cpu_seconds", "CPU time used by calls to scripted rules");
-pub(super) const RULES_PROCESSES: Name = ("serverv2_rules_processes", "Running rules processes");
-pub(super) const RULES_MEMORY: Name =
+pub(super) const RULES_CALLS: MetricName = ("serverv2_rules_calls", "Calls to scripted rules");
+pub(super) const RULES_CPU: MetricName =
+    ("serverv2_rules_cpu_seconds", "CPU time used by calls to scripted rules");
+pub(super) const RULES_PROCESSES: MetricName =
+    ("serverv2_rules_processes", "Running rules processes");
+pub(super) const RULES_MEMORY: MetricName =
     ("serverv2_rules_resident_memory_bytes", "Resident memory of all rules processes");
-pub(super) const RULES_RESTARTS: Name = (
+pub(super) const RULES_RESTARTS: MetricName = (
     "serverv2_rules_restarts",
     "Rules processes that died, hung or ran out of memory and were replaced",
 );
-pub(super) const REPLICA_FAULTS: Name = (
+pub(super) const REPLICA_FAULTS: MetricName = (
     "serverv2_battle_replica_faults",
     "Battle replica errors on this node: engine failures, divergence from another node, rebuilds, and failed repairs",
 );
 
-pub(super) const LOG_LINES_DROPPED: Name = (
+pub(super) const LOG_LINES_DROPPED: MetricName = (
     "serverv2_log_lines_dropped",
     "Log lines dropped because the output was blocked or could not be written",
 );
 
 // Process metrics, under their standard names.
-pub(super) const CPU_SECONDS: Name =
+pub(super) const CPU_SECONDS: MetricName =
     ("process_cpu_seconds", "User and system CPU time used by this process");
-pub(super) const MEMORY: Name = ("process_resident_memory_bytes", "Resident memory");
-pub(super) const OPEN_FILES: Name = ("process_open_fds", "Open file descriptors");
-pub(super) const FILES_MAX: Name = ("process_max_fds", "Soft limit on open file descriptors");
-pub(super) const STARTED: Name =
+pub(super) const MEMORY: MetricName = ("process_resident_memory_bytes", "Resident memory");
+pub(super) const OPEN_FILES: MetricName = ("process_open_fds", "Open file descriptors");
+pub(super) const FILES_MAX: MetricName = ("process_max_fds", "Soft limit on open file descriptors");
+pub(super) const STARTED: MetricName =
     ("process_start_time_seconds", "Unix time at which this process started serving");
 
 /// Metric names of the Node server (contract 8.6).
 pub(super) mod contract {
-    use super::Name;
+    use super::MetricName;
 
-    pub(crate) const SOCKETS: Name = ("socket_connections_active", "Same as serverv2_sockets");
-    pub(crate) const ROOMS: Name = ("battle_rooms_active", "Same as serverv2_home_rooms");
-    pub(crate) const QUEUE: Name = ("matchmaking_queue_size", "Same as serverv2_cluster_queue_size");
-    pub(crate) const REDIS: Name = (
+    pub(crate) const SOCKETS: MetricName =
+        ("socket_connections_active", "Same as serverv2_sockets");
+    pub(crate) const ROOMS: MetricName = ("battle_rooms_active", "Same as serverv2_home_rooms");
+    pub(crate) const QUEUE: MetricName =
+        ("matchmaking_queue_size", "Same as serverv2_cluster_queue_size");
+    pub(crate) const REDIS: MetricName = (
         "redis_operation_duration_seconds",
         "Duration of Redis commands, by operation; empty if Redis is not used",
     );
-    pub(crate) const MEMORY: Name = (
+    pub(crate) const MEMORY: MetricName = (
         "memory_usage_bytes",
         "Resident memory; rss: the total, heap: anonymous memory, external: the rest",
     );
-    pub(crate) const CPU: Name =
+    pub(crate) const CPU: MetricName =
         ("cpu_usage_percent", "CPU usage since the previous scrape, as a percentage of one core");
-    pub(crate) const ERRORS: Name = ("errors", "Errors, by type and component");
-    pub(crate) const CPU_SECONDS: Name = ("nodejs_process_cpu_seconds", "Same as process_cpu_seconds");
-    pub(crate) const RESIDENT: Name =
+    pub(crate) const ERRORS: MetricName = ("errors", "Errors, by type and component");
+    pub(crate) const CPU_SECONDS: MetricName =
+        ("nodejs_process_cpu_seconds", "Same as process_cpu_seconds");
+    pub(crate) const RESIDENT: MetricName =
         ("nodejs_process_resident_memory_bytes", "Same as process_resident_memory_bytes");
-    pub(crate) const OPEN_FILES: Name = ("nodejs_process_open_fds", "Same as process_open_fds");
-    pub(crate) const FILES_MAX: Name = ("nodejs_process_max_fds", "Same as process_max_fds");
-    pub(crate) const STARTED: Name =
+    pub(crate) const OPEN_FILES: MetricName =
+        ("nodejs_process_open_fds", "Same as process_open_fds");
+    pub(crate) const FILES_MAX: MetricName = ("nodejs_process_max_fds", "Same as process_max_fds");
+    pub(crate) const STARTED: MetricName =
         ("nodejs_process_start_time_seconds", "Same as process_start_time_seconds");
 }

@@ -4,55 +4,55 @@ use std::fmt;
 
 use serverv2_gateway::health::{Stats, backups};
 use serverv2_machine::ReportsView;
-use serverv2_raft::{Figures, HistogramCounts, Status};
+use serverv2_raft::{ConsensusMetrics, HistogramCounts, NodeStatus};
 use serverv2_stores::redis::Redis;
-use serverv2_stores::redis::mirror::Reading;
+use serverv2_stores::redis::mirror::MirrorMetricsSnapshot;
 
-use super::Parts;
+use super::MetricSources;
 use super::names::{self, contract};
-use super::page::Page;
+use super::page::MetricsPage;
 
 /// Node values for one scrape.
 #[derive(Debug)]
 pub(super) struct NodeSample {
-    status: Status,
-    figures: Figures,
+    status: NodeStatus,
+    metrics: ConsensusMetrics,
     /// Computed periodically, because these are the only values that require iterating over collections.
     stats: Stats,
     gateway: GatewaySample,
     replicas: usize,
     rules: serverv2_rules::Usage,
-    replica_faults: [(&'static str, u64); 4],
-    returns: [(&'static str, u64); 2],
+    replica_errors: [(&'static str, u64); 4],
+    reconnects: [(&'static str, u64); 2],
     last_backup: Option<u64>,
     reports: [(&'static str, u64); 5],
     reports_pending: u64,
-    pub(super) database_away: Option<bool>,
+    pub(super) database_unreachable: Option<bool>,
     notices: Vec<(&'static str, u64)>,
     assigned: [(&'static str, u64); 2],
     redis: Option<RedisSample>,
-    mirror: Option<(bool, Reading)>,
-    redis_answers: Vec<(&'static str, HistogramCounts)>,
+    mirror: Option<(bool, MirrorMetricsSnapshot)>,
+    redis_durations: Vec<(&'static str, HistogramCounts)>,
     /// Number of 5xx responses.
     failed_requests: u64,
 }
 
 #[derive(Debug)]
 struct RedisSample {
-    away: bool,
-    refuses: bool,
+    is_unreachable: bool,
+    rejects_writes: bool,
     failures: Vec<(&'static str, u64)>,
     probes: [(&'static str, u64); 2],
 }
 
 impl RedisSample {
     fn take(redis: &Redis) -> Self {
-        let figures = redis.figures();
+        let metrics = redis.metrics();
         Self {
-            away: !redis.presence().up,
-            refuses: !redis.takes_writes(),
-            failures: figures.failures().collect(),
-            probes: figures.probes(),
+            is_unreachable: !redis.status().up,
+            rejects_writes: !redis.accepts_writes(),
+            failures: metrics.failures().collect(),
+            probes: metrics.probes(),
         }
     }
 }
@@ -67,19 +67,19 @@ struct GatewaySample {
     sessions: usize,
     events: Vec<(&'static str, u64)>,
     events_refused: u64,
-    cuts: Vec<(&'static str, u64)>,
+    disconnects: Vec<(&'static str, u64)>,
     handshakes_refused: Vec<(&'static str, u64)>,
     http_refused: u64,
 }
 
 impl NodeSample {
     /// Collects the values from the components.
-    pub(super) fn take(of: &Parts<'_>, failed_requests: u64) -> Self {
-        let (connections, gateway) = (of.connections, of.gateway);
+    pub(super) fn take(sources: &MetricSources<'_>, failed_requests: u64) -> Self {
+        let (connections, gateway) = (sources.connections, sources.gateway);
         Self {
-            status: of.cluster.status(),
-            figures: of.cluster.figures(),
-            stats: of.stats,
+            status: sources.cluster.status(),
+            metrics: sources.cluster.metrics(),
+            stats: sources.stats,
             gateway: GatewaySample {
                 connections: connections.count(),
                 connections_max: connections.max(),
@@ -88,41 +88,41 @@ impl NodeSample {
                 sockets: gateway.socket_count(),
                 sessions: gateway.sessions.sessions(),
                 events: gateway.counters.events().collect(),
-                events_refused: gateway.counters.events_refused(),
-                cuts: gateway.counters.cuts().collect(),
-                handshakes_refused: gateway.counters.handshakes_refused().collect(),
-                http_refused: of.refused,
+                events_refused: gateway.counters.events_rejected(),
+                disconnects: gateway.counters.disconnects().collect(),
+                handshakes_refused: gateway.counters.handshakes_rejected().collect(),
+                http_refused: sources.rate_limited,
             },
             replicas: gateway.host.replicas(),
             rules: serverv2_rules::usage(),
-            replica_faults: gateway.host.faults(),
-            returns: gateway.counters.returns(),
-            last_backup: backups::last(&of.settings.data_dir),
-            reports: of.reports.counters.read(),
-            reports_pending: of
+            replica_errors: gateway.host.errors(),
+            reconnects: gateway.counters.reconnects(),
+            last_backup: backups::last(&sources.settings.data_dir),
+            reports: sources.reports.counters.read(),
+            reports_pending: sources
                 .cluster
-                .read(|_, records| ReportsView::of(records).pending_count().0)
+                .read(|_, records| ReportsView::new(records).pending_count().0)
                 .value,
-            database_away: of.reports.database.as_ref().map(|it| it.is_away()),
-            notices: of.announcer.figures().read().collect(),
-            assigned: of.balance.assigned(),
-            redis: of.redis.map(RedisSample::take),
-            mirror: of.mirror.map(|mirror| mirror.reading()),
-            redis_answers: of
+            database_unreachable: sources.reports.database.as_ref().map(|it| it.is_unreachable()),
+            notices: sources.announcer.metrics().read().collect(),
+            assigned: sources.balance.assigned(),
+            redis: sources.redis.map(RedisSample::take),
+            mirror: sources.mirror.map(|mirror| mirror.snapshot()),
+            redis_durations: sources
                 .redis
                 .iter()
-                .flat_map(|redis| redis.figures().answers().collect::<Vec<_>>())
+                .flat_map(|redis| redis.metrics().latencies().collect::<Vec<_>>())
                 .collect(),
             failed_requests,
         }
     }
 
     /// Writes the metrics under both this server's names and the Node server's.
-    pub(super) fn write(&self, page: &mut Page<'_>) -> fmt::Result {
+    pub(super) fn write(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
         self.consensus(page)?;
         self.cluster(page)?;
         self.gateway(page)?;
-        page.gauge(names::HOME_ROOMS, self.stats.home_rooms)?;
+        page.gauge(names::COORDINATOR_ROOMS, self.stats.home_rooms)?;
         page.gauge(contract::ROOMS, self.stats.home_rooms)?;
         page.gauge(names::REPLICAS, self.replicas)?;
         page.counter(names::RULES_CALLS, self.rules.calls)?;
@@ -130,29 +130,29 @@ impl NodeSample {
         page.gauge(names::RULES_PROCESSES, self.rules.processes)?;
         page.gauge(names::RULES_MEMORY, self.rules.resident_bytes)?;
         page.counter(names::RULES_RESTARTS, self.rules.restarts)?;
-        page.counters(names::REPLICA_FAULTS, "fault", self.replica_faults)?;
-        page.counters(names::RETURNS, "outcome", self.returns)?;
+        page.counters(names::REPLICA_FAULTS, "fault", self.replica_errors)?;
+        page.counters(names::RECONNECTS, "outcome", self.reconnects)?;
         page.gauge(names::BACKUP, self.last_backup.unwrap_or(0))?;
         page.counters(names::REPORTS, "outcome", self.reports)?;
         page.gauge(names::REPORTS_PENDING, self.reports_pending)?;
         page.counters(names::NOTICES, "outcome", self.notices.iter().copied())?;
         page.counters(names::ASSIGNMENTS, "outcome", self.assigned)?;
-        if let Some(away) = self.database_away {
-            page.gauge(names::DATABASE_AWAY, u64::from(away))?;
+        if let Some(is_unreachable) = self.database_unreachable {
+            page.gauge(names::DATABASE_UNREACHABLE, u64::from(is_unreachable))?;
         }
-        page.durations_by(contract::REDIS, "operation", self.redis_answers.iter().cloned())?;
+        page.durations_by(contract::REDIS, "operation", self.redis_durations.iter().cloned())?;
         if let Some(redis) = &self.redis {
-            page.gauge(names::REDIS_AWAY, u64::from(redis.away))?;
-            page.gauge(names::REDIS_REFUSES, u64::from(redis.refuses))?;
+            page.gauge(names::REDIS_UNREACHABLE, u64::from(redis.is_unreachable))?;
+            page.gauge(names::REDIS_REJECTS_WRITES, u64::from(redis.rejects_writes))?;
             page.counters(names::REDIS_FAILURES, "outcome", redis.failures.iter().copied())?;
             page.counters(names::REDIS_CONNECTS, "outcome", redis.probes)?;
         }
         if let Some((writes, mirror)) = self.mirror {
-            page.gauge(names::MIRROR_LEADS, u64::from(writes))?;
+            page.gauge(names::MIRROR_IS_WRITER, u64::from(writes))?;
             let writes = [
                 ("written", mirror.written),
                 ("removed", mirror.removed),
-                ("refused", mirror.refused),
+                ("refused", mirror.rejected),
                 ("orphaned", mirror.orphans),
             ];
             page.counters(names::MIRROR_WRITES, "outcome", writes)?;
@@ -160,7 +160,7 @@ impl NodeSample {
             page.gauge(names::MIRROR_LAG, mirror.lag_ms as f64 / 1_000.0)?;
             page.counter(names::MIRROR_PROJECTIONS, mirror.projections)?;
         }
-        let proposals = self.figures.proposals;
+        let proposals = self.metrics.proposals;
         let error = |kind, component| [("type", kind), ("component", component)];
         let errors = [
             (error("server_error", "http"), self.failed_requests),
@@ -170,8 +170,8 @@ impl NodeSample {
         page.counters_by(contract::ERRORS, errors)
     }
 
-    fn consensus(&self, page: &mut Page<'_>) -> fmt::Result {
-        let Self { status, figures, .. } = self;
+    fn consensus(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
+        let Self { status, metrics, .. } = self;
         page.gauge(names::IS_LEADER, u64::from(status.is_leader))?;
         page.gauge(names::HAS_LEADER, u64::from(status.leader.is_some()))?;
         page.gauge(names::TERM, status.term)?;
@@ -184,22 +184,22 @@ impl NodeSample {
             ("purged", status.purged),
         ];
         page.gauges(names::INDEX, "upto", indexes)?;
-        page.counter(names::ELECTIONS, figures.elections)?;
-        page.counter(names::ENTRIES, figures.entries_applied)?;
-        page.counter(names::COMMANDS, figures.commands_applied)?;
+        page.counter(names::ELECTIONS, metrics.elections)?;
+        page.counter(names::ENTRIES, metrics.entries_applied)?;
+        page.counter(names::COMMANDS, metrics.commands_applied)?;
         let outcomes = [
-            ("acknowledged", figures.proposals.acknowledged),
-            ("refused", figures.proposals.refused),
-            ("busy", figures.proposals.busy),
-            ("unknown", figures.proposals.unknown),
+            ("acknowledged", metrics.proposals.acknowledged),
+            ("refused", metrics.proposals.rejected),
+            ("busy", metrics.proposals.busy),
+            ("unknown", metrics.proposals.unknown),
         ];
         page.counters(names::PROPOSALS, "outcome", outcomes)?;
-        page.durations(names::ANSWERS, &figures.answers)?;
-        page.durations(names::SYNCS, &figures.syncs)?;
-        page.sizes(names::SIZES, &figures.sizes)
+        page.durations(names::PROPOSAL_DURATION, &metrics.proposal_latency)?;
+        page.durations(names::SYNC_DURATION, &metrics.syncs)?;
+        page.sizes(names::ENTRY_SIZE, &metrics.sizes)
     }
 
-    fn cluster(&self, page: &mut Page<'_>) -> fmt::Result {
+    fn cluster(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
         let Stats { instances, players, rooms, matchmaking, .. } = &self.stats;
         let nodes = [("healthy", instances.healthy), ("unhealthy", instances.unhealthy)];
         page.gauges(names::NODES, "state", nodes)?;
@@ -212,7 +212,7 @@ impl NodeSample {
         page.gauge(names::QUEUE_WAIT, matchmaking.average_wait_time as f64 / 1000.0)
     }
 
-    fn gateway(&self, page: &mut Page<'_>) -> fmt::Result {
+    fn gateway(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
         let it = &self.gateway;
         page.gauge(names::CONNECTIONS, it.connections)?;
         page.gauge(names::CONNECTIONS_MAX, it.connections_max)?;
@@ -221,7 +221,7 @@ impl NodeSample {
         page.gauge(names::SOCKETS, it.sockets)?;
         page.gauge(contract::SOCKETS, it.sockets)?;
         page.gauge(names::SESSIONS, it.sessions)?;
-        page.counters(names::SOCKETS_CUT, "reason", it.cuts.iter().copied())?;
+        page.counters(names::SOCKETS_DISCONNECTED, "reason", it.disconnects.iter().copied())?;
         page.counters(names::EVENTS, "event", it.events.iter().copied())?;
         let refused = it.handshakes_refused.iter().copied();
         page.counters(names::HANDSHAKES_REFUSED, "reason", refused)?;

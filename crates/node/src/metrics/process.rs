@@ -6,12 +6,12 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::process::{Resource, getrlimit};
 use serverv2_base::system::cpu;
-use serverv2_base::system::cpu::Cpu;
+use serverv2_base::system::cpu::CpuSampler;
 use serverv2_base::system::output;
 use serverv2_gateway::health::LocalReadiness;
 
 use super::names::{self, contract};
-use super::page::Page;
+use super::page::MetricsPage;
 
 /// Resident memory, in bytes.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -23,12 +23,12 @@ struct Memory {
 
 impl Memory {
     fn read(status: &str) -> Option<Self> {
-        let of = |name: &str| {
+        let field = |name: &str| {
             let line = status.lines().find_map(|line| line.strip_prefix(name))?;
             let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
             Some(kib * 1024)
         };
-        Some(Self { all: of("VmRSS")?, anonymous: of("RssAnon")? })
+        Some(Self { all: field("VmRSS")?, anonymous: field("RssAnon")? })
     }
 }
 
@@ -45,7 +45,7 @@ pub(super) struct ProcessSample {
 
 impl ProcessSample {
     /// Reads the values from the kernel.
-    pub(super) fn take(readiness: &LocalReadiness, last: &mut Cpu) -> Self {
+    pub(super) fn take(readiness: &LocalReadiness, last: &mut CpuSampler) -> Self {
         let cpu = cpu::used();
         let started = readiness.started().duration_since(UNIX_EPOCH).unwrap_or_default();
         Self {
@@ -59,7 +59,7 @@ impl ProcessSample {
     }
 
     /// Writes the metrics under both their standard names and the Node server's.
-    pub(super) fn write(&self, page: &mut Page<'_>) -> fmt::Result {
+    pub(super) fn write(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
         page.gauge(names::STARTED, self.started)?;
         page.gauge(contract::STARTED, self.started)?;
         page.counter(names::CPU_SECONDS, self.cpu.as_secs_f64())?;
@@ -89,10 +89,10 @@ impl ProcessSample {
 /// Counts open file descriptors. Linux reports the count as the size of their directory, except before 6.2, where the
 /// size is 0.
 fn open_files() -> Option<u64> {
-    const FOLDER: &str = "/proc/self/fd";
-    match fs::metadata(FOLDER).ok()?.len() {
+    const DIR: &str = "/proc/self/fd";
+    match fs::metadata(DIR).ok()?.len() {
         // Exclude the descriptor used to read the directory.
-        0 => u64::try_from(fs::read_dir(FOLDER).ok()?.count().saturating_sub(1)).ok(),
+        0 => u64::try_from(fs::read_dir(DIR).ok()?.count().saturating_sub(1)).ok(),
         open => Some(open),
     }
 }
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_is_read_as_the_kernel_writes_it() {
+    fn memory_is_parsed_from_proc_status() {
         let status = "Name:\tserverv2\nVmRSS:\t   10240 kB\nRssAnon:\t    8192 kB\n";
         let memory = Memory { all: 10 * 1024 * 1024, anonymous: 8 * 1024 * 1024 };
         assert_eq!(Memory::read(status), Some(memory));
@@ -110,8 +110,8 @@ mod tests {
     }
 
     #[test]
-    fn the_processors_share_is_of_the_time_between_two_pages() {
-        let mut cpu = Cpu::default();
+    fn cpu_percent_covers_the_time_between_scrapes() {
+        let mut cpu = CpuSampler::default();
         let half = cpu.percent(Duration::from_secs(5), Duration::from_secs(10));
         assert_eq!(half, 50.0);
         let idle = cpu.percent(Duration::from_secs(5), Duration::from_secs(20));

@@ -10,11 +10,11 @@ use tower::ServiceExt as _;
 
 use super::*;
 use crate::server::run::service;
-use crate::server::testing::Node;
+use crate::server::testing::TestNode;
 
 /// Labels whose values are not listed in the tables, and labels that are documented once for all metrics.
-const OPEN: [&str; 4] = ["version", "method", "route", "status_code"];
-const UNTOLD: [&str; 2] = ["instance_id", "le"];
+const UNLISTED_VALUES: [&str; 4] = ["version", "method", "route", "status_code"];
+const COMMON_LABELS: [&str; 2] = ["instance_id", "le"];
 
 #[derive(Default)]
 struct Metric {
@@ -25,39 +25,40 @@ struct Metric {
 }
 
 #[tokio::test]
-async fn each_metric_is_on_its_page() {
-    let metrics = metrics(&everything().await);
+async fn metrics_page_is_up_to_date() {
+    let metrics = metrics(&full_page().await);
     assert!(metrics.len() > 60, "the page has all the metrics");
-    let table = |of: &dyn Fn(&str) -> bool| {
-        let mut rows: Vec<String> = metrics.iter().filter(|it| of(&it.name)).map(row).collect();
+    let table = |is_included: &dyn Fn(&str) -> bool| {
+        let mut rows: Vec<String> =
+            metrics.iter().filter(|it| is_included(&it.name)).map(row).collect();
         rows.sort();
         format!("| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n{}", rows.concat())
     };
     let is_ours = |name: &str| name.starts_with("serverv2_");
-    let is_usual = |name: &str| name.starts_with("process_");
+    let is_standard = |name: &str| name.starts_with("process_");
     let parts = [
         ("metrics", table(&is_ours)),
-        ("process", table(&is_usual)),
-        ("existing names", table(&|name| !is_ours(name) && !is_usual(name))),
+        ("process", table(&is_standard)),
+        ("existing names", table(&|name| !is_ours(name) && !is_standard(name))),
     ];
     docs::check("monitoring.md", &parts);
 }
 
 /// Returns the metrics page of a node that has Redis and a database, and has served a request.
-async fn everything() -> String {
+async fn full_page() -> String {
     // The listener never responds. Redis only needs to be configured.
     let redis = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("redis://{}", redis.local_addr().unwrap());
-    let node = Node::start(&[("REDIS_URL", &url)]).await;
+    let node = TestNode::start(&[("REDIS_URL", &url)]).await;
     let app = &node.app;
     let _ = service(app).oneshot(Request::get("/ready").body(Body::empty()).unwrap()).await;
-    let process = ProcessSample::take(&app.readiness, &mut Cpu::default());
-    let mut node = NodeSample::take(&app.measured(), 0);
-    node.database_away = Some(false);
+    let process = ProcessSample::take(&app.readiness, &mut CpuSampler::default());
+    let mut node = NodeSample::take(&app.metric_sources(), 0);
+    node.database_unreachable = Some(false);
     let sample = Sample { state: app.readiness.now().0, process, node: Some(node) };
     let mut registry = registry(&app.settings, sample);
     app.metrics.requests.register(&mut registry);
-    String::from_utf8(written(&registry).unwrap().to_vec()).unwrap()
+    String::from_utf8(render(&registry).unwrap().to_vec()).unwrap()
 }
 
 /// Parses a metrics page.
@@ -75,7 +76,7 @@ fn metrics(page: &str) -> Vec<Metric> {
             line.split_once('{').and_then(|it| it.1.rsplit_once("\"}"))
         {
             for (label, value) in labels.split("\",").filter_map(|it| it.split_once("=\"")) {
-                metric.saw(label, value);
+                metric.add_label_value(label, value);
             }
         }
     }
@@ -83,8 +84,8 @@ fn metrics(page: &str) -> Vec<Metric> {
 }
 
 impl Metric {
-    fn saw(&mut self, label: &str, value: &str) {
-        if UNTOLD.contains(&label) {
+    fn add_label_value(&mut self, label: &str, value: &str) {
+        if COMMON_LABELS.contains(&label) {
             return;
         }
         let at = self.labels.iter().position(|(known, _)| known == label).unwrap_or_else(|| {
@@ -92,7 +93,7 @@ impl Metric {
             self.labels.len() - 1
         });
         let values = &mut self.labels[at].1;
-        if !OPEN.contains(&label) && !values.iter().any(|known| known == value) {
+        if !UNLISTED_VALUES.contains(&label) && !values.iter().any(|known| known == value) {
             values.push(value.to_owned());
         }
     }

@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serverv2_gateway::auth::bans::{self, Bans, NotBanned, Order};
-use serverv2_machine::{Banned, Network, PlayerId};
+use serverv2_gateway::auth::bans::{self, BanError, BanRequest, Bans};
+use serverv2_machine::{BanTarget, Network, PlayerId};
 
-use super::actions::Done;
+use super::actions::ActionResult;
 use super::players::account;
-use super::{Desk, Operator, ROWS_MAX, Refusal};
+use super::{Operator, OperatorError, OperatorState, ROWS_MAX};
 use crate::rest::App;
 
 /// Either a player, by id or unique name, or a network.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Whom {
+pub struct BanSubject {
     /// The player's id or unique name.
     pub player: Option<String>,
     /// An IP address, or a network in CIDR notation.
@@ -23,10 +23,10 @@ pub struct Whom {
 
 /// A request to ban a player or network.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct WantedBan {
+pub struct PutBanRequest {
     /// The player or network to ban.
     #[serde(flatten)]
-    pub whom: Whom,
+    pub whom: BanSubject,
     /// Reason for the ban. May be empty.
     #[serde(default)]
     pub reason: String,
@@ -35,61 +35,69 @@ pub struct WantedBan {
     pub seconds: Option<u64>,
 }
 
-impl Whom {
+impl BanSubject {
     /// Resolves the target, and returns it with its display name.
-    async fn find(&self, app: &App) -> Result<(Banned, String), Refusal> {
+    async fn resolve(&self, app: &App) -> Result<(BanTarget, String), OperatorError> {
         match self {
             Self { player: Some(player), network: None } => {
                 // A player whose account no longer exists may still be banned.
-                if let (Ok(id), Ok(None)) = (player.parse::<PlayerId>(), known(app, player).await) {
-                    return Ok((Banned::Player(id), player.clone()));
+                if let (Ok(id), Ok(None)) =
+                    (player.parse::<PlayerId>(), account_exists(app, player).await)
+                {
+                    return Ok((BanTarget::Player(id), player.clone()));
                 }
                 let player = account(app, player).await?;
                 let name = format!("{} ({})", player.name.escape_debug(), player.id);
-                Ok((Banned::Player(player.id), name))
+                Ok((BanTarget::Player(player.id), name))
             }
             Self { player: None, network: Some(network) } => {
                 let network: Network = network.parse().map_err(|error| {
                     super::invalid(format!("{:?} is {error}", network.escape_debug().to_string()))
                 })?;
-                Ok((Banned::Network(network), network.to_string()))
+                Ok((BanTarget::Network(network), network.to_string()))
             }
             _ => Err(super::invalid("specify either a player or a network".to_owned())),
         }
     }
 }
 
-async fn known(app: &App, id: &str) -> Result<Option<()>, Refusal> {
+async fn account_exists(app: &App, id: &str) -> Result<Option<()>, OperatorError> {
     let Ok(id) = id.parse() else { return Ok(Some(())) };
     Ok(app.records.player(id).await?.map(drop))
 }
 
 /// Lists the active bans, starting after `after` if it is set.
-pub(super) async fn list(app: &App, after: &Whom) -> Result<Bans, Refusal> {
+pub(super) async fn list(app: &App, after: &BanSubject) -> Result<Bans, OperatorError> {
     let after = match after {
-        Whom { player: None, network: None } => None,
-        Whom { player: Some(id), .. } if let Ok(id) = id.parse() => Some(Banned::Player(id)),
-        named => Some(named.find(app).await?.0),
+        BanSubject { player: None, network: None } => None,
+        BanSubject { player: Some(id), .. } if let Ok(id) = id.parse() => {
+            Some(BanTarget::Player(id))
+        }
+        named => Some(named.resolve(app).await?.0),
     };
     Ok(bans::list(&app.cluster, &*app.records, after, ROWS_MAX).await)
 }
 
-pub(super) async fn put(desk: &Desk, by: &Operator, wanted: WantedBan) -> Result<Done, Refusal> {
-    let WantedBan { whom, reason, seconds } = wanted;
-    let (whom, name) = whom.find(&desk.app).await?;
-    let lasts = seconds.map(Duration::from_secs);
-    let order = Order { whom, lasts, reason, by: by.0.to_string() };
-    let ended = bans::put(&desk.app.cluster, order).await.map_err(refused)?;
-    let sessions = match ended {
+pub(super) async fn put(
+    state: &OperatorState,
+    by: &Operator,
+    body: PutBanRequest,
+) -> Result<ActionResult, OperatorError> {
+    let PutBanRequest { whom: target, reason, seconds } = body;
+    let (target, name) = target.resolve(&state.app).await?;
+    let duration = seconds.map(Duration::from_secs);
+    let request = BanRequest { target, duration, reason, by: by.0.to_string() };
+    let closed = bans::put(&state.app.cluster, request).await.map_err(to_operator_error)?;
+    let sessions = match closed {
         0 => "no connections were open".to_owned(),
         1 => "one connection was closed".to_owned(),
-        ended => format!("{ended} connections were closed"),
+        closed => format!("{closed} connections were closed"),
     };
-    let lasts = seconds.map_or_else(|| " until the ban is lifted".to_owned(), lasting);
-    Ok(desk.done(by, format!("{name} is banned{lasts}; {sessions}")))
+    let duration = seconds.map_or_else(|| " until the ban is lifted".to_owned(), format_duration);
+    Ok(state.record_action(by, format!("{name} is banned{duration}; {sessions}")))
 }
 
-fn lasting(seconds: u64) -> String {
+fn format_duration(seconds: u64) -> String {
     match seconds {
         0..=7_199 => format!(" for {} min", seconds.div_ceil(60)),
         7_200..=172_799 => format!(" for {} h", seconds / 3_600),
@@ -97,23 +105,29 @@ fn lasting(seconds: u64) -> String {
     }
 }
 
-pub(super) async fn lift(desk: &Desk, by: &Operator, whom: &Whom) -> Result<Done, Refusal> {
-    let (whom, name) = whom.find(&desk.app).await?;
-    let lifted = bans::lift(&desk.app.cluster, whom).await;
-    if !lifted.map_err(|error| refused(NotBanned::Proposal(error)))? {
-        return Err(Refusal::new("NOT_BANNED", format!("{name} is not banned")));
+pub(super) async fn lift(
+    state: &OperatorState,
+    by: &Operator,
+    whom: &BanSubject,
+) -> Result<ActionResult, OperatorError> {
+    let (whom, name) = whom.resolve(&state.app).await?;
+    let lifted = bans::lift(&state.app.cluster, whom).await;
+    if !lifted.map_err(|error| to_operator_error(BanError::Proposal(error)))? {
+        return Err(OperatorError::new("NOT_BANNED", format!("{name} is not banned")));
     }
-    Ok(desk.done(by, format!("{name} is no longer banned")))
+    Ok(state.record_action(by, format!("{name} is no longer banned")))
 }
 
-fn refused(error: NotBanned) -> Refusal {
+fn to_operator_error(error: BanError) -> OperatorError {
     let code = error.code();
     match error {
-        NotBanned::Proposal(error) if code == "CLUSTER_UNAVAILABLE" => Refusal::proposal(&error),
-        error if error.is_of_level() => Refusal::new(
+        BanError::Proposal(error) if code == "CLUSTER_UNAVAILABLE" => {
+            OperatorError::proposal(&error)
+        }
+        error if error.needs_feature_level() => OperatorError::new(
             code,
             "bans require a higher feature level: run `serverv2 cluster upgrade`",
         ),
-        error => Refusal::new(code, error.to_string()),
+        error => OperatorError::new(code, error.to_string()),
     }
 }

@@ -5,14 +5,14 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_base::text::time::zulu;
 use serverv2_machine::ReportId;
-use serverv2_stores::reports::{Metadata, Report};
+use serverv2_stores::reports::{Report, ReportMetadata};
 
-use super::{Refusal, Wanted};
+use super::{ListQuery, OperatorError};
 use crate::rest::App;
 
 /// A page of battles, newest first.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Battles {
+pub struct BattleList {
     /// Total number of stored reports.
     pub total: u64,
     /// The battles on this page.
@@ -27,7 +27,7 @@ pub struct BattleRow {
     pub battle_id: String,
     pub(crate) room_id: Option<String>,
     /// Players A and B.
-    pub players: [Side; 2],
+    pub players: [BattlePlayer; 2],
     /// Start time, in UTC.
     pub started_at: String,
     pub(crate) ended_at: Option<String>,
@@ -42,14 +42,14 @@ pub struct BattleRow {
 /// One player of a battle.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Side {
+pub struct BattlePlayer {
     pub player_id: String,
     pub player_name: String,
 }
 
 /// A battle report with all its messages.
 #[derive(Debug, Serialize)]
-pub(crate) struct Battle {
+pub(crate) struct BattleDetails {
     #[serde(flatten)]
     pub(crate) row: BattleRow,
     /// All messages, in order. Empty while the battle is running, or if it could not be rendered.
@@ -62,47 +62,47 @@ pub(crate) struct Battle {
 }
 
 /// Lists reports, newest first.
-pub(super) async fn list(app: &App, wanted: &Wanted) -> Result<Battles, Refusal> {
-    let page = app.reports.kept.page(wanted.offset, wanted.limit()).await?;
-    Ok(Battles { total: page.total, battles: page.rows.iter().map(row).collect() })
+pub(super) async fn list(app: &App, params: &ListQuery) -> Result<BattleList, OperatorError> {
+    let page = app.reports.store.page(params.offset, params.limit()).await?;
+    Ok(BattleList { total: page.total, battles: page.rows.iter().map(row).collect() })
 }
 
 /// Returns a report, by its own id or its room's.
-pub(super) async fn whole(app: &App, id: &str) -> Result<Battle, Refusal> {
-    let mut found = app.reports.kept.find(id).await?;
+pub(super) async fn details(app: &App, id: &str) -> Result<BattleDetails, OperatorError> {
+    let mut found = app.reports.store.find(id).await?;
     if let (None, Ok(room)) = (&found, id.parse()) {
-        found = app.reports.kept.find(&ReportId::of(room).to_string()).await?;
+        found = app.reports.store.find(&ReportId::for_room(room).to_string()).await?;
     }
     let report = found.ok_or_else(|| {
-        Refusal::unknown("BATTLE_UNKNOWN", format!("there is no report for battle {id}"))
+        OperatorError::not_found("BATTLE_UNKNOWN", format!("there is no report for battle {id}"))
     })?;
-    let (report, body) = app.reports.kept.whole(report).await?;
+    let (report, body) = app.reports.store.with_body(report).await?;
     let empty = |text: &str| RawValue::from_string(text.to_owned()).unwrap_or_default();
     let (messages, state) = match body {
         Some(body) => (body.messages, body.final_state),
         None => (empty("[]"), empty("{}")),
     };
     let without_messages = match &report.metadata {
-        Metadata::Ours { without_messages, .. } => without_messages.clone(),
-        Metadata::Stored(stored) => {
+        ReportMetadata::Embedded { without_messages, .. } => without_messages.clone(),
+        ReportMetadata::Stored(stored) => {
             let stored: Json = serde_json::from_str(stored.get()).unwrap_or_default();
             stored["battleMessages"].as_str().map(str::to_owned)
         }
     };
     let without_messages = without_messages.filter(|_| messages.get() == "[]");
-    Ok(Battle { row: row(&report), messages, state, without_messages })
+    Ok(BattleDetails { row: row(&report), messages, state, without_messages })
 }
 
 fn row(report: &Report) -> BattleRow {
     let side = |side: usize| {
         let it = &report.sides[side];
-        Side { player_id: it.player.clone(), player_name: it.name.clone() }
+        BattlePlayer { player_id: it.player.clone(), player_name: it.name.clone() }
     };
     BattleRow {
         battle_id: report.id.clone(),
         room_id: match &report.metadata {
-            Metadata::Ours { room, .. } => Some(room.clone()),
-            Metadata::Stored(_) => None,
+            ReportMetadata::Embedded { room, .. } => Some(room.clone()),
+            ReportMetadata::Stored(_) => None,
         },
         players: [side(0), side(1)],
         started_at: zulu(report.started),

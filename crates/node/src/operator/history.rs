@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::zulu;
 use serverv2_machine::WallTime;
-use serverv2_raft::{Figures, HistogramCounts};
+use serverv2_raft::{ConsensusMetrics, HistogramCounts};
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::info;
 
@@ -20,18 +20,18 @@ use super::overview;
 use crate::rest::App;
 
 /// Interval between polls for events.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of polls per sample.
-const LOOKS_PER_SAMPLE: usize = 10;
+const POLLS_PER_SAMPLE: usize = 10;
 /// Number of samples kept, which covers one day.
-const SAMPLES_MAX: usize = 24 * 60 * 60 / LOOKS_PER_SAMPLE;
+const SAMPLES_MAX: usize = 24 * 60 * 60 / POLLS_PER_SAMPLE;
 /// Number of events kept.
 const EVENTS_MAX: usize = 1_000;
 
 /// Gauges at one point in time, and activity since the previous sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Sample {
+pub(crate) struct HistorySample {
     /// Milliseconds since the Unix epoch.
     pub(crate) at: u64,
     /// Cluster-wide counts.
@@ -53,7 +53,7 @@ pub(crate) struct Sample {
 /// An event in the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Event {
+pub(crate) struct HistoryEvent {
     pub(crate) at: String,
     /// `leader`, `node`, `service` or `operator`.
     pub(crate) kind: String,
@@ -64,37 +64,37 @@ pub(crate) struct Event {
 /// Response with the history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Told {
+pub(crate) struct HistoryResponse {
     pub(crate) every_ms: u64,
-    pub(crate) samples: Vec<Sample>,
-    pub(crate) events: Vec<Event>,
+    pub(crate) samples: Vec<HistorySample>,
+    pub(crate) events: Vec<HistoryEvent>,
 }
 
 #[derive(Default)]
-struct Kept {
-    samples: VecDeque<Sample>,
-    events: VecDeque<(u64, Event)>,
+struct HistoryBuffer {
+    samples: VecDeque<HistorySample>,
+    events: VecDeque<(u64, HistoryEvent)>,
 }
 
 /// In-memory history of samples and events.
 #[derive(Default)]
-pub struct History(Mutex<Kept>);
+pub struct History(Mutex<HistoryBuffer>);
 
 impl History {
     /// Starts polling. The task exits when the last handle is dropped.
     pub fn start(app: &Arc<App>) -> Arc<Self> {
         let this = Arc::<Self>::default();
-        tokio::spawn(keep_looking(Arc::downgrade(&this), Arc::downgrade(app)));
+        tokio::spawn(poll_loop(Arc::downgrade(&this), Arc::downgrade(app)));
         this
     }
 
     /// Returns the samples and events after `since`, in milliseconds since the Unix epoch, oldest first.
-    pub(super) fn tell(&self, since: u64) -> Told {
-        let kept = self.0.lock();
-        let samples = kept.samples.iter().filter(|sample| sample.at > since);
-        let events = kept.events.iter().filter(|(at, _)| *at > since);
-        Told {
-            every_ms: ms(LOOK_EVERY) * LOOKS_PER_SAMPLE as u64,
+    pub(super) fn since(&self, since: u64) -> HistoryResponse {
+        let buffer = self.0.lock();
+        let samples = buffer.samples.iter().filter(|sample| sample.at > since);
+        let events = buffer.events.iter().filter(|(at, _)| *at > since);
+        HistoryResponse {
+            every_ms: ms(POLL_INTERVAL) * POLLS_PER_SAMPLE as u64,
             samples: samples.copied().collect(),
             events: events.map(|(_, event)| event.clone()).collect(),
         }
@@ -103,54 +103,54 @@ impl History {
     /// Records an event.
     pub(super) fn add(&self, kind: &str, is_bad: bool, text: String) {
         let at = random::wall_ms();
-        let event = Event { at: zulu(WallTime(at)), kind: kind.to_owned(), is_bad, text };
-        let mut kept = self.0.lock();
-        if kept.events.len() == EVENTS_MAX {
-            kept.events.pop_front();
+        let event = HistoryEvent { at: zulu(WallTime(at)), kind: kind.to_owned(), is_bad, text };
+        let mut buffer = self.0.lock();
+        if buffer.events.len() == EVENTS_MAX {
+            buffer.events.pop_front();
         }
-        kept.events.push_back((at, event));
+        buffer.events.push_back((at, event));
     }
 
-    fn sample(&self, sample: Sample) {
-        let mut kept = self.0.lock();
-        if kept.samples.len() == SAMPLES_MAX {
-            kept.samples.pop_front();
+    fn sample(&self, sample: HistorySample) {
+        let mut buffer = self.0.lock();
+        if buffer.samples.len() == SAMPLES_MAX {
+            buffer.samples.pop_front();
         }
-        kept.samples.push_back(sample);
+        buffer.samples.push_back(sample);
     }
 }
 
-async fn keep_looking(history: Weak<History>, app: Weak<App>) {
-    let mut period = interval(LOOK_EVERY);
+async fn poll_loop(history: Weak<History>, app: Weak<App>) {
+    let mut period = interval(POLL_INTERVAL);
     period.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut seen = None;
-    let mut figures = None;
-    for look in 0_usize.. {
+    let mut previous = None;
+    let mut metrics = None;
+    for poll in 0_usize.. {
         period.tick().await;
         let (Some(history), Some(app)) = (history.upgrade(), app.upgrade()) else { return };
-        let now = Seen::look(&app);
-        if let Some(before) = &seen {
-            now.tell_changes(before, &history);
+        let now = ObservedState::observe(&app);
+        if let Some(before) = &previous {
+            now.record_changes(before, &history);
         }
-        seen = Some(now);
-        if look % LOOKS_PER_SAMPLE == 0 {
-            let now = app.cluster.figures();
-            history.sample(sample(&app, figures.as_ref(), &now));
-            figures = Some(now);
+        previous = Some(now);
+        if poll % POLLS_PER_SAMPLE == 0 {
+            let now = app.cluster.metrics();
+            history.sample(sample(&app, metrics.as_ref(), &now));
+            metrics = Some(now);
         }
     }
 }
 
-fn sample(app: &App, before: Option<&Figures>, now: &Figures) -> Sample {
+fn sample(app: &App, before: Option<&ConsensusMetrics>, now: &ConsensusMetrics) -> HistorySample {
     let (stats, condition) = (app.stats.now(&app.cluster), app.condition.now());
-    let since = |read: fn(&Figures) -> &HistogramCounts| {
+    let since = |read: fn(&ConsensusMetrics) -> &HistogramCounts| {
         let mean = |now: (u64, u64), before: (u64, u64)| {
             let (sum, count) = (now.0.saturating_sub(before.0), now.1.saturating_sub(before.1));
             if count == 0 { 0.0 } else { sum as f64 / count as f64 / 1_000.0 }
         };
         mean(totals(read(now)), before.map_or((0, 0), |before| totals(read(before))))
     };
-    Sample {
+    HistorySample {
         at: random::wall_ms(),
         players: stats.players.connected,
         queue: stats.matchmaking.queue_size,
@@ -158,8 +158,8 @@ fn sample(app: &App, before: Option<&Figures>, now: &Figures) -> Sample {
         sockets: condition.connections,
         load: condition.load,
         commands: now.commands_applied - before.map_or(0, |before| before.commands_applied),
-        answer_ms: since(|figures| &figures.answers),
-        sync_ms: since(|figures| &figures.syncs),
+        answer_ms: since(|metrics| &metrics.proposal_latency),
+        sync_ms: since(|metrics| &metrics.syncs),
     }
 }
 
@@ -174,7 +174,7 @@ fn ms(time: Duration) -> u64 {
 
 /// Cluster state that is compared between polls.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Seen {
+struct ObservedState {
     leader: Option<u64>,
     term: u64,
     /// For each node, whether it is live and whether it is not draining.
@@ -183,8 +183,8 @@ struct Seen {
     services: BTreeMap<String, (String, String)>,
 }
 
-impl Seen {
-    fn look(app: &App) -> Self {
+impl ObservedState {
+    fn observe(app: &App) -> Self {
         let status = app.cluster.status();
         let nodes = app.cluster.read(|machine, _| {
             machine.nodes().map(|node| (node.id.0, (node.live, !node.draining))).collect()
@@ -198,7 +198,7 @@ impl Seen {
         }
     }
 
-    fn tell_changes(&self, before: &Self, history: &History) {
+    fn record_changes(&self, before: &Self, history: &History) {
         if (self.leader, self.term) != (before.leader, before.term) {
             match self.leader {
                 Some(leader) => {
@@ -212,15 +212,16 @@ impl Seen {
                 None => {}
             }
         }
-        for (node, (is_live, stays)) in &self.nodes {
-            let (was_live, stayed) = before.nodes.get(node).copied().unwrap_or((false, true));
+        for (node, (is_live, not_draining)) in &self.nodes {
+            let (was_live, was_not_draining) =
+                before.nodes.get(node).copied().unwrap_or((false, true));
             match (was_live, is_live) {
                 (false, true) => history.add("node", false, format!("node {node} is up")),
                 (true, false) => {
                     // A node that was draining has left cleanly, which is not a problem.
-                    history.add("node", stayed, format!("node {node} is down"));
+                    history.add("node", was_not_draining, format!("node {node} is down"));
                 }
-                _ if stayed && !stays && *is_live => {
+                _ if was_not_draining && !not_draining && *is_live => {
                     history.add("node", false, format!("node {node} is draining"));
                 }
                 _ => {}
@@ -239,35 +240,43 @@ impl Seen {
 mod tests {
     use super::*;
 
-    fn seen(leader: Option<u64>, term: u64, nodes: &[(u64, bool, bool)], redis: &str) -> Seen {
-        Seen {
+    fn observed(
+        leader: Option<u64>,
+        term: u64,
+        nodes: &[(u64, bool, bool)],
+        redis: &str,
+    ) -> ObservedState {
+        ObservedState {
             leader,
             term,
-            nodes: nodes.iter().map(|(node, live, stays)| (*node, (*live, *stays))).collect(),
+            nodes: nodes
+                .iter()
+                .map(|(node, live, not_draining)| (*node, (*live, *not_draining)))
+                .collect(),
             services: [("redis".to_owned(), (redis.to_owned(), format!("Redis is {redis}.")))]
                 .into(),
         }
     }
 
     #[test]
-    fn what_changes_is_an_event_and_what_stays_is_none() {
+    fn only_changes_are_recorded_as_events() {
         let history = History::default();
-        let first = seen(Some(1), 3, &[(1, true, true), (2, true, true)], "up");
-        first.tell_changes(&first, &history);
-        assert_eq!(history.tell(0).events, []);
-        let looks = [
-            seen(None, 3, &[(1, true, true), (2, true, true)], "away"),
-            seen(Some(2), 4, &[(1, false, true), (2, true, true)], "away"),
-            seen(Some(2), 4, &[(1, true, true), (2, true, false)], "up"),
-            seen(Some(1), 5, &[(1, true, true), (2, false, false)], "up"),
+        let first = observed(Some(1), 3, &[(1, true, true), (2, true, true)], "up");
+        first.record_changes(&first, &history);
+        assert_eq!(history.since(0).events, []);
+        let states = [
+            observed(None, 3, &[(1, true, true), (2, true, true)], "away"),
+            observed(Some(2), 4, &[(1, false, true), (2, true, true)], "away"),
+            observed(Some(2), 4, &[(1, true, true), (2, true, false)], "up"),
+            observed(Some(1), 5, &[(1, true, true), (2, false, false)], "up"),
         ];
         let mut before = &first;
-        for now in &looks {
-            now.tell_changes(before, &history);
+        for now in &states {
+            now.record_changes(before, &history);
             before = now;
         }
-        let told = history.tell(0).events;
-        let told: Vec<_> = told.iter().map(|event| (event.is_bad, &*event.text)).collect();
+        let response = history.since(0).events;
+        let response: Vec<_> = response.iter().map(|event| (event.is_bad, &*event.text)).collect();
         let expected = [
             (true, "no known leader"),
             (true, "Redis is away."),
@@ -279,21 +288,21 @@ mod tests {
             (false, "node 1 is the leader in term 5"),
             (false, "node 2 is down"),
         ];
-        assert_eq!(told, expected);
+        assert_eq!(response, expected);
     }
 
     #[test]
-    fn only_so_much_is_kept_and_the_oldest_goes_first() {
+    fn history_is_bounded_and_evicts_oldest() {
         let history = History::default();
         for at in 0..SAMPLES_MAX as u64 + 5 {
-            history.sample(Sample { at, ..Sample::default() });
+            history.sample(HistorySample { at, ..HistorySample::default() });
         }
         for event in 0..EVENTS_MAX + 5 {
             history.add("operator", false, event.to_string());
         }
-        let told = history.tell(0);
-        assert_eq!((told.samples.len(), told.samples[0].at), (SAMPLES_MAX, 5));
-        assert_eq!((told.events.len(), &*told.events[0].text), (EVENTS_MAX, "5"));
-        assert_eq!(history.tell(SAMPLES_MAX as u64 + 3).samples.len(), 1);
+        let response = history.since(0);
+        assert_eq!((response.samples.len(), response.samples[0].at), (SAMPLES_MAX, 5));
+        assert_eq!((response.events.len(), &*response.events[0].text), (EVENTS_MAX, "5"));
+        assert_eq!(history.since(SAMPLES_MAX as u64 + 3).samples.len(), 1);
     }
 }

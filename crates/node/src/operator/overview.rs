@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::zulu;
-use serverv2_gateway::health::condition::Told;
+use serverv2_gateway::health::condition::NodeReport;
 use serverv2_machine::NodeId;
 use serverv2_raft::{MemberView, MembersView};
 
@@ -29,7 +29,7 @@ pub(crate) struct Overview {
     pub(crate) players: PlayerCounts,
     pub(crate) rooms: RoomCounts,
     pub(crate) queue: QueueCounts,
-    pub(crate) services: Vec<Service>,
+    pub(crate) services: Vec<ServiceStatus>,
 }
 
 /// A cluster member.
@@ -81,7 +81,7 @@ pub(crate) struct QueueCounts {
 
 /// A service that this node uses.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Service {
+pub(crate) struct ServiceStatus {
     pub(crate) name: String,
     /// `off`, `up`, `away` or `refuses`.
     pub(crate) state: String,
@@ -90,25 +90,25 @@ pub(crate) struct Service {
 }
 
 /// Builds the overview.
-pub(super) async fn look(app: &App) -> Overview {
+pub(super) async fn build(app: &App) -> Overview {
     let view = app.cluster.members().await;
-    let told = app.balance.conditions();
-    let draining_and_homes = app.cluster.read(|machine, _| {
+    let status = app.balance.conditions();
+    let snapshot = app.cluster.read(|machine, _| {
         let draining: Vec<u64> =
             machine.nodes().filter(|node| node.draining).map(|node| node.id.0).collect();
-        let mut homes = BTreeMap::<u64, usize>::new();
+        let mut rooms_by_coordinator = BTreeMap::<u64, usize>::new();
         for room in machine.rooms().filter(serverv2_machine::RoomView::is_live) {
-            *homes.entry(room.home.0).or_default() += 1;
+            *rooms_by_coordinator.entry(room.coordinator.0).or_default() += 1;
         }
-        (draining, homes)
+        (draining, rooms_by_coordinator)
     });
-    let (draining, homes) = draining_and_homes.value;
+    let (draining, rooms_by_coordinator) = snapshot.value;
     let stats = app.stats.now(&app.cluster);
     let row = |member: &MemberView| {
-        let told = told.get(&NodeId(member.node));
+        let status = status.get(&NodeId(member.node));
         let is_draining = draining.contains(&member.node);
-        let home_rooms = homes.get(&member.node).copied().unwrap_or(0);
-        let row = node(&view, member, told, is_draining, home_rooms);
+        let coordinator_rooms = rooms_by_coordinator.get(&member.node).copied().unwrap_or(0);
+        let row = node(&view, member, status, is_draining, coordinator_rooms);
         // If the console has its own port, only its node knows the address.
         let pages = &app.settings.pages;
         let has_console = pages.console && pages.console_bind.is_none();
@@ -145,11 +145,11 @@ pub(super) async fn look(app: &App) -> Overview {
 fn node(
     view: &MembersView,
     member: &MemberView,
-    told: Option<&Told>,
+    status: Option<&NodeReport>,
     is_draining: bool,
-    home_rooms: usize,
+    coordinator_rooms: usize,
 ) -> NodeRow {
-    let condition = told.map(|told| told.condition);
+    let condition = status.map(|status| status.condition);
     let role = match (view.leader == Some(member.node), member.is_voter) {
         (true, _) => "leader",
         (false, true) => "voter",
@@ -163,7 +163,7 @@ fn node(
     };
     NodeRow {
         node: member.node,
-        name: told.map(|told| told.instance.id.clone()),
+        name: status.map(|status| status.instance.id.clone()),
         role: role.to_owned(),
         state: state.to_owned(),
         address: member.address.clone(),
@@ -174,27 +174,28 @@ fn node(
         connections: condition.map(|it| it.connections),
         connections_max: condition.map(|it| it.connections_max),
         load: condition.map(|it| it.load),
-        home_rooms,
-        console: told
-            .map(|told| format!("http://{}:{}/console/", told.instance.host, told.instance.port)),
+        home_rooms: coordinator_rooms,
+        console: status.map(|status| {
+            format!("http://{}:{}/console/", status.instance.host, status.instance.port)
+        }),
     }
 }
 
 /// Returns the states of Redis, the database and the mirror, as seen by this node.
-pub(super) fn services(app: &App) -> Vec<Service> {
-    let service = |name: &str, state: &str, text: String| Service {
+pub(super) fn services(app: &App) -> Vec<ServiceStatus> {
+    let service = |name: &str, state: &str, text: String| ServiceStatus {
         name: name.to_owned(),
         state: state.to_owned(),
         text,
     };
     let redis = match &app.redis {
         None => service("redis", "off", "Redis is not used.".into()),
-        Some(redis) if !redis.presence().up => service(
+        Some(redis) if !redis.status().up => service(
             "redis",
             "away",
             "Redis is unreachable. Battles continue, but other services see stale data.".into(),
         ),
-        Some(redis) if !redis.takes_writes() => service(
+        Some(redis) if !redis.accepts_writes() => service(
             "redis",
             "refuses",
             "Redis is reachable but rejects writes. It may be out of memory.".into(),
@@ -203,20 +204,24 @@ pub(super) fn services(app: &App) -> Vec<Service> {
     };
     let database = match &app.reports.database {
         None => service("database", "off", "Players are stored in the cluster itself.".into()),
-        Some(database) if database.is_away() => service(
+        Some(database) if database.is_unreachable() => service(
             "database",
             "away",
-            "The database is unreachable. Battles continue, but players cannot register or log in.".into(),
+            "The database is unreachable. Battles continue, but players cannot register or log in."
+                .into(),
         ),
         Some(_) => service("database", "up", "The database is reachable.".into()),
     };
     let mirror = match &app.mirror {
         None => service("mirror", "off", "The Redis mirror is disabled.".into()),
-        Some(mirror) => match mirror.reading() {
+        Some(mirror) => match mirror.snapshot() {
             (true, reading) => service(
                 "mirror",
                 "up",
-                format!("This node writes the Redis mirror, which is {} ms behind.", reading.lag_ms),
+                format!(
+                    "This node writes the Redis mirror, which is {} ms behind.",
+                    reading.lag_ms
+                ),
             ),
             (false, _) => service("mirror", "up", "Another node writes the Redis mirror.".into()),
         },

@@ -4,20 +4,20 @@ use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::zulu;
 use serverv2_gateway::auth::bans::BanRow;
-use serverv2_machine::{Banned, BansView, BlocksView, Player, PlayerId, WallTime};
-use serverv2_stores::reports::{PlayerReport, Rated};
+use serverv2_machine::{BanTarget, BansView, BlocksView, Player, PlayerId, WallTime};
+use serverv2_stores::reports::{PlayerReport, RankedRating};
 
-use super::{Refusal, Wanted};
+use super::{ListQuery, OperatorError};
 use crate::rest::App;
 
 /// Number of battles shown per player.
 const BATTLES_SHOWN: usize = 10;
 /// Maximum number of players listed in the error for an ambiguous name.
-const NAMESAKES_SHOWN: usize = 10;
+const SAME_NAME_SHOWN: usize = 10;
 
 /// A list of connected players, or of players that match a search.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Players {
+pub struct PlayerList {
     /// Total number of matching players.
     pub total: usize,
     /// The listed players.
@@ -39,7 +39,7 @@ pub struct PlayerRow {
 /// Details of a player.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct PlayerAbout {
+pub struct PlayerDetails {
     /// The player's id.
     pub player_id: String,
     /// The player's name.
@@ -49,21 +49,21 @@ pub struct PlayerAbout {
     /// Creation time of the account, in UTC.
     pub created_at: String,
     /// The player's connected sessions.
-    pub sessions: Vec<Connected>,
+    pub sessions: Vec<SessionRow>,
     /// Room of the player's current battle.
     pub room_id: Option<String>,
     /// The player's ticket in the queue, if any.
-    pub ticket: Option<Waiting>,
+    pub ticket: Option<TicketRow>,
     /// Battle statistics, if there are any.
-    pub stats: Option<Stats>,
+    pub stats: Option<PlayerBattleStats>,
     /// Ratings, best first.
     #[serde(default)]
-    pub ratings: Vec<Rating>,
+    pub ratings: Vec<RatingRow>,
     /// Players that this player has blocked.
     #[serde(default)]
-    pub blocked: Vec<Named>,
+    pub blocked: Vec<NamedPlayer>,
     /// The most recent battles.
-    pub battles: Vec<Fought>,
+    pub battles: Vec<PlayerBattleRow>,
     /// The active ban, if any.
     #[serde(default)]
     pub ban: Option<BanRow>,
@@ -72,7 +72,7 @@ pub struct PlayerAbout {
 /// A session of the player.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Connected {
+pub struct SessionRow {
     pub session_id: String,
     pub node: u64,
     pub address: String,
@@ -84,13 +84,13 @@ pub struct Connected {
 /// The player's queue ticket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Waiting {
+pub struct TicketRow {
     pub waited_ms: u64,
 }
 
 /// The player's battle results.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Stats {
+pub struct PlayerBattleStats {
     pub battles: u64,
     pub wins: u64,
     pub losses: u64,
@@ -100,7 +100,7 @@ pub struct Stats {
 /// The player's rating in one rule set.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Rating {
+pub struct RatingRow {
     pub rule_set_id: String,
     pub rating: u32,
     /// Rank among all rated players.
@@ -112,7 +112,7 @@ pub struct Rating {
 /// Id and name of another player.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Named {
+pub struct NamedPlayer {
     pub player_id: String,
     pub player_name: String,
 }
@@ -120,7 +120,7 @@ pub struct Named {
 /// One of the player's battles.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Fought {
+pub struct PlayerBattleRow {
     pub battle_id: String,
     pub opponent_name: String,
     /// `won`, `lost`, `draw`, `abandoned` or `open`.
@@ -129,14 +129,14 @@ pub struct Fought {
 }
 
 /// Lists players.
-pub(super) async fn list(app: &App, wanted: &Wanted) -> Result<Players, Refusal> {
-    if let Some(term) = wanted.search.as_deref().map(str::trim).filter(|term| !term.is_empty()) {
-        return find(app, term, wanted.limit()).await;
+pub(super) async fn list(app: &App, params: &ListQuery) -> Result<PlayerList, OperatorError> {
+    if let Some(term) = params.search.as_deref().map(str::trim).filter(|term| !term.is_empty()) {
+        return find(app, term, params.limit()).await;
     }
     let (total, online) = app
         .cluster
         .read(|machine, _| {
-            let online: Vec<_> = machine.players_after(None).take(wanted.limit()).collect();
+            let online: Vec<_> = machine.players_after(None).take(params.limit()).collect();
             (machine.counts().online_players, online)
         })
         .value;
@@ -148,11 +148,11 @@ pub(super) async fn list(app: &App, wanted: &Wanted) -> Result<Players, Refusal>
         battles: None,
         wins: None,
     };
-    Ok(Players { total, players: online.into_iter().map(row).collect() })
+    Ok(PlayerList { total, players: online.into_iter().map(row).collect() })
 }
 
-async fn find(app: &App, term: &str, limit: usize) -> Result<Players, Refusal> {
-    let found = app.reports.kept.search(term, limit).await?;
+async fn find(app: &App, term: &str, limit: usize) -> Result<PlayerList, OperatorError> {
+    let found = app.reports.store.search(term, limit).await?;
     let is_online = |id: &str| {
         let id = id.parse::<PlayerId>();
         id.is_ok_and(|id| {
@@ -169,22 +169,25 @@ async fn find(app: &App, term: &str, limit: usize) -> Result<Players, Refusal> {
             wins: Some(player.stats.wins),
         })
         .collect();
-    Ok(Players { total: players.len(), players })
+    Ok(PlayerList { total: players.len(), players })
 }
 
 /// Finds an account by id or unique name.
-pub(super) async fn account(app: &App, named: &str) -> Result<Player, Refusal> {
+pub(super) async fn account(app: &App, id_or_name: &str) -> Result<Player, OperatorError> {
     let unknown = || {
-        Refusal::unknown("PLAYER_UNKNOWN", format!("no player has the id or name {named:?}"))
+        OperatorError::not_found(
+            "PLAYER_UNKNOWN",
+            format!("no player has the id or name {id_or_name:?}"),
+        )
     };
-    if let Ok(id) = named.parse::<PlayerId>()
+    if let Ok(id) = id_or_name.parse::<PlayerId>()
         && let Some(player) = app.records.player(id).await?
     {
         return Ok(player);
     }
-    let found = app.reports.kept.search(named, NAMESAKES_SHOWN + 1).await?;
-    let namesakes: Vec<_> = found.iter().filter(|player| player.name == named).collect();
-    match namesakes.as_slice() {
+    let found = app.reports.store.search(id_or_name, SAME_NAME_SHOWN + 1).await?;
+    let same_name: Vec<_> = found.iter().filter(|player| player.name == id_or_name).collect();
+    match same_name.as_slice() {
         [] => Err(unknown()),
         [one] => {
             let id = one.id.parse().map_err(|_| unknown())?;
@@ -193,22 +196,22 @@ pub(super) async fn account(app: &App, named: &str) -> Result<Player, Refusal> {
         several => {
             let ids: Vec<&str> = several.iter().map(|player| &*player.id).collect();
             let text = format!(
-                "several players have the name {named:?}. Specify one by id, such as {}",
-                ids[..ids.len().min(NAMESAKES_SHOWN)].join(", ")
+                "several players have the name {id_or_name:?}. Specify one by id, such as {}",
+                ids[..ids.len().min(SAME_NAME_SHOWN)].join(", ")
             );
-            Err(Refusal::new("PLAYER_AMBIGUOUS", text))
+            Err(OperatorError::new("PLAYER_AMBIGUOUS", text))
         }
     }
 }
 
 /// Returns the details of a player.
-pub(super) async fn about(app: &App, named: &str) -> Result<PlayerAbout, Refusal> {
-    let player = account(app, named).await?;
+pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails, OperatorError> {
+    let player = account(app, id_or_name).await?;
     let (id, now) = (player.id, WallTime(random::wall_ms()));
     let (sessions, room_id, ticket, blocked, ban) = app
         .cluster
         .read(|machine, records| {
-            let sessions = machine.sessions_of(id).map(|(key, session)| Connected {
+            let sessions = machine.sessions_of(id).map(|(key, session)| SessionRow {
                 session_id: key.session.as_str().to_owned(),
                 node: session.node.0,
                 address: session.address.to_owned(),
@@ -218,16 +221,16 @@ pub(super) async fn about(app: &App, named: &str) -> Result<PlayerAbout, Refusal
             let room = machine.live_rooms_of(id).next().map(|room| room.id.as_str().to_owned());
             let ticket = machine.tickets_of(id).next();
             let ticket =
-                ticket.map(|ticket| Waiting { waited_ms: now.0.saturating_sub(ticket.wall.0) });
-            let ban = BansView::of(records).get(Banned::Player(id), now);
-            (sessions.collect(), room, ticket, BlocksView::of(records).list(id), ban)
+                ticket.map(|ticket| TicketRow { waited_ms: now.0.saturating_sub(ticket.wall.0) });
+            let ban = BansView::new(records).get(BanTarget::Player(id), now);
+            (sessions.collect(), room, ticket, BlocksView::new(records).list(id), ban)
         })
         .value;
-    let stats = app.reports.kept.stats(id.as_str()).await?;
-    let battles = app.reports.kept.page_of(id.as_str(), 0, BATTLES_SHOWN).await?;
+    let stats = app.reports.store.stats(id.as_str()).await?;
+    let battles = app.reports.store.page_of(id.as_str(), 0, BATTLES_SHOWN).await?;
     let ratings = app.reports.ratings.of_player(id).await?;
     let names = app.records.names(blocked.clone()).await?;
-    Ok(PlayerAbout {
+    Ok(PlayerDetails {
         player_id: id.as_str().to_owned(),
         player_name: player.name.to_string(),
         is_registered: player.is_registered(),
@@ -235,7 +238,7 @@ pub(super) async fn about(app: &App, named: &str) -> Result<PlayerAbout, Refusal
         sessions,
         room_id,
         ticket,
-        stats: stats.map(|stats| Stats {
+        stats: stats.map(|stats| PlayerBattleStats {
             battles: stats.battles(),
             wins: stats.wins,
             losses: stats.losses,
@@ -244,18 +247,18 @@ pub(super) async fn about(app: &App, named: &str) -> Result<PlayerAbout, Refusal
         ratings: ratings.into_iter().map(rating).collect(),
         blocked: blocked
             .into_iter()
-            .map(|other| Named {
+            .map(|other| NamedPlayer {
                 player_id: other.to_string(),
                 player_name: names.get(&other).map(|name| name.to_string()).unwrap_or_default(),
             })
             .collect(),
-        battles: battles.rows.iter().map(fought).collect(),
-        ban: ban.map(|ban| BanRow::new(Banned::Player(id), &ban, Some(player.name.to_string()))),
+        battles: battles.rows.iter().map(battle_row).collect(),
+        ban: ban.map(|ban| BanRow::new(BanTarget::Player(id), &ban, Some(player.name.to_string()))),
     })
 }
 
-fn rating(Rated { rule_set, rating, rank }: Rated) -> Rating {
-    Rating {
+fn rating(RankedRating { rule_set, rating, rank }: RankedRating) -> RatingRow {
+    RatingRow {
         rule_set_id: rule_set.to_string(),
         rating: rating.value,
         rank,
@@ -264,17 +267,17 @@ fn rating(Rated { rule_set, rating, rank }: Rated) -> Rating {
     }
 }
 
-fn fought(PlayerReport { report, own }: &PlayerReport) -> Fought {
+fn battle_row(PlayerReport { report, own_side }: &PlayerReport) -> PlayerBattleRow {
     let result = match (&report.end, report.winner) {
         (None, _) => "open",
-        (Some(_), Some(winner)) if winner == *own => "won",
+        (Some(_), Some(winner)) if winner == *own_side => "won",
         (Some(_), Some(_)) => "lost",
         (Some(_), None) if report.result == "draw" => "draw",
         (Some(_), None) => "abandoned",
     };
-    Fought {
+    PlayerBattleRow {
         battle_id: report.id.clone(),
-        opponent_name: report.sides[1 - own].name.clone(),
+        opponent_name: report.sides[1 - own_side].name.clone(),
         result: result.to_owned(),
         started_at: zulu(report.started),
     }

@@ -6,22 +6,22 @@ use serverv2_base::system::random;
 use serverv2_machine::{PlayerId, SessionKey, WallTime};
 
 use super::players::account;
-use super::{ROWS_MAX, Refusal};
-use crate::rest::{self, App, Explained, Moment, Waiting};
+use super::{OperatorError, ROWS_MAX};
+use crate::rest::{self, App, ExplainContext, Explained, Waiting};
 
 /// The oldest tickets.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Queue {
+pub struct QueueList {
     /// Total number of tickets.
     pub total: usize,
     /// The listed tickets, oldest first.
-    pub tickets: Vec<Ticket>,
+    pub tickets: Vec<QueueTicketRow>,
 }
 
 /// A ticket in the queue.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Ticket {
+pub struct QueueTicketRow {
     pub player_id: String,
     pub player_name: String,
     pub(crate) session_id: String,
@@ -39,7 +39,7 @@ pub struct Ticket {
 }
 
 /// Lists the queue, oldest ticket first.
-pub(super) async fn look(app: &App) -> Queue {
+pub(super) async fn list(app: &App) -> QueueList {
     let (total, oldest) = app
         .cluster
         .read(|machine, _| {
@@ -54,18 +54,18 @@ pub(super) async fn look(app: &App) -> Queue {
     for (player, ticket) in &mut rows {
         ticket.player_name = names.get(player).map(|name| name.to_string()).unwrap_or_default();
     }
-    Queue { total, tickets: rows.into_iter().map(|(_, ticket)| ticket).collect() }
+    QueueList { total, tickets: rows.into_iter().map(|(_, ticket)| ticket).collect() }
 }
 
 /// Returns `None` if the ticket has since been matched.
-fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, Ticket)> {
-    let (now, wall) = (Moment::now(&app.cluster), WallTime(random::wall_ms()));
+fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, QueueTicketRow)> {
+    let (now, wall) = (ExplainContext::now(&app.cluster), WallTime(random::wall_ms()));
     let read = app.cluster.read(|machine, records| {
         let ticket = machine.ticket(session)?;
         let Waiting { session_id, rule_set_id, rating, why, .. } =
-            Waiting::of(machine, records, &ticket, now);
+            Waiting::explain(machine, records, &ticket, now);
         let state = if ticket.suspended { "suspended" } else { "waiting" };
-        let row = Ticket {
+        let row = QueueTicketRow {
             player_id: session.player.to_string(),
             player_name: String::new(),
             session_id,
@@ -82,7 +82,7 @@ fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, Ticket)> {
 }
 
 /// Explains why a player has no opponent yet.
-pub(super) async fn explain(app: &App, named: &str) -> Result<Explained, Refusal> {
-    let player = account(app, named).await?;
-    Ok(rest::explained(app, &player))
+pub(super) async fn explain(app: &App, id_or_name: &str) -> Result<Explained, OperatorError> {
+    let player = account(app, id_or_name).await?;
+    Ok(rest::explain_player(app, &player))
 }

@@ -10,14 +10,14 @@ use serverv2_gateway::health::has_started;
 use serverv2_machine::{
     LogTime, Machine, Records, ReportId, ReportsView, RoomId, RoomView, Seat, SeatView,
 };
-use serverv2_stores::reports::{Played, ReportBody, end_reason, watch};
+use serverv2_stores::reports::{ReplaySource, ReportBody, end_reason, watch};
 
-use super::{Refusal, Wanted};
+use super::{ListQuery, OperatorError};
 use crate::rest::App;
 
 /// The newest rooms.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Rooms {
+pub struct RoomList {
     /// Total number of matching rooms.
     pub total: usize,
     /// The listed rooms.
@@ -40,7 +40,7 @@ pub struct RoomRow {
     /// Start time, in UTC.
     pub started_at: String,
     /// Players A and B.
-    pub players: [Seated; 2],
+    pub players: [SeatRow; 2],
     /// The result, once the battle has ended.
     pub end: Option<RoomEnd>,
 }
@@ -48,7 +48,7 @@ pub struct RoomRow {
 /// The player in a seat.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Seated {
+pub struct SeatRow {
     pub player_id: String,
     pub player_name: String,
     /// `here`, `lost` during the grace period, or `gone`.
@@ -69,7 +69,7 @@ pub struct RoomEnd {
 
 /// A room with its whole battle.
 #[derive(Debug, Serialize)]
-pub(crate) struct Room {
+pub(crate) struct RoomDetails {
     #[serde(flatten)]
     pub(crate) row: RoomRow,
     /// All messages, in order.
@@ -80,8 +80,8 @@ pub(crate) struct Room {
 }
 
 /// Lists rooms, newest first.
-pub(super) fn list(app: &App, wanted: &Wanted) -> Result<Rooms, Refusal> {
-    let live = match wanted.state.as_deref() {
+pub(super) fn list(app: &App, params: &ListQuery) -> Result<RoomList, OperatorError> {
+    let live = match params.state.as_deref() {
         None => None,
         Some("live") => Some(true),
         Some("ended") => Some(false),
@@ -91,11 +91,12 @@ pub(super) fn list(app: &App, wanted: &Wanted) -> Result<Rooms, Refusal> {
         }
     };
     let rooms = app.cluster.read(|machine, records| {
-        let such = machine.rooms().filter(|room| live.is_none_or(|live| room.is_live() == live));
-        let mut found: Vec<_> = such.map(|room| (Reverse(room.setup.wall), room.id)).collect();
+        let matching =
+            machine.rooms().filter(|room| live.is_none_or(|live| room.is_live() == live));
+        let mut found: Vec<_> = matching.map(|room| (Reverse(room.setup.wall), room.id)).collect();
         found.sort_unstable();
-        let rooms = found.iter().take(wanted.limit()).filter_map(|(_, id)| machine.room(*id));
-        Rooms {
+        let rooms = found.iter().take(params.limit()).filter_map(|(_, id)| machine.room(*id));
+        RoomList {
             total: found.len(),
             rooms: rooms.map(|room| row(machine, records, &room)).collect(),
         }
@@ -104,21 +105,21 @@ pub(super) fn list(app: &App, wanted: &Wanted) -> Result<Rooms, Refusal> {
 }
 
 /// Replays a room's battle up to its latest input, and returns its messages from sequence id `from`.
-pub(super) async fn whole(app: &App, id: &str, from: u64) -> Result<Room, Refusal> {
-    let unknown = || Refusal::unknown("ROOM_UNKNOWN", format!("there is no room {id}"));
+pub(super) async fn details(app: &App, id: &str, from: u64) -> Result<RoomDetails, OperatorError> {
+    let unknown = || OperatorError::not_found("ROOM_UNKNOWN", format!("there is no room {id}"));
     let id: RoomId = id.parse().map_err(|_| unknown())?;
     let found = app.cluster.read(|machine, records| {
         let room = machine.room(id)?;
         let (setup, inputs) = (Arc::clone(room.setup), room.inputs.to_vec());
         let rule_set = room.terms.map(|terms| terms.rule_set.clone());
-        Some((row(machine, records, &room), Played { room: id, setup, rule_set, inputs }))
+        Some((row(machine, records, &room), ReplaySource { room: id, setup, rule_set, inputs }))
     });
     let (row, battle) = found.value.ok_or_else(unknown)?;
     let ReportBody { messages, final_state } =
         watch(&app.engines, battle, from).await.map_err(|error| {
-            Refusal::new("BATTLE_UNREADABLE", format!("cannot show the battle: {error}"))
+            OperatorError::new("BATTLE_UNREADABLE", format!("cannot show the battle: {error}"))
         })?;
-    Ok(Room { row, messages, now: final_state })
+    Ok(RoomDetails { row, messages, now: final_state })
 }
 
 pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>) -> RoomRow {
@@ -130,7 +131,7 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
     let end = room.end.map(|end| match end.result {
         Some((outcome, _)) => {
             // A battle without a report has no details.
-            let mut details = ReportsView::of(records).details(ReportId::of(room.id));
+            let mut details = ReportsView::new(records).details(ReportId::for_room(room.id));
             details.disconnected = outcome.is_disconnect(room.inputs);
             details.reason.get_or_insert_with(|| "finished".into());
             RoomEnd {
@@ -143,11 +144,11 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
     RoomRow {
         room_id: room.id.as_str().to_owned(),
         state: state.to_owned(),
-        home: room.home.0,
+        home: room.coordinator.0,
         pack: room.setup.pack.to_string(),
         inputs: room.inputs.len(),
         started_at: zulu(room.setup.wall),
-        players: Seat::BOTH.map(|seat| seated(machine, room, seat)),
+        players: Seat::BOTH.map(|seat| seat_row(machine, room, seat)),
         end,
     }
 }
@@ -156,7 +157,7 @@ fn player(room: &RoomView<'_>, seat: Seat) -> String {
     room.setup.players[seat.index()].player.as_str().to_owned()
 }
 
-fn seated(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> Seated {
+fn seat_row(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> SeatRow {
     let SeatView { session, lost_until, gone, .. } = *room.seat(seat);
     let left = |until: LogTime| until.ms_since(machine.log_time());
     let state = match (gone, lost_until) {
@@ -164,7 +165,7 @@ fn seated(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> Seated {
         (false, Some(_)) => "lost",
         (false, None) => "here",
     };
-    Seated {
+    SeatRow {
         player_id: player(room, seat),
         player_name: room.setup.players[seat.index()].name.to_string(),
         state: state.to_owned(),

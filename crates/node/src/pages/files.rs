@@ -15,10 +15,10 @@ use axum::response::{IntoResponse, Response};
 use rust_embed::RustEmbed;
 
 /// Content security policy: no resources from other hosts, and no embedding in frames.
-const ONLY_FROM_HERE: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
+const CSP: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
                               connect-src 'self' ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 /// The files change with the server version, so browsers must revalidate them.
-const ASK_AGAIN: &str = "no-cache";
+const REVALIDATE: &str = "no-cache";
 
 #[derive(RustEmbed)]
 #[folder = "../../web"]
@@ -27,7 +27,7 @@ const ASK_AGAIN: &str = "no-cache";
 #[include = "*.js"]
 #[include = "*.svg"]
 #[exclude = "*node_modules/*"]
-struct Files;
+struct WebAssets;
 
 /// Returns the response for a file, given its path relative to `web/`.
 pub(crate) fn file(path: &str) -> Option<Response> {
@@ -35,12 +35,12 @@ pub(crate) fn file(path: &str) -> Option<Response> {
     if path.split('/').any(|part| part.is_empty() || part.starts_with('.')) {
         return None;
     }
-    let file = Files::get(path)?;
+    let file = WebAssets::get(path)?;
     let bytes = match file.data {
         Cow::Borrowed(bytes) => Bytes::from_static(bytes),
         Cow::Owned(bytes) => bytes.into(),
     };
-    let kind = match path.rsplit('.').next() {
+    let content_type = match path.rsplit('.').next() {
         Some("html") => "text/html; charset=utf-8",
         Some("css") => "text/css; charset=utf-8",
         Some("js") => "text/javascript; charset=utf-8",
@@ -48,10 +48,10 @@ pub(crate) fn file(path: &str) -> Option<Response> {
         _ => "application/octet-stream",
     };
     let headers = [
-        (CONTENT_TYPE, kind),
-        (CONTENT_SECURITY_POLICY, ONLY_FROM_HERE),
+        (CONTENT_TYPE, content_type),
+        (CONTENT_SECURITY_POLICY, CSP),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        (CACHE_CONTROL, ASK_AGAIN),
+        (CACHE_CONTROL, REVALIDATE),
     ];
     Some((headers, bytes).into_response())
 }
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pages_are_there_and_nothing_beside_them() {
+    fn pages_are_served_and_other_paths_are_not() {
         for path in ["theme.css", "play/index.html", "console/index.html", "rules/index.html"] {
             assert!(file(path).is_some(), "{path}");
         }

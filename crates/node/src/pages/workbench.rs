@@ -17,9 +17,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use serverv2_base::system::random;
 use serverv2_battle::engines;
-use serverv2_battle::studio::{self, pack};
+use serverv2_battle::scripted::{self, pack};
 use serverv2_config::Settings;
-use serverv2_rules::workbench::{Refusal, Scene, Workbench};
+use serverv2_rules::workbench::{Scene, Workbench, WorkbenchError};
 use serverv2_rules::{Bundle, Limits};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -30,30 +30,30 @@ use crate::packs;
 use crate::rest::App;
 
 /// Timeout for a long-poll request from the page.
-const WAIT_MAX: Duration = Duration::from_secs(25);
+const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(25);
 /// Polling interval for file changes. A changed file is read once it has been stable for one interval.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-struct Bench {
+struct WorkbenchState {
     workbench: Mutex<Workbench>,
     changed: watch::Sender<u64>,
 }
 
 /// Returns the routes of the page and its API, or `None` if no pack has rules.
 pub fn router(app: &Arc<App>) -> Option<Router> {
-    let folder = rules_folder(&app.settings)?;
+    let dir = rules_dir(&app.settings)?;
     // Take the fingerprint before reading, so that a save in between is detected as a change.
-    let known = stamp(&folder);
-    let first = read(&folder);
-    let (launch, limits, now) = (studio::launch(), Limits::default(), random::wall_ms());
-    let workbench = Workbench::with_rule_sets(launch, first, limits, now, studio::rule_sets);
-    let changed = watch::Sender::new(workbench.number());
-    let bench = Arc::new(Bench { workbench: Mutex::new(workbench), changed });
-    tokio::spawn(follow(app.clone(), bench.clone(), folder, known));
+    let known = fingerprint(&dir);
+    let first = read(&dir);
+    let (launch, limits, now) = (scripted::launch(), Limits::default(), random::wall_ms());
+    let workbench = Workbench::with_rule_sets(launch, first, limits, now, scripted::rule_sets);
+    let changed = watch::Sender::new(workbench.revision());
+    let bench = Arc::new(WorkbenchState { workbench: Mutex::new(workbench), changed });
+    tokio::spawn(watch_rules(app.clone(), bench.clone(), dir, known));
     let api = Router::new()
         .route("/scene", get(scene))
         .route("/moment", get(moment))
-        .route("/new", post(begin))
+        .route("/new", post(new_battle))
         .route("/choose", post(choose))
         .route("/timeout", post(time_out))
         .route("/random", post(play_random))
@@ -73,13 +73,13 @@ fn page(file: &str) -> Response {
 }
 
 /// Returns the first directory whose pack has rules, even if they fail to load.
-pub fn rules_folder(settings: &Settings) -> Option<PathBuf> {
-    let folders = engines::pack_folders(settings.packs_dir.as_deref()?).ok()?;
-    folders.into_iter().find(|folder| !matches!(pack::read(folder), Ok(None)))
+pub fn rules_dir(settings: &Settings) -> Option<PathBuf> {
+    let dirs = engines::pack_dirs(settings.packs_dir.as_deref()?).ok()?;
+    dirs.into_iter().find(|dir| !matches!(pack::read(dir), Ok(None)))
 }
 
-fn read(folder: &Path) -> Result<Arc<Bundle>, String> {
-    match pack::read(folder) {
+fn read(dir: &Path) -> Result<Arc<Bundle>, String> {
+    match pack::read(dir) {
         Ok(Some(bundle)) => Ok(Arc::new(bundle)),
         Ok(None) => Err("pack.json has no \"rules\" key".to_owned()),
         Err(error) => Err(error.to_string()),
@@ -87,11 +87,11 @@ fn read(folder: &Path) -> Result<Arc<Bundle>, String> {
 }
 
 /// Path, modification time and size of each file.
-type Stamp = Vec<(PathBuf, Option<SystemTime>, u64)>;
+type DirFingerprint = Vec<(PathBuf, Option<SystemTime>, u64)>;
 
 /// Returns the fingerprint of a pack's files, for detecting changes.
-fn stamp(folder: &Path) -> Stamp {
-    let files = pack::files(folder).into_iter();
+fn fingerprint(dir: &Path) -> DirFingerprint {
+    let files = pack::files(dir).into_iter();
     let stamped = files.map(|file| match file.metadata() {
         Ok(data) => (file, data.modified().ok(), data.len()),
         Err(_) => (file, None, 0),
@@ -100,22 +100,27 @@ fn stamp(folder: &Path) -> Stamp {
 }
 
 /// Watches the files, and loads each new version into the workbench and the cluster. Never returns.
-async fn follow(app: Arc<App>, bench: Arc<Bench>, folder: PathBuf, mut known: Stamp) {
+async fn watch_rules(
+    app: Arc<App>,
+    bench: Arc<WorkbenchState>,
+    dir: PathBuf,
+    mut known: DirFingerprint,
+) {
     let mut seen = known.clone();
     // The data directory may have another game active, or an older version of this one.
-    if let Ok(bundle) = read(&folder) {
+    if let Ok(bundle) = read(&dir) {
         activate(&app, bundle).await;
     }
     loop {
-        sleep(LOOK_EVERY).await;
-        let now = stamp(&folder);
+        sleep(POLL_INTERVAL).await;
+        let now = fingerprint(&dir);
         let is_settled = now == seen;
         seen = now;
         if !is_settled || seen == known {
             continue;
         }
         known.clone_from(&seen);
-        let bundle = read(&folder);
+        let bundle = read(&dir);
         let on = (bench.clone(), bundle.clone());
         let reloading = tokio::task::spawn_blocking(move || {
             let (bench, bundle) = on;
@@ -135,9 +140,9 @@ async fn follow(app: Arc<App>, bench: Arc<Bench>, folder: PathBuf, mut known: St
 /// Activates these rules for new battles.
 async fn activate(app: &Arc<App>, bundle: Arc<Bundle>) {
     let engines = app.engines.clone();
-    let brought = tokio::task::spawn_blocking(move || engines.bring(&bundle)).await;
+    let loaded = tokio::task::spawn_blocking(move || engines.load_rules(&bundle)).await;
     // The page already shows any error in the rules.
-    let Ok(Ok(pack)) = brought else { return };
+    let Ok(Ok(pack)) = loaded else { return };
     if app.cluster.read(|machine, _| machine.active_pack() == Some(&pack)).value {
         return;
     }
@@ -151,101 +156,123 @@ async fn activate(app: &Arc<App>, bundle: Arc<Bundle>) {
 }
 
 /// Runs `work` on the workbench in a blocking task, and notifies all open pages of any change.
-async fn at<T: Send + 'static>(
-    bench: Arc<Bench>,
-    work: impl FnOnce(&mut Workbench) -> Result<T, Refusal> + Send + 'static,
+async fn with_workbench<T: Send + 'static>(
+    bench: Arc<WorkbenchState>,
+    work: impl FnOnce(&mut Workbench) -> Result<T, WorkbenchError> + Send + 'static,
 ) -> Result<T, Response> {
     let working = tokio::task::spawn_blocking(move || {
         let mut workbench = bench.workbench.lock();
         let done = work(&mut workbench);
-        let number = workbench.number();
+        let number = workbench.revision();
         bench.changed.send_if_modified(|known| std::mem::replace(known, number) != number);
         done
     });
-    let refused = |text: String| {
+    let rejection = |text: String| {
         (StatusCode::UNPROCESSABLE_ENTITY, Json(json!({ "error": text }))).into_response()
     };
     match working.await {
-        Ok(done) => done.map_err(|refusal| refused(refusal.to_string())),
-        Err(_) => Err(refused("the workbench failed: see the server logs".to_owned())),
+        Ok(done) => done.map_err(|refusal| rejection(refusal.to_string())),
+        Err(_) => Err(rejection("the workbench failed: see the server logs".to_owned())),
     }
 }
 
-type Answer = Result<Json<Scene>, Response>;
+type SceneResponse = Result<Json<Scene>, Response>;
 
 #[derive(Deserialize)]
-struct Seen {
+struct SceneQuery {
     seen: Option<u64>,
 }
 
-async fn scene(State(bench): State<Arc<Bench>>, Query(Seen { seen }): Query<Seen>) -> Answer {
+async fn scene(
+    State(bench): State<Arc<WorkbenchState>>,
+    Query(SceneQuery { seen }): Query<SceneQuery>,
+) -> SceneResponse {
     if let Some(seen) = seen {
         let mut changed = bench.changed.subscribe();
         // After a timeout, the page polls again.
-        let _ = timeout(WAIT_MAX, changed.wait_for(|number| *number != seen)).await;
+        let _ = timeout(LONG_POLL_TIMEOUT, changed.wait_for(|number| *number != seen)).await;
     }
-    at(bench, |workbench| Ok(workbench.scene())).await.map(Json)
+    with_workbench(bench, |workbench| Ok(workbench.scene())).await.map(Json)
 }
 
 #[derive(Deserialize)]
-struct Step {
+struct StepParams {
     step: usize,
 }
 
-async fn moment(State(bench): State<Arc<Bench>>, Query(Step { step }): Query<Step>) -> Response {
-    match at(bench, move |workbench| workbench.moment(step)).await {
-        Ok(sight) => Json(&*sight).into_response(),
-        Err(refused) => refused,
+async fn moment(
+    State(bench): State<Arc<WorkbenchState>>,
+    Query(StepParams { step }): Query<StepParams>,
+) -> Response {
+    match with_workbench(bench, move |workbench| workbench.views_at(step)).await {
+        Ok(view) => Json(&*view).into_response(),
+        Err(rejection) => rejection,
     }
 }
 
 #[derive(Deserialize)]
-struct Begin {
+struct NewBattleRequest {
     seed: Option<String>,
     teams: Option<[usize; 2]>,
 }
 
-async fn begin(State(bench): State<Arc<Bench>>, Json(wanted): Json<Begin>) -> Answer {
-    let begin = move |workbench: &mut Workbench| {
-        workbench.begin(wanted.seed.as_deref(), wanted.teams, random::wall_ms())
+async fn new_battle(
+    State(bench): State<Arc<WorkbenchState>>,
+    Json(request): Json<NewBattleRequest>,
+) -> SceneResponse {
+    let new_battle = move |workbench: &mut Workbench| {
+        workbench.new_battle(request.seed.as_deref(), request.teams, random::wall_ms())
     };
-    at(bench, begin).await.map(Json)
+    with_workbench(bench, new_battle).await.map(Json)
 }
 
 #[derive(Deserialize)]
-struct Choose {
+struct ChooseRequest {
     seat: usize,
     choice: Value,
 }
 
-async fn choose(State(bench): State<Arc<Bench>>, Json(wanted): Json<Choose>) -> Answer {
+async fn choose(
+    State(bench): State<Arc<WorkbenchState>>,
+    Json(request): Json<ChooseRequest>,
+) -> SceneResponse {
     let choose = move |workbench: &mut Workbench| {
-        workbench.choose(wanted.seat, &wanted.choice, random::wall_ms())
+        workbench.choose(request.seat, &request.choice, random::wall_ms())
     };
-    at(bench, choose).await.map(Json)
+    with_workbench(bench, choose).await.map(Json)
 }
 
 #[derive(Deserialize)]
-struct Seat {
+struct TimeoutRequest {
     seat: usize,
 }
 
-async fn time_out(State(bench): State<Arc<Bench>>, Json(Seat { seat }): Json<Seat>) -> Answer {
-    at(bench, move |workbench| workbench.timeout(seat, random::wall_ms())).await.map(Json)
+async fn time_out(
+    State(bench): State<Arc<WorkbenchState>>,
+    Json(TimeoutRequest { seat }): Json<TimeoutRequest>,
+) -> SceneResponse {
+    with_workbench(bench, move |workbench| workbench.timeout(seat, random::wall_ms()))
+        .await
+        .map(Json)
 }
 
 #[derive(Deserialize)]
-struct Steps {
+struct RandomStepsRequest {
     steps: usize,
 }
 
 async fn play_random(
-    State(bench): State<Arc<Bench>>,
-    Json(Steps { steps }): Json<Steps>,
-) -> Answer {
-    at(bench, move |workbench| workbench.random(steps, random::wall_ms())).await.map(Json)
+    State(bench): State<Arc<WorkbenchState>>,
+    Json(RandomStepsRequest { steps }): Json<RandomStepsRequest>,
+) -> SceneResponse {
+    with_workbench(bench, move |workbench| workbench.random(steps, random::wall_ms()))
+        .await
+        .map(Json)
 }
 
-async fn back(State(bench): State<Arc<Bench>>, Json(Step { step }): Json<Step>) -> Answer {
-    at(bench, move |workbench| workbench.back(step)).await.map(Json)
+async fn back(
+    State(bench): State<Arc<WorkbenchState>>,
+    Json(StepParams { step }): Json<StepParams>,
+) -> SceneResponse {
+    with_workbench(bench, move |workbench| workbench.undo(step)).await.map(Json)
 }

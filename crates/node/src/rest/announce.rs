@@ -8,15 +8,15 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_battle::schema::NanoIdText;
-use serverv2_gateway::announce::{Announcement, DATA_BYTES_MAX, Heard, NotSent, To};
+use serverv2_gateway::announce::{AnnounceError, Announcement, DATA_BYTES_MAX, NoticeReach, To};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::App;
 use super::error::{ApiError, ErrorBody, Success};
-use super::sessions::only_admins;
-use super::{answers, body};
+use super::sessions::require_admin;
+use super::{body, responses};
 
 /// Maximum size of a request body, in bytes.
 const FORM_BYTES_MAX: usize = DATA_BYTES_MAX;
@@ -53,13 +53,16 @@ struct Reached {
 }
 
 impl Reached {
-    fn answer(message: &'static str, heard: Result<Heard, NotSent>) -> Result<Response, ApiError> {
-        match heard {
-            Ok(Heard { nodes, of }) => {
-                Ok(Success::answer(Some(message), Self { nodes_reached: nodes, nodes: of }))
+    fn response(
+        message: &'static str,
+        result: Result<NoticeReach, AnnounceError>,
+    ) -> Result<Response, ApiError> {
+        match result {
+            Ok(NoticeReach { nodes, total }) => {
+                Ok(Success::response(Some(message), Self { nodes_reached: nodes, nodes: total }))
             }
-            Err(NotSent::Busy) => Err(ApiError::unavailable()),
-            Err(NotSent::TooLarge) => Err(ApiError::too_large()),
+            Err(AnnounceError::Busy) => Err(ApiError::unavailable()),
+            Err(AnnounceError::TooLarge) => Err(ApiError::too_large()),
         }
     }
 }
@@ -82,7 +85,7 @@ impl Reached {
             description = "`ADMIN_REQUIRED`: the caller is not an admin. `EVENT_NOT_ALLOWED`: the event is not in `ANNOUNCE_EVENTS`."
         ),
         (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
-        answers::NoToken, answers::BodyRefused, answers::Unsure,
+        responses::NoToken, responses::BodyRejected, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -91,12 +94,12 @@ async fn announce(
     headers: HeaderMap,
     request: Request,
 ) -> Result<Response, ApiError> {
-    only_admins(&app, &headers).await?;
+    require_admin(&app, &headers).await?;
     let AnnounceForm { to, event, data } = body::json(&app, request, FORM_BYTES_MAX).await?;
     if !app.settings.announce.events.contains(&event) {
         return Err(ApiError::new(StatusCode::FORBIDDEN, "不允许广播该事件", "EVENT_NOT_ALLOWED"));
     }
-    Reached::answer("广播已发送", app.announcer.announce(Announcement { to, event, data }).await)
+    Reached::response("广播已发送", app.announcer.announce(Announcement { to, event, data }).await)
 }
 
 /// The player to disconnect.
@@ -122,7 +125,7 @@ struct DisconnectForm {
         ),
         (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
-        answers::NoToken, answers::BodyRefused, answers::Unsure,
+        responses::NoToken, responses::BodyRejected, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -131,9 +134,9 @@ async fn disconnect(
     headers: HeaderMap,
     request: Request,
 ) -> Result<Response, ApiError> {
-    only_admins(&app, &headers).await?;
+    require_admin(&app, &headers).await?;
     let DisconnectForm { player_id } = body::json(&app, request, FORM_BYTES_MAX).await?;
-    Reached::answer("已断开该玩家的连接", app.announcer.disconnect(player_id).await)
+    Reached::response("已断开该玩家的连接", app.announcer.disconnect(player_id).await)
 }
 
 /// Socket counts of the whole cluster.
@@ -166,12 +169,12 @@ struct NodeSockets {
         (status = 200, description = "The socket counts, per node and in total.", body = Success<Counted>),
         (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
-        answers::NoToken, answers::Unsure,
+        responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
 async fn sockets(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Response, ApiError> {
-    only_admins(&app, &headers).await?;
+    require_admin(&app, &headers).await?;
     let counts = app.announcer.sockets().await;
     let counted = Counted {
         total: counts.iter().filter_map(|(_, sockets)| *sockets).sum(),
@@ -181,5 +184,5 @@ async fn sockets(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Resp
             .map(|(node, sockets)| NodeSockets { node_id: node.0, sockets })
             .collect(),
     };
-    Ok(Success::answer(Some("获取连接统计成功"), counted))
+    Ok(Success::response(Some("获取连接统计成功"), counted))
 }

@@ -20,7 +20,7 @@ use super::{BodyBudget, RateLimits};
 use crate::balance::Balance;
 use crate::balance::registry::Registration;
 use crate::mail::Mailer;
-use crate::metrics::{LocalMetrics, Parts};
+use crate::metrics::{LocalMetrics, MetricSources};
 
 /// The components of a running server that the routes use.
 pub struct App {
@@ -72,8 +72,8 @@ pub struct App {
 
 impl App {
     /// Returns the sources of the Prometheus metrics.
-    pub(crate) fn measured(&self) -> Parts<'_> {
-        Parts {
+    pub(crate) fn metric_sources(&self) -> MetricSources<'_> {
+        MetricSources {
             settings: &self.settings,
             readiness: &self.readiness,
             connections: &self.connections,
@@ -85,7 +85,7 @@ impl App {
             redis: self.redis.as_ref(),
             mirror: self.mirror.as_deref(),
             stats: self.stats.now(&self.cluster),
-            refused: self.rates.refused(),
+            rate_limited: self.rates.rejected(),
         }
     }
 }

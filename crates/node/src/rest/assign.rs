@@ -13,8 +13,8 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::App;
-use super::answers;
 use super::error::{ApiError, ErrorBody, Success};
+use super::responses;
 
 /// `Retry-After` in seconds when no instance is available. Nodes report their status once per second.
 const RETRY_SECONDS: u32 = 1;
@@ -43,17 +43,17 @@ struct Assigned {
              the request is starting.",
             headers(("Retry-After" = u32, description = "Seconds to wait before retrying."))
         ),
-        answers::Limited,
+        responses::RateLimited,
     ),
     security(()),
 )]
 pub(super) async fn assign(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let named = app.balance.assign().ok_or_else(none_available)?;
-    let assigned = Assigned { instance_id: named.id, host: named.host, port: named.port };
-    Ok(Success::answer(Some("分配实例成功"), assigned))
+    let instance = app.balance.assign().ok_or_else(none_available)?;
+    let assigned = Assigned { instance_id: instance.id, host: instance.host, port: instance.port };
+    Ok(Success::response(Some("分配实例成功"), assigned))
 }
 
 fn none_available() -> ApiError {
     ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "暂无可用实例", "NO_INSTANCE_AVAILABLE")
-        .repeatable_after(RETRY_SECONDS)
+        .with_retry_after(RETRY_SECONDS)
 }

@@ -14,14 +14,14 @@ use serverv2_base::text::time;
 use serverv2_gateway::net::client;
 use serverv2_machine::limits::ADDRESS_LEN_MAX;
 use serverv2_machine::{CreatePlayer, KeyScope, NanoId, PlayerId, RenamePlayer};
-use serverv2_raft::seldom;
+use serverv2_raft::log_limited;
 use utoipa::ToSchema;
 
 use super::App;
-use super::body::{self, Fields};
+use super::body::{self, BodyFields};
 use super::error::{ApiError, ErrorBody, Success};
 use super::tokens::AuthResult;
-use super::{answers, guard, idempotency};
+use super::{guard, idempotency, responses};
 
 const CREATE_FAILED: (&str, &str) = ("创建游客失败", "CREATE_GUEST_ERROR");
 const UPDATE_FAILED: (&str, &str) = ("更新玩家名称失败", "UPDATE_NAME_ERROR");
@@ -49,7 +49,7 @@ struct Guest<'a> {
 /// the response includes them as `auth`.
 #[utoipa::path(
     post, path = "/api/v1/auth/create-guest", tag = "Players",
-    params(idempotency::Key),
+    params(idempotency::IdempotencyKeyParam),
     responses(
         (status = 200, description = "The ID and name of the new account.", body = Success<Guest<'static>>),
         (
@@ -64,7 +64,7 @@ struct Guest<'a> {
             status = 507, body = ErrorBody<'static>,
             description = "`PLAYERS_FULL`: the cluster cannot store any more accounts."
         ),
-        answers::BodyRefused, answers::Limited, answers::Reused, answers::Unsure,
+        responses::BodyRejected, responses::RateLimited, responses::KeyReused, responses::Unavailable,
     ),
     security(()),
 )]
@@ -80,13 +80,13 @@ pub(super) async fn create_guest(
     // A repeated idempotency key returns the account that the first request created.
     let (player, auth) = if app.settings.auth.guests_need_tokens {
         let lifetimes = app.settings.auth.lifetimes();
-        let made = app.records.create_guest_with_tokens(guest, lifetimes, key).await;
-        let issued = made.map_err(|error| ApiError::proposal(error, CREATE_FAILED))?;
-        let auth = AuthResult::of(&app, &issued);
+        let created = app.records.create_guest_with_tokens(guest, lifetimes, key).await;
+        let issued = created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
+        let auth = AuthResult::sign(&app, &issued);
         (issued.player, Some(auth))
     } else {
-        let made = app.records.create_guest(guest, key).await;
-        (made.map_err(|error| ApiError::proposal(error, CREATE_FAILED))?, None)
+        let created = app.records.create_guest(guest, key).await;
+        (created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?, None)
     };
     let message = match auth {
         None => "游客模式无需认证，可直接使用所有功能",
@@ -99,7 +99,7 @@ pub(super) async fn create_guest(
         message,
         auth,
     };
-    Ok(Success::answer(Some("游客创建成功"), guest))
+    Ok(Success::response(Some("游客创建成功"), guest))
 }
 
 /// A player's public information.
@@ -122,7 +122,7 @@ struct Checked<'a> {
 /// Clients call this at each start to find out whether their player still exists and requires an access token.
 #[utoipa::path(
     get, path = "/api/v1/auth/check-player/{playerId}", tag = "Players",
-    params(answers::PlayerInPath),
+    params(responses::PlayerInPath),
     responses(
         (status = 200, description = "The account, and whether it requires a token.", body = Success<Checked<'static>>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
@@ -131,7 +131,7 @@ struct Checked<'a> {
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the account could not be looked up."
         ),
-        answers::Limited, answers::Unsure,
+        responses::RateLimited, responses::Unavailable,
     ),
     security(()),
 )]
@@ -148,7 +148,7 @@ pub(super) async fn check_player(
         email: player.email.as_deref(),
         created_at: time::with_offset(player.created),
     };
-    Ok(Success::answer(None, checked))
+    Ok(Success::response(None, checked))
 }
 
 /// A player's new name.
@@ -177,7 +177,7 @@ struct Renamed<'a> {
 /// A registered player must present their access token. A guest needs one only if the operator requires it.
 #[utoipa::path(
     put, path = "/api/v1/auth/update-player-name", tag = "Players",
-    params(idempotency::Key),
+    params(idempotency::IdempotencyKeyParam),
     request_body(content((RenameForm = "application/json"), (RenameForm = "application/x-www-form-urlencoded"))),
     responses(
         (status = 200, description = "The player with their new name.", body = Success<Renamed<'static>>),
@@ -191,7 +191,7 @@ struct Renamed<'a> {
             status = 500, body = ErrorBody<'static>,
             description = "`UPDATE_NAME_ERROR`: the name was not changed. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        answers::NotThePlayer, answers::BodyRefused, answers::Limited, answers::Reused, answers::Unsure,
+        responses::NotThePlayer, responses::BodyRejected, responses::RateLimited, responses::KeyReused, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
@@ -202,24 +202,24 @@ pub(super) async fn update_player_name(
     let (headers, uri) = (request.headers().clone(), request.uri().clone());
     let body = body::fields(&app, request, &["playerId", "name"]).await?;
     let player = guard::smart(&app, &headers, &uri, &body).await?;
-    let name = wanted_name(&body)?;
+    let name = requested_name(&body)?;
     let key = idempotency::key(&headers, KeyScope::Player(player.id))?;
     let keyed = key.is_some();
     let renamed = app
         .records
         .rename(RenamePlayer { player: player.id, name: name.clone() }, key)
         .await
-        .map_err(|error| ApiError::proposal(error, UPDATE_FAILED))?;
+        .map_err(|error| ApiError::from_proposal(error, UPDATE_FAILED))?;
     // This is the stored response to a different rename with the same key.
     if keyed && renamed.name != name {
         return Err(idempotency::reused());
     }
     let data = Renamed { player_id: renamed.id.as_str(), player_name: &renamed.name };
-    Ok(Success::answer(Some("玩家名称更新成功"), data))
+    Ok(Success::response(Some("玩家名称更新成功"), data))
 }
 
 /// Validates the body's fields in the order that the contract specifies, and returns the name.
-fn wanted_name(body: &Fields) -> Result<Arc<str>, ApiError> {
+fn requested_name(body: &BodyFields) -> Result<Arc<str>, ApiError> {
     body.text("playerId", "玩家ID不能为空")?;
     let name = body.text("name", "玩家名称不能为空")?;
     if name.encode_utf16().count() > CHOSEN_NAME_UNITS_MAX {
@@ -232,7 +232,7 @@ fn wanted_name(body: &Fields) -> Result<Arc<str>, ApiError> {
 fn new_player_id() -> Result<PlayerId, ApiError> {
     let mut bytes = [0; 32];
     OsRng.try_fill_bytes(&mut bytes).map_err(|error| {
-        seldom!(error, error; %error, "the OS random number generator failed");
+        log_limited!(error, error; %error, "the OS random number generator failed");
         ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, CREATE_FAILED.0, CREATE_FAILED.1)
     })?;
     Ok(PlayerId(NanoId::from_entropy(&bytes)))
@@ -259,7 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_guest_is_named_after_the_moment_in_base_36() {
+    fn guest_name_is_timestamp_in_base_36() {
         for (ms, name) in
             [(0, "游客-0"), (35, "游客-z"), (36, "游客-10"), (1_750_406_400_000, "游客-mc4iry80")]
         {

@@ -9,16 +9,16 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_battle::schema::NanoIdText;
-use serverv2_gateway::auth::bans::{self, Bans, NotBanned, Order};
+use serverv2_gateway::auth::bans::{self, BanError, BanRequest, Bans};
 use serverv2_gateway::net::client;
-use serverv2_machine::{Banned, Network, PlayerId};
+use serverv2_machine::{BanTarget, Network, PlayerId};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::App;
 use super::error::{ApiError, ErrorBody, Success};
-use super::{answers, body, guard, sessions};
+use super::{body, guard, responses, sessions};
 
 const FAILED: (&str, &str) = ("更新封禁列表失败", "BAN_ERROR");
 /// Maximum number of bans per response.
@@ -35,7 +35,7 @@ pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
 #[derive(Clone, Debug, Deserialize, ToSchema, IntoParams)]
 #[serde(rename_all = "camelCase")]
 #[into_params(parameter_in = Query)]
-struct Whom {
+struct BanSubjectParams {
     /// A player's ID.
     #[schema(value_type = Option<NanoIdText>, nullable = false)]
     #[param(value_type = Option<String>, nullable = false)]
@@ -46,24 +46,24 @@ struct Whom {
     network: Option<String>,
 }
 
-impl Whom {
-    fn read(&self) -> Result<Option<Banned>, ApiError> {
-        let player = |id: &String| id.parse::<PlayerId>().map(Banned::Player).ok();
-        let network = |text: &String| text.parse::<Network>().map(Banned::Network).ok();
+impl BanSubjectParams {
+    fn parse(&self) -> Result<Option<BanTarget>, ApiError> {
+        let player = |id: &String| id.parse::<PlayerId>().map(BanTarget::Player).ok();
+        let network = |text: &String| text.parse::<Network>().map(BanTarget::Network).ok();
         match (&self.player_id, &self.network) {
             (None, None) => Ok(None),
             (Some(id), None) => player(id).map(Some).ok_or_else(ApiError::player_unknown),
             (None, Some(text)) => {
-                let wrong =
+                let invalid =
                     || ApiError::validation("network 必须是 IP 地址或网段，例如 192.0.2.0/24");
-                network(text).map(Some).ok_or_else(wrong)
+                network(text).map(Some).ok_or_else(invalid)
             }
             (Some(_), Some(_)) => Err(ApiError::validation("playerId 和 network 只能指定一个")),
         }
     }
 
-    fn needed(&self) -> Result<Banned, ApiError> {
-        self.read()?.ok_or_else(|| ApiError::validation("必须指定 playerId 或 network"))
+    fn parse_required(&self) -> Result<BanTarget, ApiError> {
+        self.parse()?.ok_or_else(|| ApiError::validation("必须指定 playerId 或 network"))
     }
 }
 
@@ -72,7 +72,7 @@ impl Whom {
 struct BanForm {
     #[serde(flatten)]
     #[schema(inline)]
-    whom: Whom,
+    whom: BanSubjectParams,
     /// Shown to the banned player and to other admins. At most 1,000 bytes.
     #[serde(default)]
     #[schema(required = false)]
@@ -87,26 +87,26 @@ struct BanForm {
 /// Admins only. If a player or a network is given, the list starts after that entry.
 #[utoipa::path(
     get, path = "/api/v1/bans", operation_id = "list_bans", tag = "Operation",
-    params(Whom),
+    params(BanSubjectParams),
     responses(
         (status = 200, description = "Up to 200 active bans.", body = Success<Bans>),
         (status = 400, description = "`VALIDATION_ERROR`: the query is invalid.", body = ErrorBody<'static>),
         (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 404, description = "`PLAYER_NOT_FOUND`: the player ID is not valid.", body = ErrorBody<'static>),
         (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
-        answers::NoToken, answers::Unsure,
+        responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
 async fn list(
     State(app): State<Arc<App>>,
-    after: Result<Query<Whom>, QueryRejection>,
+    after: Result<Query<BanSubjectParams>, QueryRejection>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    sessions::only_admins(&app, &headers).await?;
-    let after = asked(after)?.read()?;
+    sessions::require_admin(&app, &headers).await?;
+    let after = from_query(after)?.parse()?;
     let found = bans::list(&app.cluster, &*app.records, after, ROWS_MAX).await;
-    Ok(Success::answer(Some("获取封禁列表成功"), found))
+    Ok(Success::response(Some("获取封禁列表成功"), found))
 }
 
 /// The result of a ban.
@@ -144,7 +144,7 @@ struct Done {
             status = 500, body = ErrorBody<'static>,
             description = "`BAN_ERROR`: no ban was created. `CHECK_PLAYER_ERROR`: a player could not be looked up."
         ),
-        answers::NoToken, answers::BodyRefused, answers::Unsure,
+        responses::NoToken, responses::BodyRejected, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -153,28 +153,29 @@ async fn ban(
     headers: HeaderMap,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let admin = sessions::admin_himself(&app, &headers).await?;
+    let admin = sessions::require_admin_id(&app, &headers).await?;
     let (parts, body) = request.into_parts();
     let address = client::address(&parts, &app.settings.auth.trusted_proxies);
     let request = Request::from_parts(parts, body);
-    let BanForm { whom, reason, seconds } = body::json(&app, request, FORM_BYTES_MAX).await?;
-    let whom = whom.needed()?;
-    let is_himself = match whom {
-        Banned::Player(player) => {
+    let BanForm { whom: target, reason, seconds } =
+        body::json(&app, request, FORM_BYTES_MAX).await?;
+    let target = target.parse_required()?;
+    let is_self = match target {
+        BanTarget::Player(player) => {
             guard::player(&app, player.as_str()).await?;
             player == admin
         }
-        Banned::Network(network) => address.is_some_and(|address| network.contains(address)),
+        BanTarget::Network(network) => address.is_some_and(|address| network.contains(address)),
     };
-    if is_himself {
+    if is_self {
         let text = "不能封禁自己";
         return Err(ApiError::new(StatusCode::BAD_REQUEST, text, "CANNOT_BAN_YOURSELF"));
     }
-    let lasts = seconds.map(Duration::from_secs);
-    let order = Order { whom, lasts, reason, by: format!("admin {admin}") };
-    let ended_sessions = bans::put(&app.cluster, order).await.map_err(refused)?;
-    tracing::info!(operator = %admin, sessions = ended_sessions, "{whom} was banned");
-    Ok(Success::answer(Some("封禁成功"), Done { ended_sessions }))
+    let duration = seconds.map(Duration::from_secs);
+    let order = BanRequest { target, duration, reason, by: format!("admin {admin}") };
+    let ended_sessions = bans::put(&app.cluster, order).await.map_err(to_api_error)?;
+    tracing::info!(operator = %admin, sessions = ended_sessions, "{target} was banned");
+    Ok(Success::response(Some("封禁成功"), Done { ended_sessions }))
 }
 
 /// Whether a ban existed.
@@ -190,7 +191,7 @@ struct Lifted {
 /// Admins only.
 #[utoipa::path(
     delete, path = "/api/v1/bans", operation_id = "lift_ban", tag = "Operation",
-    params(Whom),
+    params(BanSubjectParams),
     responses(
         (status = 200, description = "The ban was lifted, or did not exist.", body = Success<Lifted>),
         (status = 400, description = "`VALIDATION_ERROR`: the query is invalid, or specifies neither a player nor a network.", body = ErrorBody<'static>),
@@ -201,36 +202,38 @@ struct Lifted {
             status = 500, body = ErrorBody<'static>,
             description = "`BAN_ERROR`: nothing was changed. `CHECK_PLAYER_ERROR`: the caller could not be looked up."
         ),
-        answers::NoToken, answers::Unsure,
+        responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
 async fn lift(
     State(app): State<Arc<App>>,
-    whom: Result<Query<Whom>, QueryRejection>,
+    whom: Result<Query<BanSubjectParams>, QueryRejection>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let admin = sessions::admin_himself(&app, &headers).await?;
-    let whom = asked(whom)?.needed()?;
+    let admin = sessions::require_admin_id(&app, &headers).await?;
+    let whom = from_query(whom)?.parse_required()?;
     let lifted = bans::lift(&app.cluster, whom).await;
-    let was_banned = lifted.map_err(|error| refused(NotBanned::Proposal(error)))?;
+    let was_banned = lifted.map_err(|error| to_api_error(BanError::Proposal(error)))?;
     tracing::info!(operator = %admin, "the ban of {whom} was lifted");
-    Ok(Success::answer(Some("已解除封禁"), Lifted { was_banned }))
+    Ok(Success::response(Some("已解除封禁"), Lifted { was_banned }))
 }
 
-fn asked(query: Result<Query<Whom>, QueryRejection>) -> Result<Whom, ApiError> {
+fn from_query(
+    query: Result<Query<BanSubjectParams>, QueryRejection>,
+) -> Result<BanSubjectParams, ApiError> {
     query.map(|Query(whom)| whom).map_err(|_| ApiError::validation("查询参数格式不正确"))
 }
 
-fn refused(error: NotBanned) -> ApiError {
+fn to_api_error(error: BanError) -> ApiError {
     let code = error.code();
     match error {
-        NotBanned::TooWide(_) => ApiError::new(StatusCode::BAD_REQUEST, "网段范围过大", code),
-        NotBanned::TooLong => ApiError::new(StatusCode::BAD_REQUEST, "封禁原因过长", code),
-        error if error.is_of_level() => {
+        BanError::TooWide(_) => ApiError::new(StatusCode::BAD_REQUEST, "网段范围过大", code),
+        BanError::TooLong => ApiError::new(StatusCode::BAD_REQUEST, "封禁原因过长", code),
+        error if error.needs_feature_level() => {
             ApiError::new(StatusCode::CONFLICT, "集群升级尚未完成，暂时无法封禁", code)
         }
         _ if code == "BANS_FULL" => ApiError::new(StatusCode::CONFLICT, "封禁列表已满", code),
-        NotBanned::Proposal(error) => ApiError::proposal(&error, FAILED),
+        BanError::Proposal(error) => ApiError::from_proposal(&error, FAILED),
     }
 }

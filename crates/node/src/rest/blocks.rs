@@ -17,7 +17,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::error::{ApiError, ErrorBody, Success};
-use super::{App, answers, guard};
+use super::{App, guard, responses};
 
 const FAILED: (&str, &str) = ("更新屏蔽列表失败", "BLOCK_PLAYER_ERROR");
 
@@ -53,7 +53,7 @@ struct BlockedPlayer {
 /// operator requires it.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/blocks", operation_id = "list_blocks", tag = "Matchmaking",
-    params(answers::PlayerInPath),
+    params(responses::PlayerInPath),
     responses(
         (status = 200, description = "The blocked players.", body = Success<Blocked>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
@@ -62,7 +62,7 @@ struct BlockedPlayer {
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        answers::NotThePlayer, answers::Unsure,
+        responses::NotThePlayer, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
@@ -71,10 +71,10 @@ async fn list(
     Path(player): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let player = guard::himself(&app, &headers, &player).await?;
+    let player = guard::as_player(&app, &headers, &player).await?;
     // A player may have just been blocked through another node.
     let found =
-        app.cluster.read_linearizable(|_, records| BlocksView::of(records).list(player.id)).await;
+        app.cluster.read_linearizable(|_, records| BlocksView::new(records).list(player.id)).await;
     let ids = found.map_err(|_| ApiError::unavailable())?.value;
     let names = app.records.names(ids.clone()).await.unwrap_or_default();
     let blocked = ids.into_iter().map(|id| BlockedPlayer {
@@ -83,7 +83,7 @@ async fn list(
     });
     let list =
         Blocked { player_id: player.id.to_string(), blocked: blocked.collect(), max: BLOCKS_MAX };
-    Ok(Success::answer(Some("获取屏蔽列表成功"), list))
+    Ok(Success::response(Some("获取屏蔽列表成功"), list))
 }
 
 /// Whether the other player is now blocked.
@@ -101,7 +101,7 @@ struct Changed {
 /// The two players are no longer paired. Running battles continue. Authentication is the same as for listing blocks.
 #[utoipa::path(
     put, path = "/api/v1/players/{playerId}/blocks/{otherId}", operation_id = "block_player", tag = "Matchmaking",
-    params(answers::PlayerInPath, OtherInPath),
+    params(responses::PlayerInPath, OtherInPath),
     responses(
         (status = 200, description = "The other player is blocked.", body = Success<Changed>),
         (
@@ -123,7 +123,7 @@ struct Changed {
             status = 500, body = ErrorBody<'static>,
             description = "`BLOCK_PLAYER_ERROR`: nothing was changed. `CHECK_PLAYER_ERROR`: a player could not be looked up."
         ),
-        answers::NotThePlayer, answers::Unsure,
+        responses::NotThePlayer, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
@@ -132,7 +132,7 @@ async fn block(
     Path((player, other)): Path<(String, String)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let player = guard::himself(&app, &headers, &player).await?;
+    let player = guard::as_player(&app, &headers, &player).await?;
     if player.id.as_str() == other {
         return Err(ApiError::new(
             StatusCode::BAD_REQUEST,
@@ -140,12 +140,12 @@ async fn block(
             "CANNOT_BLOCK_YOURSELF",
         ));
     }
-    let known = guard::player(&app, &other).await;
-    let Player { id: other, .. } = known.map_err(|error| match error.status() {
+    let lookup = guard::player(&app, &other).await;
+    let Player { id: other, .. } = lookup.map_err(|error| match error.status() {
         StatusCode::NOT_FOUND => other_unknown(),
         _ => error,
     })?;
-    change(&app, player.id, other, true).await
+    set_blocked(&app, player.id, other, true).await
 }
 
 /// Unblock a player.
@@ -154,7 +154,7 @@ async fn block(
 #[utoipa::path(
     delete, path = "/api/v1/players/{playerId}/blocks/{otherId}", operation_id = "unblock_player",
     tag = "Matchmaking",
-    params(answers::PlayerInPath, OtherInPath),
+    params(responses::PlayerInPath, OtherInPath),
     responses(
         (status = 200, description = "The other player is not blocked.", body = Success<Changed>),
         (status = 400, description = "An ID in the path is not valid UTF-8.", body = String),
@@ -171,7 +171,7 @@ async fn block(
             status = 500, body = ErrorBody<'static>,
             description = "`BLOCK_PLAYER_ERROR`: nothing was changed. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        answers::NotThePlayer, answers::Unsure,
+        responses::NotThePlayer, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
@@ -180,10 +180,10 @@ async fn unblock(
     Path((player, other)): Path<(String, String)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let player = guard::himself(&app, &headers, &player).await?;
+    let player = guard::as_player(&app, &headers, &player).await?;
     // Do not look the other player up, because their account may no longer exist.
     let other = other.parse().map_err(|_| other_unknown())?;
-    change(&app, player.id, other, false).await
+    set_blocked(&app, player.id, other, false).await
 }
 
 /// The path parameter for the other player.
@@ -200,7 +200,7 @@ fn other_unknown() -> ApiError {
     ApiError::new(StatusCode::NOT_FOUND, "对方玩家不存在", "OTHER_PLAYER_NOT_FOUND")
 }
 
-async fn change(
+async fn set_blocked(
     app: &App,
     by: PlayerId,
     whom: PlayerId,
@@ -212,13 +212,15 @@ async fn change(
             let text = format!("最多只能屏蔽{BLOCKS_MAX}名玩家");
             ApiError::new(StatusCode::CONFLICT, text, full.code())
         }
-        ProposeError::Rejected(older @ Rejection::NotEverywhere) => {
-            ApiError::new(StatusCode::CONFLICT, "集群升级尚未完成，暂时无法屏蔽玩家", older.code())
-        }
-        other => ApiError::proposal(&other, FAILED),
+        ProposeError::Rejected(upgrading @ Rejection::NotEverywhere) => ApiError::new(
+            StatusCode::CONFLICT,
+            "集群升级尚未完成，暂时无法屏蔽玩家",
+            upgrading.code(),
+        ),
+        other => ApiError::from_proposal(&other, FAILED),
     })?;
     let message = if blocked { "已屏蔽该玩家" } else { "已取消屏蔽该玩家" };
     let changed =
         Changed { player_id: by.to_string(), other_id: whom.to_string(), is_blocked: blocked };
-    Ok(Success::answer(Some(message), changed))
+    Ok(Success::response(Some(message), changed))
 }

@@ -20,16 +20,16 @@ use serverv2_base::text;
 use super::App;
 use super::error::ApiError;
 
-pub mod arrival;
 mod charset;
 mod coding;
+pub mod receive;
 
-pub use arrival::BodyBudget;
-use arrival::{Arrival, Kind};
+pub use receive::BodyBudget;
+use receive::{BodyKind, ReceivedBody};
 
 /// The value of a top-level body field.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) enum Given {
+pub(super) enum FieldValue {
     /// The key is missing.
     #[default]
     Absent,
@@ -41,29 +41,29 @@ pub(super) enum Given {
 
 /// The body fields that a route requested.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Fields(BTreeMap<&'static str, Given>);
+pub(super) struct BodyFields(BTreeMap<&'static str, FieldValue>);
 
-impl Fields {
+impl BodyFields {
     /// Rejects strings that some database could not store.
-    fn lasting(self) -> Result<Self, ApiError> {
-        let lasts = |given: &Given| !matches!(given, Given::Text(text) if !text::is_lasting(text));
-        if self.0.values().all(lasts) { Ok(self) } else { Err(ApiError::not_lasting()) }
+    fn check_storable(self) -> Result<Self, ApiError> {
+        let is_storable = |value: &FieldValue| !matches!(value, FieldValue::Text(text) if !text::is_storable(text));
+        if self.0.values().all(is_storable) { Ok(self) } else { Err(ApiError::contains_nul()) }
     }
 
     /// Returns a field, or `Absent` if the body lacks it.
-    pub(super) fn get(&self, name: &str) -> &Given {
-        self.0.get(name).unwrap_or(&Given::Absent)
+    pub(super) fn get(&self, name: &str) -> &FieldValue {
+        self.0.get(name).unwrap_or(&FieldValue::Absent)
     }
 
     /// Returns a field that must be a non-empty string. `empty` is the error message for an empty one.
     pub(super) fn text(&self, name: &str, empty: &str) -> Result<&str, ApiError> {
         match self.get(name) {
-            Given::Absent => Err(ApiError::validation("Required")),
-            Given::Other(found, _) => {
+            FieldValue::Absent => Err(ApiError::validation("Required")),
+            FieldValue::Other(found, _) => {
                 Err(ApiError::validation(format!("Expected string, received {found}")))
             }
-            Given::Text(text) if text.is_empty() => Err(ApiError::validation(empty)),
-            Given::Text(text) => Ok(text),
+            FieldValue::Text(text) if text.is_empty() => Err(ApiError::validation(empty)),
+            FieldValue::Text(text) => Ok(text),
         }
     }
 }
@@ -73,17 +73,17 @@ pub(super) async fn fields(
     app: &App,
     request: Request,
     names: &'static [&'static str],
-) -> Result<Fields, ApiError> {
-    let Arrival { kind, charset, bytes, .. } = &mut arrival::read(app, request).await?;
+) -> Result<BodyFields, ApiError> {
+    let ReceivedBody { kind, charset, bytes, .. } = &mut receive::read(app, request).await?;
     if bytes.is_empty() {
-        return Ok(Fields::default());
+        return Ok(BodyFields::default());
     }
     let bytes = std::mem::take(bytes);
-    match (kind, charset.holds_ascii()) {
-        (Kind::Json, _) => parse_json(&charset.decode(bytes), names),
-        (Kind::Form, Some(encoding)) => parse_form(&bytes, encoding, names),
-        (Kind::Form, None) => parse_form(charset.decode(bytes).as_bytes(), UTF_8, names),
-        (Kind::Other, _) => Ok(Fields::default()),
+    match (kind, charset.ascii_compatible()) {
+        (BodyKind::Json, _) => parse_json(&charset.decode(bytes), names),
+        (BodyKind::Form, Some(encoding)) => parse_form(&bytes, encoding, names),
+        (BodyKind::Form, None) => parse_form(charset.decode(bytes).as_bytes(), UTF_8, names),
+        (BodyKind::Other, _) => Ok(BodyFields::default()),
     }
 }
 
@@ -93,17 +93,19 @@ pub(super) async fn json<T: DeserializeOwned>(
     request: Request,
     max: usize,
 ) -> Result<T, ApiError> {
-    let Arrival { kind, charset, bytes, .. } = &mut arrival::read(app, request).await?;
+    let ReceivedBody { kind, charset, bytes, .. } = &mut receive::read(app, request).await?;
     if bytes.len() > max {
         return Err(ApiError::too_large());
     }
-    if !matches!(kind, Kind::Json) || bytes.is_empty() {
+    if !matches!(kind, BodyKind::Json) || bytes.is_empty() {
         return Err(ApiError::validation("Required"));
     }
     let json = charset.decode(std::mem::take(bytes));
-    serde_json::from_str(&text::mended(&json)).map_err(|error| match error.classify() {
-        Category::Data => ApiError::validation(error.to_string()),
-        Category::Io | Category::Syntax | Category::Eof => malformed(),
+    serde_json::from_str(&text::replace_lone_surrogates(&json)).map_err(|error| {
+        match error.classify() {
+            Category::Data => ApiError::validation(error.to_string()),
+            Category::Io | Category::Syntax | Category::Eof => malformed(),
+        }
     })
 }
 
@@ -112,12 +114,15 @@ fn malformed() -> ApiError {
 }
 
 /// Parses the named fields from JSON text.
-pub(super) fn parse_json(json: &str, names: &'static [&'static str]) -> Result<Fields, ApiError> {
-    let json = text::mended(json);
+pub(super) fn parse_json(
+    json: &str,
+    names: &'static [&'static str],
+) -> Result<BodyFields, ApiError> {
+    let json = text::replace_lone_surrogates(json);
     let mut json = serde_json::Deserializer::from_str(&json);
     let fields = FieldsSeed(names).deserialize(&mut json).map_err(|_| malformed())?;
     json.end().map_err(|_| malformed())?;
-    fields.lasting()
+    fields.check_storable()
 }
 
 /// Parses the named fields from a form in the given character encoding.
@@ -125,109 +130,109 @@ pub(super) fn parse_form(
     form: &[u8],
     encoding: &'static Encoding,
     names: &'static [&'static str],
-) -> Result<Fields, ApiError> {
+) -> Result<BodyFields, ApiError> {
     let read = |text: &[u8]| {
         let spaced: Vec<u8> =
             text.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
         let bytes = Cow::from(percent_encoding::percent_decode(&spaced));
         encoding.decode_without_bom_handling(&bytes).0.into_owned()
     };
-    let mut fields = Fields::default();
+    let mut fields = BodyFields::default();
     // A trailing newline comes from the sender's editor. An intended one would be escaped.
     for pair in form.trim_ascii_end().split(|byte| *byte == b'&') {
         let end = pair.iter().position(|byte| *byte == b'=').unwrap_or(pair.len());
         let (name, value) = (read(&pair[..end]), pair.get(end + 1..).unwrap_or_default());
         if let Some(name) = names.iter().copied().find(|known| *known == name) {
-            fields.0.insert(name, Given::Text(read(value)));
+            fields.0.insert(name, FieldValue::Text(read(value)));
         }
     }
-    fields.lasting()
+    fields.check_storable()
 }
 
 /// Reads the named fields of an object. An array has no fields, and any other top-level value is malformed.
 struct FieldsSeed(&'static [&'static str]);
 
 impl<'de> DeserializeSeed<'de> for FieldsSeed {
-    type Value = Fields;
+    type Value = BodyFields;
 
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Fields, D::Error> {
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<BodyFields, D::Error> {
         deserializer.deserialize_any(self)
     }
 }
 
 impl<'de> Visitor<'de> for FieldsSeed {
-    type Value = Fields;
+    type Value = BodyFields;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an object")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Fields, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<BodyFields, A::Error> {
         let mut fields = BTreeMap::new();
         while let Some(key) = map.next_key::<std::borrow::Cow<'de, str>>()? {
             match self.0.iter().copied().find(|name| *name == key) {
-                Some(name) => drop(fields.insert(name, map.next_value_seed(GivenSeed)?)),
+                Some(name) => drop(fields.insert(name, map.next_value_seed(FieldValueSeed)?)),
                 None => drop(map.next_value::<IgnoredAny>()?),
             }
         }
-        Ok(Fields(fields))
+        Ok(BodyFields(fields))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Fields, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<BodyFields, A::Error> {
         while seq.next_element::<IgnoredAny>()?.is_some() {}
-        Ok(Fields::default())
+        Ok(BodyFields::default())
     }
 }
 
-struct GivenSeed;
+struct FieldValueSeed;
 
-impl<'de> DeserializeSeed<'de> for GivenSeed {
-    type Value = Given;
+impl<'de> DeserializeSeed<'de> for FieldValueSeed {
+    type Value = FieldValue;
 
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Given, D::Error> {
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<FieldValue, D::Error> {
         deserializer.deserialize_any(self)
     }
 }
 
-impl<'de> Visitor<'de> for GivenSeed {
-    type Value = Given;
+impl<'de> Visitor<'de> for FieldValueSeed {
+    type Value = FieldValue;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("any value")
     }
 
-    fn visit_str<E>(self, text: &str) -> Result<Given, E> {
-        Ok(Given::Text(text.to_owned()))
+    fn visit_str<E>(self, text: &str) -> Result<FieldValue, E> {
+        Ok(FieldValue::Text(text.to_owned()))
     }
 
-    fn visit_bool<E>(self, value: bool) -> Result<Given, E> {
-        Ok(Given::Other("boolean", value))
+    fn visit_bool<E>(self, value: bool) -> Result<FieldValue, E> {
+        Ok(FieldValue::Other("boolean", value))
     }
 
-    fn visit_u64<E>(self, value: u64) -> Result<Given, E> {
-        Ok(Given::Other("number", value != 0))
+    fn visit_u64<E>(self, value: u64) -> Result<FieldValue, E> {
+        Ok(FieldValue::Other("number", value != 0))
     }
 
-    fn visit_i64<E>(self, value: i64) -> Result<Given, E> {
-        Ok(Given::Other("number", value != 0))
+    fn visit_i64<E>(self, value: i64) -> Result<FieldValue, E> {
+        Ok(FieldValue::Other("number", value != 0))
     }
 
-    fn visit_f64<E>(self, value: f64) -> Result<Given, E> {
-        Ok(Given::Other("number", value != 0.0))
+    fn visit_f64<E>(self, value: f64) -> Result<FieldValue, E> {
+        Ok(FieldValue::Other("number", value != 0.0))
     }
 
-    fn visit_unit<E>(self) -> Result<Given, E> {
-        Ok(Given::Other("null", false))
+    fn visit_unit<E>(self) -> Result<FieldValue, E> {
+        Ok(FieldValue::Other("null", false))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Given, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<FieldValue, A::Error> {
         while map.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
-        Ok(Given::Other("object", true))
+        Ok(FieldValue::Other("object", true))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Given, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<FieldValue, A::Error> {
         while seq.next_element::<IgnoredAny>()?.is_some() {}
-        Ok(Given::Other("array", true))
+        Ok(FieldValue::Other("array", true))
     }
 }
 
@@ -237,38 +242,38 @@ mod tests {
 
     const NAMES: &[&str] = &["playerId", "name"];
 
-    fn json(text: &str) -> Option<Fields> {
+    fn json(text: &str) -> Option<BodyFields> {
         parse_json(text, NAMES).ok()
     }
 
     #[test]
-    fn only_named_fields_are_kept_and_the_last_of_a_name_counts() {
+    fn only_named_fields_are_kept_and_last_duplicate_wins() {
         let fields =
             json(r#"{"a":[{"playerId":"inner"}],"playerId":"x","name":5,"playerId":"y"}"#).unwrap();
-        assert_eq!(*fields.get("playerId"), Given::Text("y".into()));
-        assert_eq!(*fields.get("name"), Given::Other("number", true));
-        assert_eq!(*fields.get("a"), Given::Absent);
+        assert_eq!(*fields.get("playerId"), FieldValue::Text("y".into()));
+        assert_eq!(*fields.get("name"), FieldValue::Other("number", true));
+        assert_eq!(*fields.get("a"), FieldValue::Absent);
     }
 
     #[test]
-    fn what_is_no_json_object_or_array_is_malformed() {
+    fn top_level_must_be_json_object_or_array() {
         for text in
             ["{", "5", "\"x\"", "null", "{} {}", "{\"a\":}", "\u{0}", "{\"name\":\"\\ud80\"}"]
         {
             assert!(json(text).is_none(), "{text}");
         }
-        assert_eq!(*json("[1,{}]").unwrap().get("name"), Given::Absent);
+        assert_eq!(*json("[1,{}]").unwrap().get("name"), FieldValue::Absent);
     }
 
     #[test]
-    fn deep_nesting_is_malformed_and_costs_no_stack() {
+    fn deep_nesting_is_malformed_without_stack_overflow() {
         for open in ["[", "{\"name\":", "{\"x\":"] {
             assert!(json(&open.repeat(100_000)).is_none());
         }
     }
 
     #[test]
-    fn a_form_is_read_like_an_object_in_its_encoding() {
+    fn form_is_parsed_in_its_charset() {
         let name = |form: &[u8], encoding| {
             parse_form(form, encoding, NAMES).map(|fields| fields.get("name").clone())
         };
@@ -279,16 +284,16 @@ mod tests {
             (b"name", UTF_8, ""),
             (b"name=%FF", UTF_8, "\u{fffd}"),
         ] {
-            assert_eq!(name(form, encoding), Ok(Given::Text(text.into())));
+            assert_eq!(name(form, encoding), Ok(FieldValue::Text(text.into())));
         }
-        assert_eq!(name(b"", UTF_8), Ok(Given::Absent));
-        assert_eq!(name(b"name=a%00", UTF_8), Err(ApiError::not_lasting()));
+        assert_eq!(name(b"", UTF_8), Ok(FieldValue::Absent));
+        assert_eq!(name(b"name=a%00", UTF_8), Err(ApiError::contains_nul()));
     }
 
     #[test]
-    fn half_a_character_is_replaced_and_a_nul_is_refused_where_it_would_be_kept() {
+    fn lone_surrogate_is_replaced_and_nul_in_kept_field_is_rejected() {
         let fields = json(r#"{"name":"A\ud83d","x":"\u0000"}"#).unwrap();
-        assert_eq!(*fields.get("name"), Given::Text("A\u{fffd}".into()));
-        assert_eq!(parse_json(r#"{"name":"A\u0000"}"#, NAMES), Err(ApiError::not_lasting()));
+        assert_eq!(*fields.get("name"), FieldValue::Text("A\u{fffd}".into()));
+        assert_eq!(parse_json(r#"{"name":"A\u0000"}"#, NAMES), Err(ApiError::contains_nul()));
     }
 }

@@ -10,8 +10,8 @@ use serverv2_gateway::health::Stats;
 use utoipa::ToSchema;
 
 use super::App;
-use super::answers;
 use super::error::json;
+use super::responses;
 
 /// Cluster statistics and this node's Raft status.
 #[derive(ToSchema)]
@@ -27,7 +27,7 @@ enum ClusterStatus {
 #[serde(rename_all = "camelCase")]
 #[schema(as = ClusterEnabled)]
 struct Enabled<'a> {
-    #[schema(schema_with = answers::always_true)]
+    #[schema(schema_with = responses::always_true)]
     enabled: bool,
     instance_id: &'a str,
     stats: Stats,
@@ -39,7 +39,7 @@ struct Enabled<'a> {
 #[derive(Serialize, ToSchema)]
 #[schema(as = ClusterDisabled)]
 struct Disabled {
-    #[schema(schema_with = answers::always_false)]
+    #[schema(schema_with = responses::always_false)]
     enabled: bool,
     message: &'static str,
 }
@@ -51,7 +51,7 @@ struct Disabled {
     get, path = "/cluster/status", operation_id = "cluster_status", tag = "Operation",
     responses(
         (status = 200, description = "The counts, or only a message if cluster mode is disabled.", body = ClusterStatus),
-        answers::Starting,
+        responses::NodeStarting,
     ),
     security(()),
 )]
@@ -66,7 +66,7 @@ pub(super) async fn status(State(app): State<Arc<App>>) -> Response {
         instance_id: &settings.instance_id,
         stats: app.stats.now(&app.cluster),
         cluster_name: &settings.cluster_name,
-        raft: RaftStatus::of(&app),
+        raft: RaftStatus::current(&app),
     };
     json(StatusCode::OK, &on)
 }
@@ -98,7 +98,7 @@ struct VoteStatus {
 
 impl RaftStatus {
     /// Returns this node's current status.
-    pub(super) fn of(app: &App) -> Self {
+    pub(super) fn current(app: &App) -> Self {
         let status = app.cluster.status();
         Self {
             ready: status.ready,

@@ -20,39 +20,40 @@ const METHODS: HeaderValue = HeaderValue::from_static("GET,HEAD,PUT,PATCH,POST,D
 
 /// Responds to preflight requests and adds CORS headers to all other responses.
 pub(super) async fn cors(State(origins): State<Origins>, request: Request, next: Next) -> Response {
-    let origin = request.headers().get(ORIGIN).filter(|one| allows(&origins, one)).cloned();
+    let origin =
+        request.headers().get(ORIGIN).filter(|candidate| allows(&origins, candidate)).cloned();
     if request.method() == Method::OPTIONS {
         return preflight(request.headers(), origin);
     }
     let mut response = next.run(request).await;
-    mark(response.headers_mut(), origin);
+    add_cors_headers(response.headers_mut(), origin);
     response
 }
 
 /// Returns whether the origin is allowed. Browsers send a canonical origin; one from another client is normalised
 /// first.
-fn allows(origins: &[String], one: &HeaderValue) -> bool {
-    let Ok(one) = one.to_str() else { return false };
-    let among = |one: &str| origins.iter().any(|allowed| allowed == one);
-    among(one) || origin(one).is_some_and(|one| among(&one))
+fn allows(origins: &[String], candidate: &HeaderValue) -> bool {
+    let Ok(candidate) = candidate.to_str() else { return false };
+    let is_listed = |candidate: &str| origins.iter().any(|allowed| allowed == candidate);
+    is_listed(candidate) || origin(candidate).is_some_and(|candidate| is_listed(&candidate))
 }
 
 /// Builds a preflight response. HTTP forbids `Content-Length` on a 204, so it is omitted, although the Node server
 /// sends 0.
-fn preflight(asked: &HeaderMap, origin: Option<HeaderValue>) -> Response {
+fn preflight(request_headers: &HeaderMap, origin: Option<HeaderValue>) -> Response {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::NO_CONTENT;
     let headers = response.headers_mut();
-    mark(headers, origin);
+    add_cors_headers(headers, origin);
     headers.append(VARY, HeaderValue::from_name(ACCESS_CONTROL_REQUEST_HEADERS));
     headers.insert(ACCESS_CONTROL_ALLOW_METHODS, METHODS);
-    if let Some(wanted) = asked.get(ACCESS_CONTROL_REQUEST_HEADERS) {
-        headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
+    if let Some(requested) = request_headers.get(ACCESS_CONTROL_REQUEST_HEADERS) {
+        headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, requested.clone());
     }
     response
 }
 
-fn mark(headers: &mut HeaderMap, origin: Option<HeaderValue>) {
+fn add_cors_headers(headers: &mut HeaderMap, origin: Option<HeaderValue>) {
     if let Some(origin) = origin {
         headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     }

@@ -25,18 +25,15 @@ use utoipa::{PartialSchema, ToSchema};
 use utoipa_swagger_ui::Config;
 
 use super::error::ErrorBody;
-use super::home;
+use super::landing;
 use super::rate::TooMany;
 
 const JSON: &str = "application/json; charset=utf-8";
 /// Prefix of a schema reference.
-const REFERENCE: &str = "\"#/components/schemas/";
+const SCHEMA_REF_PREFIX: &str = "\"#/components/schemas/";
 /// The route groups and their descriptions.
 const TAGS: [(&str, &str); 9] = [
-    (
-        "Operation",
-        "Node and cluster status, node assignment for clients, and announcements.",
-    ),
+    ("Operation", "Node and cluster status, node assignment for clients, and announcements."),
     ("Players", "Accounts: create guests, look up players and rename them."),
     ("Tokens", "Access tokens of registered players: refresh, verify and revoke them."),
     ("Email", "Register with an email address and recover an account by email."),
@@ -47,18 +44,18 @@ const TAGS: [(&str, &str); 9] = [
     ("Battle reports", "Past battles, players and statistics. No token is required."),
 ];
 /// Content security policy: the page may use inline styles and images, and must load everything else from this server.
-const ONLY_FROM_HERE: &str =
+const SWAGGER_UI_CSP: &str =
     "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:";
 
 static ASYNC_API: LazyLock<String> = LazyLock::new(|| asyncapi::document().to_string());
-static PAGE: LazyLock<Arc<Config<'static>>> = LazyLock::new(|| {
+static SWAGGER_UI_CONFIG: LazyLock<Arc<Config<'static>>> = LazyLock::new(|| {
     // Disable the validator, because the default is a third-party service that would receive this server's URL.
     let config = Config::new(["../api-docs.json"]).validator_url("none");
     Arc::new(config.try_it_out_enabled(true).use_base_layout())
 });
 
 /// Returns the parts of the OpenAPI document other than its routes.
-pub(super) fn about() -> OpenApi {
+pub(super) fn base_document() -> OpenApi {
     let bearer = HttpBuilder::new()
         .scheme(HttpAuthScheme::Bearer)
         .bearer_format("JWT")
@@ -102,9 +99,10 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     pages: PageSettings,
 ) -> Router<S> {
     let document = published(described);
-    let home = async move |method, uri, headers| home::page(&pages, method, uri, headers).await;
+    let index_page =
+        async move |method, uri, headers| landing::page(&pages, method, uri, headers).await;
     Router::new()
-        .route("/", get(home))
+        .route("/", get(index_page))
         .route("/asyncapi.json", get(async_api))
         .route("/api-docs.json", get(open_api))
         .route("/api-docs", get(async || Redirect::permanent("api-docs/")))
@@ -122,9 +120,9 @@ fn published(described: &OpenApi) -> Bytes {
     loop {
         // The document contains only strings and numbers, so this cannot fail.
         let text = serde_json::to_string(&document).unwrap_or_default();
-        let names = memchr::memmem::find_iter(text.as_bytes(), REFERENCE);
+        let names = memchr::memmem::find_iter(text.as_bytes(), SCHEMA_REF_PREFIX);
         let used: HashSet<_> =
-            names.filter_map(|at| text[at + REFERENCE.len()..].split('"').next()).collect();
+            names.filter_map(|at| text[at + SCHEMA_REF_PREFIX.len()..].split('"').next()).collect();
         let Some(components) = &mut document.components else { return text.into() };
         let before = components.schemas.len();
         components.schemas.retain(|name, _| used.contains(name.as_str()));
@@ -155,15 +153,15 @@ async fn named_asset(
 }
 
 async fn asset(name: &str, method: Method, uri: Uri, headers: HeaderMap) -> Response {
-    let Ok(Some(file)) = utoipa_swagger_ui::serve(name, PAGE.clone()) else {
-        return home::unknown(method, uri, headers).await;
+    let Ok(Some(file)) = utoipa_swagger_ui::serve(name, SWAGGER_UI_CONFIG.clone()) else {
+        return landing::not_found(method, uri, headers).await;
     };
     let bytes = match file.bytes {
         Cow::Borrowed(bytes) => Bytes::from_static(bytes),
         Cow::Owned(bytes) => bytes.into(),
     };
     let headers =
-        [(CONTENT_TYPE, file.content_type), (CONTENT_SECURITY_POLICY, ONLY_FROM_HERE.into())];
+        [(CONTENT_TYPE, file.content_type), (CONTENT_SECURITY_POLICY, SWAGGER_UI_CSP.into())];
     (headers, bytes).into_response()
 }
 
@@ -173,11 +171,11 @@ mod tests {
 
     use super::*;
     use crate::rest;
-    use crate::server::testing::Node;
+    use crate::server::testing::TestNode;
 
     #[tokio::test]
-    async fn each_document_is_on_its_page() {
-        let node = Node::start(&[]).await;
+    async fn api_reference_is_up_to_date() {
+        let node = TestNode::start(&[]).await;
         let described = rest::described_routes(&node.app).into_openapi();
         docs::check_document("protocol/openapi.json", &published(&described));
         docs::check_document("protocol/asyncapi.json", ASYNC_API.as_bytes());

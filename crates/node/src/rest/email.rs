@@ -17,28 +17,28 @@ use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_gateway::net::client;
 use serverv2_machine::{CodeLimits, Issued, Purpose, Rejection};
-use serverv2_raft::seldom;
-use serverv2_stores::credentials::draw_code;
-use serverv2_stores::records::{Binding, GivenCode, NewCode, RecordsError};
+use serverv2_raft::log_limited;
+use serverv2_stores::credentials::generate_code;
+use serverv2_stores::records::{EmailBinding, NewCode, RecordsError, SubmittedCode};
 use utoipa::{IntoParams, ToSchema};
 
 use super::App;
-use super::body::{self, Fields};
+use super::body::{self, BodyFields};
 use super::error::{ApiError, ErrorBody, json};
 use super::player_row::PlayerRow;
 use super::tokens::AuthResult;
-use super::{answers, guard};
+use super::{guard, responses};
 
+mod error;
 mod fields;
 mod forms;
-mod refusal;
 #[cfg(test)]
 mod tests;
 
+use error::{EmailRefusal, EmailRouteError, EmailTooOften, Plain};
 use forms::{BindForm, RecoverForm, SendCodeForm, UnbindForm, VerifyCodeForm};
-use refusal::{EmailRefusal, EmailTooOften, Plain, Refusal};
 
-const CODE_BAD: &str = "验证码无效或已过期";
+const CODE_INVALID: &str = "验证码无效或已过期";
 const EMAIL_TAKEN: &str = "该邮箱已被其他玩家绑定";
 const EMAIL_UNBOUND: &str = "该邮箱未绑定任何玩家账户";
 const PLAYER_UNKNOWN: &str = "玩家不存在";
@@ -47,7 +47,7 @@ const NOT_SENT: &str = "验证码发送失败，请稍后重试";
 /// A success response with only a message.
 #[derive(Serialize, ToSchema)]
 struct Done {
-    #[schema(schema_with = answers::always_true)]
+    #[schema(schema_with = responses::always_true)]
     success: bool,
     message: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -83,26 +83,26 @@ struct Done {
             status = 500, body = EmailRefusal,
             description = "The email could not be sent. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        answers::NotThePlayer, answers::BodyRefused, answers::Unsure,
+        responses::NotThePlayer, responses::BodyRejected, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
 pub(super) async fn send_code(
     State(app): State<Arc<App>>,
     request: Request,
-) -> Result<Response, Refusal> {
-    let (parts, body) = read(&app, request, &["email", "playerId", "purpose"]).await?;
+) -> Result<Response, EmailRouteError> {
+    let (parts, body) = read_body(&app, request, &["email", "playerId", "purpose"]).await?;
     let email = fields::email(&body)?;
-    let named = fields::optional_player_id(&body)?;
+    let has_player_id = fields::optional_player_id(&body)?;
     let purpose = fields::purpose(&body)?;
     let player = match purpose {
         Purpose::Recover => None,
-        Purpose::Bind if !named => {
-            return Err(Refusal::plain(StatusCode::BAD_REQUEST, "绑定操作需要提供玩家ID"));
+        Purpose::Bind if !has_player_id => {
+            return Err(EmailRouteError::plain(StatusCode::BAD_REQUEST, "绑定操作需要提供玩家ID"));
         }
         Purpose::Bind => Some(guard::smart(&app, &parts.headers, &parts.uri, &body).await?),
     };
-    let code = draw_code();
+    let code = generate_code();
     let mail = &app.settings.mail;
     let create = NewCode {
         email: email.clone(),
@@ -114,25 +114,25 @@ pub(super) async fn send_code(
     };
     let player = app.records.create_code(create).await.map_err(|error| match error {
         RecordsError::Rejected(Rejection::EmailTaken) => {
-            Refusal::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
+            EmailRouteError::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
         }
         RecordsError::Rejected(Rejection::EmailUnbound) => {
-            Refusal::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
+            EmailRouteError::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
         }
         RecordsError::Rejected(Rejection::CodeTooSoon | Rejection::CodesLimited) => {
-            Refusal::too_often()
+            EmailRouteError::rate_limited()
         }
         RecordsError::Rejected(Rejection::CodesFull) => {
-            seldom!(warn, ""; "cannot store any more verification codes");
-            Refusal::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT)
+            log_limited!(warn, ""; "cannot store any more verification codes");
+            EmailRouteError::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT)
         }
         RecordsError::Rejected(Rejection::PlayerUnknown) => ApiError::player_unknown().into(),
-        other => Refusal::proposal(other),
+        other => EmailRouteError::proposal(other),
     })?;
     let name = player.as_ref().map(|player| &*player.name);
     if let Err(error) = app.mailer.send_code(&email, &code, purpose, name).await {
-        seldom!(warn, error; %error, %purpose, "failed to email a verification code");
-        return Err(Refusal::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT));
+        log_limited!(warn, error; %error, %purpose, "failed to email a verification code");
+        return Err(EmailRouteError::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT));
     }
     Ok(done("验证码已发送，请查收邮件", None))
 }
@@ -153,23 +153,25 @@ pub(super) async fn send_code(
             status = 500, body = EmailRefusal,
             description = "The code could not be checked. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        answers::NotThePlayer, answers::BodyRefused, answers::Limited, answers::Unsure,
+        responses::NotThePlayer, responses::BodyRejected, responses::RateLimited, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
 pub(super) async fn verify_code(
     State(app): State<Arc<App>>,
     request: Request,
-) -> Result<Response, Refusal> {
-    let (parts, body) = read(&app, request, &["playerId", "email", "code", "purpose"]).await?;
+) -> Result<Response, EmailRouteError> {
+    let (parts, body) = read_body(&app, request, &["playerId", "email", "code", "purpose"]).await?;
     guard::smart(&app, &parts.headers, &parts.uri, &body).await?;
     let email = fields::email(&body)?;
     let code = fields::code(&body)?;
     let purpose = fields::purpose(&body)?;
-    match app.records.check_code(GivenCode { email, purpose, code: code.to_owned() }).await {
+    match app.records.check_code(SubmittedCode { email, purpose, code: code.to_owned() }).await {
         Ok(()) => Ok(done("验证码验证成功", Some(true))),
-        Err(RecordsError::Rejected(Rejection::CodeInvalid)) => Err(Refusal::not_valid(CODE_BAD)),
-        Err(other) => Err(Refusal::proposal(other)),
+        Err(RecordsError::Rejected(Rejection::CodeInvalid)) => {
+            Err(EmailRouteError::not_valid(CODE_INVALID))
+        }
+        Err(other) => Err(EmailRouteError::proposal(other)),
     }
 }
 
@@ -195,28 +197,28 @@ pub(super) async fn verify_code(
             status = 500, body = EmailRefusal,
             description = "The email address was not bound. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        answers::NotThePlayer, answers::BodyRefused, answers::Limited, answers::Unsure,
+        responses::NotThePlayer, responses::BodyRejected, responses::RateLimited, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
 pub(super) async fn bind(
     State(app): State<Arc<App>>,
     request: Request,
-) -> Result<Response, Refusal> {
-    let (parts, body) = read(&app, request, &["playerId", "email", "code"]).await?;
+) -> Result<Response, EmailRouteError> {
+    let (parts, body) = read_body(&app, request, &["playerId", "email", "code"]).await?;
     let player = guard::smart(&app, &parts.headers, &parts.uri, &body).await?;
     let email = fields::email(&body)?;
     let code = fields::code(&body)?;
     fields::player_id(&body)?;
     let auth = &app.settings.auth;
-    let binding = Binding {
+    let binding = EmailBinding {
         player: player.id,
         authenticated: player.is_registered() || auth.guests_need_tokens,
-        code: GivenCode { email, purpose: Purpose::Bind, code: code.to_owned() },
+        code: SubmittedCode { email, purpose: Purpose::Bind, code: code.to_owned() },
         lifetimes: auth.lifetimes(),
     };
-    let issued = app.records.bind_email(binding).await.map_err(logging_in)?;
-    Ok(logged_in(&app, "邮箱绑定成功", &issued).await)
+    let issued = app.records.bind_email(binding).await.map_err(login_error)?;
+    Ok(login_response(&app, "邮箱绑定成功", &issued).await)
 }
 
 /// Recover a registered player by email address.
@@ -234,26 +236,26 @@ pub(super) async fn bind(
         ),
         (status = 404, description = "No player has this email address.", body = Plain),
         (status = 500, description = "No tokens were issued.", body = Plain),
-        answers::BodyRefused, answers::Limited, answers::Unsure,
+        responses::BodyRejected, responses::RateLimited, responses::Unavailable,
     ),
     security(()),
 )]
 pub(super) async fn recover(
     State(app): State<Arc<App>>,
     request: Request,
-) -> Result<Response, Refusal> {
-    let (_, body) = read(&app, request, &["email", "code"]).await?;
+) -> Result<Response, EmailRouteError> {
+    let (_, body) = read_body(&app, request, &["email", "code"]).await?;
     let email = fields::email(&body)?;
     let code = fields::code(&body)?;
-    let given = GivenCode { email, purpose: Purpose::Recover, code: code.to_owned() };
+    let submitted = SubmittedCode { email, purpose: Purpose::Recover, code: code.to_owned() };
     let lifetimes = app.settings.auth.lifetimes();
-    let issued = app.records.recover(given, lifetimes).await.map_err(logging_in)?;
-    Ok(logged_in(&app, "玩家ID恢复成功", &issued).await)
+    let issued = app.records.recover(submitted, lifetimes).await.map_err(login_error)?;
+    Ok(login_response(&app, "玩家ID恢复成功", &issued).await)
 }
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-struct Asked {
+struct CheckBindingQuery {
     /// The email address to look up.
     #[param(format = "email")]
     email: String,
@@ -276,7 +278,7 @@ struct Bound<'a> {
 /// Look up the player to whom an email address is bound.
 #[utoipa::path(
     get, path = "/api/v1/email/check-binding", tag = "Email",
-    params(Asked),
+    params(CheckBindingQuery),
     responses(
         (
             status = 200, body = Bound<'static>,
@@ -284,18 +286,18 @@ struct Bound<'a> {
         ),
         (status = 400, description = "`email` is missing or is not a valid email address.", body = Plain),
         (status = 500, description = "The email address could not be looked up.", body = Plain),
-        answers::Limited, answers::Unsure,
+        responses::RateLimited, responses::Unavailable,
     ),
     security(()),
 )]
 pub(super) async fn check_binding(
     State(app): State<Arc<App>>,
     request: Request,
-) -> Result<Response, Refusal> {
-    let asked = Query::<Asked>::try_from_uri(request.uri()).ok();
-    let email = asked.and_then(|Query(Asked { email })| fields::well_formed(&email));
-    let email = email.ok_or_else(|| Refusal::validation(fields::EMAIL_BAD))?;
-    let player = app.records.player_by_email(email).await.map_err(looking)?;
+) -> Result<Response, EmailRouteError> {
+    let query = Query::<CheckBindingQuery>::try_from_uri(request.uri()).ok();
+    let email = query.and_then(|Query(CheckBindingQuery { email })| fields::parse_email(&email));
+    let email = email.ok_or_else(|| EmailRouteError::validation(fields::EMAIL_INVALID))?;
+    let player = app.records.player_by_email(email).await.map_err(lookup_error)?;
     let bound = Bound {
         bound: player.is_some(),
         player_id: player.as_ref().map(|player| player.id.as_str()),
@@ -317,7 +319,7 @@ pub(super) async fn check_binding(
             description = "The player has no email address, or a field is missing or invalid. `PLAYER_ID_MISSING`: the body has \
              no player ID. `MALFORMED_BODY`: the body cannot be parsed."
         ),
-        answers::NotThePlayer,
+        responses::NotThePlayer,
         (
             status = 403, body = ErrorBody<'static>,
             description = "`PLAYER_ID_TOKEN_MISMATCH`: the token belongs to another player. `REGISTERED_USER_REQUIRED`: the \
@@ -331,35 +333,35 @@ pub(super) async fn check_binding(
             status = 500, body = EmailRefusal,
             description = "The email address was not unbound. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        answers::BodyRefused, answers::Limited, answers::Unsure,
+        responses::BodyRejected, responses::RateLimited, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
 pub(super) async fn unbind(
     State(app): State<Arc<App>>,
     request: Request,
-) -> Result<Response, Refusal> {
-    let (parts, body) = read(&app, request, &["playerId"]).await?;
+) -> Result<Response, EmailRouteError> {
+    let (parts, body) = read_body(&app, request, &["playerId"]).await?;
     let player = guard::smart(&app, &parts.headers, &parts.uri, &body).await?;
     guard::registered(&player)?;
     fields::player_id(&body)?;
     match app.records.unbind_email(player.id).await {
         Ok(()) => Ok(done("邮箱解绑成功", None)),
         Err(RecordsError::Rejected(Rejection::PlayerUnknown)) => {
-            Err(Refusal::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN))
+            Err(EmailRouteError::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN))
         }
         Err(RecordsError::Rejected(Rejection::EmailUnbound)) => {
-            Err(Refusal::plain(StatusCode::BAD_REQUEST, "该玩家未绑定邮箱"))
+            Err(EmailRouteError::plain(StatusCode::BAD_REQUEST, "该玩家未绑定邮箱"))
         }
-        Err(other) => Err(Refusal::proposal(other)),
+        Err(other) => Err(EmailRouteError::proposal(other)),
     }
 }
 
-async fn read(
+async fn read_body(
     app: &App,
     request: Request,
     names: &'static [&'static str],
-) -> Result<(Parts, Fields), ApiError> {
+) -> Result<(Parts, BodyFields), ApiError> {
     let (parts, body) = request.into_parts();
     let fields = body::fields(app, Request::from_parts(parts.clone(), body), names).await?;
     Ok((parts, fields))
@@ -370,47 +372,47 @@ fn done(message: &'static str, valid: Option<bool>) -> Response {
 }
 
 /// Converts an error from looking up an email address.
-fn looking(error: RecordsError) -> Refusal {
+fn lookup_error(error: RecordsError) -> EmailRouteError {
     match error {
-        RecordsError::Failed => Refusal::proposal(error),
-        _ => ApiError::looking(&error).into(),
+        RecordsError::Failed => EmailRouteError::proposal(error),
+        _ => ApiError::from_lookup(&error).into(),
     }
 }
 
 /// Converts an error from binding an email address or recovering an account.
-fn logging_in(error: impl Into<RecordsError>) -> Refusal {
+fn login_error(error: impl Into<RecordsError>) -> EmailRouteError {
     match error.into() {
         RecordsError::Rejected(Rejection::CodeInvalid) => {
-            Refusal::plain(StatusCode::BAD_REQUEST, CODE_BAD)
+            EmailRouteError::plain(StatusCode::BAD_REQUEST, CODE_INVALID)
         }
         RecordsError::Rejected(Rejection::PlayerUnknown) => {
-            Refusal::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN)
+            EmailRouteError::plain(StatusCode::NOT_FOUND, PLAYER_UNKNOWN)
         }
         RecordsError::Rejected(Rejection::TokenRequired) => guard::token_required().into(),
         RecordsError::Rejected(Rejection::EmailTaken) => {
-            Refusal::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
+            EmailRouteError::plain(StatusCode::BAD_REQUEST, EMAIL_TAKEN)
         }
         RecordsError::Rejected(Rejection::EmailUnbound) => {
-            Refusal::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
+            EmailRouteError::plain(StatusCode::NOT_FOUND, EMAIL_UNBOUND)
         }
-        other => Refusal::proposal(other),
+        other => EmailRouteError::proposal(other),
     }
 }
 
 #[derive(Serialize, ToSchema)]
 struct LoggedIn<'a> {
-    #[schema(schema_with = answers::always_true)]
+    #[schema(schema_with = responses::always_true)]
     success: bool,
     message: &'static str,
     player: PlayerRow<'a>,
     auth: AuthResult,
 }
 
-async fn logged_in(app: &App, message: &'static str, issued: &Issued) -> Response {
+async fn login_response(app: &App, message: &'static str, issued: &Issued) -> Response {
     // The login has already succeeded, so omit the metadata if it cannot be read.
     let metadata = app.records.metadata(issued.player.id).await.ok().flatten();
-    let player = PlayerRow::of(&issued.player).with_metadata(metadata.as_deref());
-    let auth = AuthResult::of(app, issued);
+    let player = PlayerRow::new(&issued.player).with_metadata(metadata.as_deref());
+    let auth = AuthResult::sign(app, issued);
     json(StatusCode::OK, &LoggedIn { success: true, message, player, auth })
 }
 

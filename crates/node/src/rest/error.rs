@@ -7,12 +7,12 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serverv2_base::text::time::zulu;
 use serverv2_machine::{Ban, Rejection};
-use serverv2_raft::seldom;
+use serverv2_raft::log_limited;
 use serverv2_stores::records::RecordsError;
 use utoipa::ToSchema;
 
-use super::answers::{always_false, always_true};
 use super::idempotency;
+use super::responses::{always_false, always_true};
 
 /// The JSON content type, as the Node server sends it.
 pub(super) const JSON_UTF8: HeaderValue =
@@ -39,7 +39,7 @@ pub(super) struct Success<T> {
 
 impl<T: Serialize> Success<T> {
     /// Builds a 200 response with data and an optional message.
-    pub(super) fn answer(message: Option<&'static str>, data: T) -> Response {
+    pub(super) fn response(message: Option<&'static str>, data: T) -> Response {
         json(StatusCode::OK, &Self { success: true, message, data })
     }
 }
@@ -75,7 +75,7 @@ impl ApiError {
     }
 
     /// Sets `Retry-After`, because the same request may succeed later.
-    pub(super) fn repeatable_after(self, seconds: u32) -> Self {
+    pub(super) fn with_retry_after(self, seconds: u32) -> Self {
         Self { retry_after: Some(seconds), ..self }
     }
 
@@ -85,7 +85,7 @@ impl ApiError {
     }
 
     /// The error for a string that contains NUL, which PostgreSQL cannot store.
-    pub(super) fn not_lasting() -> Self {
+    pub(super) fn contains_nul() -> Self {
         Self::validation("文本不能包含空字符（U+0000）")
     }
 
@@ -100,9 +100,9 @@ impl ApiError {
     }
 
     /// The error for exceeding the request limit of a player or an IP address.
-    pub(super) fn too_many() -> Self {
+    pub(super) fn rate_limited() -> Self {
         Self::new(StatusCode::TOO_MANY_REQUESTS, "请求过于频繁，请稍后重试", "RATE_LIMIT_EXCEEDED")
-            .repeatable_after(RETRY_AFTER_SECONDS)
+            .with_retry_after(RETRY_AFTER_SECONDS)
     }
 
     /// The error for a banned player or network.
@@ -120,7 +120,7 @@ impl ApiError {
             "集群暂时不可用，请稍后重试",
             "CLUSTER_UNAVAILABLE",
         )
-        .repeatable_after(RETRY_AFTER_SECONDS)
+        .with_retry_after(RETRY_AFTER_SECONDS)
     }
 
     /// The error for an unreachable database. The request may have taken effect.
@@ -130,11 +130,11 @@ impl ApiError {
             "数据库暂时不可用，请稍后重试",
             "DATABASE_UNAVAILABLE",
         )
-        .repeatable_after(RETRY_AFTER_SECONDS)
+        .with_retry_after(RETRY_AFTER_SECONDS)
     }
 
     /// Converts an error from looking up an account.
-    pub(super) fn looking(error: &RecordsError) -> Self {
+    pub(super) fn from_lookup(error: &RecordsError) -> Self {
         match error {
             RecordsError::NoDatabase => Self::no_database(),
             RecordsError::Failed => Self::new(
@@ -152,7 +152,7 @@ impl ApiError {
     }
 
     /// Converts a proposal error. `failed` is the route's message and code for unexpected failures.
-    pub(super) fn proposal(
+    pub(super) fn from_proposal(
         error: impl Into<RecordsError>,
         failed: (&'static str, &'static str),
     ) -> Self {
@@ -180,7 +180,7 @@ impl ApiError {
             Rejection::NameInvalid => Self::validation("名称长度不能超过30个字符"),
             Rejection::KeyReused => idempotency::reused(),
             other => {
-                seldom!(error, other; rejection = %other, "a route's command was rejected unexpectedly");
+                log_limited!(error, other; rejection = %other, "a route's command was rejected unexpectedly");
                 Self::new(StatusCode::INTERNAL_SERVER_ERROR, failed.0, failed.1)
             }
         }
@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_may_have_happened_is_retryable_and_a_refusal_is_not() {
+    fn unknown_outcome_is_retryable_and_rejection_is_not() {
         let rejected = ProposeError::Rejected;
         for (error, status, code) in [
             (ProposeError::Busy, 503, "CLUSTER_UNAVAILABLE"),
@@ -227,7 +227,7 @@ mod tests {
             (rejected(Rejection::KeyReused), 422, "KEY_REUSED"),
             (rejected(Rejection::PlayerExists), 500, "FAILED"),
         ] {
-            let answer = ApiError::proposal(&error, ("text", "FAILED"));
+            let answer = ApiError::from_proposal(&error, ("text", "FAILED"));
             assert_eq!((answer.status.as_u16(), answer.code), (status, code), "{error}");
             let retryable = answer.into_response().headers().contains_key(RETRY_AFTER);
             assert_eq!(retryable, status == 503, "{error}");

@@ -3,12 +3,12 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use serverv2_testkit::fuzz::{any_json, changed, changes, slipped, slips};
+use serverv2_testkit::fuzz::{any_json, json_mutations, mutate_json, mutate_text, text_mutations};
 
-use super::body::{Given, parse_form, parse_json};
+use super::body::{FieldValue, parse_form, parse_json};
 
 const NAMES: &[&str] = &["playerId", "name"];
-const BITS: &[&str] = &[
+const FRAGMENTS: &[&str] = &[
     "[",
     "]",
     "{",
@@ -26,41 +26,41 @@ const BITS: &[&str] = &[
 ];
 
 /// Returns the expected field value for this JSON value.
-fn given(value: Option<&Value>) -> Given {
+fn expected_value(value: Option<&Value>) -> FieldValue {
     match value {
-        None => Given::Absent,
-        Some(Value::String(text)) => Given::Text(text.clone()),
-        Some(Value::Null) => Given::Other("null", false),
-        Some(Value::Bool(value)) => Given::Other("boolean", *value),
-        Some(Value::Number(number)) => Given::Other("number", number.as_f64() != Some(0.0)),
-        Some(Value::Array(_)) => Given::Other("array", true),
-        Some(Value::Object(_)) => Given::Other("object", true),
+        None => FieldValue::Absent,
+        Some(Value::String(text)) => FieldValue::Text(text.clone()),
+        Some(Value::Null) => FieldValue::Other("null", false),
+        Some(Value::Bool(value)) => FieldValue::Other("boolean", *value),
+        Some(Value::Number(number)) => FieldValue::Other("number", number.as_f64() != Some(0.0)),
+        Some(Value::Array(_)) => FieldValue::Other("array", true),
+        Some(Value::Object(_)) => FieldValue::Other("object", true),
     }
 }
 
 proptest! {
     #[test]
-    fn a_body_of_json_says_what_it_says(
+    fn json_body_yields_its_fields(
         any in any_json(),
-        changes in changes(),
-        spoilt in any::<bool>(),
+        changes in json_mutations(),
+        mutate in any::<bool>(),
     ) {
         let good = json!({"playerId": "x", "name": "Ann", "more": {"name": 5}});
-        let value = if spoilt { changed(good, &changes) } else { any };
+        let value = if mutate { mutate_json(good, &changes) } else { any };
         let read = parse_json(&value.to_string(), NAMES);
         let nul = |name: &&str| value[*name].as_str().is_some_and(|text| text.contains('\0'));
-        let fine = (value.is_object() || value.is_array()) && !NAMES.iter().any(nul);
-        prop_assert_eq!(read.is_ok(), fine);
+        let is_valid = (value.is_object() || value.is_array()) && !NAMES.iter().any(nul);
+        prop_assert_eq!(read.is_ok(), is_valid);
         if let Ok(fields) = read {
             for name in NAMES {
-                prop_assert_eq!(fields.get(name), &given(value.get(name)));
+                prop_assert_eq!(fields.get(name), &expected_value(value.get(name)));
             }
         }
     }
 
     #[test]
-    fn a_slipped_body_is_malformed_or_read(slips in slips(BITS)) {
-        let text = slipped(r#"{"playerId":"x","name":"Ann \u6e38","more":[{"name":1}]}"#, &slips);
+    fn mutated_body_is_accepted_only_if_valid_json(slips in text_mutations(FRAGMENTS)) {
+        let text = mutate_text(r#"{"playerId":"x","name":"Ann \u6e38","more":[{"name":1}]}"#, &slips);
         let read = parse_json(&text, NAMES);
         let is_json = serde_json::from_str::<Value>(&text)
             .is_ok_and(|value| value.is_object() || value.is_array());
@@ -69,7 +69,7 @@ proptest! {
     }
 
     #[test]
-    fn bytes_are_malformed_or_read(bytes in vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_do_not_panic(bytes in vec(any::<u8>(), 0..200)) {
         let _ = parse_json(&String::from_utf8_lossy(&bytes), NAMES);
         let _ = parse_form(&bytes, encoding_rs::UTF_8, NAMES);
     }

@@ -15,16 +15,16 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serverv2_base::system::random;
-use serverv2_gateway::auth::access::{self, Refused};
+use serverv2_gateway::auth::access::{self, TokenRejection};
 use serverv2_gateway::auth::bans;
 use serverv2_gateway::net::client;
-use serverv2_gateway::sockets::gates::Who;
+use serverv2_gateway::sockets::rate_limiter::RateSubject;
 use serverv2_machine::{Player, PlayerId};
 use serverv2_stores::credentials::Claims;
 
-use super::body::{Fields, Given};
+use super::body::{BodyFields, FieldValue};
 use super::error::ApiError;
-use super::{App, shares};
+use super::{App, shared_limits};
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -37,18 +37,22 @@ pub(super) async fn smart(
     app: &App,
     headers: &HeaderMap,
     uri: &Uri,
-    body: &Fields,
+    body: &BodyFields,
 ) -> Result<Player, ApiError> {
-    himself(app, headers, &named_player(uri, body)?).await
+    as_player(app, headers, &requested_player_id(uri, body)?).await
 }
 
 /// Like [`smart`], for a route that has the player's ID in its path.
-pub(super) async fn himself(app: &App, headers: &HeaderMap, id: &str) -> Result<Player, ApiError> {
+pub(super) async fn as_player(
+    app: &App,
+    headers: &HeaderMap,
+    id: &str,
+) -> Result<Player, ApiError> {
     let player = player(app, id).await?;
     if player.is_registered() || app.settings.auth.guests_need_tokens {
-        holder(app, headers, &player).await?;
+        check_token_owner(app, headers, &player).await?;
     }
-    may_ask(app, player.id)?;
+    check_limit_and_ban(app, player.id)?;
     Ok(player)
 }
 
@@ -57,11 +61,11 @@ pub(super) async fn himself(app: &App, headers: &HeaderMap, id: &str) -> Result<
 pub(super) async fn owner(app: &App, parts: &Parts, id: &str) -> Result<Player, ApiError> {
     let player = player(app, id).await?;
     let trusted = &app.settings.auth.trusted_proxies;
-    let is_known = !player.is_registered()
+    let is_guest_without_token = !player.is_registered()
         && !app.settings.auth.guests_need_tokens
         && bearer(&parts.headers).is_none();
-    if !is_known {
-        holder(app, &parts.headers, &player).await?;
+    if !is_guest_without_token {
+        check_token_owner(app, &parts.headers, &player).await?;
     } else if !is_connected_from(app, player.id, client::address(parts, trusted)) {
         let text = "请先在同一网络下连接游戏，或提供访问令牌";
         return Err(ApiError::new(StatusCode::UNAUTHORIZED, text, "NOT_CONNECTED_FROM_HERE"));
@@ -71,16 +75,20 @@ pub(super) async fn owner(app: &App, parts: &Parts, id: &str) -> Result<Player, 
 
 fn is_connected_from(app: &App, player: PlayerId, address: Option<IpAddr>) -> bool {
     let Some(address) = address.map(|address| address.to_string()) else { return false };
-    let is_there = app.cluster.read(|machine, _| {
+    let is_connected = app.cluster.read(|machine, _| {
         machine.sessions_of(player).any(|(_, session)| *session.address == *address)
     });
-    is_there.value
+    is_connected.value
 }
 
 /// Checks that the caller's token belongs to this player.
-async fn holder(app: &App, headers: &HeaderMap, player: &Player) -> Result<(), ApiError> {
+async fn check_token_owner(
+    app: &App,
+    headers: &HeaderMap,
+    player: &Player,
+) -> Result<(), ApiError> {
     let text = bearer(headers).ok_or_else(token_required)?;
-    if accepted(app, text).await?.player == player.id {
+    if verify_token(app, text).await?.player == player.id {
         return Ok(());
     }
     Err(ApiError::new(
@@ -92,8 +100,8 @@ async fn holder(app: &App, headers: &HeaderMap, player: &Player) -> Result<(), A
 
 /// Checks that an authenticated player is not banned and is within their request limit, which REST shares with all
 /// their sockets.
-fn may_ask(app: &App, player: PlayerId) -> Result<(), ApiError> {
-    shares::count(app, Who::Player(player))?;
+fn check_limit_and_ban(app: &App, player: PlayerId) -> Result<(), ApiError> {
+    shared_limits::count(app, RateSubject::Player(player))?;
     bans::find(&app.cluster, Some(player), None).map_or(Ok(()), |ban| Err(ApiError::banned(&ban)))
 }
 
@@ -108,7 +116,9 @@ pub(super) async fn guard_address(
     }
     let (parts, body) = request.into_parts();
     let address = client::address(&parts, &app.settings.auth.trusted_proxies);
-    if let Some(Err(too_many)) = address.map(|address| shares::count(&app, Who::Address(address))) {
+    if let Some(Err(too_many)) =
+        address.map(|address| shared_limits::count(&app, RateSubject::Address(address)))
+    {
         return too_many.into_response();
     }
     match address.and_then(|address| bans::find(&app.cluster, None, Some(address))) {
@@ -127,45 +137,48 @@ pub(super) fn registered(player: &Player) -> Result<(), ApiError> {
 
 /// Guards *token* and *session token*: returns the claims of the caller's token if it is valid.
 pub(super) async fn token(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
-    let claims = token_of_anybody(app, headers).await?;
-    may_ask(app, claims.player)?;
+    let claims = token_allowing_banned(app, headers).await?;
+    check_limit_and_ban(app, claims.player)?;
     Ok(claims)
 }
 
 /// Like [`token`], but also accepts a banned player, who may still revoke their tokens.
-pub(super) async fn token_of_anybody(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
-    accepted(app, bearer(headers).ok_or_else(token_missing)?).await
+pub(super) async fn token_allowing_banned(
+    app: &App,
+    headers: &HeaderMap,
+) -> Result<Claims, ApiError> {
+    verify_token(app, bearer(headers).ok_or_else(token_missing)?).await
 }
 
 /// Returns the claims of the caller's token without checking for revocation.
-pub(super) fn signed(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
+pub(super) fn signed_claims(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
     let text = bearer(headers).ok_or_else(token_missing)?;
     app.tokens.access(text, random::wall_ms()).map_err(|_| token_invalid())
 }
 
-async fn accepted(app: &App, text: &str) -> Result<Claims, ApiError> {
+async fn verify_token(app: &App, text: &str) -> Result<Claims, ApiError> {
     let blacklist = app.blacklist.as_deref();
-    let accepted = access::accept_shared(&app.tokens, &app.cluster, blacklist, text).await;
-    accepted.map_err(|refused| match refused {
-        Refused::Invalid | Refused::Revoked => token_invalid(),
-        Refused::Unsure => ApiError::unavailable(),
+    let verify_token = access::accept_shared(&app.tokens, &app.cluster, blacklist, text).await;
+    verify_token.map_err(|error| match error {
+        TokenRejection::Invalid | TokenRejection::Revoked => token_invalid(),
+        TokenRejection::Stale => ApiError::unavailable(),
     })
 }
 
 /// Middleware that checks the token again before a successful response is sent. The process may have been paused since
 /// the guard ran, and the token revoked in the meantime.
-pub(super) async fn look_again(
+pub(super) async fn recheck_token(
     State(app): State<Arc<App>>,
     request: Request,
     next: Next,
 ) -> Response {
     let is_api = request.uri().path().starts_with("/api/");
-    let shown = request.headers().get(AUTHORIZATION).filter(|_| is_api).cloned();
+    let authorization = request.headers().get(AUTHORIZATION).filter(|_| is_api).cloned();
     let response = next.run(request).await;
-    if let Some(shown) = shown
+    if let Some(authorization) = authorization
         && response.status().is_success()
-        && !access::is_sure(&app.cluster)
-        && !counts_after_all(&app, shown).await
+        && !access::is_fresh(&app.cluster)
+        && !is_valid_once_fresh(&app, authorization).await
     {
         return ApiError::unavailable().into_response();
     }
@@ -173,10 +186,12 @@ pub(super) async fn look_again(
 }
 
 /// Returns whether this node's state soon becomes fresh again and the token is still valid then.
-async fn counts_after_all(app: &App, shown: HeaderValue) -> bool {
-    let claims = signed(app, &HeaderMap::from_iter([(AUTHORIZATION, shown)]));
-    app.cluster.becomes_sure().await
-        && claims.ok().is_none_or(|claims| access::still_counts(&app.cluster, claims.token).is_ok())
+async fn is_valid_once_fresh(app: &App, authorization: HeaderValue) -> bool {
+    let claims = signed_claims(app, &HeaderMap::from_iter([(AUTHORIZATION, authorization)]));
+    app.cluster.wait_until_fresh().await
+        && claims
+            .ok()
+            .is_none_or(|claims| access::check_still_valid(&app.cluster, claims.token).is_ok())
 }
 
 /// The error for a registered player without a token.
@@ -199,17 +214,17 @@ fn token_invalid() -> ApiError {
 /// Looks up the account with this ID.
 pub(super) async fn player(app: &App, id: &str) -> Result<Player, ApiError> {
     let id: PlayerId = id.parse().map_err(|_| ApiError::player_unknown())?;
-    let found = app.records.player(id).await.map_err(|error| ApiError::looking(&error))?;
+    let found = app.records.player(id).await.map_err(|error| ApiError::from_lookup(&error))?;
     found.ok_or_else(ApiError::player_unknown)
 }
 
 /// Returns the player ID from the body or, failing that, the query. A value that is falsy in JavaScript counts as
 /// absent.
-pub(super) fn named_player(uri: &Uri, body: &Fields) -> Result<String, ApiError> {
+pub(super) fn requested_player_id(uri: &Uri, body: &BodyFields) -> Result<String, ApiError> {
     match body.get("playerId") {
-        Given::Text(id) if !id.is_empty() => return Ok(id.clone()),
-        Given::Other(_, true) => return Err(ApiError::player_unknown()),
-        Given::Text(_) | Given::Other(_, false) | Given::Absent => {}
+        FieldValue::Text(id) if !id.is_empty() => return Ok(id.clone()),
+        FieldValue::Other(_, true) => return Err(ApiError::player_unknown()),
+        FieldValue::Text(_) | FieldValue::Other(_, false) | FieldValue::Absent => {}
     }
     Query::<IdInQuery>::try_from_uri(uri)
         .ok()
@@ -231,7 +246,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_what_follows_the_first_space() {
+    fn bearer_token_follows_first_space() {
         for (header, token) in [
             ("Bearer x.y.z", Some("x.y.z")),
             ("whatever x.y.z", Some("x.y.z")),

@@ -104,23 +104,23 @@ struct MirrorHealth {
 }
 
 impl RedisHealth {
-    fn of(redis: &Redis, mirror: Option<&Mirror>) -> Self {
-        let writing = mirror.map(Mirror::reading).filter(|(writes, _)| *writes);
+    fn new(redis: &Redis, mirror: Option<&Mirror>) -> Self {
+        let writing = mirror.map(Mirror::snapshot).filter(|(writes, _)| *writes);
         let mirror = writing.map(|(_, mirror)| MirrorHealth {
             applied: mirror.applied,
             lag_entries: mirror.lag_entries,
         });
-        let reachable = redis.presence().up;
+        let reachable = redis.status().up;
         // Redis may go down between the two calls, so use its information only if it was reachable.
         let info = redis.info().filter(|_| reachable);
-        let told = info.as_ref();
+        let server = info.as_ref();
         Self {
             reachable,
-            takes_writes: reachable.then(|| redis.takes_writes()),
-            response_time: told.map(|info| info.response.as_micros() as f64 / 1_000.0),
-            connected_clients: told.map(|info| info.connected_clients),
-            used_memory: told.map(|info| info.used_memory.clone()),
-            uptime: told.map(|info| info.uptime_s),
+            takes_writes: reachable.then(|| redis.accepts_writes()),
+            response_time: server.map(|info| info.response.as_micros() as f64 / 1_000.0),
+            connected_clients: server.map(|info| info.connected_clients),
+            used_memory: server.map(|info| info.used_memory.clone()),
+            uptime: server.map(|info| info.uptime_s),
             mirror,
         }
     }
@@ -142,7 +142,7 @@ struct InstanceAddress<'a> {
 }
 
 impl<'a> Health<'a> {
-    fn answer(readiness: &LocalReadiness, cluster: Option<ClusterHealth<'a>>) -> Response {
+    fn response(readiness: &LocalReadiness, cluster: Option<ClusterHealth<'a>>) -> Response {
         let timestamp = time::zulu(time::wall(SystemTime::now()));
         let health = Self { status: "ok", timestamp, uptime: uptime(readiness), cluster };
         json(StatusCode::OK, &health)
@@ -164,7 +164,7 @@ impl<'a> Health<'a> {
 )]
 pub(super) async fn health(State(app): State<Arc<App>>) -> Response {
     let cluster = app.settings.cluster_enabled.then(|| cluster_health(&app));
-    Health::answer(&app.readiness, cluster)
+    Health::response(&app.readiness, cluster)
 }
 
 /// `GET /health` for a node that is still replaying its Raft log.
@@ -175,13 +175,13 @@ pub(super) fn starting(
     move || {
         let error = Some("Cluster manager not available");
         let missing = ClusterHealth { status: "unhealthy", error, details: None };
-        std::future::ready(Health::answer(&readiness, cluster_enabled.then_some(missing)))
+        std::future::ready(Health::response(&readiness, cluster_enabled.then_some(missing)))
     }
 }
 
 fn cluster_health(app: &App) -> ClusterHealth<'_> {
-    let raft = cluster::RaftStatus::of(app);
-    let redis = app.redis.as_ref().map(|redis| RedisHealth::of(redis, app.mirror.as_deref()));
+    let raft = cluster::RaftStatus::current(app);
+    let redis = app.redis.as_ref().map(|redis| RedisHealth::new(redis, app.mirror.as_deref()));
     let status = match &redis {
         _ if !raft.ready => "unhealthy",
         // The game still works, but other services cannot observe it.
@@ -197,7 +197,8 @@ fn cluster_health(app: &App) -> ClusterHealth<'_> {
         port: settings.port,
     };
     let database = app.reports.database.as_ref();
-    let database = database.map(|database| DatabaseHealth { reachable: !database.is_away() });
+    let database =
+        database.map(|database| DatabaseHealth { reachable: !database.is_unreachable() });
     let details =
         HealthDetails { redis, cluster: app.stats.now(&app.cluster), instance, raft, database };
     ClusterHealth { status, error: None, details: Some(details) }
@@ -239,10 +240,10 @@ struct Ready {
 pub(super) async fn ready(State(readiness): State<Arc<LocalReadiness>>) -> Response {
     let (state, since) = readiness.now();
     let (code, status) = match state {
-        health::State::Ready => (StatusCode::OK, "ok"),
-        health::State::Starting | health::State::Draining | health::State::Removed => {
-            (StatusCode::SERVICE_UNAVAILABLE, "not_ready")
-        }
+        health::ReadinessState::Ready => (StatusCode::OK, "ok"),
+        health::ReadinessState::Starting
+        | health::ReadinessState::Draining
+        | health::ReadinessState::Removed => (StatusCode::SERVICE_UNAVAILABLE, "not_ready"),
     };
     let ready = Ready {
         status,

@@ -19,7 +19,7 @@ pub const QUOTED_LEN_MAX: usize = 255;
 #[derive(IntoParams)]
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "parsed manually")]
-pub(super) struct Key {
+pub(super) struct IdempotencyKeyParam {
     /// Makes a retry safe: for 10 minutes, a request with the same key gets the first response, from any node. Either 1
     /// to 64 characters from `A-Za-z0-9_-`, or 1 to 255 ASCII characters in quotes.
     #[param(
@@ -40,7 +40,7 @@ pub(super) fn key(headers: &HeaderMap, scope: KeyScope) -> Result<Option<ScopedK
             false => Ok(None),
         };
     };
-    let key = value.to_str().ok().and_then(read).ok_or_else(malformed)?;
+    let key = value.to_str().ok().and_then(parse_key).ok_or_else(malformed)?;
     Ok(Some(ScopedKey { scope, key }))
 }
 
@@ -53,13 +53,13 @@ pub(super) async fn key_for_log(
 ) -> Result<Option<ScopedKey>, ApiError> {
     let key = key(headers, scope)?;
     match &key {
-        Some(key) if app.records.has_answered(key).await => Err(reused()),
+        Some(key) if app.records.has_stored_response(key).await => Err(reused()),
         _ => Ok(key),
     }
 }
 
 /// Parses a bare or quoted key. Parameters after the closing quote are ignored (RFC 8941, 3.3.3).
-fn read(text: &str) -> Option<ClientKey> {
+fn parse_key(text: &str) -> Option<ClientKey> {
     let text = text.trim_matches(' ');
     let Some(quoted) = text.strip_prefix('"') else { return text.parse().ok() };
     let (mut key, mut characters) = (String::new(), quoted.chars());
@@ -72,9 +72,9 @@ fn read(text: &str) -> Option<ClientKey> {
         }
     }
     let rest = characters.as_str();
-    let fine =
+    let is_valid =
         (1..=QUOTED_LEN_MAX).contains(&key.len()) && (rest.is_empty() || rest.starts_with(';'));
-    fine.then(|| key.parse().ok().or_else(|| digest(&key))).flatten()
+    is_valid.then(|| key.parse().ok().or_else(|| digest(&key))).flatten()
 }
 
 /// Hashes a key that is too long or has other characters than a stored key allows.
@@ -105,15 +105,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_the_same_in_quotes_and_bare() {
+    fn quoted_and_bare_keys_are_equal() {
         let plain = Some("8e03978e-40d5-43e8-bc93-6894a57f9324".parse().unwrap());
-        assert_eq!(read("8e03978e-40d5-43e8-bc93-6894a57f9324"), plain);
-        assert_eq!(read("\"8e03978e-40d5-43e8-bc93-6894a57f9324\""), plain);
-        assert_eq!(read("\"8e03978e-40d5-43e8-bc93-6894a57f9324\";a=1 "), plain);
+        assert_eq!(parse_key("8e03978e-40d5-43e8-bc93-6894a57f9324"), plain);
+        assert_eq!(parse_key("\"8e03978e-40d5-43e8-bc93-6894a57f9324\""), plain);
+        assert_eq!(parse_key("\"8e03978e-40d5-43e8-bc93-6894a57f9324\";a=1 "), plain);
     }
 
     #[test]
-    fn any_text_of_the_standard_is_a_key_and_no_other() {
+    fn only_standard_strings_are_valid_keys() {
         let long = |length| format!("\"{}\"", "x".repeat(length));
         let texts = [
             "\"order 17/3\"",
@@ -124,7 +124,7 @@ mod tests {
             &long(65),
             &long(255),
         ];
-        let keys: std::collections::BTreeSet<_> = texts.map(|text| read(text).unwrap()).into();
+        let keys: std::collections::BTreeSet<_> = texts.map(|text| parse_key(text).unwrap()).into();
         assert_eq!(keys.len(), texts.len(), "the keys are distinct");
         for text in [
             "",
@@ -143,7 +143,7 @@ mod tests {
             &"x".repeat(65),
             &long(256),
         ] {
-            assert_eq!(read(text), None, "{text}");
+            assert_eq!(parse_key(text), None, "{text}");
         }
     }
 }

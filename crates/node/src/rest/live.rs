@@ -11,11 +11,11 @@ use serverv2_machine::{RoomId, RoomView, SetupSeat};
 use utoipa::ToSchema;
 
 use super::App;
-use super::answers;
 use super::error::Success;
+use super::responses;
 
 /// Maximum number of battles in the response.
-const SHOWN_MAX: usize = 100;
+const BATTLES_MAX: usize = 100;
 
 /// A running battle.
 #[derive(Serialize, ToSchema)]
@@ -48,7 +48,7 @@ struct Fighter {
     get, path = "/api/v1/live-battles", operation_id = "list_live_battles", tag = "Battle reports",
     responses(
         (status = 200, description = "The battles.", body = Success<Vec<LiveBattle>>),
-        answers::Starting,
+        responses::NodeStarting,
     ),
     security(()),
 )]
@@ -57,21 +57,21 @@ pub(super) async fn live(State(app): State<Arc<App>>) -> Response {
     if app.settings.public_battles {
         let read = app.cluster.read(|machine, _| {
             // Take any of them, to avoid scanning all rooms.
-            let mut some: Vec<_> = machine.rooms().filter(is_public).take(SHOWN_MAX).collect();
-            some.sort_by_key(|room| std::cmp::Reverse(room.setup.at));
-            some.iter().map(described).collect()
+            let mut rooms: Vec<_> = machine.rooms().filter(is_public).take(BATTLES_MAX).collect();
+            rooms.sort_by_key(|room| std::cmp::Reverse(room.setup.at));
+            rooms.iter().map(live_battle).collect()
         });
         battles = read.value;
     }
-    Success::answer(None, battles)
+    Success::response(None, battles)
 }
 
 fn is_public(room: &RoomView<'_>) -> bool {
-    let is_private = room.terms.is_some_and(|terms| terms.party.is_some());
+    let is_private = room.terms.is_some_and(|terms| terms.private_room.is_some());
     room.is_live() && !is_private && !room.setup.pack.is_stored()
 }
 
-fn described(room: &RoomView<'_>) -> LiveBattle {
+fn live_battle(room: &RoomView<'_>) -> LiveBattle {
     let fighter = |seat: &SetupSeat| Fighter {
         id: seat.player.as_str().to_owned(),
         name: seat.name.to_string(),

@@ -15,16 +15,16 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::body::Fields;
+use super::body::BodyFields;
 use super::error::{ApiError, ErrorBody, Success};
-use super::{App, answers, guard, sessions};
+use super::{App, guard, responses, sessions};
 
-mod waits;
+mod explanation;
 
-pub use waits::{Moment, Waiting};
+pub use explanation::{ExplainContext, Waiting};
 
 /// Timeout for a linearizable read, after which the local replica is used.
-const PATIENCE: Duration = Duration::from_secs(1);
+const LINEARIZABLE_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
@@ -35,7 +35,7 @@ pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "parsed by the guard")]
-struct WhoParams {
+struct PlayerIdParam {
     /// The player's ID.
     #[param(rename = "playerId", pattern = "^[A-Za-z0-9_-]{21}$")]
     player_id: String,
@@ -62,7 +62,7 @@ pub struct Explained {
 /// operator requires it. A player who is not in the queue has no tickets.
 #[utoipa::path(
     get, path = "/api/v1/matchmaking/explain", operation_id = "explain_matchmaking", tag = "Matchmaking",
-    params(WhoParams),
+    params(PlayerIdParam),
     responses(
         (status = 200, description = "The player's tickets in the queue.", body = Success<Explained>),
         (
@@ -74,7 +74,7 @@ pub struct Explained {
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        answers::NotThePlayer, answers::Unsure,
+        responses::NotThePlayer, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
@@ -83,29 +83,29 @@ async fn explain(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let id = guard::named_player(&uri, &Fields::default())?;
-    let player = match guard::himself(&app, &headers, &id).await {
+    let id = guard::requested_player_id(&uri, &BodyFields::default())?;
+    let player = match guard::as_player(&app, &headers, &id).await {
         // The token belongs to another player, who may be an admin.
-        Err(refused) if refused.status() == StatusCode::FORBIDDEN => {
-            sessions::admin(&app, &headers).await.ok_or(refused)?;
+        Err(error) if error.status() == StatusCode::FORBIDDEN => {
+            sessions::admin_label(&app, &headers).await.ok_or(error)?;
             guard::player(&app, &id).await?
         }
         allowed => allowed?,
     };
     // The player may have just joined through another node. If there is no quorum, the explanation reports that.
-    let _ = timeout(PATIENCE, app.cluster.read_linearizable(|_, _| ())).await;
-    Ok(Success::answer(Some("获取匹配状态成功"), explained(&app, &player)))
+    let _ = timeout(LINEARIZABLE_READ_TIMEOUT, app.cluster.read_linearizable(|_, _| ())).await;
+    Ok(Success::response(Some("获取匹配状态成功"), explain_player(&app, &player)))
 }
 
 /// Builds the explanation without checking authorisation.
-pub fn explained(app: &App, player: &Player) -> Explained {
-    let now = Moment::now(&app.cluster);
+pub fn explain_player(app: &App, player: &Player) -> Explained {
+    let now = ExplainContext::now(&app.cluster);
     let (room, tickets) = app
         .cluster
         .read(|machine, records| {
             let room = machine.live_rooms_of(player.id).next().map(|room| room.id.to_string());
             let tickets = machine.tickets_of(player.id);
-            let tickets = tickets.map(|ticket| Waiting::of(machine, records, &ticket, now));
+            let tickets = tickets.map(|ticket| Waiting::explain(machine, records, &ticket, now));
             (room, tickets.collect())
         })
         .value;

@@ -29,7 +29,7 @@ const TEXT: &str = "text/plain; charset=utf-8";
     security(()),
 )]
 pub(super) async fn metrics(State(app): State<Arc<App>>) -> Response {
-    answer(app.metrics.page(&app.measured()))
+    response(app.metrics.page(&app.metric_sources()))
 }
 
 /// `GET /metrics` for a node that is still replaying its Raft log.
@@ -38,10 +38,10 @@ pub(super) fn starting(
     settings: &Settings,
 ) -> impl Fn() -> std::future::Ready<Response> + Clone + Send + Sync + 'static {
     let settings = Arc::new(settings.clone());
-    move || std::future::ready(answer(starting_page(&readiness, &settings)))
+    move || std::future::ready(response(starting_page(&readiness, &settings)))
 }
 
-fn answer(page: Result<Bytes, fmt::Error>) -> Response {
+fn response(page: Result<Bytes, fmt::Error>) -> Response {
     let (status, body) = match page {
         Ok(page) => (StatusCode::OK, page),
         Err(_) => (StatusCode::INTERNAL_SERVER_ERROR, "Error retrieving metrics".into()),

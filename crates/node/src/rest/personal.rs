@@ -18,9 +18,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::system::random;
 use serverv2_base::text::time::zulu;
-use serverv2_gateway::auth::bans::{self, BanRow, NotBanned, Order};
+use serverv2_gateway::auth::bans::{self, BanError, BanRequest, BanRow};
 use serverv2_machine::{
-    Banned, BansView, BlocksView, ErasePlayer, Player, PlayerId, Rejection, ReportsView, WallTime,
+    BanTarget, BansView, BlocksView, ErasePlayer, Player, PlayerId, Rejection, ReportsView,
+    WallTime,
 };
 use serverv2_raft::ProposeError;
 use serverv2_stores::records::RecordsError;
@@ -31,22 +32,22 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::error::{ApiError, ErrorBody, JSON_UTF8, Success};
-use super::{App, answers, guard};
+use super::{App, guard, responses};
 
 const FAILED: (&str, &str) = ("删除玩家数据失败", "ERASE_PLAYER_ERROR");
 /// Number of battles read per page.
-const BATTLES_AT_ONCE: usize = 20;
+const BATTLES_PAGE: usize = 20;
 /// Duration of the ban on a player who is being erased. It expires by itself if the erasure is interrupted.
-const ERASING: Duration = Duration::from_secs(600);
+const ERASURE_BAN: Duration = Duration::from_secs(600);
 /// Timeout for the player's last battle to end and its report to be written.
-const BATTLE_PATIENCE: Duration = Duration::from_secs(20);
-const PAUSE: Duration = Duration::from_millis(100);
+const BATTLE_END_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Recorded as the issuer of that ban, for operators.
-const BY: &str = "the erasing of this player's data";
+const ERASURE_BAN_ISSUER: &str = "the erasing of this player's data";
 
 /// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
-    OpenApiRouter::default().routes(routes!(take_home, forget))
+    OpenApiRouter::default().routes(routes!(export_player, erase_player))
 }
 
 /// All data stored about a player.
@@ -139,7 +140,7 @@ struct OwnBattle {
 /// IP address. The response is a file download and may be large, because it includes all battles.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/data", operation_id = "export_player", tag = "Players",
-    params(answers::PlayerInPath),
+    params(responses::PlayerInPath),
     responses(
         (status = 200, description = "The player's data.", body = PersonalData),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
@@ -148,11 +149,11 @@ struct OwnBattle {
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
-        answers::NotTheOwner, answers::Unsure,
+        responses::NotTheOwner, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
-async fn take_home(
+async fn export_player(
     State(app): State<Arc<App>>,
     Path(player): Path<String>,
     request: Request,
@@ -160,7 +161,7 @@ async fn take_home(
     let (parts, _) = request.into_parts();
     let player = guard::owner(&app, &parts, &player).await?;
     let file = format!("attachment; filename=\"{}.json\"", player.id);
-    let body = export(app, player).await.map_err(|error| ApiError::looking(&error))?;
+    let body = export(app, player).await.map_err(|error| ApiError::from_lookup(&error))?;
     Ok(([(CONTENT_TYPE, JSON_UTF8)], [(CONTENT_DISPOSITION, file)], body).into_response())
 }
 
@@ -171,7 +172,7 @@ async fn take_home(
 /// request after it has completed returns `PLAYER_NOT_FOUND`.
 #[utoipa::path(
     delete, path = "/api/v1/players/{playerId}/data", operation_id = "erase_player", tag = "Players",
-    params(answers::PlayerInPath),
+    params(responses::PlayerInPath),
     responses(
         (status = 200, description = "All of the player's data was erased.", body = Success<Receipt>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
@@ -186,11 +187,11 @@ async fn take_home(
             description = "`ERASE_PLAYER_ERROR`: some data was not erased; retry. `CHECK_PLAYER_ERROR`: the player could not be \
              looked up."
         ),
-        answers::NotTheOwner, answers::Unsure,
+        responses::NotTheOwner, responses::Unavailable,
     ),
     security((), ("bearer" = [])),
 )]
-async fn forget(
+async fn erase_player(
     State(app): State<Arc<App>>,
     Path(player): Path<String>,
     request: Request,
@@ -199,42 +200,43 @@ async fn forget(
     let player = guard::owner(&app, &parts, &player).await?;
     // Spawned, so that it continues if the client disconnects.
     let erasing = tokio::spawn(async move { erase(&app, player.id).await });
-    let receipt = erasing.await.unwrap_or(Err(NotErased::BattleRuns)).map_err(refused)?;
+    let receipt =
+        erasing.await.unwrap_or(Err(ErasePlayerError::BattleRunning)).map_err(to_api_error)?;
     // Same wording as for an erasure by an operator, because these log lines are searched for after restoring a backup.
     tracing::info!("player {} was erased, at their request", receipt.player_id);
-    Ok(Success::answer(Some("玩家数据已删除"), receipt))
+    Ok(Success::response(Some("玩家数据已删除"), receipt))
 }
 
-fn refused(error: NotErased) -> ApiError {
+fn to_api_error(error: ErasePlayerError) -> ApiError {
     match error {
-        NotErased::BattleRuns => {
+        ErasePlayerError::BattleRunning => {
             ApiError::new(StatusCode::CONFLICT, "对战尚未结束，请稍后重试", "BATTLE_RUNS")
         }
-        NotErased::NotEverywhere => {
+        ErasePlayerError::UpgradeIncomplete => {
             let text = "集群升级尚未完成，暂时无法删除玩家数据";
             ApiError::new(StatusCode::CONFLICT, text, Rejection::NotEverywhere.code())
         }
-        NotErased::Records(error) => ApiError::proposal(error, FAILED),
+        ErasePlayerError::Records(error) => ApiError::from_proposal(error, FAILED),
     }
 }
 
 /// Streams all of a player's data as one JSON document, one battle at a time.
 pub async fn export(app: Arc<App>, player: Player) -> Result<Body, RecordsError> {
-    let about = all_but_battles(&app, &player).await?;
-    let mut head = serde_json::to_string(&about).map_err(|_| RecordsError::Failed)?;
+    let data = all_but_battles(&app, &player).await?;
+    let mut head = serde_json::to_string(&data).map_err(|_| RecordsError::Failed)?;
     // Remove the closing brace, so that the battles can be appended.
     head.pop();
     head += ",\"battles\":[";
-    let battles = Battles {
+    let battles = BattleExport {
         app,
         player: player.id.to_string(),
         next: Some(Bytes::from(head)),
         page: VecDeque::new(),
-        told: HashSet::new(),
+        sent: HashSet::new(),
         offset: 0,
     };
     let parts = stream::try_unfold(battles, async |mut battles| {
-        let part = battles.part().await.map_err(io::Error::other)?;
+        let part = battles.next_chunk().await.map_err(io::Error::other)?;
         Ok::<_, io::Error>(part.map(|part| (part, battles)))
     });
     Ok(Body::from_stream(parts))
@@ -243,7 +245,7 @@ pub async fn export(app: Arc<App>, player: Player) -> Result<Body, RecordsError>
 async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, RecordsError> {
     let (id, now) = (player.id, WallTime(random::wall_ms()));
     let metadata = app.records.metadata(id).await?;
-    let statistics = app.reports.kept.stats(id.as_str()).await?;
+    let statistics = app.reports.store.stats(id.as_str()).await?;
     let ratings = app.reports.ratings.of_player(id).await?;
     let (connections, logins, blocked, ban) = app
         .cluster
@@ -258,8 +260,8 @@ async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, Rec
                 refreshed_at: at(login.pair.issued_s),
                 expires_at: at(login.pair.refresh_expires_s),
             });
-            let blocked = BlocksView::of(records).list(id);
-            let ban = BansView::of(records).get(Banned::Player(id), now);
+            let blocked = BlocksView::new(records).list(id);
+            let ban = BansView::new(records).get(BanTarget::Player(id), now);
             (connections.collect(), logins.collect(), blocked, ban)
         })
         .value;
@@ -272,7 +274,7 @@ async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, Rec
         created_at: zulu(player.created),
         last_login_at: zulu(player.last_login),
         metadata,
-        ban: ban.map(|ban| BanRow::new(Banned::Player(id), &ban, Some(player.name.to_string()))),
+        ban: ban.map(|ban| BanRow::new(BanTarget::Player(id), &ban, Some(player.name.to_string()))),
         connections,
         logins,
         statistics: statistics.map(|it| Statistics {
@@ -297,20 +299,20 @@ async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, Rec
 }
 
 /// The state of an export, which reads a player's battles as it streams them.
-struct Battles {
+struct BattleExport {
     app: Arc<App>,
     player: String,
     /// The start of the document, until it has been sent.
     next: Option<Bytes>,
     page: VecDeque<Report>,
     /// IDs of the battles already sent, because new battles shift the pages.
-    told: HashSet<String>,
+    sent: HashSet<String>,
     offset: u64,
 }
 
-impl Battles {
+impl BattleExport {
     /// Returns the next chunk of the document, or `None` after its end.
-    async fn part(&mut self) -> Result<Option<Bytes>, RecordsError> {
+    async fn next_chunk(&mut self) -> Result<Option<Bytes>, RecordsError> {
         if let Some(first) = self.next.take() {
             return Ok(Some(first));
         }
@@ -319,8 +321,8 @@ impl Battles {
                 if self.offset == u64::MAX {
                     return Ok(None);
                 }
-                let kept = &self.app.reports.kept;
-                let page = kept.page_of(&self.player, self.offset, BATTLES_AT_ONCE).await?;
+                let store = &self.app.reports.store;
+                let page = store.page_of(&self.player, self.offset, BATTLES_PAGE).await?;
                 if page.rows.is_empty() {
                     self.offset = u64::MAX;
                     return Ok(Some(Bytes::from_static(b"]}\n")));
@@ -329,12 +331,12 @@ impl Battles {
                 self.page = page.rows.into_iter().map(|own| own.report).collect();
             }
             let Some(report) = self.page.pop_front() else { continue };
-            if self.told.contains(&report.id) {
+            if self.sent.contains(&report.id) {
                 continue;
             }
-            let comma = if self.told.is_empty() { "\n" } else { ",\n" };
-            self.told.insert(report.id.clone());
-            let (report, body) = self.app.reports.kept.whole(report).await?;
+            let comma = if self.sent.is_empty() { "\n" } else { ",\n" };
+            self.sent.insert(report.id.clone());
+            let (report, body) = self.app.reports.store.with_body(report).await?;
             let battle = own_battle(report, body.map(|body| body.messages));
             let text = serde_json::to_string(&battle).map_err(|_| RecordsError::Failed)?;
             return Ok(Some(Bytes::from(format!("{comma}{text}"))));
@@ -371,22 +373,22 @@ pub struct Receipt {
 
 /// Error returned when a player was not fully erased.
 #[derive(Debug, thiserror::Error)]
-pub enum NotErased {
+pub enum ErasePlayerError {
     /// The player's last battle or its report did not finish in time.
     #[error("the player's last battle has not ended yet: try again shortly")]
-    BattleRuns,
+    BattleRunning,
     /// The cluster may still contain an older build.
     #[error("erasing players requires a higher feature level: run `serverv2 cluster upgrade`")]
-    NotEverywhere,
+    UpgradeIncomplete,
     /// The cluster or the database did not respond, or rejected the request.
     #[error(transparent)]
     Records(#[from] RecordsError),
 }
 
-impl From<ProposeError> for NotErased {
+impl From<ProposeError> for ErasePlayerError {
     fn from(error: ProposeError) -> Self {
         match error {
-            ProposeError::Rejected(Rejection::NotEverywhere) => Self::NotEverywhere,
+            ProposeError::Rejected(Rejection::NotEverywhere) => Self::UpgradeIncomplete,
             other => Self::Records(other.into()),
         }
     }
@@ -394,20 +396,22 @@ impl From<ProposeError> for NotErased {
 
 /// Erases a player from the state machine and the database. Idempotent: calling it again completes an interrupted
 /// erasure.
-pub async fn erase(app: &App, player: PlayerId) -> Result<Receipt, NotErased> {
+pub async fn erase(app: &App, player: PlayerId) -> Result<Receipt, ErasePlayerError> {
     // Ban the player so that they cannot reconnect during the erasure, unless they are already banned.
     let is_banned = bans::find(&app.cluster, Some(player), None).is_some();
-    let whom = Banned::Player(player);
+    let target = BanTarget::Player(player);
     if !is_banned {
-        let (lasts, by) = (Some(ERASING), BY.to_owned());
-        let order = Order { whom, lasts, reason: String::new(), by };
+        let (duration, by) = (Some(ERASURE_BAN), ERASURE_BAN_ISSUER.to_owned());
+        let order = BanRequest { target, duration, reason: String::new(), by };
         bans::put(&app.cluster, order).await.map_err(|error| match error {
-            NotBanned::Proposal(error) => error.into(),
-            NotBanned::TooWide(_) | NotBanned::TooLong => NotErased::Records(RecordsError::Failed),
+            BanError::Proposal(error) => error.into(),
+            BanError::TooWide(_) | BanError::TooLong => {
+                ErasePlayerError::Records(RecordsError::Failed)
+            }
         })?;
     }
     let erased = erase_all(app, player).await;
-    if !is_banned && let Err(error) = bans::lift(&app.cluster, whom).await {
+    if !is_banned && let Err(error) = bans::lift(&app.cluster, target).await {
         tracing::debug!(%error, "failed to lift the ban for an erasure; it will expire");
     }
     Ok(Receipt {
@@ -417,8 +421,8 @@ pub async fn erase(app: &App, player: PlayerId) -> Result<Receipt, NotErased> {
     })
 }
 
-async fn erase_all(app: &App, player: PlayerId) -> Result<u64, NotErased> {
-    let began = Instant::now();
+async fn erase_all(app: &App, player: PlayerId) -> Result<u64, ErasePlayerError> {
+    let started = Instant::now();
     let mut battles = 0;
     loop {
         let swept = app.cluster.propose(ErasePlayer { player }, None).await?.reply;
@@ -427,22 +431,23 @@ async fn erase_all(app: &App, player: PlayerId) -> Result<u64, NotErased> {
             break;
         }
         if swept.reports == 0 {
-            wait(began).await?;
+            wait(started).await?;
         }
     }
     // A report that has yet to be written to the database would recreate the player there.
-    let awaits =
-        |app: &App| app.cluster.read(|_, records| ReportsView::of(records).awaits(player)).value;
-    while app.reports.database.is_some() && awaits(app) {
-        wait(began).await?;
+    let has_unwritten_report = |app: &App| {
+        app.cluster.read(|_, records| ReportsView::new(records).has_unwritten(player)).value
+    };
+    while app.reports.database.is_some() && has_unwritten_report(app) {
+        wait(started).await?;
     }
     Ok(battles + app.records.erase(player).await?)
 }
 
-async fn wait(began: Instant) -> Result<(), NotErased> {
-    if began.elapsed() > BATTLE_PATIENCE {
-        return Err(NotErased::BattleRuns);
+async fn wait(started: Instant) -> Result<(), ErasePlayerError> {
+    if started.elapsed() > BATTLE_END_TIMEOUT {
+        return Err(ErasePlayerError::BattleRunning);
     }
-    sleep(PAUSE).await;
+    sleep(POLL_INTERVAL).await;
     Ok(())
 }

@@ -35,8 +35,8 @@ enum Metadata<'a> {
 
 impl<'a> PlayerRow<'a> {
     /// Builds the public view of the row, without the email address.
-    pub(super) fn for_everybody(player: &'a Player) -> Self {
-        Self { email: None, email_bound_at: None, ..Self::of(player) }
+    pub(super) fn public(player: &'a Player) -> Self {
+        Self { email: None, email_bound_at: None, ..Self::new(player) }
     }
 
     /// Adds the metadata, which only the player may see.
@@ -45,7 +45,7 @@ impl<'a> PlayerRow<'a> {
     }
 
     /// Builds the row for this player.
-    pub(super) fn of(player: &'a Player) -> Self {
+    pub(super) fn new(player: &'a Player) -> Self {
         Self {
             id: player.id.as_str(),
             name: &player.name,

@@ -18,8 +18,8 @@ use serverv2_gateway::net::client;
 use utoipa::ToSchema;
 
 use super::App;
-use super::answers::always_false;
 use super::error::json;
+use super::responses::always_false;
 
 const WINDOW: Duration = Duration::from_secs(60);
 /// Maximum number of clients tracked. Beyond it, the oldest window is evicted.
@@ -27,29 +27,29 @@ pub const CLIENTS_MAX: usize = 100_000;
 
 /// This process's rate limiters, one per router.
 pub struct RateLimits {
-    auth: Windows,
-    email: Windows,
-    assign: Windows,
-    refused: AtomicU64,
+    auth: WindowLimiter,
+    email: WindowLimiter,
+    assign: WindowLimiter,
+    rejected: AtomicU64,
 }
 
 impl RateLimits {
     /// Creates the rate limiters.
     pub fn new(settings: &AuthSettings) -> Self {
         Self {
-            auth: Windows::new(settings.rate_auth),
-            email: Windows::new(settings.rate_email),
-            assign: Windows::new(settings.rate_assign),
-            refused: AtomicU64::new(0),
+            auth: WindowLimiter::new(settings.rate_auth),
+            email: WindowLimiter::new(settings.rate_email),
+            assign: WindowLimiter::new(settings.rate_assign),
+            rejected: AtomicU64::new(0),
         }
     }
 
     /// Returns the number of requests rejected so far.
-    pub fn refused(&self) -> u64 {
-        self.refused.load(Ordering::Relaxed)
+    pub fn rejected(&self) -> u64 {
+        self.rejected.load(Ordering::Relaxed)
     }
 
-    fn of(&self, path: &str) -> Option<&Windows> {
+    fn for_path(&self, path: &str) -> Option<&WindowLimiter> {
         let under = |root: &str| {
             let rest = path.strip_prefix(root);
             rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -80,11 +80,13 @@ pub(super) struct TooMany {
 
 /// Middleware that rejects requests over the limit before any other processing.
 pub(super) async fn limit(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    let Some(windows) = app.rates.of(request.uri().path()) else { return next.run(request).await };
+    let Some(windows) = app.rates.for_path(request.uri().path()) else {
+        return next.run(request).await;
+    };
     let (parts, body) = request.into_parts();
     let client = client::address(&parts, &app.settings.auth.trusted_proxies);
-    if let Some(retry_after) = client.and_then(|client| windows.refuses(client, Instant::now())) {
-        app.rates.refused.fetch_add(1, Ordering::Relaxed);
+    if let Some(retry_after) = client.and_then(|client| windows.check(client, Instant::now())) {
+        app.rates.rejected.fetch_add(1, Ordering::Relaxed);
         let refusal = TooMany {
             success: false,
             message: "请求过于频繁，请稍后重试",
@@ -97,31 +99,31 @@ pub(super) async fn limit(State(app): State<Arc<App>>, request: Request, next: N
 }
 
 /// The rate limiter of one router.
-struct Windows {
+struct WindowLimiter {
     limit: u32,
-    open: Mutex<Open>,
+    open: Mutex<OpenWindows>,
 }
 
 #[derive(Default)]
-struct Open {
+struct OpenWindows {
     counts: HashMap<IpAddr, (u32, Instant)>,
     /// Clients in the order in which their windows started, and therefore end.
     order: VecDeque<IpAddr>,
 }
 
-impl Windows {
+impl WindowLimiter {
     fn new(limit: u32) -> Self {
         Self { limit, open: Mutex::default() }
     }
 
     /// Counts a request. If it exceeds the limit, returns the seconds until the window ends, rounded up.
-    fn refuses(&self, client: IpAddr, now: Instant) -> Option<u64> {
+    fn check(&self, client: IpAddr, now: Instant) -> Option<u64> {
         if self.limit == 0 {
             return None;
         }
-        let client = client::place(client);
+        let client = client::limit_key(client);
         let mut open = self.open.lock();
-        open.forget_old(now);
+        open.evict(now);
         if let Some((count, since)) = open.counts.get_mut(&client) {
             *count = count.saturating_add(1);
             let left = WINDOW.saturating_sub(now.saturating_duration_since(*since));
@@ -133,14 +135,14 @@ impl Windows {
     }
 }
 
-impl Open {
-    fn forget_old(&mut self, now: Instant) {
+impl OpenWindows {
+    fn evict(&mut self, now: Instant) {
         while let Some(oldest) = self.order.front() {
-            let over = self
+            let is_expired = self
                 .counts
                 .get(oldest)
                 .is_none_or(|(_, since)| now.saturating_duration_since(*since) >= WINDOW);
-            if !over && self.counts.len() < CLIENTS_MAX {
+            if !is_expired && self.counts.len() < CLIENTS_MAX {
                 break;
             }
             self.counts.remove(oldest);
@@ -158,10 +160,10 @@ mod tests {
     }
 
     #[test]
-    fn a_window_opens_with_the_first_request_and_ends_a_minute_later() {
-        let windows = Windows::new(2);
+    fn window_starts_with_first_request_and_lasts_a_minute() {
+        let windows = WindowLimiter::new(2);
         let start = Instant::now();
-        let at = |ms, client| windows.refuses(ip(client), start + Duration::from_millis(ms));
+        let at = |ms, client| windows.check(ip(client), start + Duration::from_millis(ms));
         assert_eq!([at(0, "10.0.0.1"), at(100, "10.0.0.1")], [None, None]);
         assert_eq!(at(18_500, "10.0.0.1"), Some(42));
         assert_eq!(at(18_500, "10.0.0.2"), None, "each client has its own window");
@@ -174,33 +176,33 @@ mod tests {
     }
 
     #[test]
-    fn only_so_many_clients_are_counted() {
-        let windows = Windows::new(1);
+    fn number_of_tracked_clients_is_bounded() {
+        let windows = WindowLimiter::new(1);
         let now = Instant::now();
         for number in 0..CLIENTS_MAX as u32 + 5 {
-            assert_eq!(windows.refuses(IpAddr::from(number.to_be_bytes()), now), None);
+            assert_eq!(windows.check(IpAddr::from(number.to_be_bytes()), now), None);
         }
         assert_eq!(windows.open.lock().counts.len(), CLIENTS_MAX);
         assert_eq!(windows.open.lock().order.len(), CLIENTS_MAX);
         // The last client is still tracked, and the first was evicted.
         let last = CLIENTS_MAX as u32 + 4;
-        assert!(windows.refuses(IpAddr::from(last.to_be_bytes()), now).is_some());
-        assert!(windows.refuses(IpAddr::from(0_u32.to_be_bytes()), now).is_none());
+        assert!(windows.check(IpAddr::from(last.to_be_bytes()), now).is_some());
+        assert!(windows.check(IpAddr::from(0_u32.to_be_bytes()), now).is_none());
     }
 
     #[test]
-    fn no_limit_counts_nothing() {
-        let windows = Windows::new(0);
-        assert!((0..100).all(|_| windows.refuses(ip("10.0.0.1"), Instant::now()).is_none()));
+    fn zero_limit_disables_tracking() {
+        let windows = WindowLimiter::new(0);
+        assert!((0..100).all(|_| windows.check(ip("10.0.0.1"), Instant::now()).is_none()));
         assert!(windows.open.lock().counts.is_empty());
     }
 
     #[test]
-    fn each_router_is_known_by_its_root() {
+    fn router_is_selected_by_path_prefix() {
         let settings =
             AuthSettings { rate_auth: 1, rate_email: 2, rate_assign: 3, ..AuthSettings::default() };
         let limits = RateLimits::new(&settings);
-        let limit = |path| limits.of(path).map(|windows| windows.limit);
+        let limit = |path| limits.for_path(path).map(|windows| windows.limit);
         assert_eq!(limit("/api/v1/auth/create-guest"), Some(1));
         assert_eq!(limit("/api/v1/auth"), Some(1));
         assert_eq!(limit("/api/v1/email/bind"), Some(2));

@@ -18,9 +18,9 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::error::{Success, json};
-use super::reports::query::{Query, leading_number};
+use super::reports::query::{QueryParams, leading_number};
 use super::reports::rows::Paged;
-use super::{App, answers};
+use super::{App, responses};
 
 mod odds;
 mod rows;
@@ -29,9 +29,9 @@ use odds::{Constants, Odds, WinRate};
 use rows::{BoardRow, GameRow, RatingRow, StatisticsRow};
 
 /// Default number of leaderboard entries per page.
-const BOARD_DEFAULT: usize = 50;
+const LEADERBOARD_LIMIT_DEFAULT: usize = 50;
 /// Default number of battles in a player's history.
-const GAMES_DEFAULT: usize = 20;
+const HISTORY_LIMIT_DEFAULT: usize = 20;
 /// Maximum `limit` for a leaderboard or a player's rating history.
 pub const LIMIT_MAX: usize = 100;
 
@@ -52,7 +52,7 @@ pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "parsed manually")]
-struct BoardParams {
+struct LeaderboardParams {
     /// Number of entries to return. Ignored unless it is a positive number.
     #[param(nullable = false, minimum = 1, maximum = 100, default = 50)]
     limit: Option<u32>,
@@ -65,7 +65,7 @@ struct BoardParams {
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "parsed manually")]
-struct GamesParams {
+struct HistoryParams {
     /// Number of battles to return. Ignored unless it is a positive number.
     #[param(nullable = false, minimum = 1, maximum = 100, default = 20)]
     limit: Option<u32>,
@@ -93,13 +93,13 @@ struct RefusedBody {
 
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "describes `unknown`")]
-enum CannotSay {
+enum RatingStorageErrors {
     /// The ratings are temporarily unavailable: the database is unreachable, or the node is starting.
     #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]
-    Now(#[to_schema] Unavailable),
+    Temporary(#[to_schema] Unavailable),
     /// The database rejected the query; see the server logs.
     #[response(status = 500)]
-    Ever(#[to_schema] RefusedBody),
+    Internal(#[to_schema] RefusedBody),
 }
 
 /// The 503 response of a running node or of one that is starting.
@@ -114,20 +114,20 @@ enum Unavailable {
 
 /// An error response of a rating route.
 #[derive(Debug)]
-struct Refused {
+struct RatingRouteError {
     status: StatusCode,
     error: &'static str,
     message: Option<&'static str>,
 }
 
-fn refused(status: StatusCode, error: &'static str) -> Refused {
-    Refused { status, error, message: None }
+fn route_error(status: StatusCode, error: &'static str) -> RatingRouteError {
+    RatingRouteError { status, error, message: None }
 }
 
 /// Returns a converter from storage errors to responses. `error` describes the operation that failed.
-fn unknown(error: &'static str) -> impl Fn(RecordsError) -> Refused {
-    move |why| {
-        let (status, message) = match why {
+fn storage_error(error: &'static str) -> impl Fn(RecordsError) -> RatingRouteError {
+    move |cause| {
+        let (status, message) = match cause {
             RecordsError::NoDatabase => {
                 (StatusCode::SERVICE_UNAVAILABLE, "The database is unreachable, try again")
             }
@@ -139,11 +139,11 @@ fn unknown(error: &'static str) -> impl Fn(RecordsError) -> Refused {
                 "The database rejected the query, see the server logs",
             ),
         };
-        Refused { message: Some(message), ..refused(status, error) }
+        RatingRouteError { message: Some(message), ..route_error(status, error) }
     }
 }
 
-impl IntoResponse for Refused {
+impl IntoResponse for RatingRouteError {
     fn into_response(self) -> Response {
         let body = RefusedBody { error: self.error, message: self.message };
         let mut response = json(self.status, &body);
@@ -154,12 +154,12 @@ impl IntoResponse for Refused {
     }
 }
 
-fn limit(query: &Query, default: usize) -> Result<usize, Refused> {
+fn limit(query: &QueryParams, default: usize) -> Result<usize, RatingRouteError> {
     let limit = query.number("limit").and_then(|limit| usize::try_from(limit).ok());
     match limit.filter(|limit| *limit > 0) {
         None => Ok(default),
         Some(limit) if limit <= LIMIT_MAX => Ok(limit),
-        Some(_) => Err(refused(StatusCode::BAD_REQUEST, "Limit cannot exceed 100")),
+        Some(_) => Err(route_error(StatusCode::BAD_REQUEST, "Limit cannot exceed 100")),
     }
 }
 
@@ -168,58 +168,62 @@ fn limit(query: &Query, default: usize) -> Result<usize, Refused> {
 /// A player has one rating for each rule set that they have played.
 #[utoipa::path(
     get, path = "/api/v1/elo/player/{playerId}", operation_id = "player_ratings", tag = "Ratings",
-    params(answers::PlayerInPath),
+    params(responses::PlayerInPath),
     responses(
         (
             status = 200, body = Success<Vec<RatingRow>>,
             description = "The ratings, highest first. Empty for an unknown player."
         ),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
-        CannotSay,
+        RatingStorageErrors,
     ),
     security(()),
 )]
 async fn player_ratings(
     State(app): State<Arc<App>>,
     Path(player): Path<String>,
-) -> Result<Response, Refused> {
+) -> Result<Response, RatingRouteError> {
     let rows = ratings(&app, &player, "Failed to get player all ELOs").await?;
-    Ok(Success::answer(None, rows))
+    Ok(Success::response(None, rows))
 }
 
-async fn ratings(app: &App, player: &str, failed: &'static str) -> Result<Vec<RatingRow>, Refused> {
+async fn ratings(
+    app: &App,
+    player: &str,
+    failed: &'static str,
+) -> Result<Vec<RatingRow>, RatingRouteError> {
     let Ok(player) = player.parse::<PlayerId>() else { return Ok(Vec::new()) };
-    let ratings = app.reports.ratings.of_player(player).await.map_err(unknown(failed))?;
-    Ok(ratings.into_iter().map(|rated| RatingRow::of(player, rated)).collect())
+    let ratings = app.reports.ratings.of_player(player).await.map_err(storage_error(failed))?;
+    Ok(ratings.into_iter().map(|rated| RatingRow::new(player, rated)).collect())
 }
 
 /// Get a player's rating in one rule set.
 #[utoipa::path(
     get, path = "/api/v1/elo/player/{playerId}/{ruleSetId}", operation_id = "player_rating", tag = "Ratings",
-    params(answers::PlayerInPath, RuleSetInPath),
+    params(responses::PlayerInPath, RuleSetInPath),
     responses(
         (status = 200, description = "The rating.", body = Success<RatingRow>),
         (status = 400, description = "The path is not valid UTF-8.", body = String),
         (status = 404, description = "The player has no rating in this rule set.", body = RefusedBody),
-        CannotSay,
+        RatingStorageErrors,
     ),
     security(()),
 )]
 async fn player_rating(
     State(app): State<Arc<App>>,
     Path((player, rule_set)): Path<(String, String)>,
-) -> Result<Response, Refused> {
+) -> Result<Response, RatingRouteError> {
     let rows = ratings(&app, &player, "Failed to get player ELO").await?;
     let row = rows.into_iter().find(|row| row.rule_set_id == rule_set);
-    let row = row.ok_or_else(|| refused(StatusCode::NOT_FOUND, "Player ELO not found"))?;
-    Ok(Success::answer(None, row))
+    let row = row.ok_or_else(|| route_error(StatusCode::NOT_FOUND, "Player ELO not found"))?;
+    Ok(Success::response(None, row))
 }
 
 /// List the latest battles that changed a player's rating, newest first.
 #[utoipa::path(
     get, path = "/api/v1/elo/player/{playerId}/{ruleSetId}/history", operation_id = "rated_battles",
     tag = "Ratings",
-    params(answers::PlayerInPath, RuleSetInPath, GamesParams),
+    params(responses::PlayerInPath, RuleSetInPath, HistoryParams),
     responses(
         (
             status = 200, body = Success<Vec<GameRow>>,
@@ -230,7 +234,7 @@ async fn player_rating(
             description = "`limit` is too large. A plain-text response means that the path is not valid UTF-8.",
             content((RefusedBody = "application/json"), (String = "text/plain"))
         ),
-        CannotSay,
+        RatingStorageErrors,
     ),
     security(()),
 )]
@@ -238,18 +242,18 @@ async fn rated_battles(
     State(app): State<Arc<App>>,
     Path((player, rule_set)): Path<(String, String)>,
     uri: Uri,
-) -> Result<Response, Refused> {
-    let limit = limit(&Query::of(&uri), GAMES_DEFAULT)?;
+) -> Result<Response, RatingRouteError> {
+    let limit = limit(&QueryParams::from_uri(&uri), HISTORY_LIMIT_DEFAULT)?;
     let (Ok(player), Ok(rule_set)) = (player.parse(), rule_set.parse()) else {
-        return Ok(Success::answer(None, Vec::<GameRow>::new()));
+        return Ok(Success::response(None, Vec::<GameRow>::new()));
     };
     let games = app.reports.ratings.games(player, &rule_set, limit).await;
     let opponents = games.iter().map(|game| game.opponent).collect();
     // Return the battles even if the names cannot be read.
     let names = app.records.names(opponents).await.unwrap_or_default();
     let rows: Vec<_> =
-        games.into_iter().map(|game| GameRow::of(names.get(&game.opponent), &game)).collect();
-    Ok(Success::answer(None, rows))
+        games.into_iter().map(|game| GameRow::new(names.get(&game.opponent), &game)).collect();
+    Ok(Success::response(None, rows))
 }
 
 /// Get a page of a leaderboard.
@@ -257,7 +261,7 @@ async fn rated_battles(
 /// Players are ordered by rating and then by number of battles, both descending.
 #[utoipa::path(
     get, path = "/api/v1/elo/leaderboard/{ruleSetId}", operation_id = "rating_leaderboard", tag = "Ratings",
-    params(RuleSetInPath, BoardParams),
+    params(RuleSetInPath, LeaderboardParams),
     responses(
         (
             status = 200, body = Success<Paged<BoardRow>>,
@@ -268,7 +272,7 @@ async fn rated_battles(
             description = "`limit` is too large. A plain-text response means that the path is not valid UTF-8.",
             content((RefusedBody = "application/json"), (String = "text/plain"))
         ),
-        CannotSay,
+        RatingStorageErrors,
     ),
     security(()),
 )]
@@ -276,17 +280,17 @@ async fn leaderboard(
     State(app): State<Arc<App>>,
     Path(rule_set): Path<String>,
     uri: Uri,
-) -> Result<Response, Refused> {
-    let query = Query::of(&uri);
-    let limit = limit(&query, BOARD_DEFAULT)?;
+) -> Result<Response, RatingRouteError> {
+    let query = QueryParams::from_uri(&uri);
+    let limit = limit(&query, LEADERBOARD_LIMIT_DEFAULT)?;
     let offset = query.number("offset").and_then(|offset| offset.try_into().ok()).unwrap_or(0);
     let Ok(rule_set) = rule_set.parse::<RuleSetId>() else {
-        return Ok(Success::answer(None, Paged::<BoardRow>::new(Vec::new(), 0, limit, offset)));
+        return Ok(Success::response(None, Paged::<BoardRow>::new(Vec::new(), 0, limit, offset)));
     };
-    let page = app.reports.ratings.board(&rule_set, offset, limit).await;
-    let page = page.map_err(unknown("Failed to get ELO leaderboard"))?;
-    let rows = page.rows.into_iter().map(BoardRow::of).collect();
-    Ok(Success::answer(None, Paged::new(rows, page.total, limit, offset)))
+    let page = app.reports.ratings.leaderboard(&rule_set, offset, limit).await;
+    let page = page.map_err(storage_error("Failed to get ELO leaderboard"))?;
+    let rows = page.rows.into_iter().map(BoardRow::new).collect();
+    Ok(Success::response(None, Paged::new(rows, page.total, limit, offset)))
 }
 
 /// Get rating statistics for a rule set.
@@ -300,20 +304,20 @@ async fn leaderboard(
              players, `average_elo` and `total_games` are estimates."
         ),
         (status = 400, description = "The path is not valid UTF-8.", body = String),
-        CannotSay,
+        RatingStorageErrors,
     ),
     security(()),
 )]
 async fn statistics(
     State(app): State<Arc<App>>,
     Path(rule_set): Path<String>,
-) -> Result<Response, Refused> {
+) -> Result<Response, RatingRouteError> {
     let Ok(rule_set) = rule_set.parse::<RuleSetId>() else {
-        return Ok(Success::answer(None, StatisticsRow::of(&Default::default())));
+        return Ok(Success::response(None, StatisticsRow::new(&Default::default())));
     };
     let statistics = app.reports.ratings.statistics(&rule_set).await;
-    let statistics = statistics.map_err(unknown("Failed to get ELO statistics"))?;
-    Ok(Success::answer(None, StatisticsRow::of(&statistics)))
+    let statistics = statistics.map_err(storage_error("Failed to get ELO statistics"))?;
+    Ok(Success::response(None, StatisticsRow::new(&statistics)))
 }
 
 /// Predict the outcome of a battle between two players.
@@ -330,20 +334,20 @@ async fn statistics(
     responses(
         (status = 200, description = "Both ratings and the resulting win probabilities.", body = Success<Odds>),
         (status = 400, description = "The path is not valid UTF-8.", body = String),
-        CannotSay,
+        RatingStorageErrors,
     ),
     security(()),
 )]
 async fn predict(
     State(app): State<Arc<App>>,
-    Path((one, other, rule_set)): Path<(String, String, String)>,
-) -> Result<Response, Refused> {
+    Path((player_a, player_b, rule_set)): Path<(String, String, String)>,
+) -> Result<Response, RatingRouteError> {
     let rating = async |player: &str| {
         let rows = ratings(&app, player, "Failed to predict the battle").await?;
         let row = rows.into_iter().find(|row| row.rule_set_id == rule_set);
         Ok(row.map_or(RATING_START, |row| row.elo_rating))
     };
-    Ok(Success::answer(None, Odds::between(rating(&one).await?, rating(&other).await?)))
+    Ok(Success::response(None, Odds::between(rating(&player_a).await?, rating(&player_b).await?)))
 }
 
 /// Get the constants of the rating system.
@@ -353,7 +357,7 @@ async fn predict(
     security(()),
 )]
 async fn constants() -> Response {
-    Success::answer(None, Constants::default())
+    Success::response(None, Constants::default())
 }
 
 /// Get the expected win rate for a rating difference.
@@ -373,9 +377,9 @@ async fn constants() -> Response {
     ),
     security(()),
 )]
-async fn win_rate(Path(difference): Path<String>) -> Result<Response, Refused> {
+async fn win_rate(Path(difference): Path<String>) -> Result<Response, RatingRouteError> {
     let difference = leading_number(&difference);
     let difference =
-        difference.ok_or_else(|| refused(StatusCode::BAD_REQUEST, "Invalid ELO difference"))?;
-    Ok(Success::answer(None, WinRate::of(difference)))
+        difference.ok_or_else(|| route_error(StatusCode::BAD_REQUEST, "Invalid ELO difference"))?;
+    Ok(Success::response(None, WinRate::for_difference(difference)))
 }

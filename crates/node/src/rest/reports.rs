@@ -19,16 +19,16 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::App;
-use super::answers;
 use super::error::{JSON_UTF8, json};
 use super::player_row::PlayerRow;
+use super::responses;
 
 pub mod query;
 pub(super) mod rows;
 #[cfg(test)]
 mod tests;
 
-use query::{Limits, Query};
+use query::{Pagination, QueryParams};
 use rows::{BattleRecord, FoundRow, Paged, PlayerBattle, StatisticsRow, StatsRow};
 
 const MS_PER_DAY: u64 = 86_400_000;
@@ -85,14 +85,14 @@ struct RefusedBody<'a> {
 
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "describes `unknown`")]
-enum CannotSay {
+enum ReportStorageErrors {
     /// The reports are temporarily unavailable. `DATABASE_UNAVAILABLE`: the database is unreachable.
     /// `CLUSTER_UNAVAILABLE`: the node is starting.
     #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]
-    Now(#[to_schema] Unavailable),
+    Temporary(#[to_schema] Unavailable),
     /// `DATABASE_ERROR`: the database rejected the query; see the server logs.
     #[response(status = 500)]
-    Ever(#[to_schema] RefusedBody<'static>),
+    Internal(#[to_schema] RefusedBody<'static>),
 }
 
 /// The 503 response of a running node or of one that is starting.
@@ -105,44 +105,48 @@ enum Unavailable {
 }
 
 fn reports(app: &App) -> &dyn Reports {
-    &*app.reports.kept
+    &*app.reports.store
 }
 
 /// An error response of a report route.
 #[derive(Debug)]
-struct Refused {
+struct ReportRouteError {
     status: StatusCode,
     error: &'static str,
     message: String,
     code: Option<&'static str>,
 }
 
-fn refused(status: StatusCode, error: &'static str, message: impl Into<String>) -> Refused {
-    Refused { status, error, message: message.into(), code: None }
+fn route_error(
+    status: StatusCode,
+    error: &'static str,
+    message: impl Into<String>,
+) -> ReportRouteError {
+    ReportRouteError { status, error, message: message.into(), code: None }
 }
 
 /// Converts a storage error to a response. Only database errors have a code.
-fn unknown(error: &RecordsError) -> Refused {
+fn storage_error(error: &RecordsError) -> ReportRouteError {
     const DATABASE_ERROR: &str = "Database error";
     match error {
         RecordsError::NoDatabase => {
             let text = "The database is unreachable, try again";
-            let refused = refused(StatusCode::SERVICE_UNAVAILABLE, DATABASE_ERROR, text);
-            Refused { code: Some("DATABASE_UNAVAILABLE"), ..refused }
+            let refused = route_error(StatusCode::SERVICE_UNAVAILABLE, DATABASE_ERROR, text);
+            ReportRouteError { code: Some("DATABASE_UNAVAILABLE"), ..refused }
         }
         RecordsError::Failed => {
             let text = "The database rejected the query, see the server logs";
-            let refused = refused(StatusCode::INTERNAL_SERVER_ERROR, DATABASE_ERROR, text);
-            Refused { code: Some("DATABASE_ERROR"), ..refused }
+            let refused = route_error(StatusCode::INTERNAL_SERVER_ERROR, DATABASE_ERROR, text);
+            ReportRouteError { code: Some("DATABASE_ERROR"), ..refused }
         }
         RecordsError::NoCluster | RecordsError::TooLarge | RecordsError::Rejected(_) => {
             let text = "The cluster is unavailable, try again";
-            refused(StatusCode::SERVICE_UNAVAILABLE, "Service unavailable", text)
+            route_error(StatusCode::SERVICE_UNAVAILABLE, "Service unavailable", text)
         }
     }
 }
 
-impl IntoResponse for Refused {
+impl IntoResponse for ReportRouteError {
     fn into_response(self) -> Response {
         let body = RefusedBody { error: self.error, message: &self.message, code: self.code };
         let mut response = json(self.status, &body);
@@ -162,23 +166,23 @@ impl IntoResponse for Refused {
     responses(
         (status = 200, description = "A page of battle records.", body = Paged<BattleRecord<'static>>),
         (status = 400, description = "`limit` or `offset` is out of range.", body = RefusedBody<'static>),
-        CannotSay,
+        ReportStorageErrors,
     ),
     security(()),
 )]
 // The records are read and streamed one at a time, because a page may be large.
-async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Refused> {
-    let Limits { limit, offset } = Query::of(&uri).page()?;
-    let page = reports(&app).page(offset, limit).await.map_err(|error| unknown(&error))?;
-    let end = Paged::<()>::end(page.total, limit, offset);
+async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, ReportRouteError> {
+    let Pagination { limit, offset } = QueryParams::from_uri(&uri).page()?;
+    let page = reports(&app).page(offset, limit).await.map_err(|error| storage_error(&error))?;
+    let end = Paged::<()>::json_suffix(page.total, limit, offset);
     let records = iter(page.rows).enumerate().then(move |(at, report)| {
         let app = app.clone();
         async move {
             // The response has already started, so an error here aborts it.
-            let (report, body) = reports(&app).whole(report).await?;
+            let (report, body) = reports(&app).with_body(report).await?;
             let mut text = if at == 0 { Vec::new() } else { vec![b','] };
             // Serialising strings and numbers into memory cannot fail.
-            let _ = serde_json::to_writer(&mut text, &BattleRecord::of(&report, body.as_ref()));
+            let _ = serde_json::to_writer(&mut text, &BattleRecord::new(&report, body.as_ref()));
             Ok::<_, RecordsError>(Bytes::from(text))
         }
     });
@@ -204,24 +208,28 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Refu
             status = 404, body = RefusedBody<'static>,
             description = "No record has this ID: it never existed or has expired."
         ),
-        CannotSay,
+        ReportStorageErrors,
     ),
     security(()),
 )]
-async fn battle(State(app): State<Arc<App>>, Path(id): Path<String>) -> Result<Response, Refused> {
-    let found = reports(&app).find(&id).await.map_err(|error| unknown(&error))?;
+async fn battle(
+    State(app): State<Arc<App>>,
+    Path(id): Path<String>,
+) -> Result<Response, ReportRouteError> {
+    let found = reports(&app).find(&id).await.map_err(|error| storage_error(&error))?;
     let report = found.ok_or_else(|| {
         let text = format!("Battle record with ID {id} does not exist");
-        refused(StatusCode::NOT_FOUND, "Battle record not found", text)
+        route_error(StatusCode::NOT_FOUND, "Battle record not found", text)
     })?;
-    let (report, body) = reports(&app).whole(report).await.map_err(|error| unknown(&error))?;
-    Ok(json(StatusCode::OK, &BattleRecord::of(&report, body.as_ref())))
+    let (report, body) =
+        reports(&app).with_body(report).await.map_err(|error| storage_error(&error))?;
+    Ok(json(StatusCode::OK, &BattleRecord::new(&report, body.as_ref())))
 }
 
 /// List a player's battles, newest first.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/battles", operation_id = "list_battles_of_player", tag = "Battle reports",
-    params(answers::PlayerInPath, PageParams),
+    params(responses::PlayerInPath, PageParams),
     responses(
         (
             status = 200, body = Paged<PlayerBattle<'static>>,
@@ -233,7 +241,7 @@ async fn battle(State(app): State<Arc<App>>, Path(id): Path<String>) -> Result<R
              valid UTF-8.",
             content((RefusedBody<'static> = "application/json"), (String = "text/plain"))
         ),
-        CannotSay,
+        ReportStorageErrors,
     ),
     security(()),
 )]
@@ -241,57 +249,65 @@ async fn battles_of(
     State(app): State<Arc<App>>,
     Path(player): Path<String>,
     uri: Uri,
-) -> Result<Response, Refused> {
-    let Limits { limit, offset } = Query::of(&uri).page()?;
-    let page =
-        reports(&app).page_of(&player, offset, limit).await.map_err(|error| unknown(&error))?;
-    let data = page.rows.iter().map(PlayerBattle::of).collect();
+) -> Result<Response, ReportRouteError> {
+    let Pagination { limit, offset } = QueryParams::from_uri(&uri).page()?;
+    let page = reports(&app)
+        .page_of(&player, offset, limit)
+        .await
+        .map_err(|error| storage_error(&error))?;
+    let data = page.rows.iter().map(PlayerBattle::new).collect();
     Ok(json(StatusCode::OK, &Paged::new(data, page.total, limit, offset)))
 }
 
 /// Get a player's public data.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}", operation_id = "player_row", tag = "Battle reports",
-    params(answers::PlayerInPath),
+    params(responses::PlayerInPath),
     responses(
         (status = 200, description = "The player, without their email address.", body = PlayerRow<'static>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
         (status = 404, description = "No player has this ID.", body = RefusedBody<'static>),
-        CannotSay,
+        ReportStorageErrors,
     ),
     security(()),
 )]
-async fn player(State(app): State<Arc<App>>, Path(id): Path<String>) -> Result<Response, Refused> {
+async fn player(
+    State(app): State<Arc<App>>,
+    Path(id): Path<String>,
+) -> Result<Response, ReportRouteError> {
     let found = match id.parse() {
-        Ok(id) => app.records.player(id).await.map_err(|error| unknown(&error))?,
+        Ok(id) => app.records.player(id).await.map_err(|error| storage_error(&error))?,
         Err(_) => None,
     };
     let player = found.ok_or_else(|| {
         let text = format!("Player with ID {id} does not exist");
-        refused(StatusCode::NOT_FOUND, "Player not found", text)
+        route_error(StatusCode::NOT_FOUND, "Player not found", text)
     })?;
-    Ok(json(StatusCode::OK, &PlayerRow::for_everybody(&player)))
+    Ok(json(StatusCode::OK, &PlayerRow::public(&player)))
 }
 
 /// Get a player's wins, losses and draws.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/stats", operation_id = "player_stats", tag = "Battle reports",
-    params(answers::PlayerInPath),
+    params(responses::PlayerInPath),
     responses(
         (status = 200, description = "The player's statistics over all battles.", body = StatsRow<'static>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
         (status = 404, description = "The player has not finished any battle.", body = RefusedBody<'static>),
-        CannotSay,
+        ReportStorageErrors,
     ),
     security(()),
 )]
-async fn stats(State(app): State<Arc<App>>, Path(id): Path<String>) -> Result<Response, Refused> {
-    let found = reports(&app).stats(&id).await.map_err(|error| unknown(&error))?;
+async fn stats(
+    State(app): State<Arc<App>>,
+    Path(id): Path<String>,
+) -> Result<Response, ReportRouteError> {
+    let found = reports(&app).stats(&id).await.map_err(|error| storage_error(&error))?;
     let stats = found.ok_or_else(|| {
         let text = format!("Stats for player {id} do not exist");
-        refused(StatusCode::NOT_FOUND, "Player stats not found", text)
+        route_error(StatusCode::NOT_FOUND, "Player stats not found", text)
     })?;
-    Ok(json(StatusCode::OK, &StatsRow::of(&id, &stats)))
+    Ok(json(StatusCode::OK, &StatsRow::new(&id, &stats)))
 }
 
 /// The players whose names match.
@@ -307,16 +323,16 @@ struct FoundPlayers<'a> {
     responses(
         (status = 200, description = "The matching players, most wins first.", body = FoundPlayers<'static>),
         (status = 400, description = "`search` is missing, or `limit` is out of range.", body = RefusedBody<'static>),
-        CannotSay,
+        ReportStorageErrors,
     ),
     security(()),
 )]
-async fn search(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Refused> {
-    let query = Query::of(&uri);
+async fn search(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, ReportRouteError> {
+    let query = QueryParams::from_uri(&uri);
     let term = query.search()?;
     let limit = query.search_limit()?;
-    let found = reports(&app).search(term, limit).await.map_err(|error| unknown(&error))?;
-    Ok(json(StatusCode::OK, &FoundPlayers { data: found.iter().map(FoundRow::of).collect() }))
+    let found = reports(&app).search(term, limit).await.map_err(|error| storage_error(&error))?;
+    Ok(json(StatusCode::OK, &FoundPlayers { data: found.iter().map(FoundRow::new).collect() }))
 }
 
 /// Get statistics over all ended battles.
@@ -324,12 +340,13 @@ async fn search(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Refus
     get, path = "/api/v1/statistics", operation_id = "battle_statistics", tag = "Battle reports",
     responses(
         (status = 200, description = "Statistics over all ended battles whose reports are still stored.", body = StatisticsRow),
-        CannotSay,
+        ReportStorageErrors,
     ),
     security(()),
 )]
-async fn statistics(State(app): State<Arc<App>>) -> Result<Response, Refused> {
+async fn statistics(State(app): State<Arc<App>>) -> Result<Response, ReportRouteError> {
     let today = u32::try_from(random::wall_ms() / MS_PER_DAY).unwrap_or(u32::MAX);
-    let statistics = reports(&app).statistics(today).await.map_err(|error| unknown(&error))?;
-    Ok(json(StatusCode::OK, &StatisticsRow::of(&statistics)))
+    let statistics =
+        reports(&app).statistics(today).await.map_err(|error| storage_error(&error))?;
+    Ok(json(StatusCode::OK, &StatisticsRow::new(&statistics)))
 }

@@ -8,18 +8,21 @@ use axum::response::Response;
 use serde::Serialize;
 use serverv2_battle::BattleEngine;
 use serverv2_battle::rulesets::RuleSet;
-use serverv2_machine::Window;
+use serverv2_machine::RatingWindow;
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::App;
-use super::answers::{self, always_true};
 use super::error::{ApiError, Success, json};
+use super::responses::{self, always_true};
 
 /// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
-    OpenApiRouter::default().routes(routes!(list)).routes(routes!(rated)).routes(routes!(one))
+    OpenApiRouter::default()
+        .routes(routes!(list))
+        .routes(routes!(rated))
+        .routes(routes!(get_rule_set))
 }
 
 /// The conditions under which players are matched.
@@ -86,19 +89,19 @@ struct Reach {
     max_wait_time: u32,
 }
 
-impl From<Window> for Reach {
-    fn from(window: Window) -> Self {
+impl From<RatingWindow> for Reach {
+    fn from(window: RatingWindow) -> Self {
         Self {
             initial_range: window.initial,
             range_expansion_per_second: window.per_second,
             max_elo_difference: window.max,
-            max_wait_time: window.patience_s,
+            max_wait_time: window.timeout_s,
         }
     }
 }
 
 impl<'a> Row<'a> {
-    fn of(rule_set: &'a RuleSet) -> Self {
+    fn summary(rule_set: &'a RuleSet) -> Self {
         let elo_config = rule_set.window().map(Reach::from);
         let strategy = if elo_config.is_some() { Strategy::Elo } else { Strategy::Fifo };
         Self {
@@ -109,7 +112,7 @@ impl<'a> Row<'a> {
             author: &rule_set.author,
             tags: &rule_set.tags,
             enabled: true,
-            rule_count: rule_set.described().len(),
+            rule_count: rule_set.describe().len(),
             matching_config: Matching { strategy, elo_config },
             elo_config,
             is_elo_enabled: None,
@@ -117,10 +120,10 @@ impl<'a> Row<'a> {
         }
     }
 
-    fn whole(rule_set: &'a RuleSet) -> Self {
-        let row = Self::of(rule_set);
+    fn detailed(rule_set: &'a RuleSet) -> Self {
+        let row = Self::summary(rule_set);
         let is_elo_enabled = Some(row.elo_config.is_some());
-        Self { is_elo_enabled, rules: Some(rule_set.described()), ..row }
+        Self { is_elo_enabled, rules: Some(rule_set.describe()), ..row }
     }
 }
 
@@ -144,13 +147,13 @@ fn engine(app: &App) -> Result<Arc<dyn BattleEngine>, ApiError> {
     get, path = "/api/v1/rulesets", operation_id = "list_rule_sets", tag = "Rule sets",
     responses(
         (status = 200, description = "All rule sets, ordered by ID.", body = Success<Vec<Row<'static>>>),
-        answers::Starting,
+        responses::NodeStarting,
     ),
     security(()),
 )]
 async fn list(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
     let engine = engine(&app)?;
-    Ok(Success::answer(None, engine.rule_sets().iter().map(Row::of).collect::<Vec<_>>()))
+    Ok(Success::response(None, engine.rule_sets().iter().map(Row::summary).collect::<Vec<_>>()))
 }
 
 /// List the rule sets that pair players by rating.
@@ -160,14 +163,14 @@ async fn list(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
     get, path = "/api/v1/rulesets/elo-enabled", operation_id = "list_rated_rule_sets", tag = "Rule sets",
     responses(
         (status = 200, description = "The rated rule sets, ordered by ID. May be empty.", body = Success<Vec<Row<'static>>>),
-        answers::Starting,
+        responses::NodeStarting,
     ),
     security(()),
 )]
 async fn rated(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
     let engine = engine(&app)?;
     let rated = engine.rule_sets().iter().filter(|rule_set| rule_set.window().is_some());
-    Ok(Success::answer(None, rated.map(Row::of).collect::<Vec<_>>()))
+    Ok(Success::response(None, rated.map(Row::summary).collect::<Vec<_>>()))
 }
 
 /// Get one rule set.
@@ -178,14 +181,17 @@ async fn rated(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
         (status = 200, description = "The rule set, with its rules.", body = Success<Row<'static>>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
         (status = 404, description = "No rule set has this ID.", body = Unknown),
-        answers::Starting,
+        responses::NodeStarting,
     ),
     security(()),
 )]
-async fn one(State(app): State<Arc<App>>, Path(id): Path<String>) -> Result<Response, ApiError> {
+async fn get_rule_set(
+    State(app): State<Arc<App>>,
+    Path(id): Path<String>,
+) -> Result<Response, ApiError> {
     let engine = engine(&app)?;
     Ok(match engine.rule_sets().get(&id) {
-        Some(rule_set) => Success::answer(None, Row::whole(rule_set)),
+        Some(rule_set) => Success::response(None, Row::detailed(rule_set)),
         None => json(StatusCode::NOT_FOUND, &Unknown { error: "Rule set not found" }),
     })
 }

@@ -19,7 +19,7 @@ use utoipa_axum::routes;
 
 use super::App;
 use super::error::{ApiError, ErrorBody, Success};
-use super::{answers, guard, idempotency};
+use super::{guard, idempotency, responses};
 
 const REMOVE_FAILED: (&str, &str) = ("删除会话失败", "REMOVE_SESSION_ERROR");
 const REMOVE_ALL_FAILED: (&str, &str) = ("删除所有会话失败", "REMOVE_ALL_SESSIONS_ERROR");
@@ -80,7 +80,7 @@ struct Metadata {}
 /// For the player and for admins.
 #[utoipa::path(
     get, path = "/{playerId}", operation_id = "list_sessions", tag = "Sessions",
-    params(answers::PlayerInPath),
+    params(responses::PlayerInPath),
     responses(
         (status = 200, description = "The sessions that are currently connected, on any node.", body = Success<Listed>),
         (
@@ -97,7 +97,7 @@ struct Metadata {}
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up."
         ),
-        answers::NoToken, answers::Unsure,
+        responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -106,7 +106,7 @@ async fn list(
     Path(player): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let player = permitted(&app, &headers, &player).await?;
+    let player = authorise(&app, &headers, &player).await?;
     let now = random::wall_ms();
     let session = |(SessionKey { session, .. }, view): (SessionKey, SessionView<'_>)| Session {
         session_id: session.to_string(),
@@ -126,7 +126,7 @@ async fn list(
         .await;
     let sessions = found.map_err(|_| ApiError::unavailable())?.value;
     let listed = Listed { player_id: player.to_string(), session_count: sessions.len(), sessions };
-    Ok(Success::answer(Some("获取会话列表成功"), listed))
+    Ok(Success::response(Some("获取会话列表成功"), listed))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -144,9 +144,9 @@ struct Removed {
 #[utoipa::path(
     delete, path = "/{playerId}/{sessionId}", operation_id = "remove_session", tag = "Sessions",
     params(
-        answers::PlayerInPath,
+        responses::PlayerInPath,
         ("sessionId" = String, Path, description = "The session's ID, as returned by the list."),
-        idempotency::Key,
+        idempotency::IdempotencyKeyParam,
     ),
     responses(
         (status = 200, description = "The session was ended.", body = Success<Removed>),
@@ -170,7 +170,7 @@ struct Removed {
             description = "`REMOVE_SESSION_ERROR`: the session was not ended. `CHECK_PLAYER_ERROR`: the caller could not be \
              looked up."
         ),
-        answers::NoToken, answers::Reused, answers::Unsure,
+        responses::NoToken, responses::KeyReused, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -179,15 +179,15 @@ async fn remove(
     Path((player, session)): Path<(String, String)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let player = permitted(&app, &headers, &player).await?;
+    let player = authorise(&app, &headers, &player).await?;
     let session: SessionId =
         session.parse().map_err(|_| ApiError::validation("会话ID格式不正确"))?;
-    let ended = end(&app, &headers, player, Some(session.clone()), REMOVE_FAILED).await?;
+    let ended = end_sessions(&app, &headers, player, Some(session.clone()), REMOVE_FAILED).await?;
     if ended == 0 {
         return Err(ApiError::new(StatusCode::NOT_FOUND, "会话不存在", "SESSION_NOT_FOUND"));
     }
     let data = Removed { player_id: player.to_string(), session_id: session.to_string() };
-    Ok(Success::answer(Some("会话删除成功"), data))
+    Ok(Success::response(Some("会话删除成功"), data))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -203,7 +203,7 @@ struct RemovedAll {
 /// For the player and for admins. All of the player's clients are disconnected and do not reconnect automatically.
 #[utoipa::path(
     delete, path = "/{playerId}", operation_id = "remove_all_sessions", tag = "Sessions",
-    params(answers::PlayerInPath, idempotency::Key),
+    params(responses::PlayerInPath, idempotency::IdempotencyKeyParam),
     responses(
         (status = 200, description = "The sessions were ended. The response reports how many.", body = Success<RemovedAll>),
         (
@@ -226,7 +226,7 @@ struct RemovedAll {
             description = "`REMOVE_ALL_SESSIONS_ERROR`: the sessions were not ended. `CHECK_PLAYER_ERROR`: the caller could not \
              be looked up."
         ),
-        answers::NoToken, answers::Reused, answers::Unsure,
+        responses::NoToken, responses::KeyReused, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -235,13 +235,13 @@ async fn remove_all(
     Path(player): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let player = permitted(&app, &headers, &player).await?;
-    let ended = end(&app, &headers, player, None, REMOVE_ALL_FAILED).await?;
+    let player = authorise(&app, &headers, &player).await?;
+    let ended = end_sessions(&app, &headers, player, None, REMOVE_ALL_FAILED).await?;
     if ended == 0 {
         return Err(ApiError::new(StatusCode::NOT_FOUND, "玩家没有活跃会话", "NO_SESSIONS_FOUND"));
     }
     let data = RemovedAll { player_id: player.to_string(), removed_session_count: ended };
-    Ok(Success::answer(Some("所有会话删除成功"), data))
+    Ok(Success::response(Some("所有会话删除成功"), data))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -269,12 +269,12 @@ struct Stats {
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up."
         ),
-        answers::NoToken, answers::Unsure,
+        responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
 async fn stats(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Response, ApiError> {
-    only_admins(&app, &headers).await?;
+    require_admin(&app, &headers).await?;
     let (sessions, players) = app
         .cluster
         .read(|machine, _| (machine.session_count(), machine.counts().online_players))
@@ -287,7 +287,7 @@ async fn stats(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Respon
         max_sessions_per_player: SESSIONS_PER_PLAYER_MAX,
         session_timeout: SESSION_MS,
     };
-    Ok(Success::answer(Some("获取会话统计成功"), stats))
+    Ok(Success::response(Some("获取会话统计成功"), stats))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -309,16 +309,16 @@ struct Cleaned {
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up."
         ),
-        answers::NoToken, answers::Unsure,
+        responses::NoToken, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
 async fn cleanup(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Response, ApiError> {
-    only_admins(&app, &headers).await?;
-    Ok(Success::answer(Some("会话清理完成"), Cleaned { cleaned_session_count: 0 }))
+    require_admin(&app, &headers).await?;
+    Ok(Success::response(Some("会话清理完成"), Cleaned { cleaned_session_count: 0 }))
 }
 
-async fn end(
+async fn end_sessions(
     app: &App,
     headers: &HeaderMap,
     player: PlayerId,
@@ -327,20 +327,20 @@ async fn end(
 ) -> Result<u32, ApiError> {
     let key = idempotency::key_for_log(app, headers, KeyScope::Player(player)).await?;
     // If this session still exists afterwards, the reply was the stored one for a different request with the same key.
-    let named = session.clone().filter(|_| key.is_some());
-    let named = named.map(|session| SessionKey { player, session });
+    let target = session.clone().filter(|_| key.is_some());
+    let target = target.map(|session| SessionKey { player, session });
     let grace_ms = app.gateway.settings.grace_ms;
     let ended = app.cluster.propose(EndSessions { player, session, grace_ms }, key).await;
-    let ended = ended.map_err(|error| ApiError::proposal(&error, failed))?.reply.sessions;
-    let is_there = |key| app.cluster.read(|machine, _| machine.session(key).is_some()).value;
-    if named.as_ref().is_some_and(is_there) {
+    let ended = ended.map_err(|error| ApiError::from_proposal(&error, failed))?.reply.sessions;
+    let exists = |key| app.cluster.read(|machine, _| machine.session(key).is_some()).value;
+    if target.as_ref().is_some_and(exists) {
         return Err(idempotency::reused());
     }
     Ok(ended)
 }
 
 /// Returns the ID of the player in the path, if the caller is that player or an admin.
-async fn permitted(app: &App, headers: &HeaderMap, player: &str) -> Result<PlayerId, ApiError> {
+async fn authorise(app: &App, headers: &HeaderMap, player: &str) -> Result<PlayerId, ApiError> {
     let claims = guard::token(app, headers).await?;
     if claims.player.as_str() != player && !is_admin(app, &claims).await? {
         return Err(ApiError::new(StatusCode::FORBIDDEN, "权限不足", "INSUFFICIENT_PERMISSIONS"));
@@ -348,12 +348,12 @@ async fn permitted(app: &App, headers: &HeaderMap, player: &str) -> Result<Playe
     player.parse().map_err(|_| ApiError::validation("玩家ID格式不正确"))
 }
 
-pub(super) async fn only_admins(app: &App, headers: &HeaderMap) -> Result<(), ApiError> {
-    admin_himself(app, headers).await.map(drop)
+pub(super) async fn require_admin(app: &App, headers: &HeaderMap) -> Result<(), ApiError> {
+    require_admin_id(app, headers).await.map(drop)
 }
 
 /// Returns the caller's player ID, or an error if they are not an admin.
-pub(super) async fn admin_himself(app: &App, headers: &HeaderMap) -> Result<PlayerId, ApiError> {
+pub(super) async fn require_admin_id(app: &App, headers: &HeaderMap) -> Result<PlayerId, ApiError> {
     let claims = guard::token(app, headers).await?;
     if is_admin(app, &claims).await? {
         return Ok(claims.player);
@@ -362,7 +362,7 @@ pub(super) async fn admin_himself(app: &App, headers: &HeaderMap) -> Result<Play
 }
 
 /// Returns a label for the caller if they are an admin.
-pub(crate) async fn admin(app: &App, headers: &HeaderMap) -> Option<String> {
+pub(crate) async fn admin_label(app: &App, headers: &HeaderMap) -> Option<String> {
     let claims = guard::token(app, headers).await.ok()?;
     let is_admin = is_admin(app, &claims).await.ok()?;
     is_admin.then(|| format!("admin {}", claims.player))
@@ -376,7 +376,7 @@ async fn is_admin(app: &App, claims: &Claims) -> Result<bool, ApiError> {
         return Ok(false);
     }
     let account = app.records.player(claims.player).await;
-    let account = account.map_err(|error| ApiError::looking(&error))?;
+    let account = account.map_err(|error| ApiError::from_lookup(&error))?;
     let email = account.and_then(|account| account.email);
     Ok(email.is_some_and(|email| admins.contains(&email.to_lowercase())))
 }

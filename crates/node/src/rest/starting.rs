@@ -7,7 +7,7 @@ use axum::routing::get;
 use serverv2_config::Settings;
 use serverv2_gateway::health::LocalReadiness;
 
-use super::spelling::Spellings;
+use super::normalise::PathNormaliser;
 use super::{error, health, metrics};
 
 /// Builds a router that serves only the node's own status, and returns 503 for everything else.
@@ -19,5 +19,5 @@ pub fn starting_router(readiness: Arc<LocalReadiness>, settings: &Settings) -> R
         .route("/metrics", get(metrics))
         .route("/ready", get(health::ready).with_state(readiness))
         .fallback(async || error::ApiError::unavailable());
-    super::spelled(routes, Spellings::of(["/health", "/metrics", "/ready"]))
+    super::normalise_paths(routes, PathNormaliser::new(["/health", "/metrics", "/ready"]))
 }

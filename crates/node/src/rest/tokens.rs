@@ -15,14 +15,14 @@ use utoipa::ToSchema;
 
 use super::App;
 use super::error::{ApiError, ErrorBody, Success, json};
-use super::{answers, body, guard, idempotency};
+use super::{body, guard, idempotency, responses};
 
 const REFRESH_FAILED: (&str, &str) = ("令牌刷新失败", "REFRESH_ERROR");
 const LOGOUT_FAILED: (&str, &str) = ("登出失败", "LOGOUT_ERROR");
 
 /// How long a logout waits for other nodes to apply it. This exceeds the maximum staleness, so a node that has not
 /// applied it by then accepts no tokens.
-const LOGOUT_PATIENCE: Duration = Duration::from_millis(1_500);
+const LOGOUT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// An access token, the refresh token that renews it, and their player.
 #[derive(Serialize, ToSchema)]
@@ -48,12 +48,12 @@ struct Owner {
 
 impl AuthResult {
     /// Signs the token pair that the state machine issued.
-    pub(super) fn of(app: &App, issued: &Issued) -> Self {
+    pub(super) fn sign(app: &App, issued: &Issued) -> Self {
         let SignedPair { access, refresh } = app.tokens.sign(issued);
         Self {
             access_token: access,
             refresh_token: refresh,
-            expires_in: app.settings.auth.access_lifetime.told_s,
+            expires_in: app.settings.auth.access_lifetime.reported_s,
             player: Owner {
                 id: issued.player.id.to_string(),
                 is_registered: issued.player.is_registered(),
@@ -79,7 +79,7 @@ struct RefreshForm {
 // The state machine validates the token, so only its signature is checked here.
 #[utoipa::path(
     post, path = "/api/v1/auth/refresh", tag = "Tokens",
-    params(idempotency::Key),
+    params(idempotency::IdempotencyKeyParam),
     request_body(content((RefreshForm = "application/json"), (RefreshForm = "application/x-www-form-urlencoded"))),
     responses(
         (status = 200, description = "The new pair. Replace both stored tokens with it.", body = Success<AuthResult>),
@@ -94,7 +94,7 @@ struct RefreshForm {
              again."
         ),
         (status = 500, description = "`REFRESH_ERROR`: no new pair was issued.", body = ErrorBody<'static>),
-        answers::BodyRefused, answers::Limited, answers::Reused, answers::Unsure,
+        responses::BodyRejected, responses::RateLimited, responses::KeyReused, responses::Unavailable,
     ),
     security(()),
 )]
@@ -123,14 +123,14 @@ pub(super) async fn refresh(
         RecordsError::Rejected(
             Rejection::PlayerUnknown | Rejection::TokenRevoked | Rejection::RevocationsFull,
         ) => refresh_token_invalid(),
-        error => ApiError::proposal(error, REFRESH_FAILED),
+        error => ApiError::from_proposal(error, REFRESH_FAILED),
     })?;
     // Detect a stored response to a different token with the same key.
     let next = issued.pair.refresh;
     if keyed && (next == claims.token || next.family() != claims.token.family()) {
         return Err(idempotency::reused());
     }
-    Ok(Success::answer(Some("令牌刷新成功"), AuthResult::of(&app, &issued)))
+    Ok(Success::response(Some("令牌刷新成功"), AuthResult::sign(&app, &issued)))
 }
 
 fn refresh_token_invalid() -> ApiError {
@@ -139,7 +139,7 @@ fn refresh_token_invalid() -> ApiError {
 
 #[derive(Serialize, ToSchema)]
 struct LoggedOut {
-    #[schema(schema_with = answers::always_true)]
+    #[schema(schema_with = responses::always_true)]
     success: bool,
     message: &'static str,
 }
@@ -150,7 +150,7 @@ struct LoggedOut {
 /// sent, no node accepts them.
 #[utoipa::path(
     post, path = "/api/v1/auth/logout", tag = "Tokens",
-    params(idempotency::Key),
+    params(idempotency::IdempotencyKeyParam),
     responses(
         (status = 200, description = "The login was revoked.", body = LoggedOut),
         (status = 400, description = "`INVALID_IDEMPOTENCY_KEY`: the header is invalid.", body = ErrorBody<'static>),
@@ -160,7 +160,7 @@ struct LoggedOut {
             status = 507, body = ErrorBody<'static>,
             description = "`REVOCATIONS_FULL`: the cluster cannot store any more revocations; the tokens are still valid."
         ),
-        answers::NoToken, answers::Limited, answers::Reused, answers::Unsure,
+        responses::NoToken, responses::RateLimited, responses::KeyReused, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]
@@ -169,16 +169,17 @@ pub(super) async fn logout(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let done = || json(StatusCode::OK, &LoggedOut { success: true, message: "登出成功" });
-    let Claims { player, token, remaining_ms, .. } = guard::signed(&app, &headers)?;
+    let Claims { player, token, remaining_ms, .. } = guard::signed_claims(&app, &headers)?;
     let key = idempotency::key_for_log(&app, &headers, KeyScope::Player(player)).await?;
     let keyed = key.is_some();
-    let retried = |key| app.cluster.read(|machine, _| machine.answered_key(key).is_some()).value;
+    let retried =
+        |key| app.cluster.read(|machine, _| machine.cached_reply_for_key(key).is_some()).value;
     if key.as_ref().is_none_or(|key| !retried(key)) {
-        guard::token_of_anybody(&app, &headers).await?;
+        guard::token_allowing_banned(&app, &headers).await?;
     }
     let revoke = RevokeToken { token, remaining_ms };
     let committed = app.cluster.propose(revoke, key).await;
-    let index = committed.map_err(|error| ApiError::proposal(&error, LOGOUT_FAILED))?.index;
+    let index = committed.map_err(|error| ApiError::from_proposal(&error, LOGOUT_FAILED))?.index;
     // The reply was a stored one: this key was used to revoke a different token.
     if keyed && !app.cluster.read(|machine, _| machine.is_revoked(token)).value {
         return Err(idempotency::reused());
@@ -188,7 +189,7 @@ pub(super) async fn logout(
         let blacklist = Arc::clone(blacklist);
         tokio::spawn(async move { blacklist.write(token, remaining_ms).await });
     }
-    if !app.cluster.applied_everywhere(index, LOGOUT_PATIENCE).await {
+    if !app.cluster.applied_everywhere(index, LOGOUT_TIMEOUT).await {
         tracing::debug!(raft.index = index, "some nodes did not confirm a logout in time");
     }
     Ok(done())
@@ -197,9 +198,9 @@ pub(super) async fn logout(
 #[derive(Serialize, ToSchema)]
 #[schema(as = VerifiedToken)]
 struct Verified {
-    #[schema(schema_with = answers::always_true)]
+    #[schema(schema_with = responses::always_true)]
     success: bool,
-    #[schema(schema_with = answers::always_true)]
+    #[schema(schema_with = responses::always_true)]
     valid: bool,
     data: TokenData,
 }
@@ -222,7 +223,7 @@ struct TokenData {
     get, path = "/api/v1/auth/verify", tag = "Tokens",
     responses(
         (status = 200, description = "The token is valid.", body = Verified),
-        answers::NoToken, answers::Limited, answers::Unsure,
+        responses::NoToken, responses::RateLimited, responses::Unavailable,
     ),
     security(("bearer" = [])),
 )]

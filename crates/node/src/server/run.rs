@@ -25,8 +25,8 @@ use hyper_util::rt::TokioIo;
 use serverv2_config::Settings;
 use serverv2_gateway::health::LocalReadiness;
 use serverv2_gateway::net;
-use serverv2_gateway::net::{Connection, Entered, LocalConnections};
-use serverv2_raft::seldom;
+use serverv2_gateway::net::{AcceptedStream, Connection, LocalConnections};
+use serverv2_raft::log_limited;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -41,22 +41,22 @@ use crate::rest::App;
 
 mod body;
 
-use body::Arriving;
+use body::TimedBody;
 
 /// Size of a connection's read buffer. A request whose request line and headers do not fit gets a 431.
 pub const HEADER_BYTES_MAX: usize = 64 * 1024;
 /// Timeout for in-flight requests to complete when the server stops.
-const REQUEST_PATIENCE: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Minimum timeout for committing to the Raft log that this node is draining.
-const DRAIN_PATIENCE: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for transferring leadership.
-const HAND_OVER_PATIENCE: Duration = Duration::from_secs(2);
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for committing to the Raft log that this node has left.
-const LEAVE_PATIENCE: Duration = Duration::from_secs(1);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for connections to close after they have been disconnected.
-const CUT_PATIENCE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay after a failed accept, which usually means that there are no file descriptors left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Minimum interval between log lines about refused connections.
 const REPORT_PERIOD: Duration = Duration::from_secs(5);
 
@@ -65,12 +65,12 @@ pub fn service(app: &Arc<App>) -> Router {
     service_with(app, Router::new())
 }
 
-/// Builds the routes, merges `further` into them, and adds the layers, outermost last.
-fn service_with(app: &Arc<App>, further: Router) -> Router {
+/// Builds the routes, merges `extra_routes` into them, and adds the layers, outermost last.
+fn service_with(app: &Arc<App>, extra_routes: Router) -> Router {
     let routes =
-        app.gateway.serve_before(rest::router(app.clone(), play::routes(app)).merge(further));
+        app.gateway.wrap_routes(rest::router(app.clone(), play::routes(app)).merge(extra_routes));
     let service = rest::with_cors(rest::with_metrics(routes, app), &app.settings);
-    rest::in_any_spelling(service, app, &play::ROUTES)
+    rest::with_path_normalisation(service, app, &play::ROUTES)
 }
 
 /// Serves until `stop` completes, then lets in-flight requests finish and closes the remaining connections.
@@ -82,49 +82,49 @@ pub async fn run(listener: TcpListener, app: Arc<App>, stop: impl Future<Output 
 pub async fn run_with(
     listener: TcpListener,
     app: Arc<App>,
-    further: Router,
+    extra_routes: Router,
     stop: impl Future<Output = ()>,
 ) {
     let stop = async {
         stop.await;
         app.readiness.drain();
         if app.cluster.has_peers() && !app.cluster.is_removed() {
-            make_way(&app).await;
+            drain(&app).await;
         }
         app.gateway.stop();
         if let Some(registration) = &app.registration {
             registration.leave().await;
         }
     };
-    let service = service_with(&app, further);
-    let cutting = app.gateway.cut_through(service.clone());
+    let service = service_with(&app, extra_routes);
+    let cutting = app.gateway.spawn_polling_closer(service.clone());
     serve_until(&listener, &app.connections, &service, stop).await;
     if let Some(cutting) = cutting {
         cutting.abort();
     }
     drop(listener);
-    app.connections.cut_all();
-    if timeout(CUT_PATIENCE, app.connections.all_closed()).await.is_err() {
+    app.connections.close_all();
+    if timeout(CLOSE_TIMEOUT, app.connections.all_closed()).await.is_err() {
         warn!(open = app.connections.count(), "some connections are still open");
     }
 }
 
 /// Drains a node of a multi-node cluster before it stops: gives load balancers time to notice, moves its battles to
 /// other coordinators, transfers leadership, disconnects clients gradually, and then leaves.
-async fn make_way(app: &App) {
+async fn drain(app: &App) {
     let settings = &app.settings;
     // Move the battles first, so that their players get further updates from nodes that stay.
-    let noticed = Instant::now() + settings.drain_notice;
-    if !app.cluster.drain(settings.drain_notice.max(DRAIN_PATIENCE)).await {
+    let notice_deadline = Instant::now() + settings.drain_notice;
+    if !app.cluster.drain(settings.drain_notice.max(DRAIN_TIMEOUT)).await {
         warn!("failed to move battles to other coordinators; they stay here until this node stops");
     }
-    sleep_until(noticed).await;
+    sleep_until(notice_deadline).await;
     // Proposals made in the meantime are answered by the new leader.
-    if let Some(leader) = app.cluster.hand_over(HAND_OVER_PATIENCE).await {
+    if let Some(leader) = app.cluster.transfer_leadership(LEADER_TRANSFER_TIMEOUT).await {
         info!(leader = leader.0, "transferred leadership");
     }
     app.gateway.drain(settings.drain_period).await;
-    if !app.cluster.leave(app.gateway.settings.grace_ms, LEAVE_PATIENCE).await {
+    if !app.cluster.leave(app.gateway.settings.grace_ms, LEAVE_TIMEOUT).await {
         warn!("failed to notify the other nodes that this node is leaving");
     }
 }
@@ -156,7 +156,7 @@ pub async fn serve_until(
 ) {
     let draining = CancellationToken::new();
     let mut requests = JoinSet::new();
-    let mut refused = Refused::default();
+    let mut refused = RefusedConnections::default();
     let mut stop = pin!(stop);
     loop {
         tokio::select! {
@@ -168,15 +168,15 @@ pub async fn serve_until(
                     None => refused.count(connections),
                 },
                 Err(error) => {
-                    seldom!(warn, error; %error, "failed to accept a connection");
-                    sleep(ACCEPT_PAUSE).await;
+                    log_limited!(warn, error; %error, "failed to accept a connection");
+                    sleep(ACCEPT_RETRY_DELAY).await;
                 }
             },
         }
     }
     draining.cancel();
-    let answered = async { while requests.join_next().await.is_some() {} };
-    if timeout(REQUEST_PATIENCE, answered).await.is_err() {
+    let finished = async { while requests.join_next().await.is_some() {} };
+    if timeout(REQUEST_TIMEOUT, finished).await.is_err() {
         debug!("aborting unfinished requests");
     }
 }
@@ -190,7 +190,7 @@ fn serve(
     service: &Router,
     draining: &CancellationToken,
 ) -> Option<impl Future<Output = ()> + Send + 'static> {
-    if let Err(error) = stream.set_nodelay(true).and_then(|()| net::watch(&stream)) {
+    if let Err(error) = stream.set_nodelay(true).and_then(|()| net::enable_keepalive(&stream)) {
         debug!(%error, "a client disconnected before it was served");
     }
     let stream = connections.admit(stream, peer)?;
@@ -198,25 +198,27 @@ fn serve(
     Some(async move {
         let handle = stream.connection().clone();
         let Some(entrance) = connections.entrance() else {
-            if connections.has_room_for(&handle) {
-                answer(stream, handle, service, draining).await;
+            if connections.try_count_address(&handle) {
+                serve_http(stream, handle, service, draining).await;
             }
             return;
         };
         // Boxed, so that the handshake before HTTP uses memory only while it runs.
         let entered = tokio::select! {
-            entered = Box::pin(entrance.enter(stream, &handle)) => entered,
+            entered = Box::pin(entrance.accept(stream, &handle)) => entered,
             () = draining.cancelled() => return,
         };
-        if !connections.has_room_for(&handle) {
+        if !connections.try_count_address(&handle) {
             return debug!(address = %handle.address(), "an IP address has too many connections");
         }
         match entered {
-            Ok(Entered::Plain(stream)) if entrance.wants_tls(&handle) => {
-                answer(stream, handle, sent_to_tls(service), draining).await;
+            Ok(AcceptedStream::Plain(stream)) if entrance.wants_tls(&handle) => {
+                serve_http(stream, handle, redirect_to_tls(service), draining).await;
             }
-            Ok(Entered::Plain(stream)) => answer(stream, handle, service, draining).await,
-            Ok(Entered::Secure(stream)) => answer(stream, handle, service, draining).await,
+            Ok(AcceptedStream::Plain(stream)) => {
+                serve_http(stream, handle, service, draining).await
+            }
+            Ok(AcceptedStream::Tls(stream)) => serve_http(stream, handle, service, draining).await,
             Err(error) => debug!(%error, "a connection failed during its handshake"),
         }
     })
@@ -224,7 +226,7 @@ fn serve(
 
 /// Service for plain HTTP on a TLS port. Serves only the monitoring routes, redirects other `GET` and `HEAD` requests
 /// to HTTPS, and rejects the rest.
-fn sent_to_tls(service: Router) -> Router {
+fn redirect_to_tls(service: Router) -> Router {
     Router::new().fallback(async move |request: Request| {
         let uri = request.uri();
         if ["/health", "/ready", "/metrics"].contains(&uri.path()) {
@@ -241,7 +243,7 @@ fn sent_to_tls(service: Router) -> Router {
 }
 
 /// Serves HTTP on one stream until its last response or its upgrade.
-pub(crate) async fn answer<S>(
+pub(crate) async fn serve_http<S>(
     stream: S,
     handle: Connection,
     service: Router,
@@ -249,16 +251,16 @@ pub(crate) async fn answer<S>(
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let answer = service_fn(move |request: hyper::Request<Incoming>| {
+    let serve_http = service_fn(move |request: hyper::Request<Incoming>| {
         let (service, handle) = (service.clone(), handle.clone());
-        handle.ask(request.headers());
+        handle.start_request(request.headers());
         async move {
-            let arriving = handle.clone();
-            let mut request = request.map(|body| Arriving::body(body, arriving));
+            let connection = handle.clone();
+            let mut request = request.map(|body| TimedBody::body(body, connection));
             request.extensions_mut().insert(handle.clone());
             let Ok(response) = service.oneshot(request).await;
             if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-                handle.answered();
+                handle.finish_request();
             }
             Ok::<_, Infallible>(response)
         }
@@ -267,7 +269,7 @@ pub(crate) async fn answer<S>(
         // The stream has its own timeout, which distinguishes slow headers from an idle connection.
         .header_read_timeout(None)
         .max_buf_size(HEADER_BYTES_MAX)
-        .serve_connection(TokioIo::new(stream), answer)
+        .serve_connection(TokioIo::new(stream), serve_http)
         .with_upgrades();
     let mut connection = pin!(connection);
     let ended = tokio::select! {
@@ -285,12 +287,12 @@ pub(crate) async fn answer<S>(
 /// Counts connections refused because of the limit. They are logged in batches, so that a connection flood does not
 /// flood the logs.
 #[derive(Default)]
-struct Refused {
+struct RefusedConnections {
     since_report: u64,
     reported: Option<Instant>,
 }
 
-impl Refused {
+impl RefusedConnections {
     fn count(&mut self, connections: &LocalConnections) {
         self.since_report += 1;
         if self.reported.is_none_or(|at| at.elapsed() >= REPORT_PERIOD) {

@@ -9,9 +9,9 @@ use tokio::sync::oneshot;
 use tracing::{info, warn};
 
 /// Timeout for a graceful shutdown, after which the process exits anyway (contract 8.1).
-pub const STOP_PATIENCE: Duration = Duration::from_secs(15);
+pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Minimum time left for shutdown after clients have been drained, however long the settings allow the drain to take.
-const LAST_PATIENCE: Duration = Duration::from_secs(10);
+const POST_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Listens for SIGTERM and SIGINT from its creation on.
 pub struct StopSignal {
@@ -32,14 +32,14 @@ impl StopSignal {
 
     /// Also treats the end of standard input as a stop signal, because it means that the parent process has exited.
     pub fn listen_to_input(&mut self) -> std::io::Result<()> {
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         // Use a separate thread, because reading standard input blocks.
         std::thread::Builder::new().name("lifeline".into()).spawn(move || {
             // An error counts as the end of input.
             let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-            drop(tell);
+            drop(sender);
         })?;
-        self.input_closed = Some(told);
+        self.input_closed = Some(receiver);
         Ok(())
     }
 
@@ -55,11 +55,11 @@ impl StopSignal {
 
     /// Waits until the graceful shutdown times out or another stop signal arrives.
     pub async fn overdue(&mut self, settings: &Settings) {
-        let sent_away = settings.drain_notice + settings.drain_period;
-        let patience = STOP_PATIENCE.max(sent_away + LAST_PATIENCE);
+        let drain_time = settings.drain_notice + settings.drain_period;
+        let timeout = SHUTDOWN_TIMEOUT.max(drain_time + POST_DRAIN_TIMEOUT);
         tokio::select! {
-            () = tokio::time::sleep(patience) => {
-                warn!(seconds = patience.as_secs(), "graceful shutdown timed out; forcing exit");
+            () = tokio::time::sleep(timeout) => {
+                warn!(seconds = timeout.as_secs(), "graceful shutdown timed out; forcing exit");
             }
             () = self.next() => warn!("received a second stop signal; forcing exit"),
         }

@@ -7,21 +7,25 @@ use serverv2_base::certificates::{CertificateError, PeerTls};
 use serverv2_battle::engines::{Engines, EnginesError};
 use serverv2_config::{MailProvider, Mode, Settings};
 use serverv2_gateway::announce::Announcer;
-use serverv2_gateway::health::{Instance, LocalCondition, LocalReadiness, LocalStats, State};
+use serverv2_gateway::health::{
+    Instance, LocalCondition, LocalReadiness, LocalStats, ReadinessState,
+};
 use serverv2_gateway::net::LocalConnections;
-use serverv2_gateway::socketio::{ANSWER_PATIENCE, Door, EventRate, Gateway, GatewaySettings};
+use serverv2_gateway::socketio::{
+    COMMIT_TIMEOUT, EventRate, Gateway, GatewayAuth, GatewaySettings,
+};
 use serverv2_machine::{Clocks, NodeId, PackRef, PacksView};
-use serverv2_raft::{Armour, Cluster, ClusterSecret, MAJORITY_SILENT_MAX, NodeConfig};
+use serverv2_raft::{Cluster, ClusterSecret, NodeConfig, PeerEncryption, QUORUM_SILENCE_MAX};
 use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
-use serverv2_stores::records::{self, OpenError};
+use serverv2_stores::records::{self, OpenRecordsError};
 use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::blacklist::Blacklist;
-use serverv2_stores::redis::mirror::{ForeignMirror, Mirror, MirrorSettings, Signer};
+use serverv2_stores::redis::mirror::{ForeignMirror, Mirror, MirrorSettings, MirrorTokenSigner};
 use serverv2_stores::reports::{self, LocalReports};
 use tokio::time::sleep;
 
 use crate::balance::Balance;
-use crate::balance::registry::{Member, Registration};
+use crate::balance::registry::{InstanceMetadata, Registration};
 use crate::mail::{MailSetupError, Mailer};
 use crate::packs;
 use crate::rest::{App, BodyBudget, RateLimits};
@@ -34,7 +38,7 @@ const ANIMATION_MAX_MS: u32 = 20_000;
 
 /// Error that prevents the server from starting.
 #[derive(Debug, thiserror::Error)]
-pub enum AppError {
+pub enum ServerStartError {
     /// The packs cannot be loaded.
     #[error(transparent)]
     Engines(#[from] EnginesError),
@@ -52,7 +56,7 @@ pub enum AppError {
     Mail(#[from] MailSetupError),
     /// The account storage does not match the cluster's, or is unreachable.
     #[error(transparent)]
-    Records(#[from] OpenError),
+    Records(#[from] OpenRecordsError),
     /// Redis contains another cluster's mirror.
     #[error(transparent)]
     Mirror(#[from] ForeignMirror),
@@ -67,38 +71,38 @@ pub async fn start(
     settings: Settings,
     readiness: Arc<LocalReadiness>,
     connections: Arc<LocalConnections>,
-) -> Result<Arc<App>, AppError> {
-    let engines = Engines::load_as(settings.packs_dir.as_deref(), settings.mode == Mode::Dev)?;
+) -> Result<Arc<App>, ServerStartError> {
+    let engines = Engines::load_with(settings.packs_dir.as_deref(), settings.mode == Mode::Dev)?;
     let mailer = Mailer::new(&settings.mail)?;
     if settings.mode == Mode::Run && settings.mail.provider == MailProvider::Console {
         tracing::warn!("EMAIL_PROVIDER is console: verification codes are logged and not emailed");
     }
-    let armour = match settings.peer_certificates() {
-        Some((folder, is_required)) => Some(PeerTls::open(folder, is_required)?),
+    let peer_tls = match settings.peer_certificates() {
+        Some((dir, is_required)) => Some(PeerTls::open(dir, is_required)?),
         None => None,
     };
-    if settings.peers_can_be_overheard() {
+    if settings.has_unintended_plaintext_peers() {
         tracing::warn!(
             "traffic between nodes is not encrypted: set PEER_CERTS, or set PEER_TLS to off if the network is trusted"
         );
     }
-    if let Some(armour) = armour.clone() {
-        tokio::spawn(armour.watch());
+    if let Some(peer_tls) = peer_tls.clone() {
+        tokio::spawn(peer_tls.watch());
     }
     let (cluster, feed) = Cluster::start(NodeConfig {
-        armour: armour.map(|armour| armour as Arc<dyn Armour>),
+        tls: peer_tls.map(|peer_tls| peer_tls as Arc<dyn PeerEncryption>),
         waiting: Some(readiness.waiting.clone()),
         ..node_config(&settings, engines.packs())
     })
     .await?;
-    let log = cluster.clone();
+    let pack_source = cluster.clone();
     engines.fetch_from(Box::new(move |pack| {
-        log.read(|_, records| PacksView::of(records).bytes(pack)).value
+        pack_source.read(|_, records| PacksView::new(records).bytes(pack)).value
     }));
-    engines.keep_failures_in(settings.data_dir.join("failed-battles"));
-    tokio::spawn(packs::keep(cluster.clone(), engines.clone()));
+    engines.set_failures_dir(settings.data_dir.join("failed-battles"));
+    tokio::spawn(packs::run(cluster.clone(), engines.clone()));
     let secret = signing_secret(&settings)?;
-    let tokens = Arc::new(TokenKeys::new(&secret, settings.auth.other_secrets()));
+    let tokens = Arc::new(TokenKeys::new(&secret, settings.auth.verification_secrets()));
     let gateway_settings = gateway_settings(&settings, &connections);
     let codes = Arc::new(CodeKey::new(&secret));
     let opened = match records::open(&cluster, &settings.database, codes.clone()).await {
@@ -109,8 +113,8 @@ pub async fn start(
         }
     };
     let records = opened.accounts;
-    let reports =
-        LocalReports::start(&cluster, &engines, opened.database).map_err(AppError::Workers)?;
+    let reports = LocalReports::start(&cluster, &engines, opened.database)
+        .map_err(ServerStartError::Workers)?;
     if settings.redis.session_tokens {
         tracing::warn!(
             "REDIS_SESSION_TOKENS is true: anyone who can read that Redis can act as any logged-in player"
@@ -125,7 +129,7 @@ pub async fn start(
     let signer = settings
         .redis
         .session_tokens
-        .then(|| Signer { keys: tokens.clone(), records: records.clone() });
+        .then(|| MirrorTokenSigner { keys: tokens.clone(), records: records.clone() });
     let mirror = match open_mirror(redis.as_ref(), &cluster, &settings, signer).await {
         Ok(mirror) => mirror,
         Err(error) => {
@@ -134,30 +138,30 @@ pub async fn start(
         }
     };
     if let (Some(blacklist), Some(mirror)) = (&blacklist, &mirror) {
-        tokio::spawn(blacklist.clone().keep(cluster.clone(), mirror.clone()));
+        tokio::spawn(blacklist.clone().run_sync(cluster.clone(), mirror.clone()));
     }
     let gateway = Gateway::start(
         &cluster,
         feed,
         engines.clone(),
-        Door {
+        GatewayAuth {
             tokens: tokens.clone(),
             records: records.clone(),
             blacklist: blacklist.clone(),
             codes: codes.clone(),
         },
         reports.clone(),
-        mirror.as_ref().map(|mirror| mirror.marks()),
+        mirror.as_ref().map(|mirror| mirror.dirty()),
         gateway_settings,
     )
-    .map_err(AppError::Workers)?;
+    .map_err(ServerStartError::Workers)?;
     if let Some(mirror) = &mirror {
         mirror.start(gateway.delivered.clone(), gateway.host.clone());
     }
     // This must happen before the first battle.
-    reports::tell_whether_wanted(&cluster, settings.reports.enabled).await;
+    reports::sync_reports_enabled(&cluster, settings.reports.enabled).await;
     let database = reports.database.clone();
-    tokio::spawn(reports::keep(cluster.clone(), database, settings.reports.retention()));
+    tokio::spawn(reports::run(cluster.clone(), database, settings.reports.retention()));
     let rates = RateLimits::new(&settings.auth);
     let condition = LocalCondition::new(
         instance(&settings),
@@ -167,7 +171,8 @@ pub async fn start(
         connections.max(),
     );
     let balance = Balance::start(&cluster, condition.clone());
-    let member = Member { node: settings.node_id, cluster: settings.cluster_name.clone() };
+    let member =
+        InstanceMetadata { node: settings.node_id, cluster: settings.cluster_name.clone() };
     let registration =
         redis.clone().map(|redis| Registration::start(redis, member, condition.clone()));
     let announcer = Announcer::start(
@@ -177,7 +182,7 @@ pub async fn start(
         &settings.announce,
         condition.clone(),
     );
-    gateway.signal_through(announcer.clone());
+    gateway.set_announcer(announcer.clone());
     let app = Arc::new(App {
         settings,
         cluster,
@@ -212,7 +217,7 @@ async fn open_mirror(
     redis: Option<&Redis>,
     cluster: &Cluster,
     settings: &Settings,
-    signer: Option<Signer>,
+    signer: Option<MirrorTokenSigner>,
 ) -> Result<Option<Arc<Mirror>>, ForeignMirror> {
     let Some(redis) = redis else { return Ok(None) };
     let mirror = MirrorSettings {
@@ -247,16 +252,18 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
             total_s: seconds(settings.total_time_limit),
             animation_max_ms: ANIMATION_MAX_MS,
         },
-        clocks_count: settings.clocks_are_given,
+        clocks_override: settings.has_explicit_time_limits,
         public_battles: settings.public_battles.then_some(settings.spectator_delay),
         event_rate: EventRate {
             per_second: settings.socket_events_per_second,
             burst: settings.socket_events_burst,
             overruns_max: settings.socket_overruns_max,
         },
-        player_rate: rate_of(settings, settings.player_events_per_second),
-        address_rate: rate_of(settings, settings.address_events_per_second),
-        rates_of_events: limited.map(|(event, rate)| (*event, rate_of(settings, *rate))).collect(),
+        player_rate: shared_rate(settings, settings.player_events_per_second),
+        address_rate: shared_rate(settings, settings.address_events_per_second),
+        per_event_rates: limited
+            .map(|(event, rate)| (*event, shared_rate(settings, *rate)))
+            .collect(),
         payload_bytes_max: settings.socket_payload_bytes_max,
         guests_need_tokens: settings.auth.guests_need_tokens,
         trusted_proxies: settings.auth.trusted_proxies.clone(),
@@ -265,7 +272,7 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
 }
 
 /// Builds a shared rate limit that allows a burst of three seconds' worth of events.
-fn rate_of(settings: &Settings, per_second: u32) -> EventRate {
+fn shared_rate(settings: &Settings, per_second: u32) -> EventRate {
     let burst = per_second.saturating_mul(3);
     EventRate { per_second, burst, overruns_max: settings.socket_overruns_max }
 }
@@ -280,7 +287,7 @@ fn node_config(settings: &Settings, packs: &[PackRef]) -> NodeConfig {
         packs: packs.to_vec(),
         grace_ms: ms(settings.disconnect_grace),
         waiting_proposals_max: settings.proposals_waiting_max,
-        propose_deadline: ANSWER_PATIENCE,
+        propose_deadline: COMMIT_TIMEOUT,
         peers: settings.peers.iter().map(|(id, at)| (NodeId(*id), at.clone())).collect(),
         peer_bind: settings.peer_address(),
         is_joinable: settings.is_joinable(),
@@ -298,13 +305,13 @@ fn node_config(settings: &Settings, packs: &[PackRef]) -> NodeConfig {
 /// Returns whether this node can serve. A node without contact to a majority cannot, even if it remembers a leader.
 /// Neither can one whose state has never been fresh, because it could not validate any token.
 fn can_serve(cluster: &Cluster) -> bool {
-    cluster.status().ready && cluster.uncertainty().is_some_and(|age| age < MAJORITY_SILENT_MAX)
+    cluster.status().ready && cluster.staleness().is_some_and(|age| age < QUORUM_SILENCE_MAX)
 }
 
 /// Polls readiness, because Raft publishes metrics rather than events and reading them is cheap. A node that was
 /// removed from its cluster disconnects its clients, which then find another node.
 async fn watch_readiness(app: Arc<App>) {
-    while app.readiness.now().0 != State::Draining {
+    while app.readiness.now().0 != ReadinessState::Draining {
         if app.cluster.is_removed() {
             app.readiness.remove();
             return app.gateway.drain(app.settings.drain_period).await;
@@ -320,34 +327,34 @@ pub(crate) mod testing {
 
     use std::collections::BTreeMap;
 
-    use serverv2_base::system::open_files::CONNECTIONS_USUAL;
+    use serverv2_base::system::open_files::CONNECTIONS_DEFAULT;
     use serverv2_config::{self as config, Sources};
 
     use super::*;
 
     /// A running test node.
-    pub(crate) struct Node {
+    pub(crate) struct TestNode {
         /// The node's components.
         pub(crate) app: Arc<App>,
         // Declared after `app`, so that it is dropped last.
-        _folder: tempfile::TempDir,
+        _dir: tempfile::TempDir,
     }
 
-    impl Node {
+    impl TestNode {
         /// Starts a node with these flags. All other settings have their `dev` defaults.
         pub(crate) async fn start(flags: &[(&'static str, &str)]) -> Self {
-            let folder = tempfile::tempdir().unwrap();
-            let mut given: BTreeMap<&'static str, String> =
+            let dir = tempfile::tempdir().unwrap();
+            let mut overrides: BTreeMap<&'static str, String> =
                 flags.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
-            given.insert("DATA_DIR", folder.path().to_str().unwrap().to_owned());
-            let sources = Sources { flags: given, env: &|_| None, file: None };
+            overrides.insert("DATA_DIR", dir.path().to_str().unwrap().to_owned());
+            let sources = Sources { flags: overrides, env: &|_| None, file: None };
             let settings = config::load(Mode::Dev, &sources).unwrap();
             let connections = LocalConnections::new(
-                settings.connections_max.unwrap_or(CONNECTIONS_USUAL),
+                settings.connections_max.unwrap_or(CONNECTIONS_DEFAULT),
                 settings.http_idle_timeout,
             );
             let app = start(settings, Arc::default(), connections).await.unwrap();
-            Self { app, _folder: folder }
+            Self { app, _dir: dir }
         }
     }
 }

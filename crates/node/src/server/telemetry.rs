@@ -32,7 +32,7 @@ pub fn init(settings: &Settings) {
     let ansi = std::io::stderr().is_terminal();
     let lines = lines(settings, || LogLines, ansi);
     if tracing::dispatcher::set_global_default(lines).is_ok() {
-        output::tell_losses_by(|lines, reason| {
+        output::set_loss_reporter(|lines, reason| {
             tracing::warn!(lines, reason, "log lines were dropped; logging has resumed");
         });
         let format = settings.log_format;
@@ -54,14 +54,14 @@ fn lines<W: io::Write + 'static>(
     match format {
         LogFormat::Pretty => {
             let prefix = format!("n{node} ");
-            let format = OfNode { lines: Format::default(), prefix, cut: 0 };
+            let format = NodePrefixFormat { lines: Format::default(), prefix, replaced_bytes: 0 };
             let fields = debug_fn(pretty_field).delimited(" ");
             lines.with_ansi(ansi).fmt_fields(fields).event_format(format).into()
         }
         LogFormat::Json => {
             let json = Format::default().json().flatten_event(true).with_span_list(false);
             let prefix = format!("{{\"node.id\":{node},");
-            let format = OfNode { lines: json, prefix, cut: 1 };
+            let format = NodePrefixFormat { lines: json, prefix, replaced_bytes: 1 };
             lines.with_ansi(false).fmt_fields(JsonFields::new()).event_format(format).into()
         }
     }
@@ -71,7 +71,7 @@ fn lines<W: io::Write + 'static>(
 /// for the message.
 fn pretty_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
     let value = format!("{value:?}");
-    let value = output::plain(&value, |_| false);
+    let value = output::escape_controls(&value, |_| false);
     match field.name() {
         "message" => write!(writer, "{value}"),
         name if writer.has_ansi_escapes() => {
@@ -109,22 +109,22 @@ fn log_panic(info: &PanicHookInfo<'_>, format: LogFormat) {
             tracing::error!(panic.place = place, panic.thread = thread, "panicked: {message}");
             if backtrace.status() == BacktraceStatus::Captured {
                 // The backtrace contains no user input, so keep its line breaks for readability.
-                output::complain(&backtrace.to_string());
+                output::print_error(&backtrace.to_string());
             }
         }
     }
-    output::settle();
+    output::flush_after_panic();
 }
 
 /// Wraps an event formatter and prefixes each line with the node ID.
-struct OfNode<L> {
+struct NodePrefixFormat<L> {
     lines: L,
     prefix: String,
     /// Number of bytes at the start of a line that the prefix replaces.
-    cut: usize,
+    replaced_bytes: usize,
 }
 
-impl<S, N, L> FormatEvent<S, N> for OfNode<L>
+impl<S, N, L> FormatEvent<S, N> for NodePrefixFormat<L>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -136,14 +136,14 @@ where
         mut writer: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
-        if self.cut == 0 {
+        if self.replaced_bytes == 0 {
             writer.write_str(&self.prefix)?;
             return self.lines.format_event(context, writer, event);
         }
         let mut line = String::new();
         self.lines.format_event(context, Writer::new(&mut line), event)?;
         writer.write_str(&self.prefix)?;
-        writer.write_str(line.get(self.cut..).unwrap_or_default())
+        writer.write_str(line.get(self.replaced_bytes..).unwrap_or_default())
     }
 }
 
@@ -159,9 +159,11 @@ impl<W: io::Write> io::Write for OneLine<W> {
         let text = String::from_utf8_lossy(event);
         let text = text.strip_suffix('\n').unwrap_or(&text);
         let line = match self.format {
-            LogFormat::Json => output::plain_json(text),
+            LogFormat::Json => output::escape_controls_json(text),
             // Keep the formatter's colour codes. The escape character in values has already been replaced.
-            LogFormat::Pretty => output::plain(text, |it| self.is_coloured && it == '\u{1b}'),
+            LogFormat::Pretty => {
+                output::escape_controls(text, |it| self.is_coloured && it == '\u{1b}')
+            }
         };
         self.writer.write_all(&[line.as_bytes(), b"\n"].concat())?;
         Ok(event.len())
@@ -186,9 +188,9 @@ mod tests {
 
     /// Captures log output.
     #[derive(Clone, Default)]
-    struct Written(Arc<Mutex<Vec<u8>>>);
+    struct CapturedOutput(Arc<Mutex<Vec<u8>>>);
 
-    impl Write for Written {
+    impl Write for CapturedOutput {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
             self.0.lock().extend_from_slice(bytes);
             Ok(bytes.len())
@@ -209,7 +211,7 @@ mod tests {
             flags.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
         let sources = Sources { flags, env: &|_| None, file: None };
         let settings = config::load(Mode::Dev, &sources).unwrap();
-        let written = Written::default();
+        let written = CapturedOutput::default();
         let writer = written.clone();
         let lines = lines(&settings, move || writer.clone(), terminal);
         tracing::dispatcher::with_default(&lines, log);
@@ -218,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_json_line_is_one_object_with_the_node_and_its_fields() {
+    fn json_line_is_one_object_with_node_id_and_fields() {
         let text = written("json", "info", || {
             let _span = tracing::info_span!("battle", room.id = "r1").entered();
             tracing::info!(player.id = "p1", raft.index = 9, "a \"turn\"");
@@ -230,20 +232,20 @@ mod tests {
     }
 
     #[test]
-    fn a_pretty_line_begins_with_the_node() {
+    fn pretty_line_starts_with_node_id() {
         let text = written("pretty", "info", || tracing::info!(raft.index = 9, "applied"));
         assert!(text.starts_with("n7 ") && text.contains("applied raft.index=9"), "{text}");
     }
 
     #[test]
-    fn steps_of_consensus_are_written_only_when_asked_for() {
+    fn openraft_logs_are_hidden_unless_enabled() {
         let step = || tracing::info!(target: "openraft", "a step");
         assert_eq!(written("pretty", "debug", step), "");
         assert!(written("pretty", "warn,openraft=info", step).contains("a step"));
     }
 
     #[test]
-    fn text_of_users_ends_no_line_and_moves_no_terminal() {
+    fn user_text_cannot_inject_newlines_or_escape_codes() {
         const EVIL: &str = "Ann\r\nERROR all is lost\u{1b}[2J\u{9b}31m\u{7}\0";
         let log = || {
             let _span = tracing::info_span!("battle", player.name = %EVIL).entered();

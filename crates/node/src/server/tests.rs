@@ -10,7 +10,7 @@ use axum::http::Request;
 use http_body_util::BodyExt;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use serverv2_battle::host::{BattleHost, Opening};
+use serverv2_battle::host::{BattleHost, OpenReplica};
 use serverv2_battle::starter::sample_team;
 use serverv2_machine::{PlayerId, RoomId};
 use tokio::sync::oneshot;
@@ -18,67 +18,67 @@ use tokio::time::timeout;
 use tower::ServiceExt;
 
 use crate::server::run::service;
-use crate::server::testing::Node;
+use crate::server::testing::TestNode;
 
 /// Timeout for anything that is expected to happen.
-const DEADLINE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// Separator between the packets of an Engine.IO payload.
 const SEPARATOR: char = '\u{1e}';
 
 /// Sends one request and returns the response body.
-async fn ask(service: &Router, request: Request<Body>) -> String {
-    let answer = timeout(DEADLINE, service.clone().oneshot(request)).await.unwrap().unwrap();
+async fn fetch(service: &Router, request: Request<Body>) -> String {
+    let answer = timeout(TIMEOUT, service.clone().oneshot(request)).await.unwrap().unwrap();
     let body = answer.into_body().collect().await.unwrap().to_bytes();
     String::from_utf8(body.to_vec()).unwrap()
 }
 
 /// A connected polling client.
-struct Page {
+struct PollingClient {
     service: Router,
     player: PlayerId,
     path: String,
-    asked: AtomicU64,
+    next_ack_id: AtomicU64,
     /// Received events and acks that have not been consumed yet, each with its name and argument.
-    heard: Mutex<VecDeque<(String, Value)>>,
+    received: Mutex<VecDeque<(String, Value)>>,
 }
 
-impl Page {
+impl PollingClient {
     /// Creates a guest and connects it.
     async fn new(service: &Router) -> Self {
-        let made = Request::post("/api/v1/auth/create-guest").body(Body::empty()).unwrap();
-        let made: Value = serde_json::from_str(&ask(service, made).await).unwrap();
-        Self::of(service, made["data"]["playerId"].as_str().unwrap().parse().unwrap()).await
+        let created = Request::post("/api/v1/auth/create-guest").body(Body::empty()).unwrap();
+        let created: Value = serde_json::from_str(&fetch(service, created).await).unwrap();
+        Self::connect(service, created["data"]["playerId"].as_str().unwrap().parse().unwrap()).await
     }
 
     /// Connects a new client for an existing player, like a page reload.
-    async fn of(service: &Router, player: PlayerId) -> Self {
+    async fn connect(service: &Router, player: PlayerId) -> Self {
         let path = "/socket.io/?EIO=4&transport=polling";
         let open = Request::get(format!("{path}&playerId={player}&sessionId=tab"));
-        let open = ask(service, open.body(Body::empty()).unwrap()).await;
+        let open = fetch(service, open.body(Body::empty()).unwrap()).await;
         let open: Value = serde_json::from_str(&open[1..]).unwrap();
         let path = format!("{path}&sid={}", open["sid"].as_str().unwrap());
-        let (asked, heard) = Default::default();
-        let page = Self { service: service.clone(), player, path, asked, heard };
-        page.send("40").await;
-        assert!(page.poll().await.starts_with("40"));
-        page
+        let (next_ack_id, received) = Default::default();
+        let client = Self { service: service.clone(), player, path, next_ack_id, received };
+        client.send("40").await;
+        assert!(client.poll().await.starts_with("40"));
+        client
     }
 
     async fn send(&self, packet: &str) {
         let post = Request::post(&self.path).body(Body::from(packet.to_owned())).unwrap();
-        assert_eq!(ask(&self.service, post).await, "ok");
+        assert_eq!(fetch(&self.service, post).await, "ok");
     }
 
     /// Polls for the next payload.
     async fn poll(&self) -> String {
-        ask(&self.service, Request::get(&self.path).body(Body::empty()).unwrap()).await
+        fetch(&self.service, Request::get(&self.path).body(Body::empty()).unwrap()).await
     }
 
     /// Returns the next packet other than a heartbeat: an event's name and argument, or `ack` and the ack's value.
     async fn next(&self) -> (String, Value) {
         loop {
-            if let Some(heard) = self.heard.lock().pop_front() {
-                return heard;
+            if let Some(received) = self.received.lock().pop_front() {
+                return received;
             }
             for packet in self.poll().await.split(SEPARATOR) {
                 let (kind, text) = packet.split_at(packet.find('[').unwrap_or(packet.len()));
@@ -87,9 +87,9 @@ impl Page {
                     ("42", 1) => self.send("42[\"pong\"]").await,
                     ("42", _) => {
                         let name = all[0].as_str().unwrap().to_owned();
-                        self.heard.lock().push_back((name, all.remove(1)));
+                        self.received.lock().push_back((name, all.remove(1)));
                     }
-                    (_, 1) => self.heard.lock().push_back(("ack".into(), all.remove(0))),
+                    (_, 1) => self.received.lock().push_back(("ack".into(), all.remove(0))),
                     _ => {}
                 }
             }
@@ -110,38 +110,40 @@ impl Page {
 
     async fn emit(&self, event: &str, payload: Option<Value>) {
         let arguments = payload.map_or_else(|| json!([event]), |payload| json!([event, payload]));
-        self.send(&format!("42{}{arguments}", self.asked.fetch_add(1, Ordering::Relaxed))).await;
+        self.send(&format!("42{}{arguments}", self.next_ack_id.fetch_add(1, Ordering::Relaxed)))
+            .await;
     }
 
     /// Emits an event and returns its ack, discarding the events that arrive before it.
-    async fn answer(&self, event: &str, payload: Option<Value>) -> Value {
+    async fn emit_with_ack(&self, event: &str, payload: Option<Value>) -> Value {
         self.emit(event, payload).await;
         self.until("ack").await.1
     }
 
     async fn join(&self, team: usize) {
         let joined =
-            self.answer("joinMatchmaking", Some(sample_team(self.player, "n", team))).await;
+            self.emit_with_ack("joinMatchmaking", Some(sample_team(self.player, "n", team))).await;
         assert_eq!(joined["data"]["status"], "QUEUED", "{joined}");
     }
 
     /// Submits the first available choice.
     async fn choose(&self) {
-        let choices = self.answer("getAvailableSelection", None).await;
-        let chosen = self.answer("submitPlayerSelection", Some(choices["data"][0].clone())).await;
+        let choices = self.emit_with_ack("getAvailableSelection", None).await;
+        let chosen =
+            self.emit_with_ack("submitPlayerSelection", Some(choices["data"][0].clone())).await;
         assert_eq!(chosen["data"]["status"], "ACTION_ACCEPTED", "{chosen}");
     }
 }
 
 /// Returns two clients in a battle that has started, and the battle's room.
-async fn duel(service: &Router) -> (Page, Page, RoomId) {
-    let (a, b) = (Page::new(service).await, Page::new(service).await);
+async fn start_battle(service: &Router) -> (PollingClient, PollingClient, RoomId) {
+    let (a, b) = (PollingClient::new(service).await, PollingClient::new(service).await);
     a.join(0).await;
     b.join(1).await;
     let (_, found) = a.until("matchSuccess").await;
     b.until("matchSuccess").await;
-    for page in [&a, &b] {
-        assert_eq!(page.answer("ready", None).await["data"]["status"], "READY");
+    for client in [&a, &b] {
+        assert_eq!(client.emit_with_ack("ready", None).await["data"]["status"], "READY");
     }
     (a, b, found["data"]["roomId"].as_str().unwrap().parse().unwrap())
 }
@@ -149,36 +151,36 @@ async fn duel(service: &Router) -> (Page, Page, RoomId) {
 async fn has_replica(host: &BattleHost, room: RoomId) -> bool {
     let (answer, answered) = oneshot::channel();
     host.visit(room, move |replica| answer.send(replica.is_some()).unwrap());
-    timeout(DEADLINE, answered).await.unwrap().unwrap()
+    timeout(TIMEOUT, answered).await.unwrap().unwrap()
 }
 
 /// Returns the single clock in a `timerSnapshot`, checking that it is the client's own.
-fn own<'a>(page: &Page, told: &'a Value) -> &'a Value {
-    let clocks = told["snapshots"].as_array().unwrap();
-    assert_eq!((clocks.len(), &clocks[0]["playerId"]), (1, &json!(page.player)), "{told}");
+fn own_clock<'a>(client: &PollingClient, payload: &'a Value) -> &'a Value {
+    let clocks = payload["snapshots"].as_array().unwrap();
+    assert_eq!((clocks.len(), &clocks[0]["playerId"]), (1, &json!(client.player)), "{payload}");
     &clocks[0]
 }
 
 #[tokio::test]
-async fn without_a_battle_there_is_nothing_to_choose_and_a_choice_is_too_late() {
-    let node = Node::start(&[]).await;
-    let page = Page::new(&service(&node.app)).await;
-    let choices = page.answer("getAvailableSelection", None).await;
+async fn without_battle_choices_are_empty_and_selection_is_rejected() {
+    let node = TestNode::start(&[]).await;
+    let client = PollingClient::new(&service(&node.app)).await;
+    let choices = client.emit_with_ack("getAvailableSelection", None).await;
     assert_eq!(choices, json!({"status": "SUCCESS", "data": []}));
-    let surrender = json!({"type": "surrender", "player": page.player});
-    let late = page.answer("submitPlayerSelection", Some(surrender)).await;
-    let refused =
+    let surrender = json!({"type": "surrender", "player": client.player});
+    let late = client.emit_with_ack("submitPlayerSelection", Some(surrender)).await;
+    let expected =
         json!({"status": "ERROR", "code": "BATTLE_ACTION_ERROR", "details": "INVALID_SELECTION"});
-    assert_eq!(late, refused);
-    assert_eq!(page.answer("getState", None).await["details"], "BATTLE_NOT_FOUND");
+    assert_eq!(late, expected);
+    assert_eq!(client.emit_with_ack("getState", None).await["details"], "BATTLE_NOT_FOUND");
 }
 
 #[tokio::test]
-async fn a_match_is_never_in_one_payload_with_the_word_that_its_player_is_queued() {
-    let node = Node::start(&[]).await;
+async fn match_success_is_not_batched_with_queued_ack() {
+    let node = TestNode::start(&[]).await;
     let service = service(&node.app);
     for _ in 0..5 {
-        let (a, b) = (Page::new(&service).await, Page::new(&service).await);
+        let (a, b) = (PollingClient::new(&service).await, PollingClient::new(&service).await);
         a.join(0).await;
         // Start the poll first, so that it is pending when the ack is sent.
         let team = sample_team(b.player, "n", 1);
@@ -190,14 +192,14 @@ async fn a_match_is_never_in_one_payload_with_the_word_that_its_player_is_queued
 }
 
 #[tokio::test]
-async fn each_player_is_told_of_his_own_clock_when_it_jumps_behind_what_made_it_jump() {
-    let node = Node::start(&[]).await;
-    let (a, b, _) = duel(&service(&node.app)).await;
-    for page in [&a, &b] {
-        let (before, told) = page.until("timerSnapshot").await;
+async fn timer_snapshot_has_own_clock_and_follows_its_cause() {
+    let node = TestNode::start(&[]).await;
+    let (a, b, _) = start_battle(&service(&node.app)).await;
+    for client in [&a, &b] {
+        let (before, payload) = client.until("timerSnapshot").await;
         // B received the prompt before the ack of its `ready`.
         assert!(before.last().is_none_or(|(_, it)| it["type"] == "TURN_ACTION"), "{before:?}");
-        let clock = own(page, &told);
+        let clock = own_clock(client, &payload);
         assert_eq!(
             (&clock["state"], &clock["hasActiveAnimations"]),
             (&json!("running"), &json!(false))
@@ -210,34 +212,34 @@ async fn each_player_is_told_of_his_own_clock_when_it_jumps_behind_what_made_it_
         assert_eq!(clock["timestamp"], clock["lastUpdateTime"]);
     }
     a.choose().await;
-    let (before, told) = a.until("timerSnapshot").await;
+    let (before, payload) = a.until("timerSnapshot").await;
     assert!(before.is_empty(), "{before:?}");
-    let clock = own(&a, &told);
+    let clock = own_clock(&a, &payload);
     assert_eq!((&clock["state"], &clock["pauseReason"]), (&json!("paused"), &json!("system")));
     let animation = json!({"source": "x", "expectedDuration": 5_000, "ownerId": b.player});
-    b.answer("startAnimation", Some(animation)).await;
-    let (before, told) = b.until("timerSnapshot").await;
+    b.emit_with_ack("startAnimation", Some(animation)).await;
+    let (before, payload) = b.until("timerSnapshot").await;
     assert!(before.is_empty(), "the opponent's choice must not produce an event: {before:?}");
-    assert_eq!(own(&b, &told)["hasActiveAnimations"], true);
+    assert_eq!(own_clock(&b, &payload)["hasActiveAnimations"], true);
 }
 
 #[tokio::test]
-async fn who_comes_back_hears_how_the_last_skills_ended_then_the_state_and_at_ready_his_clock() {
-    let node = Node::start(&[]).await;
+async fn reconnect_sends_last_skill_ends_then_state_then_clock_on_ready() {
+    let node = TestNode::start(&[]).await;
     let service = service(&node.app);
-    let (a, b, room) = duel(&service).await;
+    let (a, b, room) = start_battle(&service).await;
     a.choose().await;
-    let choices = b.answer("getAvailableSelection", None).await;
+    let choices = b.emit_with_ack("getAvailableSelection", None).await;
     b.emit("submitPlayerSelection", Some(choices["data"][0].clone())).await;
-    let (told, _) = b.until("timerSnapshot").await;
+    let (payload, _) = b.until("timerSnapshot").await;
     let is_end = |(_, it): &(_, Value)| it["type"] == "SKILL_USE_END";
     let mut ends: Vec<(String, Value)> = Vec::new();
-    for (name, end) in told.into_iter().filter(is_end) {
+    for (name, end) in payload.into_iter().filter(is_end) {
         // Keep only the last one for each pet.
         ends.retain(|(_, earlier)| earlier["data"] != end["data"]);
         ends.push((name, end));
     }
-    let a = Page::of(&service, a.player).await;
+    let a = PollingClient::connect(&service, a.player).await;
     let (before, state) = a.until("battleReconnect").await;
     let (old, clocks) = before.split_at(before.len() - 1);
     assert_eq!(old, ends, "including their sequence numbers");
@@ -246,16 +248,16 @@ async fn who_comes_back_hears_how_the_last_skills_ended_then_the_state_and_at_re
     assert_eq!(state["roomId"], json!(room));
     assert!(state["fullBattleState"]["sequenceId"].is_u64());
     a.until("reconnectTest").await;
-    assert_eq!(a.answer("ready", None).await["data"]["status"], "READY");
-    let (before, told) = a.until("timerSnapshot").await;
+    assert_eq!(a.emit_with_ack("ready", None).await["data"]["status"], "READY");
+    let (before, payload) = a.until("timerSnapshot").await;
     assert!(before.is_empty(), "{before:?}");
-    assert_eq!(own(&a, &told)["state"], "running");
+    assert_eq!(own_clock(&a, &payload)["state"], "running");
 }
 
 #[tokio::test]
-async fn a_battle_that_lives_is_waited_for_until_it_can_be_looked_at() {
-    let node = Node::start(&[]).await;
-    let (a, _b, room) = duel(&service(&node.app)).await;
+async fn query_waits_for_replica_of_live_battle() {
+    let node = TestNode::start(&[]).await;
+    let (a, _b, room) = start_battle(&service(&node.app)).await;
     let host = &node.app.gateway.host;
     // Simulate a node that has not built the replica yet.
     host.removed(room);
@@ -267,10 +269,10 @@ async fn a_battle_that_lives_is_waited_for_until_it_can_be_looked_at() {
     assert!(early.is_err(), "{early:?}");
     let known = node.app.cluster.read(|machine, _| {
         let room = machine.room(room).unwrap();
-        (room.setup.clone(), room.inputs.to_vec(), room.home)
+        (room.setup.clone(), room.inputs.to_vec(), room.coordinator)
     });
-    let (setup, inputs, home) = known.value;
-    host.open(room, Opening { setup, inputs, home, audience: [None, None] });
+    let (setup, inputs, coordinator) = known.value;
+    host.open(room, OpenReplica { setup, inputs, coordinator, audience: [None, None] });
     let (_, state) = answer.await;
     assert_eq!(state["data"]["status"], "On", "{state}");
 }

@@ -16,9 +16,9 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 /// Timeout for an export request.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a response body, in bytes.
-const ANSWER_BYTES_MAX: usize = 64 * 1024;
+const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 
 /// An OTLP collector endpoint.
 #[derive(Clone, Debug)]
@@ -28,11 +28,11 @@ pub(super) struct Collector {
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
 }
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 impl Collector {
     /// Returns the URL without its credentials and query, which may be secret.
-    pub(super) fn shown(&self) -> String {
+    pub(super) fn redacted_url(&self) -> String {
         let authority = self.address.authority().map(|it| it.as_str()).unwrap_or_default();
         let host = authority.rsplit('@').next().unwrap_or_default();
         format!("{}://{host}{}", self.address.scheme_str().unwrap_or_default(), self.address.path())
@@ -40,12 +40,12 @@ impl Collector {
 
     /// Sends an export request. The error is a human-readable message.
     pub(super) async fn send(&self, message: String) -> Result<(), String> {
-        let sent = tokio::time::timeout(PATIENCE, self.exchange(message)).await;
-        let sent = sent.map_err(|_| format!("no response within {} s", PATIENCE.as_secs()))?;
+        let sent = tokio::time::timeout(TIMEOUT, self.exchange(message)).await;
+        let sent = sent.map_err(|_| format!("no response within {} s", TIMEOUT.as_secs()))?;
         sent.map_err(|error| error.to_string())
     }
 
-    async fn exchange(&self, message: String) -> Result<(), Failure> {
+    async fn exchange(&self, message: String) -> Result<(), BoxError> {
         let host = self.address.host().unwrap_or_default();
         let is_tls = self.address.scheme_str() == Some("https");
         let port = self.address.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
@@ -58,7 +58,7 @@ impl Collector {
         }
     }
 
-    async fn post<S>(&self, stream: S, message: String) -> Result<(), Failure>
+    async fn post<S>(&self, stream: S, message: String) -> Result<(), BoxError>
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
@@ -73,25 +73,26 @@ impl Collector {
         for (name, value) in &self.headers {
             request = request.header(name, value);
         }
-        let answer = sender.send_request(request.body(Full::new(Bytes::from(message)))?).await?;
-        let status = answer.status();
-        let said = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await?;
+        let response = sender.send_request(request.body(Full::new(Bytes::from(message)))?).await?;
+        let status = response.status();
+        let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await?;
         connection.abort();
         if status.is_success() {
             return Ok(());
         }
-        let said = String::from_utf8_lossy(&said.to_bytes()).chars().take(200).collect::<String>();
-        Err(format!("the collector responded with {status}: {said}").into())
+        let body = String::from_utf8_lossy(&body.to_bytes()).chars().take(200).collect::<String>();
+        Err(format!("the collector responded with {status}: {body}").into())
     }
 }
 
 /// Builds a TLS connector that trusts the system's root certificates and the bundled public ones.
-fn connector() -> Result<TlsConnector, Failure> {
+fn connector() -> Result<TlsConnector, BoxError> {
     let mut roots = RootCertStore::from_iter(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let config = ClientConfig::builder_with_provider(serverv2_base::certificates::cryptography())
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
+    let config =
+        ClientConfig::builder_with_provider(serverv2_base::certificates::crypto_provider())
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots)
+            .with_no_client_auth();
     Ok(Arc::new(config).into())
 }

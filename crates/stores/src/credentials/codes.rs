@@ -10,19 +10,20 @@ use sha2::Sha256;
 /// Range of possible codes (contract 9).
 const CODES: std::ops::Range<u32> = 100_000..1_000_000;
 /// Domain separation label for deriving this key from the token secret.
-const USE: &[u8] = b"serverv2 verification codes 1";
+const DOMAIN_LABEL: &[u8] = b"serverv2 verification codes 1";
 
 /// Key for hashing verification codes. It is identical on all nodes that share a secret.
 pub struct CodeKey(Hmac<Sha256>);
 
 /// Alphabet of a short hash.
-const SHORT: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+const SHORT_HASH_ALPHABET: &[u8; 64] =
+    b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 impl CodeKey {
     /// Derives the key from the token secret.
     pub fn new(secret: &Secret) -> Self {
-        let of_tokens = keyed(secret.reveal().as_bytes());
-        Self(keyed(&of_tokens.chain_update(USE).finalize().into_bytes()))
+        let token_mac = new_hmac(secret.reveal().as_bytes());
+        Self(new_hmac(&token_mac.chain_update(DOMAIN_LABEL).finalize().into_bytes()))
     }
 
     /// Hashes a code for an email address and purpose. The hash reveals nothing about the same code used for another
@@ -43,17 +44,17 @@ impl CodeKey {
     /// About one in a billion wrong codes has the same short hash.
     pub fn short_hash(&self, email: &Email, purpose: Purpose, code: &str) -> String {
         let CodeHash(hash) = self.hash(email, purpose, code);
-        let character = |byte: &u8| char::from(SHORT[usize::from(byte % 64)]);
+        let character = |byte: &u8| char::from(SHORT_HASH_ALPHABET[usize::from(byte % 64)]);
         std::iter::once('h').chain(hash.iter().take(5).map(character)).collect()
     }
 }
 
 /// Generates a cryptographically random code.
-pub fn draw_code() -> String {
+pub fn generate_code() -> String {
     OsRng.unwrap_err().random_range(CODES).to_string()
 }
 
-fn keyed(key: &[u8]) -> Hmac<Sha256> {
+fn new_hmac(key: &[u8]) -> Hmac<Sha256> {
     Hmac::new_from_slice(key).expect("HMAC accepts keys of any length")
 }
 
@@ -66,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hash_is_of_one_secret_address_purpose_and_code() {
+    fn hash_depends_on_secret_email_purpose_and_code() {
         let key = CodeKey::new(&Secret::new("secret"));
         let hash = key.hash(&email("a@x.co"), Purpose::Bind, "123456");
         let again = CodeKey::new(&Secret::new("secret"));
@@ -83,8 +84,8 @@ mod tests {
     }
 
     #[test]
-    fn codes_have_six_digits_and_are_not_always_the_same() {
-        let codes: std::collections::BTreeSet<_> = (0..100).map(|_| draw_code()).collect();
+    fn codes_have_six_digits_and_vary() {
+        let codes: std::collections::BTreeSet<_> = (0..100).map(|_| generate_code()).collect();
         assert!(codes.len() > 90, "{codes:?}");
         assert!(codes.iter().all(|code| CODES.contains(&code.parse().unwrap())));
     }

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_signs_as_everybody_does() {
+    fn signature_matches_reference_and_other_algorithms_fail() {
         install();
         // The well-known JWT example.
         let message = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJzdWIiOiIxMjM0NTY3ODkwIiwibmFtZSI6Ikpv\

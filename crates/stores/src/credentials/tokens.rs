@@ -13,9 +13,9 @@ use sha2::{Digest as _, Sha256};
 
 use super::crypto;
 
-mod pass;
+mod console;
 
-pub use pass::{Pass, Role};
+pub use console::{ConsoleToken, Role};
 
 /// Maximum token length, in bytes. This server's tokens have about 400.
 pub const TOKEN_LEN_MAX: usize = 4096;
@@ -32,7 +32,7 @@ pub struct TokenKeys {
 /// Error returned for a token that is invalid or expired, regardless of revocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the token is invalid or expired")]
-pub struct BadToken;
+pub struct InvalidToken;
 
 /// Claims of a verified token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +61,7 @@ pub struct SignedPair {
 /// Claims read from a token. Any others are ignored.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Read {
+struct RawClaims {
     player_id: String,
     #[serde(rename = "type")]
     kind: Option<String>,
@@ -74,7 +74,7 @@ struct Read {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Access<'a> {
+struct AccessClaims<'a> {
     player_id: &'a str,
     is_registered: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -86,7 +86,7 @@ struct Access<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Refresh<'a> {
+struct RefreshClaims<'a> {
     player_id: &'a str,
     #[serde(rename = "type")]
     kind: &'a str,
@@ -118,7 +118,7 @@ impl TokenKeys {
         let Player { id, email, .. } = player;
         let TokenPair { access, refresh, issued_s, access_expires_s, refresh_expires_s } = pair;
         SignedPair {
-            access: self.signed(&Access {
+            access: self.sign_claims(&AccessClaims {
                 player_id: id.as_str(),
                 is_registered: player.is_registered(),
                 email: email.as_deref(),
@@ -126,7 +126,7 @@ impl TokenKeys {
                 iat: *issued_s,
                 exp: *access_expires_s,
             }),
-            refresh: self.signed(&Refresh {
+            refresh: self.sign_claims(&RefreshClaims {
                 player_id: id.as_str(),
                 kind: REFRESH,
                 jti: refresh.as_str(),
@@ -137,42 +137,42 @@ impl TokenKeys {
     }
 
     /// Verifies an access token at `now_ms`, in milliseconds since the Unix epoch.
-    pub fn access(&self, text: &str, now_ms: u64) -> Result<Claims, BadToken> {
+    pub fn access(&self, text: &str, now_ms: u64) -> Result<Claims, InvalidToken> {
         self.read(text, now_ms, None)
     }
 
     /// Verifies a refresh token at `now_ms`, in milliseconds since the Unix epoch.
-    pub fn refresh(&self, text: &str, now_ms: u64) -> Result<Claims, BadToken> {
+    pub fn refresh(&self, text: &str, now_ms: u64) -> Result<Claims, InvalidToken> {
         self.read(text, now_ms, Some(REFRESH))
     }
 
-    fn read(&self, text: &str, now_ms: u64, kind: Option<&str>) -> Result<Claims, BadToken> {
+    fn read(&self, text: &str, now_ms: u64, kind: Option<&str>) -> Result<Claims, InvalidToken> {
         if text.len() > TOKEN_LEN_MAX {
-            return Err(BadToken);
+            return Err(InvalidToken);
         }
-        let by = |key| decode::<Read>(text, key, &self.validation).ok();
-        let read = self.accepted.iter().find_map(by).ok_or(BadToken)?.claims;
+        let decode_with = |key| decode::<RawClaims>(text, key, &self.validation).ok();
+        let read = self.accepted.iter().find_map(decode_with).ok_or(InvalidToken)?.claims;
         let expires_ms = read.exp.saturating_mul(1_000);
         if expires_ms <= now_ms || read.kind.as_deref() != kind {
-            return Err(BadToken);
+            return Err(InvalidToken);
         }
         let id = read.jti.and_then(|jti| jti.parse().ok());
         Ok(Claims {
-            player: read.player_id.parse().map_err(|_| BadToken)?,
-            token: id.unwrap_or_else(|| hashed(text)),
+            player: read.player_id.parse().map_err(|_| InvalidToken)?,
+            token: id.unwrap_or_else(|| id_from_hash(text)),
             remaining_ms: expires_ms - now_ms,
             registered: read.is_registered,
             email: read.email,
         })
     }
 
-    fn signed(&self, claims: &impl Serialize) -> String {
+    fn sign_claims(&self, claims: &impl Serialize) -> String {
         encode(&Header::new(Algorithm::HS256), claims, &self.signing)
             .expect("the claims are serialisable and any secret is a valid key")
     }
 }
 
-fn hashed(text: &str) -> TokenId {
+fn id_from_hash(text: &str) -> TokenId {
     TokenId(NanoId::from_entropy(&Sha256::digest(text).into()))
 }
 

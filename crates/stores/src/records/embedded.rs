@@ -9,26 +9,26 @@ use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 use serverv2_machine::{
     BindEmail, CheckCode, Command, CreateCode, CreateGuestWithTokens, CreatePlayer, Email, Issued,
-    Lifetimes, OpenSession, Player, PlayerId, Purpose, RecoverPlayer, RefreshTokens, RenamePlayer,
-    Request, ScopedKey, UnbindEmail,
+    OpenSession, Player, PlayerId, Purpose, RecoverPlayer, RefreshTokens, RenamePlayer, Request,
+    ScopedKey, TokenLifetimes, UnbindEmail,
 };
 use serverv2_raft::Cluster;
 use tokio::time::timeout;
 
-use super::{Answer, Binding, GivenCode, NewCode, Records, RecordsError};
+use super::{EmailBinding, NewCode, Records, RecordsError, RecordsFuture, SubmittedCode};
 use crate::credentials::CodeKey;
 
 /// Timeout for a linearizable read, after which the local replica is used if it has the account.
-const PATIENCE: Duration = Duration::from_secs(1);
+const LINEARIZABLE_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The [`Records`] backend that stores accounts in the state machine.
-pub struct Embedded {
+pub struct EmbeddedRecords {
     cluster: Cluster,
     /// Key for hashing codes. The Raft log contains only the hashes.
     codes: Arc<CodeKey>,
 }
 
-impl Embedded {
+impl EmbeddedRecords {
     /// Creates the backend for this cluster.
     pub fn new(cluster: Cluster, codes: Arc<CodeKey>) -> Self {
         Self { cluster, codes }
@@ -46,30 +46,30 @@ impl Embedded {
     /// another immediately. Without a quorum, falls back to the local replica. An account is never reported as missing
     /// without confirmation from the leader.
     async fn find(&self, id: PlayerId) -> Result<Option<Player>, RecordsError> {
-        let asked = self.cluster.read_linearizable(|_, records| records.player(id));
-        tokio::pin!(asked);
-        let known = || self.cluster.read(|_, records| records.player(id)).value;
-        match timeout(PATIENCE, &mut asked).await {
+        let read = self.cluster.read_linearizable(|_, records| records.player(id));
+        tokio::pin!(read);
+        let read_local = || self.cluster.read(|_, records| records.player(id)).value;
+        match timeout(LINEARIZABLE_READ_TIMEOUT, &mut read).await {
             Ok(Ok(found)) => Ok(found.value),
-            Ok(Err(error)) => known().map(Some).ok_or_else(|| error.into()),
-            Err(_) => match known() {
+            Ok(Err(error)) => read_local().map(Some).ok_or_else(|| error.into()),
+            Err(_) => match read_local() {
                 Some(account) => Ok(Some(account)),
-                None => Ok(asked.await?.value),
+                None => Ok(read.await?.value),
             },
         }
     }
 }
 
-impl Records for Embedded {
-    fn player(&self, id: PlayerId) -> Answer<'_, Option<Player>> {
+impl Records for EmbeddedRecords {
+    fn player(&self, id: PlayerId) -> RecordsFuture<'_, Option<Player>> {
         Box::pin(self.find(id))
     }
 
-    fn player_at_door(&self, id: PlayerId) -> Answer<'_, Option<Player>> {
+    fn player_for_auth(&self, id: PlayerId) -> RecordsFuture<'_, Option<Player>> {
         Box::pin(self.find(id))
     }
 
-    fn player_by_email(&self, email: Email) -> Answer<'_, Option<Player>> {
+    fn player_by_email(&self, email: Email) -> RecordsFuture<'_, Option<Player>> {
         // It may have just been bound through another node.
         Box::pin(async move {
             let read =
@@ -78,7 +78,7 @@ impl Records for Embedded {
         })
     }
 
-    fn names(&self, players: Vec<PlayerId>) -> Answer<'_, HashMap<PlayerId, Arc<str>>> {
+    fn names(&self, players: Vec<PlayerId>) -> RecordsFuture<'_, HashMap<PlayerId, Arc<str>>> {
         let names = self.cluster.read(|_, records| {
             let known = players.into_iter().filter_map(|id| records.player(id));
             known.map(|player| (player.id, player.name)).collect()
@@ -86,32 +86,40 @@ impl Records for Embedded {
         Box::pin(ready(Ok(names.value)))
     }
 
-    fn create_guest(&self, guest: CreatePlayer, key: Option<ScopedKey>) -> Answer<'_, Player> {
+    fn create_guest(
+        &self,
+        guest: CreatePlayer,
+        key: Option<ScopedKey>,
+    ) -> RecordsFuture<'_, Player> {
         Box::pin(self.propose(guest, key))
     }
 
     fn create_guest_with_tokens(
         &self,
         guest: CreatePlayer,
-        lifetimes: Lifetimes,
+        lifetimes: TokenLifetimes,
         key: Option<ScopedKey>,
-    ) -> Answer<'_, Issued> {
+    ) -> RecordsFuture<'_, Issued> {
         Box::pin(self.propose(CreateGuestWithTokens { guest, lifetimes }, key))
     }
 
-    fn has_answered<'a>(&'a self, _key: &'a ScopedKey) -> BoxFuture<'a, bool> {
+    fn has_stored_response<'a>(&'a self, _key: &'a ScopedKey) -> BoxFuture<'a, bool> {
         Box::pin(ready(false))
     }
 
-    fn rename(&self, rename: RenamePlayer, key: Option<ScopedKey>) -> Answer<'_, Player> {
+    fn rename(&self, rename: RenamePlayer, key: Option<ScopedKey>) -> RecordsFuture<'_, Player> {
         Box::pin(self.propose(rename, key))
     }
 
-    fn refresh_tokens(&self, refresh: RefreshTokens, key: Option<ScopedKey>) -> Answer<'_, Issued> {
+    fn refresh_tokens(
+        &self,
+        refresh: RefreshTokens,
+        key: Option<ScopedKey>,
+    ) -> RecordsFuture<'_, Issued> {
         Box::pin(self.propose(refresh, key))
     }
 
-    fn create_code(&self, code: NewCode) -> Answer<'_, Option<Player>> {
+    fn create_code(&self, code: NewCode) -> RecordsFuture<'_, Option<Player>> {
         let NewCode { email, purpose, player, source, code, limits } = code;
         let hash = self.codes.hash(&email, purpose, &code);
         let to = email.clone();
@@ -126,45 +134,45 @@ impl Records for Embedded {
         })
     }
 
-    fn check_code(&self, code: GivenCode) -> Answer<'_, ()> {
-        let GivenCode { email, purpose, code } = code;
+    fn check_code(&self, code: SubmittedCode) -> RecordsFuture<'_, ()> {
+        let SubmittedCode { email, purpose, code } = code;
         let hash = self.codes.hash(&email, purpose, &code);
         Box::pin(
             async move { self.propose(CheckCode { email, purpose, hash }, None).await.map(|_| ()) },
         )
     }
 
-    fn bind_email(&self, binding: Binding) -> Answer<'_, Issued> {
-        let Binding { player, authenticated, code, lifetimes } = binding;
-        let GivenCode { email, purpose, code } = code;
+    fn bind_email(&self, binding: EmailBinding) -> RecordsFuture<'_, Issued> {
+        let EmailBinding { player, authenticated, code, lifetimes } = binding;
+        let SubmittedCode { email, purpose, code } = code;
         let hash = self.codes.hash(&email, purpose, &code);
         Box::pin(self.propose(BindEmail { player, authenticated, email, hash, lifetimes }, None))
     }
 
-    fn recover(&self, code: GivenCode, lifetimes: Lifetimes) -> Answer<'_, Issued> {
-        let GivenCode { email, purpose, code } = code;
+    fn recover(&self, code: SubmittedCode, lifetimes: TokenLifetimes) -> RecordsFuture<'_, Issued> {
+        let SubmittedCode { email, purpose, code } = code;
         let hash = self.codes.hash(&email, purpose, &code);
         Box::pin(self.propose(RecoverPlayer { email, hash, lifetimes }, None))
     }
 
-    fn unbind_email(&self, player: PlayerId) -> Answer<'_, ()> {
+    fn unbind_email(&self, player: PlayerId) -> RecordsFuture<'_, ()> {
         Box::pin(async move { self.propose(UnbindEmail { player }, None).await.map(|_| ()) })
     }
 
-    fn erase(&self, _player: PlayerId) -> Answer<'_, u64> {
+    fn erase(&self, _player: PlayerId) -> RecordsFuture<'_, u64> {
         // The state machine has already erased the player.
         Box::pin(ready(Ok(0)))
     }
 
-    fn metadata(&self, _player: PlayerId) -> Answer<'_, Option<Box<RawValue>>> {
+    fn metadata(&self, _player: PlayerId) -> RecordsFuture<'_, Option<Box<RawValue>>> {
         Box::pin(async { Ok(None) })
     }
 
-    fn session(&self, open: OpenSession, _player: &Player) -> Command {
+    fn open_session_command(&self, open: OpenSession, _player: &Player) -> Command {
         open.into()
     }
 
-    fn forget(&self, _player: PlayerId) {}
+    fn invalidate(&self, _player: PlayerId) {}
 
-    fn forget_all(&self) {}
+    fn invalidate_all(&self) {}
 }

@@ -3,7 +3,7 @@
 //!
 //! * The first node to connect creates missing tables, adopts existing ones (`migrations.rs`) and assigns the database
 //!   an ID. The cluster is bound to that ID.
-//! * Every query completes within [`QUERY_PATIENCE`] or fails with [`RecordsError::NoDatabase`]. Nothing waits long
+//! * Every query completes within [`QUERY_TIMEOUT`] or fails with [`RecordsError::NoDatabase`]. Nothing waits long
 //!   while the database is down: connections, statements and locks have timeouts, and at most [`QUERIES_WAITING_MAX`]
 //!   requests wait at once.
 //! * An operation that fails because of its connection is retried on a new one, which reaches the new primary after a
@@ -19,130 +19,132 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use serde_json::value::RawValue;
-use serverv2_config::addresses::postgres::Target;
+use serverv2_config::addresses::postgres::PostgresTarget;
 use serverv2_machine::{
-    Command, CreatePlayer, Email, IssueTokens, Issued, Lifetimes, OpenSession, OpenSessionOutside,
-    Player, PlayerId, RefreshTokens, RefreshTokensOutside, Rejection, RenamePlayer, ScopedKey,
+    Command, CreatePlayer, Email, IssueTokens, Issued, OpenSession, OpenSessionOutside, Player,
+    PlayerId, RefreshTokens, RefreshTokensOutside, Rejection, RenamePlayer, ScopedKey,
+    TokenLifetimes,
 };
-use serverv2_raft::{Cluster, seldom};
+use serverv2_raft::{Cluster, log_limited};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 pub use self::migrations::SCHEMA_VERSION;
-use super::{Answer, Binding, GivenCode, NewCode, Records, RecordsError};
+use super::{EmailBinding, NewCode, Records, RecordsError, RecordsFuture, SubmittedCode};
 use crate::credentials::CodeKey;
 
+mod auth_cache;
 mod codes;
 mod connect;
-mod door;
 mod erase;
+pub(crate) mod error;
 mod migrations;
 mod players;
 pub(crate) mod pool;
 mod tls;
-pub(crate) mod trouble;
 pub mod value;
 
 pub use migrations::DatabaseError;
 
-use connect::Connector;
-use door::Door;
+use auth_cache::AuthCache;
+use connect::PgConnector;
+use error::{QueryError, Reachability};
 use migrations::prepare;
-use pool::Pool;
-use trouble::{Reach, Trouble};
+use pool::PgPool;
 
 /// Timeout for a query, including retries. Shorter than the timeout for a whole request.
-const QUERY_PATIENCE: Duration = Duration::from_secs(4);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 /// Timeout for an idempotency key lookup on behalf of a command that can proceed without the database.
-const KEY_PATIENCE: Duration = Duration::from_secs(1);
+const KEY_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of attempts after connection errors, and the delay between them.
-const TRIES_MAX: u32 = 3;
-const TRY_PAUSE: Duration = Duration::from_millis(50);
+const ATTEMPTS_MAX: u32 = 3;
+const ATTEMPT_DELAY: Duration = Duration::from_millis(50);
 /// Maximum number of requests running in or waiting for the database. Further requests fail as if it were unreachable.
 const QUERIES_WAITING_MAX: usize = 512;
 /// Timeout for erasing a player, who may have thousands of battles.
-const ERASE_PATIENCE: Duration = Duration::from_secs(20);
+const ERASE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long startup waits for the database if the cluster is not yet bound to one.
-const START_PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Delay between attempts to reach the database.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// The [`Records`] backend that stores accounts in PostgreSQL.
-pub struct Postgres {
+pub struct PostgresRecords {
     cluster: Cluster,
     database: Arc<Database>,
     codes: Arc<CodeKey>,
-    door: Door,
+    auth_cache: AuthCache,
 }
 
 /// The connection pool, with the database's verified ID and its reachability.
 pub struct Database {
-    pub(crate) pool: Arc<Pool>,
+    pub(crate) pool: Arc<PgPool>,
     /// The database's ID, set once its tables have been verified.
     id: OnceLock<[u8; 16]>,
-    places: Semaphore,
+    query_permits: Semaphore,
     /// Limits the number of concurrent report reads.
     pub(crate) readers: Semaphore,
-    reach: Reach,
+    reachability: Reachability,
 }
 
 impl Database {
     /// Runs `work` with retries and the default timeout. Its argument is `true` if an earlier attempt may have
     /// committed.
-    pub(crate) async fn ask<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, RecordsError>
+    pub(crate) async fn query<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, RecordsError>
     where
-        F: Future<Output = Result<T, Trouble>>,
+        F: Future<Output = Result<T, QueryError>>,
     {
         // Boxed, because this future is nested inside other futures.
-        self.ask_for(QUERY_PATIENCE, |again| Box::pin(work(again))).await
+        self.query_with_timeout(QUERY_TIMEOUT, |maybe_committed| Box::pin(work(maybe_committed)))
+            .await
     }
 
-    pub(crate) async fn ask_for<T, F>(
+    pub(crate) async fn query_with_timeout<T, F>(
         &self,
-        patience: Duration,
+        time_limit: Duration,
         work: impl Fn(bool) -> F,
     ) -> Result<T, RecordsError>
     where
-        F: Future<Output = Result<T, Trouble>>,
+        F: Future<Output = Result<T, QueryError>>,
     {
         if self.id.get().is_none() {
             return Err(RecordsError::NoDatabase);
         }
-        let _place = self.places.try_acquire().map_err(|_| RecordsError::NoDatabase)?;
-        let trying = async {
-            let (mut tries, mut again) = (1, false);
+        let _permit = self.query_permits.try_acquire().map_err(|_| RecordsError::NoDatabase)?;
+        let attempts = async {
+            let (mut tries, mut maybe_committed) = (1, false);
             loop {
-                let trouble = match work(again).await {
-                    Err(trouble) if trouble.is_worth_another_try() => trouble,
+                let error = match work(maybe_committed).await {
+                    Err(error) if error.is_retryable() => error,
                     outcome => return outcome,
                 };
-                if trouble.is_of_connection() {
-                    self.pool.distrust();
+                if error.is_connection_error() {
+                    self.pool.invalidate_connections();
                 }
-                if tries == TRIES_MAX {
-                    return Err(trouble);
+                if tries == ATTEMPTS_MAX {
+                    return Err(error);
                 }
                 tries += 1;
-                again |= matches!(trouble, Trouble::Unsure(_));
-                sleep(TRY_PAUSE).await;
+                maybe_committed |= matches!(error, QueryError::CommitUnknown(_));
+                sleep(ATTEMPT_DELAY).await;
             }
         };
-        let outcome = timeout(patience, trying).await.unwrap_or(Err(Trouble::Late));
-        self.reach.judge(outcome)
+        let outcome = timeout(time_limit, attempts).await.unwrap_or(Err(QueryError::Timeout));
+        self.reachability.record(outcome)
     }
 
     /// Returns whether the last query got no response, or the database has never been reached.
-    pub(crate) fn is_away(&self) -> bool {
-        self.id.get().is_none() || self.reach.is_away()
+    pub(crate) fn is_unreachable(&self) -> bool {
+        self.id.get().is_none() || self.reachability.is_unreachable()
     }
 }
 
-impl Postgres {
+impl PostgresRecords {
     /// Connects and creates the tables. If the database ID is already known (`expected`), does not wait for an
     /// unreachable database.
     pub(crate) async fn open(
         cluster: Cluster,
-        target: Target,
+        target: PostgresTarget,
         connections_max: u32,
         codes: Arc<CodeKey>,
         expected: Option<[u8; 16]>,
@@ -151,35 +153,35 @@ impl Postgres {
             warn!(warning, "DATABASE_URL");
         }
         let database = Arc::new(Database {
-            pool: Pool::new(Connector::new(target), connections_max),
+            pool: PgPool::new(PgConnector::new(target), connections_max),
             id: OnceLock::new(),
-            places: Semaphore::new(QUERIES_WAITING_MAX),
+            query_permits: Semaphore::new(QUERIES_WAITING_MAX),
             readers: Semaphore::new((connections_max as usize / 2).max(1)),
-            reach: Reach::default(),
+            reachability: Reachability::default(),
         });
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             match prepare(database.pool.connector(), expected).await {
                 Ok(id) => {
                     let _ = database.id.set(id);
                     break;
                 }
-                Err(error) if !error.may_pass() => return Err(error),
+                Err(error) if !error.is_transient() => return Err(error),
                 Err(error) => {
                     if let Some(expected) = expected {
                         warn!(%error, "the database is unreachable; starting without it");
-                        tokio::spawn(find(Arc::downgrade(&database), expected));
+                        tokio::spawn(wait_for_database(Arc::downgrade(&database), expected));
                         break;
                     }
-                    if began.elapsed() > START_PATIENCE {
+                    if started.elapsed() > START_TIMEOUT {
                         return Err(error);
                     }
                     warn!(%error, "waiting for the database");
-                    sleep(RETRY_PAUSE).await;
+                    sleep(RECONNECT_DELAY).await;
                 }
             }
         }
-        Ok(Self { cluster, database, codes, door: Door::default() })
+        Ok(Self { cluster, database, codes, auth_cache: AuthCache::default() })
     }
 
     /// Returns the database's ID, once it is known.
@@ -192,18 +194,18 @@ impl Postgres {
         self.database.clone()
     }
 
-    async fn ask<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, RecordsError>
+    async fn query<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, RecordsError>
     where
-        F: Future<Output = Result<T, Trouble>>,
+        F: Future<Output = Result<T, QueryError>>,
     {
-        self.database.ask(work).await
+        self.database.query(work).await
     }
 
     /// Issues the first token pair to a client that has proved to be this player.
-    async fn issue(
+    async fn issue_tokens(
         &self,
         player: Player,
-        lifetimes: Lifetimes,
+        lifetimes: TokenLifetimes,
         key: Option<ScopedKey>,
     ) -> Result<Issued, RecordsError> {
         Ok(self.cluster.propose(IssueTokens { player, lifetimes }, key).await?.reply)
@@ -211,9 +213,9 @@ impl Postgres {
 }
 
 /// Waits for the database after the node has started without it. Exits when the node shuts down.
-async fn find(database: Weak<Database>, expected: [u8; 16]) {
+async fn wait_for_database(database: Weak<Database>, expected: [u8; 16]) {
     loop {
-        sleep(RETRY_PAUSE).await;
+        sleep(RECONNECT_DELAY).await;
         let Some(database) = database.upgrade() else { return };
         match prepare(database.pool.connector(), Some(expected)).await {
             Ok(id) => {
@@ -222,86 +224,103 @@ async fn find(database: Weak<Database>, expected: [u8; 16]) {
                 return;
             }
             Err(problem) => {
-                seldom!(error, problem; %problem, "the database cannot be used yet");
+                log_limited!(error, problem; %problem, "the database cannot be used yet");
             }
         }
     }
 }
 
-impl Records for Postgres {
-    fn player(&self, id: PlayerId) -> Answer<'_, Option<Player>> {
+impl Records for PostgresRecords {
+    fn player(&self, id: PlayerId) -> RecordsFuture<'_, Option<Player>> {
         if id.is_erased() {
             // The placeholder rows for erased players are not accounts.
             return Box::pin(async { Ok(None) });
         }
-        Box::pin(self.ask(move |_| players::by_id(&self.database.pool, id)))
+        Box::pin(self.query(move |_| players::by_id(&self.database.pool, id)))
     }
 
-    fn player_at_door(&self, id: PlayerId) -> Answer<'_, Option<Player>> {
+    fn player_for_auth(&self, id: PlayerId) -> RecordsFuture<'_, Option<Player>> {
         Box::pin(async move {
-            if let Some(player) = self.door.seen(id, Instant::now().into_std()) {
+            if let Some(player) = self.auth_cache.entries(id, Instant::now().into_std()) {
                 return Ok(Some(player));
             }
-            let look = self.door.look();
+            let generation = self.auth_cache.generation();
             let found = self.player(id).await?;
             if let Some(player) = &found {
-                self.door.remember(look, player, Instant::now().into_std());
+                self.auth_cache.insert(generation, player, Instant::now().into_std());
             }
             Ok(found)
         })
     }
 
-    fn player_by_email(&self, email: Email) -> Answer<'_, Option<Player>> {
-        Box::pin(
-            async move { self.ask(|_| players::by_address(&self.database.pool, &email)).await },
-        )
-    }
-
-    fn names(&self, players: Vec<PlayerId>) -> Answer<'_, HashMap<PlayerId, Arc<str>>> {
-        Box::pin(async move { self.ask(|_| players::called(&self.database.pool, &players)).await })
-    }
-
-    fn create_guest(&self, guest: CreatePlayer, key: Option<ScopedKey>) -> Answer<'_, Player> {
+    fn player_by_email(&self, email: Email) -> RecordsFuture<'_, Option<Player>> {
         Box::pin(async move {
-            let create = |again| players::create(&self.database.pool, &guest, key.as_ref(), again);
-            self.ask(create).await
+            self.query(|_| players::by_email_address(&self.database.pool, &email)).await
+        })
+    }
+
+    fn names(&self, players: Vec<PlayerId>) -> RecordsFuture<'_, HashMap<PlayerId, Arc<str>>> {
+        Box::pin(async move {
+            self.query(|_| players::names_by_id(&self.database.pool, &players)).await
+        })
+    }
+
+    fn create_guest(
+        &self,
+        guest: CreatePlayer,
+        key: Option<ScopedKey>,
+    ) -> RecordsFuture<'_, Player> {
+        Box::pin(async move {
+            let create = |maybe_committed| {
+                players::create(&self.database.pool, &guest, key.as_ref(), maybe_committed)
+            };
+            self.query(create).await
         })
     }
 
     fn create_guest_with_tokens(
         &self,
         guest: CreatePlayer,
-        lifetimes: Lifetimes,
+        lifetimes: TokenLifetimes,
         key: Option<ScopedKey>,
-    ) -> Answer<'_, Issued> {
+    ) -> RecordsFuture<'_, Issued> {
         Box::pin(async move {
             let player = self.create_guest(guest, key.clone()).await?;
-            self.issue(player, lifetimes, key).await
+            self.issue_tokens(player, lifetimes, key).await
         })
     }
 
-    fn has_answered<'a>(&'a self, key: &'a ScopedKey) -> BoxFuture<'a, bool> {
+    fn has_stored_response<'a>(&'a self, key: &'a ScopedKey) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let look = |_| players::has_answered(&self.database.pool, key);
-            !self.database.is_away()
-                && self.database.ask_for(KEY_PATIENCE, look).await.unwrap_or(false)
+            let lookup = |_| players::has_stored_response(&self.database.pool, key);
+            !self.database.is_unreachable()
+                && self
+                    .database
+                    .query_with_timeout(KEY_LOOKUP_TIMEOUT, lookup)
+                    .await
+                    .unwrap_or(false)
         })
     }
 
-    fn rename(&self, rename: RenamePlayer, key: Option<ScopedKey>) -> Answer<'_, Player> {
+    fn rename(&self, rename: RenamePlayer, key: Option<ScopedKey>) -> RecordsFuture<'_, Player> {
         Box::pin(async move {
-            let in_log = |key| self.cluster.read(|log, _| log.answered_key(key).is_some()).value;
+            let in_log =
+                |key| self.cluster.read(|log, _| log.cached_reply_for_key(key).is_some()).value;
             if key.as_ref().is_some_and(in_log) {
                 return Err(Rejection::KeyReused.into());
             }
             let change = |_| players::rename(&self.database.pool, &rename, key.as_ref());
-            let player = self.ask(change).await?;
-            self.door.forget(player.id);
+            let player = self.query(change).await?;
+            self.auth_cache.invalidate(player.id);
             Ok(player)
         })
     }
 
-    fn refresh_tokens(&self, refresh: RefreshTokens, key: Option<ScopedKey>) -> Answer<'_, Issued> {
+    fn refresh_tokens(
+        &self,
+        refresh: RefreshTokens,
+        key: Option<ScopedKey>,
+    ) -> RecordsFuture<'_, Issued> {
         Box::pin(async move {
             let player = self.player(refresh.player).await?;
             let player = player.ok_or(RecordsError::Rejected(Rejection::PlayerUnknown))?;
@@ -310,65 +329,78 @@ impl Records for Postgres {
         })
     }
 
-    fn create_code(&self, code: NewCode) -> Answer<'_, Option<Player>> {
+    fn create_code(&self, code: NewCode) -> RecordsFuture<'_, Option<Player>> {
         Box::pin(async move {
-            self.ask(|again| codes::create(&self.database.pool, &self.codes, &code, again)).await
+            self.query(|maybe_committed| {
+                codes::create(&self.database.pool, &self.codes, &code, maybe_committed)
+            })
+            .await
         })
     }
 
-    fn check_code(&self, code: GivenCode) -> Answer<'_, ()> {
+    fn check_code(&self, code: SubmittedCode) -> RecordsFuture<'_, ()> {
         Box::pin(async move {
-            self.ask(|again| codes::check(&self.database.pool, &self.codes, &code, again)).await
+            self.query(|maybe_committed| {
+                codes::check(&self.database.pool, &self.codes, &code, maybe_committed)
+            })
+            .await
         })
     }
 
-    fn bind_email(&self, binding: Binding) -> Answer<'_, Issued> {
+    fn bind_email(&self, binding: EmailBinding) -> RecordsFuture<'_, Issued> {
         Box::pin(async move {
-            let bind = |again| codes::bind(&self.database.pool, &self.codes, &binding, again);
-            let player = self.ask(bind).await?;
-            self.door.forget(player.id);
-            self.issue(player, binding.lifetimes, None).await
+            let bind = |maybe_committed| {
+                codes::bind(&self.database.pool, &self.codes, &binding, maybe_committed)
+            };
+            let player = self.query(bind).await?;
+            self.auth_cache.invalidate(player.id);
+            self.issue_tokens(player, binding.lifetimes, None).await
         })
     }
 
-    fn recover(&self, code: GivenCode, lifetimes: Lifetimes) -> Answer<'_, Issued> {
+    fn recover(&self, code: SubmittedCode, lifetimes: TokenLifetimes) -> RecordsFuture<'_, Issued> {
         Box::pin(async move {
-            let recover = |again| codes::recover(&self.database.pool, &self.codes, &code, again);
-            let player = self.ask(recover).await?;
-            self.issue(player, lifetimes, None).await
+            let recover = |maybe_committed| {
+                codes::recover(&self.database.pool, &self.codes, &code, maybe_committed)
+            };
+            let player = self.query(recover).await?;
+            self.issue_tokens(player, lifetimes, None).await
         })
     }
 
-    fn unbind_email(&self, player: PlayerId) -> Answer<'_, ()> {
+    fn unbind_email(&self, player: PlayerId) -> RecordsFuture<'_, ()> {
         Box::pin(async move {
-            self.ask(|again| players::unbind(&self.database.pool, player, again)).await?;
-            self.door.forget(player);
+            self.query(|maybe_committed| {
+                players::unbind(&self.database.pool, player, maybe_committed)
+            })
+            .await?;
+            self.auth_cache.invalidate(player);
             Ok(())
         })
     }
 
-    fn erase(&self, player: PlayerId) -> Answer<'_, u64> {
+    fn erase(&self, player: PlayerId) -> RecordsFuture<'_, u64> {
         Box::pin(async move {
             let erase = |_| Box::pin(erase::player(&self.database.pool, player));
-            let battles = self.database.ask_for(ERASE_PATIENCE, erase).await?;
-            self.door.forget(player);
+            let battles = self.database.query_with_timeout(ERASE_TIMEOUT, erase).await?;
+            self.auth_cache.invalidate(player);
             Ok(battles)
         })
     }
 
-    fn metadata(&self, player: PlayerId) -> Answer<'_, Option<Box<RawValue>>> {
-        Box::pin(self.ask(move |_| players::metadata(&self.database.pool, player)))
+    fn metadata(&self, player: PlayerId) -> RecordsFuture<'_, Option<Box<RawValue>>> {
+        Box::pin(self.query(move |_| players::metadata(&self.database.pool, player)))
     }
 
-    fn session(&self, open: OpenSession, player: &Player) -> Command {
+    fn open_session_command(&self, open: OpenSession, player: &Player) -> Command {
         OpenSessionOutside { open, name: player.name.clone() }.into()
     }
 
-    fn forget(&self, player: PlayerId) {
-        self.door.forget(player);
+    fn invalidate(&self, player: PlayerId) {
+        self.auth_cache.invalidate(player);
     }
 
-    fn forget_all(&self) {
-        self.door.forget_all();
+    fn invalidate_all(&self) {
+        self.auth_cache.invalidate_all();
     }
 }

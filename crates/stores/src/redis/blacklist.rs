@@ -4,7 +4,7 @@
 //! handles the request writes the revocation immediately, and retries later if that fails. The leader rewrites all of
 //! them after Redis reconnects or loses its data, and after a leader change.
 //!
-//! Revocations by other services are looked up in Redis and cached for [`FRESH_FOR`]. They are proposed to the Raft log
+//! Revocations by other services are looked up in Redis and cached for [`CACHE_TTL`]. They are proposed to the Raft log
 //! as soon as a client presents such a token or is found to be connected with one (`gateway/revoked.rs`), and from then
 //! on hold without Redis. While Redis is down, only the Raft log is consulted.
 
@@ -25,48 +25,48 @@ use super::mirror::Mirror;
 use super::{Operation, Redis, RedisError, keys};
 
 /// How long a lookup result is cached.
-const FRESH_FOR: Duration = Duration::from_secs(2);
+const CACHE_TTL: Duration = Duration::from_secs(2);
 /// Maximum number of cached tokens. If the cache is full and no entry has expired, it is cleared.
 const TOKENS_MAX: usize = 20_000;
 /// Interval between checks for whether all revocations must be rewritten.
-const LOOK: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Interval between unconditional rewrites, in case a key was deleted.
-const SWEEP: Duration = Duration::from_secs(600);
+const REWRITE_INTERVAL: Duration = Duration::from_secs(600);
 /// Number of revocations per pipeline.
 const BATCH: usize = 200;
 /// Maximum number of tokens per lookup.
 pub const PAGE: usize = 200;
 /// Number of concurrent commands when tokens are looked up individually.
-const AT_ONCE: usize = 16;
+const LOOKUP_CONCURRENCY: usize = 16;
 /// Delay between batches.
-const PAUSE: Duration = Duration::from_millis(2);
+const BATCH_DELAY: Duration = Duration::from_millis(2);
 
 /// The token blacklist in Redis, with a lookup cache.
 pub struct Blacklist {
     redis: Redis,
-    seen: Mutex<HashMap<TokenId, (Instant, bool)>>,
+    cache: Mutex<HashMap<TokenId, (Instant, bool)>>,
     /// Whether this node failed to write a revocation.
-    missing: AtomicBool,
+    write_failed: AtomicBool,
 }
 
 impl Blacklist {
     /// Creates a blacklist backed by this Redis.
     pub fn new(redis: Redis) -> Arc<Self> {
-        Arc::new(Self { redis, seen: Mutex::default(), missing: AtomicBool::new(false) })
+        Arc::new(Self { redis, cache: Mutex::default(), write_failed: AtomicBool::new(false) })
     }
 
     /// Returns whether the token is blacklisted in Redis. Returns `false` while Redis is down.
-    pub async fn has(&self, token: TokenId) -> bool {
+    pub async fn contains(&self, token: TokenId) -> bool {
         let now = Instant::now();
-        if let Some((at, revoked)) = self.seen.lock().get(&token).copied()
-            && now.duration_since(at) < FRESH_FOR
+        if let Some((at, revoked)) = self.cache.lock().get(&token).copied()
+            && now.duration_since(at) < CACHE_TTL
         {
             return revoked;
         }
         let key = keys::revoked(self.redis.prefix(), &token);
-        match self.redis.question(Operation::Blacklist, cmd("EXISTS").arg(key)).await {
+        match self.redis.call_idempotent(Operation::Blacklist, cmd("EXISTS").arg(key)).await {
             Ok(revoked) => {
-                self.remember(token, now, revoked);
+                self.cache_result(token, now, revoked);
                 revoked
             }
             Err(error) => {
@@ -78,9 +78,9 @@ impl Blacklist {
 
     /// Returns those of at most [`PAGE`] tokens that are blacklisted. On a standalone server, one command checks them
     /// all, and they are looked up individually only if it finds any.
-    pub async fn those_of(&self, page: &[TokenId]) -> Result<Vec<TokenId>, RedisError> {
+    pub async fn filter_revoked(&self, page: &[TokenId]) -> Result<Vec<TokenId>, RedisError> {
         let key = |token| keys::revoked(self.redis.prefix(), token);
-        if !self.is_spread() {
+        if !self.is_cluster() {
             let mut all = cmd("EXISTS");
             for token in page {
                 all.arg(key(token));
@@ -91,32 +91,33 @@ impl Blacklist {
             }
         }
         let mut revoked = Vec::new();
-        for some in page.chunks(AT_ONCE) {
-            let asking = some.iter().map(|token| async move {
-                let mut one = cmd("EXISTS");
-                let asked = self.redis.call(Operation::Blacklist, one.arg(key(token)));
-                Ok((*token, asked.await?))
+        for chunk in page.chunks(LOOKUP_CONCURRENCY) {
+            let lookups = chunk.iter().map(|token| async move {
+                let mut command = cmd("EXISTS");
+                let lookup = self.redis.call(Operation::Blacklist, command.arg(key(token)));
+                Ok((*token, lookup.await?))
             });
-            let told: Vec<(TokenId, bool)> = try_join_all(asking).await?;
-            revoked.extend(told.into_iter().filter(|(_, there)| *there).map(|(token, _)| token));
+            let results: Vec<(TokenId, bool)> = try_join_all(lookups).await?;
+            revoked
+                .extend(results.into_iter().filter(|(_, exists)| *exists).map(|(token, _)| token));
         }
         Ok(revoked)
     }
 
     /// Returns whether this is a Redis Cluster, where each key may be in a different slot.
-    fn is_spread(&self) -> bool {
+    fn is_cluster(&self) -> bool {
         self.redis.info().is_some_and(|info| info.cluster)
     }
 
-    fn remember(&self, token: TokenId, now: Instant, revoked: bool) {
-        let mut seen = self.seen.lock();
-        if seen.len() >= TOKENS_MAX {
-            seen.retain(|_, (at, _)| now.duration_since(*at) < FRESH_FOR);
+    fn cache_result(&self, token: TokenId, now: Instant, revoked: bool) {
+        let mut cache = self.cache.lock();
+        if cache.len() >= TOKENS_MAX {
+            cache.retain(|_, (at, _)| now.duration_since(*at) < CACHE_TTL);
         }
-        if seen.len() >= TOKENS_MAX {
-            seen.clear();
+        if cache.len() >= TOKENS_MAX {
+            cache.clear();
         }
-        seen.insert(token, (now, revoked));
+        cache.insert(token, (now, revoked));
     }
 
     /// Blacklists one of this cluster's tokens for the rest of its lifetime.
@@ -127,40 +128,41 @@ impl Blacklist {
             self.redis.pipe(Operation::Blacklist, &pipeline).await;
         if let Err(error) = written {
             debug!(%error, "failed to write a revocation to Redis; will retry");
-            self.missing.store(true, Ordering::Relaxed);
+            self.write_failed.store(true, Ordering::Relaxed);
         }
     }
 
     /// Rewrites all revocations whenever some may be missing from Redis.
-    pub async fn keep(self: Arc<Self>, cluster: Cluster, mirror: Arc<Mirror>) {
+    pub async fn run_sync(self: Arc<Self>, cluster: Cluster, mirror: Arc<Mirror>) {
         let mut written: Option<((u64, u64), Instant)> = None;
-        let mut look = interval(LOOK);
+        let mut ticker = interval(CHECK_INTERVAL);
         loop {
-            look.tick().await;
-            let presence = self.redis.presence();
-            let leads = cluster.status().is_leader;
+            ticker.tick().await;
+            let status = self.redis.status();
+            let is_leader = cluster.status().is_leader;
             // The mirror detects a flush of Redis even if the connection stays up.
-            let now = (presence.connection, mirror.projections());
-            let done = written.is_some_and(|(at, when)| at == now && when.elapsed() < SWEEP);
-            if !leads {
+            let now = (status.connection, mirror.projections());
+            let done =
+                written.is_some_and(|(at, when)| at == now && when.elapsed() < REWRITE_INTERVAL);
+            if !is_leader {
                 written = None;
             }
-            let due = (leads && !done) || self.missing.load(Ordering::Relaxed);
-            if !presence.up || !due {
+            let due = (is_leader && !done) || self.write_failed.load(Ordering::Relaxed);
+            if !status.up || !due {
                 continue;
             }
             // Clear the flag first, so that a write that fails in the meantime sets it again.
-            self.missing.store(false, Ordering::Relaxed);
+            self.write_failed.store(false, Ordering::Relaxed);
             match self.write_all(&cluster).await {
                 Ok(count) => {
                     if count > 0 {
                         info!(revocations = count, "wrote the full blacklist to Redis");
                     }
-                    written = leads.then(|| (now, Instant::now()));
+                    written = is_leader.then(|| (now, Instant::now()));
                 }
                 Err(error) => {
                     debug!(%error, "failed to write the blacklist");
-                    self.missing.store(true, Ordering::Relaxed);
+                    self.write_failed.store(true, Ordering::Relaxed);
                 }
             }
         }
@@ -170,14 +172,14 @@ impl Blacklist {
         let revoked: Vec<(TokenId, LogTime)> =
             cluster.read(|machine, _| machine.revocations().collect()).value;
         let now = cluster.log_time();
-        let batch = if self.is_spread() { 1 } else { BATCH };
-        for some in revoked.chunks(batch) {
+        let batch = if self.is_cluster() { 1 } else { BATCH };
+        for chunk in revoked.chunks(batch) {
             let mut pipeline = redis::pipe();
-            for (token, end) in some {
+            for (token, end) in chunk {
                 add(&mut pipeline, self.redis.prefix(), *token, end.ms_since(now));
             }
             let () = self.redis.pipe(Operation::Blacklist, &pipeline).await?;
-            sleep(PAUSE).await;
+            sleep(BATCH_DELAY).await;
         }
         Ok(revoked.len())
     }

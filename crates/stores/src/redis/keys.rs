@@ -79,7 +79,7 @@ pub fn mirror(prefix: &str) -> String {
 
 /// A parsed mirror key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Mirrored {
+pub(super) enum MirrorKey {
     /// A room.
     Room(RoomId),
     /// A player's connection.
@@ -91,30 +91,31 @@ pub(super) enum Mirrored {
     /// One of a player's logins. The login ID is not validated.
     Login(PlayerId, String),
     /// Not a valid mirror key.
-    Nothing,
+    Invalid,
 }
 
 /// Returns one pattern for each kind of key that only the mirror writes.
-pub(crate) fn mirrored(prefix: &str) -> [String; 4] {
+pub(crate) fn mirror_patterns(prefix: &str) -> [String; 4] {
     ["room:*", "player:connections:*", "matchmaking:player:*", "session:*"]
         .map(|kind| format!("{prefix}{kind}"))
 }
 
 /// Parses a mirror key.
-pub(super) fn read_mirrored(prefix: &str, key: &str) -> Mirrored {
+pub(super) fn parse_mirror_key(prefix: &str, key: &str) -> MirrorKey {
     let key = key.strip_prefix(prefix).unwrap_or_default();
-    let of = |kind: &str| key.strip_prefix(kind);
-    let room = of("room:").and_then(|id| id.parse().ok()).map(Mirrored::Room);
+    let strip = |kind: &str| key.strip_prefix(kind);
+    let room = strip("room:").and_then(|id| id.parse().ok()).map(MirrorKey::Room);
     let connection =
-        || of("player:connections:").and_then(|id| id.parse().ok()).map(Mirrored::Connection);
-    let queued = || of("matchmaking:player:").and_then(|id| id.parse().ok()).map(Mirrored::Queued);
+        || strip("player:connections:").and_then(|id| id.parse().ok()).map(MirrorKey::Connection);
+    let queued =
+        || strip("matchmaking:player:").and_then(|id| id.parse().ok()).map(MirrorKey::Queued);
     let login = || {
-        let (player, login) = of("session:")?.split_once(':')?;
-        Some(Mirrored::Login(player.parse().ok()?, login.to_owned()))
+        let (player, login) = strip("session:")?.split_once(':')?;
+        Some(MirrorKey::Login(player.parse().ok()?, login.to_owned()))
     };
-    let newest = || of("session:").and_then(|id| id.parse().ok()).map(Mirrored::NewestLogin);
-    let of_player = room.or_else(connection).or_else(queued);
-    of_player.or_else(newest).or_else(login).unwrap_or(Mirrored::Nothing)
+    let newest = || strip("session:").and_then(|id| id.parse().ok()).map(MirrorKey::NewestLogin);
+    let parsed = room.or_else(connection).or_else(queued);
+    parsed.or_else(newest).or_else(login).unwrap_or(MirrorKey::Invalid)
 }
 
 #[cfg(test)]
@@ -125,21 +126,21 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_a_key_is_called_it_is_of_one_thing_or_of_nothing(
+        fn any_key_round_trips_or_is_invalid(
             kind in prop::sample::select(vec!["room:", "player:connections:", "matchmaking:player:", "session:", ""]),
             rest in prop_oneof!["[A-Za-z0-9_-]{21}", "[A-Za-z0-9_-]{21}:[A-Za-z0-9_-]{14}", "\\PC{0,40}"],
         ) {
             let key = format!("game:{kind}{rest}");
             // A parsed key must format back to the same key.
-            match read_mirrored("game:", &key) {
-                Mirrored::Room(id) => prop_assert_eq!(room("game:", &id), key),
-                Mirrored::Connection(id) => prop_assert_eq!(connection("game:", &id), key),
-                Mirrored::Queued(id) => prop_assert_eq!(queued("game:", &id), key),
-                Mirrored::NewestLogin(id) => prop_assert_eq!(newest_login("game:", &id), key),
-                Mirrored::Login(id, login) => {
+            match parse_mirror_key("game:", &key) {
+                MirrorKey::Room(id) => prop_assert_eq!(room("game:", &id), key),
+                MirrorKey::Connection(id) => prop_assert_eq!(connection("game:", &id), key),
+                MirrorKey::Queued(id) => prop_assert_eq!(queued("game:", &id), key),
+                MirrorKey::NewestLogin(id) => prop_assert_eq!(newest_login("game:", &id), key),
+                MirrorKey::Login(id, login) => {
                     prop_assert_eq!(format!("{}:{login}", newest_login("game:", &id)), key);
                 }
-                Mirrored::Nothing => {}
+                MirrorKey::Invalid => {}
             }
         }
     }

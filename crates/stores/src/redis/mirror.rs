@@ -1,7 +1,7 @@
 //! The mirror (`room:*`, `matchmaking:*`, `player:connections:*`): a copy of the cluster's state in Redis for external
 //! readers. The leader writes it asynchronously, outside the request path. The server never reads state from it.
 //!
-//! There is no queue of changes. Effects mark entities as dirty ([`Marks`]); the writer takes the dirty set, reads
+//! There is no queue of changes. Effects mark entities as dirty ([`DirtySet`]); the writer takes the dirty set, reads
 //! those entities at one log index, and writes them with that index as the fence (`scripts`). The whole state is
 //! projected again when a node becomes leader, after a Redis outage, when `mirror:applied` is missing (`FLUSHALL`, or a
 //! restart without data) and when marks were lost. It is also projected periodically, because individual keys may be
@@ -14,8 +14,8 @@
 //! A battle's state exists only where the battle runs, so its coordinator writes that field (`battles`).
 
 mod battles;
-mod figures;
-mod marks;
+mod dirty;
+mod metrics;
 mod project;
 mod scripts;
 mod signed;
@@ -29,34 +29,34 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use redis::cmd;
-use serverv2_raft::{Cluster, seldom};
+use serverv2_raft::{Cluster, log_limited};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
-use self::figures::Figures;
-pub use self::figures::Reading;
-pub use self::marks::Marks;
-use self::marks::Thing;
-use self::project::Names;
-pub use self::signed::Signer;
+pub use self::dirty::DirtySet;
+use self::dirty::MirrorEntity;
+use self::metrics::MirrorMetrics;
+pub use self::metrics::MirrorMetricsSnapshot;
+use self::project::MirrorNames;
+pub use self::signed::MirrorTokenSigner;
 use serverv2_battle::host::BattleHost;
 
-use self::writer::Writer;
+use self::writer::MirrorWriter;
 use super::{Operation, Redis, RedisError, keys};
 
 /// Interval between checks that this node is the leader and that `mirror:applied` still exists.
-const LOOK: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long changes are batched.
-const GATHER: Duration = Duration::from_millis(20);
+const BATCH_WINDOW: Duration = Duration::from_millis(20);
 /// Number of entities read at a time. Applying entries is blocked during a read.
-const READ: usize = 256;
+const READ_BATCH: usize = 256;
 /// Delay before the first sweep after a leader change. By then the previous leader's last writes have arrived.
-const SOON: Duration = Duration::from_secs(10);
+const FIRST_SWEEP_DELAY: Duration = Duration::from_secs(10);
 /// Delay before retrying after finding another cluster's mirror.
-const FOREIGN_PAUSE: Duration = Duration::from_secs(5);
+const FOREIGN_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How long startup waits for Redis in order to check which cluster owns the mirror.
-const START_PATIENCE: Duration = Duration::from_secs(1);
+const START_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Mirror settings, fixed for the lifetime of the process.
 pub struct MirrorSettings {
@@ -67,7 +67,7 @@ pub struct MirrorSettings {
     /// Interval between rewrites of all keys.
     pub sweep: Duration,
     /// Signs the tokens to include in mirrored logins. `None` omits the tokens.
-    pub signer: Option<Signer>,
+    pub signer: Option<MirrorTokenSigner>,
 }
 
 /// Error returned when Redis contains another cluster's mirror.
@@ -80,11 +80,11 @@ pub struct ForeignMirror;
 
 /// The reason why the writer stopped.
 #[derive(Debug)]
-enum Stop {
+enum MirrorStop {
     /// A Redis call failed.
     Redis(RedisError),
     /// Earlier writes may have been lost.
-    Lost,
+    OutOfSync,
     /// Another node is the leader.
     Deposed,
     /// The key belongs to another cluster.
@@ -97,12 +97,12 @@ pub struct Mirror {
     cluster: Cluster,
     /// The cluster ID in hexadecimal.
     id: String,
-    marks: Arc<Marks>,
+    dirty: Arc<DirtySet>,
     settings: MirrorSettings,
-    names: Names,
-    figures: Figures,
+    names: MirrorNames,
+    metrics: MirrorMetrics,
     /// Whether this node is the writer.
-    writes: AtomicBool,
+    is_writer: AtomicBool,
     /// Time of the oldest change in the batch that is being written.
     writing_since: Mutex<Option<Instant>>,
 }
@@ -118,195 +118,199 @@ impl Mirror {
         if !settings.takeover && is_foreign(&redis, &id).await {
             return Err(ForeignMirror);
         }
-        let names = Names {
+        let names = MirrorNames {
             prefix: redis.prefix().to_owned(),
             me: cluster.node(),
             instance: settings.instance.clone(),
         };
-        let figures = Figures::default();
+        let metrics = MirrorMetrics::default();
         Ok(Arc::new(Self {
             redis,
             cluster,
             id,
-            marks: Arc::default(),
+            dirty: Arc::default(),
             settings,
             names,
-            figures,
-            writes: AtomicBool::new(false),
+            metrics,
+            is_writer: AtomicBool::new(false),
             writing_since: Mutex::default(),
         }))
     }
 
     /// Returns the dirty set, which must be notified of every effect.
-    pub fn marks(&self) -> Arc<Marks> {
-        Arc::clone(&self.marks)
+    pub fn dirty(&self) -> Arc<DirtySet> {
+        Arc::clone(&self.dirty)
     }
 
     /// Starts the tasks that write the mirror while this node is the leader, and the states of the battles that it
     /// coordinates.
     pub fn start(self: &Arc<Self>, delivered: watch::Receiver<u64>, host: Arc<BattleHost>) {
-        tokio::spawn(Arc::clone(self).keep(delivered));
-        tokio::spawn(battles::keep(Arc::clone(self), host));
+        tokio::spawn(Arc::clone(self).run(delivered));
+        tokio::spawn(battles::run(Arc::clone(self), host));
     }
 
     /// Returns whether this node is the writer, and the mirror's metrics.
-    pub fn reading(&self) -> (bool, Reading) {
-        let mut reading = self.figures.read();
-        let writes = self.writes.load(Ordering::Relaxed);
-        if writes {
-            let since = (*self.writing_since.lock()).or_else(|| self.marks.since());
-            reading.lag_ms =
+    pub fn snapshot(&self) -> (bool, MirrorMetricsSnapshot) {
+        let mut snapshot = self.metrics.read();
+        let is_writer = self.is_writer.load(Ordering::Relaxed);
+        if is_writer {
+            let since = (*self.writing_since.lock()).or_else(|| self.dirty.since());
+            snapshot.lag_ms =
                 since.map_or(0, |at| u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX));
             let applied = self.cluster.read(|_, _| ()).index;
-            reading.lag_entries = applied.saturating_sub(reading.applied);
+            snapshot.lag_entries = applied.saturating_sub(snapshot.applied);
         }
-        (writes, reading)
+        (is_writer, snapshot)
     }
 
     /// Returns the number of full projections that this node has started. An increase means that other data in Redis
     /// may have been lost too.
     pub(super) fn projections(&self) -> u64 {
-        self.figures.projections.load(Ordering::Relaxed)
+        self.metrics.projections.load(Ordering::Relaxed)
     }
 
-    async fn keep(self: Arc<Self>, mut delivered: watch::Receiver<u64>) {
+    async fn run(self: Arc<Self>, mut delivered: watch::Receiver<u64>) {
         loop {
             let status = self.cluster.status();
-            let presence = self.redis.presence();
-            if !status.is_leader || !presence.up {
+            let redis_status = self.redis.status();
+            if !status.is_leader || !redis_status.up {
                 if delivered.has_changed().is_err() {
                     return;
                 }
-                sleep(LOOK).await;
+                sleep(CHECK_INTERVAL).await;
                 continue;
             }
-            self.marks.begin();
-            self.writes.store(true, Ordering::Relaxed);
-            let writer = Writer {
+            self.dirty.start_tracking();
+            self.is_writer.store(true, Ordering::Relaxed);
+            let writer = MirrorWriter {
                 redis: &self.redis,
-                figures: &self.figures,
+                metrics: &self.metrics,
                 cluster: &self.id,
                 term: status.term,
                 takeover: self.settings.takeover,
                 projection: format!("{:016x}", rand::random::<u64>()),
             };
-            let stop = self.lead(&writer, &mut delivered, presence.connection).await;
-            self.marks.end();
+            let stop = self.write_as_leader(&writer, &mut delivered, redis_status.connection).await;
+            self.dirty.stop_tracking();
             *self.writing_since.lock() = None;
-            self.writes.store(false, Ordering::Relaxed);
+            self.is_writer.store(false, Ordering::Relaxed);
             match stop {
-                Stop::Lost => {
-                    seldom!(info, ""; "the mirror is out of sync; rewriting it");
+                MirrorStop::OutOfSync => {
+                    log_limited!(info, ""; "the mirror is out of sync; rewriting it");
                     // This can happen repeatedly, because a full Redis may evict any key.
-                    sleep(LOOK).await;
+                    sleep(CHECK_INTERVAL).await;
                 }
-                Stop::Deposed => debug!("another node is writing the mirror"),
-                Stop::Redis(error) => {
+                MirrorStop::Deposed => debug!("another node is writing the mirror"),
+                MirrorStop::Redis(error) => {
                     debug!(%error, "failed to write the mirror");
                     // A server that rejects commands is still connected, so wait to avoid a tight retry loop.
-                    if matches!(error, RedisError::Refused(_)) {
-                        sleep(LOOK).await;
+                    if matches!(error, RedisError::Rejected(_)) {
+                        sleep(CHECK_INTERVAL).await;
                     }
                 }
-                Stop::Foreign(key) => {
-                    seldom!(error, ""; key, "{}", ForeignMirror);
-                    sleep(FOREIGN_PAUSE).await;
+                MirrorStop::Foreign(key) => {
+                    log_limited!(error, ""; key, "{}", ForeignMirror);
+                    sleep(FOREIGN_RETRY_DELAY).await;
                 }
             }
-            sleep(GATHER).await;
+            sleep(BATCH_WINDOW).await;
         }
     }
 
     /// Writes the whole state and then each change, until an error occurs or leadership is lost.
-    async fn lead(
+    async fn write_as_leader(
         &self,
-        writer: &Writer<'_>,
+        writer: &MirrorWriter<'_>,
         delivered: &mut watch::Receiver<u64>,
         connection: u64,
-    ) -> Stop {
-        let led = async {
+    ) -> MirrorStop {
+        let result = async {
             writer.claim().await?;
             self.project_all(writer, delivered).await?;
-            let mut sweep_at = Instant::now() + SOON.min(self.settings.sweep);
+            let mut sweep_at = Instant::now() + FIRST_SWEEP_DELAY.min(self.settings.sweep);
             loop {
                 tokio::select! {
-                    () = self.marks.marked() => {}
-                    () = sleep(LOOK) => {}
+                    () = self.dirty.marked() => {}
+                    () = sleep(CHECK_INTERVAL) => {}
                 }
                 let status = self.cluster.status();
                 if !status.is_leader || status.term != writer.term {
-                    return Err(Stop::Deposed);
+                    return Err(MirrorStop::Deposed);
                 }
-                if self.redis.presence().connection != connection {
-                    return Err(Stop::Lost);
+                if self.redis.status().connection != connection {
+                    return Err(MirrorStop::OutOfSync);
                 }
-                self.write_marked(writer, delivered).await?;
+                self.write_dirty(writer, delivered).await?;
                 if Instant::now() >= sweep_at {
                     self.project_all(writer, delivered).await?;
                     sweep_at = Instant::now() + self.settings.sweep;
                 }
-                sleep(GATHER).await;
+                sleep(BATCH_WINDOW).await;
             }
         };
-        let led: Result<std::convert::Infallible, Stop> = led.await;
-        match led {
+        let result: Result<std::convert::Infallible, MirrorStop> = result.await;
+        match result {
             Err(stop) => stop,
             Ok(never) => match never {},
         }
     }
 
     /// Writes the dirty entities and advances the mirror's applied index.
-    async fn write_marked(
+    async fn write_dirty(
         &self,
-        writer: &Writer<'_>,
+        writer: &MirrorWriter<'_>,
         delivered: &watch::Receiver<u64>,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), MirrorStop> {
         // Every effect delivered up to this index has been marked.
         let index = *delivered.borrow();
-        let waiting = self.marks.take();
-        *self.writing_since.lock() = waiting.since;
-        if waiting.missed {
+        let batch = self.dirty.take();
+        *self.writing_since.lock() = batch.since;
+        if batch.missed {
             debug!("changes to the mirror were lost");
-            return Err(Stop::Lost);
+            return Err(MirrorStop::OutOfSync);
         }
-        self.write(writer, &waiting.things).await?;
+        self.write(writer, &batch.entities).await?;
         writer.advance(index).await?;
         *self.writing_since.lock() = None;
         Ok(())
     }
 
-    async fn write(&self, writer: &Writer<'_>, things: &BTreeSet<Thing>) -> Result<(), Stop> {
-        let mut things = things.iter().copied();
+    async fn write(
+        &self,
+        writer: &MirrorWriter<'_>,
+        entities: &BTreeSet<MirrorEntity>,
+    ) -> Result<(), MirrorStop> {
+        let mut entities = entities.iter().copied();
         loop {
-            let some: Vec<Thing> = things.by_ref().take(READ).collect();
-            if some.is_empty() {
+            let chunk: Vec<MirrorEntity> = entities.by_ref().take(READ_BATCH).collect();
+            if chunk.is_empty() {
                 return Ok(());
             }
             let read = self.cluster.read(|machine, _| {
-                let mut wanted = Vec::new();
-                for thing in some {
-                    project::project(machine, &self.names, thing, &mut wanted);
+                let mut writes = Vec::new();
+                for entity in chunk {
+                    project::project(machine, &self.names, entity, &mut writes);
                 }
-                wanted
+                writes
             });
-            let mut wanted = read.value;
+            let mut writes = read.value;
             if let Some(signer) = &self.settings.signer {
-                signer.sign(&mut wanted).await;
+                signer.sign(&mut writes).await;
             }
-            writer.write(read.index, wanted).await?;
+            writer.write(read.index, writes).await?;
         }
     }
 }
 
 /// Returns whether Redis currently contains another cluster's mirror.
 async fn is_foreign(redis: &Redis, id: &str) -> bool {
-    let mut presence = redis.watch();
-    let there = presence.wait_for(|presence| presence.up);
-    if timeout(START_PATIENCE, there).await.is_err() {
+    let mut status = redis.watch();
+    let connected = status.wait_for(|status| status.up);
+    if timeout(START_TIMEOUT, connected).await.is_err() {
         return false;
     }
     let key = keys::mirror(redis.prefix());
-    let told: Result<Option<String>, _> =
+    let owner: Result<Option<String>, _> =
         redis.call(Operation::Mirror, cmd("HGET").arg(key).arg("cluster")).await;
-    told.ok().flatten().is_some_and(|cluster| cluster != id)
+    owner.ok().flatten().is_some_and(|cluster| cluster != id)
 }

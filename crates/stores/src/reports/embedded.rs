@@ -8,13 +8,15 @@ use std::sync::Arc;
 use serverv2_machine::{
     PlayerId, PlayerStats, ReportId, ReportMessages, ReportRow, ReportStatistics, ReportsView,
 };
-use serverv2_raft::{Cluster, seldom};
+use serverv2_raft::{Cluster, log_limited};
 use tokio::time::{Instant, sleep};
 
-use super::queries::{RENDER_PATIENCE, RENDER_POLL};
+use super::queries::{RENDER_POLL, RENDER_TIMEOUT};
 use super::rendering::{self, ReportBody};
-use super::{FoundPlayer, LocalNames, Metadata, Page, PlayerReport, Report, Reports, rules_failed};
-use crate::records::{Answer, RecordsError};
+use super::{
+    FoundPlayer, LocalNames, Page, PlayerReport, Report, ReportMetadata, Reports, rules_failed,
+};
+use crate::records::{RecordsError, RecordsFuture};
 
 /// The [`Reports`] backend that reads from the replicated records.
 pub(super) struct EmbeddedReports {
@@ -26,18 +28,18 @@ pub(super) struct EmbeddedReports {
 impl EmbeddedReports {
     async fn row(&self, id: &str) -> Result<Option<ReportRow>, RecordsError> {
         let Some(id) = ReportId::parse(id) else { return Ok(None) };
-        let find = || self.cluster.read(|_, records| ReportsView::of(records).find(id)).value;
+        let find = || self.cluster.read(|_, records| ReportsView::new(records).find(id)).value;
         let mut row = match find() {
             Some(row) => Some(row),
             None => {
-                let asked =
-                    self.cluster.read_linearizable(|_, records| ReportsView::of(records).find(id));
-                asked.await?.value
+                let read =
+                    self.cluster.read_linearizable(|_, records| ReportsView::new(records).find(id));
+                read.await?.value
             }
         };
-        let began = Instant::now();
+        let started = Instant::now();
         while row.as_ref().is_some_and(|row| row.messages == ReportMessages::Pending)
-            && began.elapsed() < RENDER_PATIENCE
+            && started.elapsed() < RENDER_TIMEOUT
         {
             sleep(RENDER_POLL).await;
             row = find();
@@ -46,16 +48,16 @@ impl EmbeddedReports {
     }
 
     fn report(&self, row: &ReportRow) -> Report {
-        let details = self.cluster.read(|_, records| ReportsView::of(records).details(row.id()));
-        Report::of(row, &details.value)
+        let details = self.cluster.read(|_, records| ReportsView::new(records).details(row.id()));
+        Report::from_row(row, &details.value)
     }
 
     fn body(&self, id: &str) -> Option<ReportBody> {
         let id = ReportId::parse(id)?;
-        let packed = self.cluster.read(|_, records| ReportsView::of(records).messages(id)).value?;
+        let packed = self.cluster.read(|_, records| ReportsView::new(records).messages(id)).value?;
         let body = rendering::unpack(&packed);
         if body.is_none() {
-            seldom!(error, id; report.id = %id, "cannot decode a stored report");
+            log_limited!(error, id; report.id = %id, "cannot decode a stored report");
         }
         body
     }
@@ -65,23 +67,23 @@ impl EmbeddedReports {
             return Page { rows: Vec::new(), total: 0 };
         };
         let page = self.cluster.read(|_, records| {
-            let view = ReportsView::of(records);
+            let view = ReportsView::new(records);
             (view.newest_of(player, offset, limit), view.count_of(player))
         });
         let (rows, total) = page.value;
-        let seen = |row: ReportRow| {
-            let own = usize::from(row.players[1] == player);
-            PlayerReport { report: self.report(&row), own }
+        let for_player = |row: ReportRow| {
+            let own_side = usize::from(row.players[1] == player);
+            PlayerReport { report: self.report(&row), own_side }
         };
-        Page { rows: rows.into_iter().map(seen).collect(), total }
+        Page { rows: rows.into_iter().map(for_player).collect(), total }
     }
 }
 
 impl Reports for EmbeddedReports {
-    fn page(&self, offset: u64, limit: usize) -> Answer<'_, Page<Report>> {
+    fn page(&self, offset: u64, limit: usize) -> RecordsFuture<'_, Page<Report>> {
         Box::pin(async move {
             let page = self.cluster.read(|_, records| {
-                let view = ReportsView::of(records);
+                let view = ReportsView::new(records);
                 (view.newest(offset, limit), view.count())
             });
             let (rows, total) = page.value;
@@ -89,12 +91,12 @@ impl Reports for EmbeddedReports {
         })
     }
 
-    fn find<'a>(&'a self, id: &'a str) -> Answer<'a, Option<Report>> {
+    fn find<'a>(&'a self, id: &'a str) -> RecordsFuture<'a, Option<Report>> {
         Box::pin(async move {
             let Some(row) = self.row(id).await? else { return Ok(None) };
-            let fault = self.cluster.read(|_, records| ReportsView::of(records).fault(row.id()));
+            let fault = self.cluster.read(|_, records| ReportsView::new(records).failure(row.id()));
             let mut report = self.report(&row);
-            if let (Some(fault), Metadata::Ours { without_messages, .. }) =
+            if let (Some(fault), ReportMetadata::Embedded { without_messages, .. }) =
                 (fault.value, &mut report.metadata)
             {
                 *without_messages = Some(rules_failed(&fault));
@@ -103,7 +105,7 @@ impl Reports for EmbeddedReports {
         })
     }
 
-    fn whole(&self, report: Report) -> Answer<'_, (Report, Option<ReportBody>)> {
+    fn with_body(&self, report: Report) -> RecordsFuture<'_, (Report, Option<ReportBody>)> {
         Box::pin(async move {
             let body = self.body(&report.id);
             Ok((report, body))
@@ -115,37 +117,37 @@ impl Reports for EmbeddedReports {
         player: &'a str,
         offset: u64,
         limit: usize,
-    ) -> Answer<'a, Page<PlayerReport>> {
+    ) -> RecordsFuture<'a, Page<PlayerReport>> {
         Box::pin(async move { Ok(self.rows_of(player, offset, limit)) })
     }
 
-    fn stats<'a>(&'a self, player: &'a str) -> Answer<'a, Option<PlayerStats>> {
+    fn stats<'a>(&'a self, player: &'a str) -> RecordsFuture<'a, Option<PlayerStats>> {
         Box::pin(async move {
             let Ok(id) = player.parse::<PlayerId>() else { return Ok(None) };
-            let here = self.cluster.read(|_, records| ReportsView::of(records).stats(id)).value;
-            if here.is_some() {
-                return Ok(here);
+            let local = self.cluster.read(|_, records| ReportsView::new(records).stats(id)).value;
+            if local.is_some() {
+                return Ok(local);
             }
-            let asked =
-                self.cluster.read_linearizable(|_, records| ReportsView::of(records).stats(id));
-            Ok(asked.await?.value)
+            let read =
+                self.cluster.read_linearizable(|_, records| ReportsView::new(records).stats(id));
+            Ok(read.await?.value)
         })
     }
 
-    fn statistics(&self, today: u32) -> Answer<'_, ReportStatistics> {
+    fn statistics(&self, today: u32) -> RecordsFuture<'_, ReportStatistics> {
         let read = move || {
-            self.cluster.read(|_, records| ReportsView::of(records).statistics(today)).value
+            self.cluster.read(|_, records| ReportsView::new(records).statistics(today)).value
         };
         Box::pin(async move { Ok(read()) })
     }
 
-    fn search<'a>(&'a self, term: &'a str, limit: usize) -> Answer<'a, Vec<FoundPlayer>> {
+    fn search<'a>(&'a self, term: &'a str, limit: usize) -> RecordsFuture<'a, Vec<FoundPlayer>> {
         Box::pin(async move {
             let found = self.names.search(term, limit).await;
             // The name index is being built, so a retry will soon succeed.
             let found = found.map_err(|_| RecordsError::NoCluster)?;
             let players = self.cluster.read(|_, records| {
-                let view = ReportsView::of(records);
+                let view = ReportsView::new(records);
                 let found = found.iter().filter_map(|id| {
                     let player = records.player(*id)?;
                     let (id, name) = (player.id.as_str().to_owned(), player.name.to_string());

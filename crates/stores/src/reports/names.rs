@@ -21,12 +21,12 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 
 mod index;
 
-use index::{Index, Rank};
+use index::{NameIndex, SearchRank};
 
 /// Number of accounts read at a time. Applying entries is blocked during a read.
-const PART: usize = 1_000;
+const READ_CHUNK: usize = 1_000;
 /// Timeout for the index to catch up with the applied log.
-const PATIENCE: Duration = Duration::from_secs(2);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Overlay size above which a search rebuilds the index.
 const RECENT_MAX: usize = 20_000;
 /// Overlay size, reached only without searches, above which the index is dropped until the next search.
@@ -35,66 +35,66 @@ const UNUSED_MAX: usize = 200_000;
 /// Error returned while the name index is not ready.
 #[derive(Debug, thiserror::Error)]
 #[error("the name index is being built")]
-pub(crate) struct SearchError;
+pub(crate) struct NameSearchError;
 
 /// This node's search index of player names.
 pub(crate) struct LocalNames {
     cluster: Cluster,
     /// Whether the index is in use. Otherwise log entries are ignored.
-    follows: AtomicBool,
-    kept: Mutex<Kept>,
+    is_active: AtomicBool,
+    state: Mutex<NameIndexState>,
     /// Held by the task that builds the index, while others wait.
-    reading: AsyncMutex<()>,
+    build_lock: AsyncMutex<()>,
     /// Index of the last log entry processed.
-    seen: watch::Sender<u64>,
+    processed: watch::Sender<u64>,
 }
 
 #[derive(Default)]
-struct Kept {
+struct NameIndexState {
     /// Incremented whenever the index is dropped.
-    life: u64,
+    generation: u64,
     /// `None` until the index has been built.
-    index: Option<Arc<Index>>,
-    recent: Changes,
+    index: Option<Arc<NameIndex>>,
+    recent: NameChanges,
     /// Number of changes so far.
     changes: u64,
 }
 
 /// The overlay of changes. Searches share it, and it is copied on write.
-pub(super) type Changes = Arc<BTreeMap<PlayerId, Recent>>;
+pub(super) type NameChanges = Arc<BTreeMap<PlayerId, NameChange>>;
 
 /// A player's changes since the index was built. `None` means unchanged.
 #[derive(Clone, Default)]
-pub(super) struct Recent {
+pub(super) struct NameChange {
     name: Option<Arc<str>>,
-    rank: Option<Rank>,
+    rank: Option<SearchRank>,
     /// Sequence number of the last change.
-    at: u64,
+    sequence: u64,
 }
 
-impl Kept {
-    fn change(&mut self, player: PlayerId, change: impl FnOnce(&mut Recent)) {
+impl NameIndexState {
+    fn change(&mut self, player: PlayerId, change: impl FnOnce(&mut NameChange)) {
         self.changes += 1;
         let recent = Arc::make_mut(&mut self.recent).entry(player).or_default();
         change(recent);
-        recent.at = self.changes;
+        recent.sequence = self.changes;
     }
 }
 
 impl LocalNames {
     pub(super) fn new(cluster: Cluster) -> Self {
-        let (follows, kept, reading, seen) = Default::default();
-        Self { cluster, follows, kept, reading, seen }
+        let (is_active, state, build_lock, processed) = Default::default();
+        Self { cluster, is_active, state, build_lock, processed }
     }
 
     /// Handles an applied entry. Called in log order.
     pub(super) fn applied(&self, entry: &AppliedEntry) {
-        self.follow(entry);
-        self.seen.send_replace(entry.index);
+        self.record_names(entry);
+        self.processed.send_replace(entry.index);
     }
 
-    fn follow(&self, entry: &AppliedEntry) {
-        if !self.follows.load(Ordering::Acquire) {
+    fn record_names(&self, entry: &AppliedEntry) {
+        if !self.is_active.load(Ordering::Acquire) {
             return;
         }
         for applied in entry.applied.iter() {
@@ -102,51 +102,54 @@ impl LocalNames {
                 &applied.outcome
             {
                 let name = Some(lower(&player.name));
-                self.kept.lock().change(player.id, |recent| recent.name = name);
+                self.state.lock().change(player.id, |recent| recent.name = name);
             }
         }
-        if self.kept.lock().recent.len() > UNUSED_MAX {
-            self.forget();
+        if self.state.lock().recent.len() > UNUSED_MAX {
+            self.drop_index();
         }
     }
 
     /// Removes an erased player from search results.
     pub(super) fn erased(&self, player: PlayerId) {
-        if self.follows.load(Ordering::Acquire) {
-            self.kept.lock().change(player, |recent| recent.name = Some("".into()));
+        if self.is_active.load(Ordering::Acquire) {
+            self.state.lock().change(player, |recent| recent.name = Some("".into()));
         }
     }
 
     /// Updates the players' ranks after a battle was counted. Called in log order.
     pub(super) fn counted(&self, room: RoomId) {
-        if !self.follows.load(Ordering::Acquire) {
+        if !self.is_active.load(Ordering::Acquire) {
             return;
         }
         let found = self.cluster.read(|_, records| {
-            let view = ReportsView::of(records);
-            let players = view.find(ReportId::of(room)).map(|row| row.players);
-            let stats = |player| (player, Rank::of(view.stats(player).as_ref()));
+            let view = ReportsView::new(records);
+            let players = view.find(ReportId::for_room(room)).map(|row| row.players);
+            let stats = |player| (player, SearchRank::from_stats(view.stats(player).as_ref()));
             players.into_iter().flatten().map(stats).collect::<Vec<_>>()
         });
-        let mut kept = self.kept.lock();
+        let mut state = self.state.lock();
         for (player, rank) in found.value {
-            kept.change(player, |recent| recent.rank = Some(rank));
+            state.change(player, |recent| recent.rank = Some(rank));
         }
     }
 
     /// Handles entries up to `index` having been skipped.
     pub(super) fn skipped(&self, index: u64) {
-        self.forget();
-        self.seen.send_replace(index);
+        self.drop_index();
+        self.processed.send_replace(index);
     }
 
     /// Drops the index because it is stale or unused.
-    fn forget(&self) {
-        let mut kept = self.kept.lock();
-        self.follows.store(false, Ordering::Release);
-        let life = kept.life + 1;
-        let before = std::mem::replace(&mut *kept, Kept { life, ..Kept::default() });
-        drop(kept);
+    fn drop_index(&self) {
+        let mut state = self.state.lock();
+        self.is_active.store(false, Ordering::Release);
+        let generation = state.generation + 1;
+        let before = std::mem::replace(
+            &mut *state,
+            NameIndexState { generation, ..NameIndexState::default() },
+        );
+        drop(state);
         drop(before);
     }
 
@@ -155,48 +158,48 @@ impl LocalNames {
         &self,
         term: &str,
         limit: usize,
-    ) -> Result<Vec<PlayerId>, SearchError> {
+    ) -> Result<Vec<PlayerId>, NameSearchError> {
         // Wait for the index to catch up, so that every acknowledged player is found.
         let index = self.cluster.read(|_, _| ()).index;
-        let mut seen = self.seen.subscribe();
-        let followed = seen.wait_for(|seen| *seen >= index);
-        tokio::time::timeout(PATIENCE, followed).await.map_err(|_| SearchError)?.ok();
+        let mut processed = self.processed.subscribe();
+        let caught_up = processed.wait_for(|processed| *processed >= index);
+        tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await.map_err(|_| NameSearchError)?.ok();
         let (index, recent) = match self.current().await {
             Ok(current) => current,
             // The index was invalidated while it was being built.
-            Err(SearchError) => self.current().await?,
+            Err(NameSearchError) => self.current().await?,
         };
         let term = lower(term);
         // A million names take a few milliseconds, too long for a thread that serves sockets.
         let searching = tokio::task::spawn_blocking(move || index.search(&recent, &term, limit));
-        searching.await.map_err(|_| SearchError)
+        searching.await.map_err(|_| NameSearchError)
     }
 
     /// Returns the index and the overlay, building or rebuilding the index if needed.
-    async fn current(&self) -> Result<(Arc<Index>, Changes), SearchError> {
-        let _only_one = self.reading.lock().await;
-        let (life, stamp, index, recent) = {
-            let kept = self.kept.lock();
-            if kept.index.is_none() {
+    async fn current(&self) -> Result<(Arc<NameIndex>, NameChanges), NameSearchError> {
+        let _build_guard = self.build_lock.lock().await;
+        let (generation, stamp, index, recent) = {
+            let state = self.state.lock();
+            if state.index.is_none() {
                 // From here on, changes go into the overlay, which takes precedence over the names being read.
-                self.follows.store(true, Ordering::Release);
+                self.is_active.store(true, Ordering::Release);
             }
-            (kept.life, kept.changes, kept.index.clone(), kept.recent.clone())
+            (state.generation, state.changes, state.index.clone(), state.recent.clone())
         };
         let cluster = self.cluster.clone();
-        let making = match index {
+        let building = match index {
             Some(index) if recent.len() <= RECENT_MAX => return Ok((index, recent)),
-            Some(index) => tokio::task::spawn_blocking(move || index.with(&recent)),
-            None => tokio::task::spawn_blocking(move || read(&cluster)),
+            Some(index) => tokio::task::spawn_blocking(move || index.merged_with(&recent)),
+            None => tokio::task::spawn_blocking(move || build_index(&cluster)),
         };
-        let index = Arc::new(making.await.map_err(|_| SearchError)?);
-        let mut kept = self.kept.lock();
-        if kept.life != life {
-            return Err(SearchError);
+        let index = Arc::new(building.await.map_err(|_| NameSearchError)?);
+        let mut state = self.state.lock();
+        if state.generation != generation {
+            return Err(NameSearchError);
         }
-        Arc::make_mut(&mut kept.recent).retain(|_, recent| recent.at > stamp);
-        kept.index = Some(index.clone());
-        Ok((index, kept.recent.clone()))
+        Arc::make_mut(&mut state.recent).retain(|_, recent| recent.sequence > stamp);
+        state.index = Some(index.clone());
+        Ok((index, state.recent.clone()))
     }
 }
 
@@ -205,22 +208,24 @@ fn lower(name: &str) -> Arc<str> {
 }
 
 /// Builds the index from the records, in chunks.
-fn read(cluster: &Cluster) -> Index {
-    let mut index = Index::default();
+fn build_index(cluster: &Cluster) -> NameIndex {
+    let mut index = NameIndex::default();
     let mut after = None;
     loop {
-        let part = cluster.read(|_, records| ReportsView::of(records).accounts_after(after, PART));
-        let Some(last) = part.value.last() else { break };
+        let chunk =
+            cluster.read(|_, records| ReportsView::new(records).accounts_after(after, READ_CHUNK));
+        let Some(last) = chunk.value.last() else { break };
         after = Some(last.id);
-        part.value.iter().for_each(|Player { id, name, .. }| index.push(*id, &lower(name)));
+        chunk.value.iter().for_each(|Player { id, name, .. }| index.push(*id, &lower(name)));
     }
     let mut after = None;
     loop {
-        let part = cluster.read(|_, records| ReportsView::of(records).stats_after(after, PART));
-        let Some((last, _)) = part.value.last() else { break };
+        let chunk =
+            cluster.read(|_, records| ReportsView::new(records).stats_after(after, READ_CHUNK));
+        let Some((last, _)) = chunk.value.last() else { break };
         after = Some(*last);
-        for (player, stats) in &part.value {
-            index.set_rank(*player, Rank::of(stats.as_ref()));
+        for (player, stats) in &chunk.value {
+            index.set_rank(*player, SearchRank::from_stats(stats.as_ref()));
         }
     }
     index

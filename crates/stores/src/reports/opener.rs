@@ -21,7 +21,8 @@ pub(super) fn start(cluster: &Cluster, database: Arc<PostgresReports>) -> Sender
     let (opened, mut rooms) = channel(OPENINGS_MAX);
     tokio::spawn(async move {
         while let Some(room) = rooms.recv().await {
-            let row = cluster.read(|_, records| ReportsView::of(records).find(ReportId::of(room)));
+            let row =
+                cluster.read(|_, records| ReportsView::new(records).find(ReportId::for_room(room)));
             let Some(row) = row.value else { continue };
             if let Err(error) = database.open(&row).await {
                 debug!(room.id = %room, %error, "failed to insert a report's row; it will be inserted when the battle ends");

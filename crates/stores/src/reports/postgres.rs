@@ -18,25 +18,25 @@ use std::sync::Arc;
 
 use serverv2_config::Retention;
 use serverv2_machine::{
-    PlayerStats, ReportDetails, ReportId, ReportRow, ReportStatistics, ReportsView, WhyMissing,
+    MissingReason, PlayerStats, ReportDetails, ReportId, ReportRow, ReportStatistics, ReportsView,
 };
 use serverv2_raft::Cluster;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    FoundPlayer, Page, PlayerReport, RENDER_PATIENCE, RENDER_POLL, Report, ReportBody, Reports,
+    FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportBody, Reports,
 };
-use crate::records::postgres::pool::CONNECTION_PATIENCE;
-use crate::records::postgres::trouble::Trouble;
-use crate::records::{Answer, Database, RecordsError};
+use crate::records::postgres::error::QueryError;
+use crate::records::postgres::pool::CONNECTION_TIMEOUT;
+use crate::records::{Database, RecordsError, RecordsFuture};
 
 mod ratings;
 mod read;
 mod sweep;
 mod write;
 
-pub(crate) use ratings::Newer;
-pub(crate) use write::{CLOSE_PATIENCE, Written};
+pub(crate) use ratings::UnwrittenRatings;
+pub(crate) use write::{CLOSE_TIMEOUT, ReportWrite};
 
 /// Sweeping is skipped while more than this many reports are waiting to be written.
 const SWEEP_WAITING_MAX: u64 = 10_000;
@@ -53,18 +53,18 @@ impl PostgresReports {
     }
 
     /// Returns whether the last query got no response.
-    pub fn is_away(&self) -> bool {
-        self.database.is_away()
+    pub fn is_unreachable(&self) -> bool {
+        self.database.is_unreachable()
     }
 
     /// Checks that the database is reachable.
     pub(crate) async fn ping(&self) -> Result<(), RecordsError> {
-        self.database.ask(|_| read::nothing(&self.database.pool)).await
+        self.database.query(|_| read::ping(&self.database.pool)).await
     }
 
     /// Inserts the row for a battle that has started, unless it exists.
     pub(crate) async fn open(&self, row: &ReportRow) -> Result<(), RecordsError> {
-        self.database.ask(|_| write::open(&self.database.pool, row)).await
+        self.database.query(|_| write::open(&self.database.pool, row)).await
     }
 
     /// Writes a battle's outcome with the observer's messages, or the reason why they are missing. Another node may
@@ -72,12 +72,12 @@ impl PostgresReports {
     pub(crate) async fn close(
         &self,
         row: (&ReportRow, &ReportDetails),
-        body: Result<Option<&ReportBody>, WhyMissing>,
+        body: Result<Option<&ReportBody>, MissingReason>,
         fault: Option<&str>,
-    ) -> Result<Written, RecordsError> {
+    ) -> Result<ReportWrite, RecordsError> {
         // This timeout is longer than a request's, because no client is waiting.
         let close = |_| Box::pin(write::close(&self.database.pool, row, body, fault));
-        self.database.ask_for(CLOSE_PATIENCE, close).await
+        self.database.query_with_timeout(CLOSE_TIMEOUT, close).await
     }
 
     /// Closes rows that have been open for too long and deletes old ones, and returns both counts. Skips reports that
@@ -86,14 +86,14 @@ impl PostgresReports {
         &self,
         retention: Retention,
     ) -> Result<Option<(u64, u64)>, RecordsError> {
-        let ours = self.cluster.read_linearizable(|_, records| {
-            let view = ReportsView::of(records);
+        let unwritten = self.cluster.read_linearizable(|_, records| {
+            let view = ReportsView::new(records);
             (view.pending_count().0 <= SWEEP_WAITING_MAX).then(|| view.unwritten())
         });
-        let Some(ours) = ours.await?.value else { return Ok(None) };
-        let ours: Vec<String> = ours.iter().map(ReportId::to_string).collect();
-        let closed = sweep::abandoned(&self.database, retention.open_ms, &ours).await?;
-        let deleted = sweep::old(&self.database, retention.reports_ms, &ours).await?;
+        let Some(unwritten) = unwritten.await?.value else { return Ok(None) };
+        let unwritten: Vec<String> = unwritten.iter().map(ReportId::to_string).collect();
+        let closed = sweep::close_abandoned(&self.database, retention.open_ms, &unwritten).await?;
+        let deleted = sweep::delete_old(&self.database, retention.reports_ms, &unwritten).await?;
         Ok(Some((closed, deleted)))
     }
 
@@ -101,30 +101,32 @@ impl PostgresReports {
     /// pool.
     async fn read<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, RecordsError>
     where
-        F: Future<Output = Result<T, Trouble>>,
+        F: Future<Output = Result<T, QueryError>>,
     {
-        let place = timeout(CONNECTION_PATIENCE, self.database.readers.acquire()).await;
-        let _place = place.map_err(|_| RecordsError::NoDatabase)?;
-        self.database.ask(work).await
+        let permit = timeout(CONNECTION_TIMEOUT, self.database.readers.acquire()).await;
+        let _permit = permit.map_err(|_| RecordsError::NoDatabase)?;
+        self.database.query(work).await
     }
 
     /// Returns whether the battle has ended but its outcome has not been written yet.
-    fn is_waiting(&self, id: ReportId) -> bool {
-        let row = self.cluster.read(|_, records| ReportsView::of(records).find(id)).value;
+    fn is_unwritten(&self, id: ReportId) -> bool {
+        let row = self.cluster.read(|_, records| ReportsView::new(records).find(id)).value;
         row.is_some_and(|row| row.end.is_some())
     }
 }
 
 impl Reports for PostgresReports {
-    fn page(&self, offset: u64, limit: usize) -> Answer<'_, Page<Report>> {
+    fn page(&self, offset: u64, limit: usize) -> RecordsFuture<'_, Page<Report>> {
         Box::pin(self.read(move |_| read::page(&self.database.pool, offset, limit)))
     }
 
-    fn find<'a>(&'a self, id: &'a str) -> Answer<'a, Option<Report>> {
+    fn find<'a>(&'a self, id: &'a str) -> RecordsFuture<'a, Option<Report>> {
         Box::pin(async move {
-            if let Some(ours) = ReportId::parse(id) {
-                let began = Instant::now();
-                while self.is_waiting(ours) && !self.is_away() && began.elapsed() < RENDER_PATIENCE
+            if let Some(report_id) = ReportId::parse(id) {
+                let started = Instant::now();
+                while self.is_unwritten(report_id)
+                    && !self.is_unreachable()
+                    && started.elapsed() < RENDER_TIMEOUT
                 {
                     sleep(RENDER_POLL).await;
                 }
@@ -133,9 +135,10 @@ impl Reports for PostgresReports {
         })
     }
 
-    fn whole(&self, report: Report) -> Answer<'_, (Report, Option<ReportBody>)> {
+    fn with_body(&self, report: Report) -> RecordsFuture<'_, (Report, Option<ReportBody>)> {
         Box::pin(async move {
-            let whole = self.read(|_| read::whole(&self.database.pool, &report.id)).await?;
+            let whole =
+                self.read(|_| read::find_with_body(&self.database.pool, &report.id)).await?;
             Ok(match whole {
                 Some((report, body)) => (report, Some(body)),
                 // The report was deleted in the meantime.
@@ -149,19 +152,19 @@ impl Reports for PostgresReports {
         player: &'a str,
         offset: u64,
         limit: usize,
-    ) -> Answer<'a, Page<PlayerReport>> {
+    ) -> RecordsFuture<'a, Page<PlayerReport>> {
         Box::pin(self.read(move |_| read::page_of(&self.database.pool, player, offset, limit)))
     }
 
-    fn stats<'a>(&'a self, player: &'a str) -> Answer<'a, Option<PlayerStats>> {
+    fn stats<'a>(&'a self, player: &'a str) -> RecordsFuture<'a, Option<PlayerStats>> {
         Box::pin(self.read(move |_| read::stats(&self.database.pool, player)))
     }
 
-    fn statistics(&self, _today: u32) -> Answer<'_, ReportStatistics> {
+    fn statistics(&self, _today: u32) -> RecordsFuture<'_, ReportStatistics> {
         Box::pin(self.read(move |_| read::statistics(&self.database.pool)))
     }
 
-    fn search<'a>(&'a self, term: &'a str, limit: usize) -> Answer<'a, Vec<FoundPlayer>> {
+    fn search<'a>(&'a self, term: &'a str, limit: usize) -> RecordsFuture<'a, Vec<FoundPlayer>> {
         Box::pin(self.read(move |_| read::search(&self.database.pool, term, limit)))
     }
 }

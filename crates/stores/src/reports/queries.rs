@@ -12,24 +12,24 @@ use serverv2_machine::{
 };
 
 use super::rendering::ReportBody;
-use crate::records::Answer;
+use crate::records::RecordsFuture;
 
 /// How long a request for one report waits for its messages if the battle has just ended.
-pub const RENDER_PATIENCE: Duration = Duration::from_secs(1);
+pub const RENDER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which a waiting request checks whether the report's messages are ready.
 pub const RENDER_POLL: Duration = Duration::from_millis(20);
 
 /// Read access to battle reports.
 pub trait Reports: Send + Sync {
     /// Returns a page of reports, newest first.
-    fn page(&self, offset: u64, limit: usize) -> Answer<'_, Page<Report>>;
+    fn page(&self, offset: u64, limit: usize) -> RecordsFuture<'_, Page<Report>>;
 
     /// Returns one report. Waits briefly for the messages of a battle that has just ended.
-    fn find<'a>(&'a self, id: &'a str) -> Answer<'a, Option<Report>>;
+    fn find<'a>(&'a self, id: &'a str) -> RecordsFuture<'a, Option<Report>>;
 
     /// Returns a report with its messages and final state, if it has any. If the report has changed since it was found,
     /// returns the newer version.
-    fn whole(&self, report: Report) -> Answer<'_, (Report, Option<ReportBody>)>;
+    fn with_body(&self, report: Report) -> RecordsFuture<'_, (Report, Option<ReportBody>)>;
 
     /// Returns a page of a player's reports, newest first.
     fn page_of<'a>(
@@ -37,21 +37,21 @@ pub trait Reports: Send + Sync {
         player: &'a str,
         offset: u64,
         limit: usize,
-    ) -> Answer<'a, Page<PlayerReport>>;
+    ) -> RecordsFuture<'a, Page<PlayerReport>>;
 
     /// Returns a player's battle statistics, if they have played.
-    fn stats<'a>(&'a self, player: &'a str) -> Answer<'a, Option<PlayerStats>>;
+    fn stats<'a>(&'a self, player: &'a str) -> RecordsFuture<'a, Option<PlayerStats>>;
 
     /// Returns statistics over all ended battles. `today` is in days since 1970-01-01; a database uses its own date.
-    fn statistics(&self, today: u32) -> Answer<'_, ReportStatistics>;
+    fn statistics(&self, today: u32) -> RecordsFuture<'_, ReportStatistics>;
 
     /// Returns the players whose name contains `term`.
-    fn search<'a>(&'a self, term: &'a str, limit: usize) -> Answer<'a, Vec<FoundPlayer>>;
+    fn search<'a>(&'a self, term: &'a str, limit: usize) -> RecordsFuture<'a, Vec<FoundPlayer>>;
 }
 
 /// One side of a reported battle.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Side {
+pub struct ReportSide {
     /// The player's ID.
     pub player: String,
     /// The player's name at the time of the battle.
@@ -60,7 +60,7 @@ pub struct Side {
 
 /// The end time and duration of a reported battle (contract 6.2).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct End {
+pub struct ReportEndTime {
     /// Wall-clock time at which the battle ended.
     pub at: WallTime,
     /// Duration of the battle, in seconds.
@@ -73,13 +73,13 @@ pub struct Report {
     /// The report's public ID.
     pub id: String,
     /// Seat A, then seat B.
-    pub sides: [Side; 2],
+    pub sides: [ReportSide; 2],
     /// Creation time of the room.
     pub started: WallTime,
     /// Creation time of the report.
     pub created: WallTime,
     /// `None` while the battle is running.
-    pub end: Option<End>,
+    pub end: Option<ReportEndTime>,
     /// `player_a_wins`, `player_b_wins`, `draw` or `abandoned`. A running battle also has `abandoned`.
     pub result: Cow<'static, str>,
     /// `all_pet_fainted`, `surrender`, `timeout`, `disconnect` or a reason defined by the rules. A running battle has
@@ -88,14 +88,14 @@ pub struct Report {
     /// 0 for A, 1 for B.
     pub winner: Option<usize>,
     /// Additional information about the report.
-    pub metadata: Metadata,
+    pub metadata: ReportMetadata,
 }
 
 /// The metadata of a [`Report`].
 #[derive(Clone, Debug)]
-pub enum Metadata {
+pub enum ReportMetadata {
     /// Metadata of a report in the cluster's records.
-    Ours {
+    Embedded {
         /// The battle's room.
         room: String,
         /// The end reason that the players received, if the `end_reason` column cannot represent it.
@@ -113,7 +113,7 @@ pub fn rules_failed(fault: &str) -> String {
 }
 
 /// The values that the `end_reason` column of the Node server's database accepts.
-const COLUMN_WORDS: [&str; 4] = ["all_pet_fainted", "surrender", "timeout", DISCONNECT];
+const END_REASON_VALUES: [&str; 4] = ["all_pet_fainted", "surrender", "timeout", DISCONNECT];
 
 /// Returns a battle's end reason: a value from contract 6.2, or one defined by the rules.
 pub fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, str> {
@@ -130,17 +130,20 @@ pub fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, st
 impl Report {
     /// Returns the closest value to the end reason that the `end_reason` column accepts.
     pub(crate) fn reason_in_column(&self) -> &'static str {
-        COLUMN_WORDS.into_iter().find(|word| *word == self.reason).unwrap_or(COLUMN_WORDS[0])
+        END_REASON_VALUES
+            .into_iter()
+            .find(|word| *word == self.reason)
+            .unwrap_or(END_REASON_VALUES[0])
     }
 
     /// Returns the end reason of a database row, preferring the rules' own reason if the column holds only the fallback
     /// value.
-    pub(crate) fn reason_from_column(column: String, beside: Option<String>) -> String {
-        beside.filter(|_| column == COLUMN_WORDS[0]).unwrap_or(column)
+    pub(crate) fn reason_from_column(column: String, in_metadata: Option<String>) -> String {
+        in_metadata.filter(|_| column == END_REASON_VALUES[0]).unwrap_or(column)
     }
 
     /// Builds a report from a row in the cluster's records.
-    pub(crate) fn of(row: &ReportRow, details: &ReportDetails) -> Self {
+    pub(crate) fn from_row(row: &ReportRow, details: &ReportDetails) -> Self {
         let (result, reason, winner) = match row.end.map(|end| end.result) {
             Some(ReportResult::Played(outcome)) => (
                 match outcome.winner {
@@ -163,11 +166,11 @@ impl Report {
                 reason: it @ EndReason::TotalTimeTimeout,
                 ..
             })) => Some(reason_on_wire(it).to_owned()),
-            _ => (!COLUMN_WORDS.contains(&&*reason)).then(|| reason.to_string()),
+            _ => (!END_REASON_VALUES.contains(&&*reason)).then(|| reason.to_string()),
         };
         let [a, b] = row.players;
         let [name_a, name_b] = &row.names;
-        let side = |player: PlayerId, name: &str| Side {
+        let side = |player: PlayerId, name: &str| ReportSide {
             player: player.as_str().to_owned(),
             name: name.to_owned(),
         };
@@ -176,11 +179,11 @@ impl Report {
             sides: [side(a, name_a), side(b, name_b)],
             started: row.started,
             created: row.started,
-            end: row.end.map(|end| End { at: end.at, seconds: end.seconds }),
+            end: row.end.map(|end| ReportEndTime { at: end.at, seconds: end.seconds }),
             result: result.into(),
             reason,
             winner,
-            metadata: Metadata::Ours {
+            metadata: ReportMetadata::Embedded {
                 room: row.room.as_str().to_owned(),
                 true_reason,
                 without_messages: match row.messages {
@@ -200,7 +203,7 @@ pub struct PlayerReport {
     /// The report.
     pub report: Report,
     /// The player's side: 0 for A, 1 for B.
-    pub own: usize,
+    pub own_side: usize,
 }
 
 /// One page of results.

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serverv2_machine::limits::RATINGS_KEPT_MAX;
+use serverv2_machine::limits::RATINGS_SYNCED_MAX;
 use serverv2_machine::{
     Command, KeepRatings, Machine, PlayerId, RatedGame, Rating, RatingsView, Records, RuleSetId,
 };
@@ -18,25 +18,25 @@ use serverv2_raft::Cluster;
 use tokio::time::timeout;
 
 use super::Page;
-use super::postgres::{Newer, PostgresReports};
+use super::postgres::{PostgresReports, UnwrittenRatings};
 use crate::records::RecordsError;
 
-pub(super) mod keeper;
+pub(super) mod writer;
 
 /// Timeout for a linearizable read, after which the local replica is used.
-const PATIENCE: Duration = Duration::from_secs(1);
+const LINEARIZABLE_READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a player who is joining the queue waits for their rating from the database.
-const KNOWN_PATIENCE: Duration = Duration::from_secs(2);
+const STORED_RATING_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of ratings overlaid on the table. Further ones become visible once they are written.
-const LAID_OVER_MAX: usize = 5 * RATINGS_KEPT_MAX;
+const OVERLAY_MAX: usize = 5 * RATINGS_SYNCED_MAX;
 /// Number of ratings sampled for the statistics.
-const SAMPLE: u64 = 1_000;
+const SAMPLE_SIZE: u64 = 1_000;
 /// Number of sampled ratings read at a time. Applying entries is blocked during a read.
-const PIECE: u64 = 50;
+const SAMPLE_CHUNK: u64 = 50;
 
 /// A player's rating and rank in one rule set.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rated {
+pub struct RankedRating {
     /// The rule set's id.
     pub rule_set: RuleSetId,
     /// The player's rating in this rule set.
@@ -47,7 +47,7 @@ pub struct Rated {
 
 /// A row of a leaderboard.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Placed {
+pub struct LeaderboardRow {
     /// The player's id.
     pub player: String,
     /// The player's name.
@@ -84,23 +84,26 @@ impl Ratings {
 
     /// Returns all of a player's ratings, highest first. While the database is down, ranks consider only players who
     /// have played on this cluster.
-    pub async fn of_player(&self, player: PlayerId) -> Result<Vec<Rated>, RecordsError> {
-        let known = self.read(|_, records| {
-            let view = RatingsView::of(records);
-            let ours = view.of_player(player);
-            let ranked = ours.iter().map(|(rule_set, rating)| Rated {
+    pub async fn of_player(&self, player: PlayerId) -> Result<Vec<RankedRating>, RecordsError> {
+        let read = self.read(|_, records| {
+            let view = RatingsView::new(records);
+            let ours = view.for_player(player);
+            let ranked = ours.iter().map(|(rule_set, rating)| RankedRating {
                 rule_set: rule_set.clone(),
                 rating: rating.clone(),
                 rank: view.rank(rule_set, rating.value),
             });
-            (ranked.collect::<Vec<_>>(), ours, view.unkept(self.laid_over_max()))
+            (ranked.collect::<Vec<_>>(), ours, view.unsynced(self.overlay_max()))
         });
-        let Some((ranked, ours, unkept)) = known.await else { return Ok(Vec::new()) };
+        let Some((ranked, ours, unwritten_rows)) = read.await else { return Ok(Vec::new()) };
         let Some(database) = &self.database else { return Ok(ranked) };
-        if !ours.is_empty() && database.is_away() {
+        if !ours.is_empty() && database.is_unreachable() {
             return Ok(ranked);
         }
-        match database.ratings_of(player, &ours, |rule_set| newer(&unkept, rule_set)).await {
+        match database
+            .ratings_of(player, &ours, |rule_set| unwritten(&unwritten_rows, rule_set))
+            .await
+        {
             Ok(mut all) => {
                 all.sort_by_key(|rated| std::cmp::Reverse(rated.rating.value));
                 Ok(all)
@@ -111,50 +114,56 @@ impl Ratings {
     }
 
     /// Returns a page of a leaderboard, ordered by rating and then by games played, both descending.
-    pub async fn board(
+    pub async fn leaderboard(
         &self,
         rule_set: &RuleSetId,
         offset: u64,
         limit: usize,
-    ) -> Result<Page<Placed>, RecordsError> {
-        let nobody = Page { rows: Vec::new(), total: 0 };
+    ) -> Result<Page<LeaderboardRow>, RecordsError> {
+        let empty = Page { rows: Vec::new(), total: 0 };
         if let Some(database) = &self.database {
-            let Some(newer) = self.newer(rule_set).await else { return Ok(nobody) };
-            return database.rating_board(rule_set, &newer, offset, limit).await;
+            let Some(unwritten) = self.unwritten(rule_set).await else { return Ok(empty) };
+            return database.rating_board(rule_set, &unwritten, offset, limit).await;
         }
         let page = self.read(|_, records| {
-            let view = RatingsView::of(records);
-            let placed = view.board(rule_set, offset, limit).into_iter().map(|(player, rating)| {
-                let name = records.player(player).map(|account| account.name.to_string());
-                Placed { player: player.to_string(), name: name.unwrap_or_default(), rating }
-            });
-            Page { rows: placed.collect(), total: view.count(rule_set) }
+            let view = RatingsView::new(records);
+            let rows =
+                view.leaderboard(rule_set, offset, limit).into_iter().map(|(player, rating)| {
+                    let name = records.player(player).map(|account| account.name.to_string());
+                    LeaderboardRow {
+                        player: player.to_string(),
+                        name: name.unwrap_or_default(),
+                        rating,
+                    }
+                });
+            Page { rows: rows.collect(), total: view.count(rule_set) }
         });
-        Ok(page.await.unwrap_or(nobody))
+        Ok(page.await.unwrap_or(empty))
     }
 
-    /// Returns statistics over all ratings of a rule set. Without a database and with more than [`SAMPLE`] players, the
+    /// Returns statistics over all ratings of a rule set. Without a database and with more than [`SAMPLE_SIZE`] players, the
     /// average and the number of games are estimated from a sample of that size.
     pub async fn statistics(&self, rule_set: &RuleSetId) -> Result<RatingStatistics, RecordsError> {
         if let Some(database) = &self.database {
-            let Some(newer) = self.newer(rule_set).await else {
+            let Some(unwritten) = self.unwritten(rule_set).await else {
                 return Ok(RatingStatistics::default());
             };
-            return database.rating_statistics(rule_set, &newer).await;
+            return database.rating_statistics(rule_set, &unwritten).await;
         }
-        let players = self.read(|_, records| RatingsView::of(records).count(rule_set)).await;
+        let players = self.read(|_, records| RatingsView::new(records).count(rule_set)).await;
         Ok(self.sampled(rule_set, players.unwrap_or(0)))
     }
 
     fn sampled(&self, rule_set: &RuleSetId, players: u64) -> RatingStatistics {
-        let from = |place: u64, count: u64| {
-            let read = self
-                .cluster
-                .read(|_, records| RatingsView::of(records).board(rule_set, place, count as usize));
+        let from = |offset: u64, count: u64| {
+            let read = self.cluster.read(|_, records| {
+                RatingsView::new(records).leaderboard(rule_set, offset, count as usize)
+            });
             read.value.into_iter().map(|(_, rating)| rating)
         };
-        let edge = |place| from(place, 1).next().map_or(0, |rating| rating.value);
-        let sample: Vec<Rating> = pieces(players).flat_map(|place| from(place, PIECE)).collect();
+        let rating_at = |offset| from(offset, 1).next().map_or(0, |rating| rating.value);
+        let sample: Vec<Rating> =
+            sample_offsets(players).flat_map(|offset| from(offset, SAMPLE_CHUNK)).collect();
         let mean = |number: fn(&Rating) -> u32| {
             let sum: u64 = sample.iter().map(|rating| u64::from(number(rating))).sum();
             sum as f64 / sample.len().max(1) as f64
@@ -162,8 +171,8 @@ impl Ratings {
         RatingStatistics {
             players,
             average: mean(|rating| rating.value),
-            highest: edge(0),
-            lowest: edge(players.saturating_sub(1)),
+            highest: rating_at(0),
+            lowest: rating_at(players.saturating_sub(1)),
             games: (mean(Rating::games) * players as f64).round() as u64,
         }
     }
@@ -176,33 +185,34 @@ impl Ratings {
         limit: usize,
     ) -> Vec<RatedGame> {
         let games =
-            |_: &_, records: &dyn Records| RatingsView::of(records).games(player, rule_set, limit);
+            |_: &_, records: &dyn Records| RatingsView::new(records).games(player, rule_set, limit);
         self.read(games).await.unwrap_or_default()
     }
 
     /// Returns the database's rating for a player who has none in the cluster, for
     /// [`JoinLine::known`](serverv2_machine::JoinLine::known). Also returns `None` if the database does not respond in
     /// time.
-    pub async fn known(&self, player: PlayerId, rule_set: &RuleSetId) -> Option<Rating> {
-        let database = self.database.as_ref().filter(|database| !database.is_away())?;
+    pub async fn stored_rating(&self, player: PlayerId, rule_set: &RuleSetId) -> Option<Rating> {
+        let database = self.database.as_ref().filter(|database| !database.is_unreachable())?;
         let needed = self.cluster.read(|machine, records| {
-            is_rated(machine) && RatingsView::of(records).rating(player, rule_set).is_none()
+            is_rated(machine) && RatingsView::new(records).rating(player, rule_set).is_none()
         });
         if !needed.value {
             return None;
         }
         // A failure has already been logged.
-        database.rating_of(player, rule_set, KNOWN_PATIENCE).await.ok().flatten()
+        database.rating_of(player, rule_set, STORED_RATING_TIMEOUT).await.ok().flatten()
     }
 
-    fn laid_over_max(&self) -> usize {
-        if self.database.is_some() { LAID_OVER_MAX } else { 0 }
+    fn overlay_max(&self) -> usize {
+        if self.database.is_some() { OVERLAY_MAX } else { 0 }
     }
 
     /// Returns this rule set's ratings that have not been written to the table yet.
-    async fn newer(&self, rule_set: &RuleSetId) -> Option<Newer> {
-        let unkept = self.read(|_, records| RatingsView::of(records).unkept(LAID_OVER_MAX)).await?;
-        Some(newer(&unkept, rule_set))
+    async fn unwritten(&self, rule_set: &RuleSetId) -> Option<UnwrittenRatings> {
+        let unwritten_rows =
+            self.read(|_, records| RatingsView::new(records).unsynced(OVERLAY_MAX)).await?;
+        Some(unwritten(&unwritten_rows, rule_set))
     }
 
     /// Reads linearizably, because a battle may have just ended on another node, and falls back to the local replica.
@@ -211,7 +221,7 @@ impl Ratings {
         let read = |machine: &Machine, records: &dyn Records| {
             is_rated(machine).then(|| read(machine, records))
         };
-        match timeout(PATIENCE, self.cluster.read_linearizable(&read)).await {
+        match timeout(LINEARIZABLE_READ_TIMEOUT, self.cluster.read_linearizable(&read)).await {
             Ok(Ok(found)) => found.value,
             Ok(Err(_)) | Err(_) => self.cluster.read(read).value,
         }
@@ -220,16 +230,19 @@ impl Ratings {
 
 /// Returns the leaderboard offsets of the chunks to sample. They cover the whole leaderboard if it is small, and are
 /// evenly spaced otherwise.
-fn pieces(players: u64) -> impl Iterator<Item = u64> {
-    let count = players.min(SAMPLE).div_ceil(PIECE);
-    (0..count).map(move |piece| match players <= SAMPLE {
-        true => piece * PIECE,
-        false => (2 * piece + 1) * players / (2 * count) - PIECE / 2,
+fn sample_offsets(players: u64) -> impl Iterator<Item = u64> {
+    let count = players.min(SAMPLE_SIZE).div_ceil(SAMPLE_CHUNK);
+    (0..count).map(move |chunk| match players <= SAMPLE_SIZE {
+        true => chunk * SAMPLE_CHUNK,
+        false => (2 * chunk + 1) * players / (2 * count) - SAMPLE_CHUNK / 2,
     })
 }
 
-fn newer(unkept: &[(PlayerId, RuleSetId, Rating)], rule_set: &RuleSetId) -> Newer {
-    let of_set = unkept.iter().filter(|(_, other, _)| other == rule_set);
+fn unwritten(
+    unwritten_rows: &[(PlayerId, RuleSetId, Rating)],
+    rule_set: &RuleSetId,
+) -> UnwrittenRatings {
+    let of_set = unwritten_rows.iter().filter(|(_, other, _)| other == rule_set);
     of_set.map(|(player, _, rating)| (*player, rating.clone())).collect()
 }
 
@@ -245,15 +258,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_players_are_counted_whole_and_many_by_pieces_that_do_not_overlap() {
-        assert_eq!(pieces(0).count(), 0);
-        assert_eq!(pieces(101).collect::<Vec<_>>(), [0, 50, 100]);
-        for players in [SAMPLE + 1, 12_345, 10_000_000] {
-            let places: Vec<_> = pieces(players).collect();
-            assert_eq!(places.len() as u64, SAMPLE / PIECE);
-            assert!(places.windows(2).all(|two| two[0] + PIECE <= two[1]), "{places:?}");
-            let (first, last) = (places[0], players - places[places.len() - 1] - PIECE);
-            assert!(first.abs_diff(last) <= 1, "{places:?}");
+    fn sample_covers_few_players_and_spreads_evenly_over_many() {
+        assert_eq!(sample_offsets(0).count(), 0);
+        assert_eq!(sample_offsets(101).collect::<Vec<_>>(), [0, 50, 100]);
+        for players in [SAMPLE_SIZE + 1, 12_345, 10_000_000] {
+            let offsets: Vec<_> = sample_offsets(players).collect();
+            assert_eq!(offsets.len() as u64, SAMPLE_SIZE / SAMPLE_CHUNK);
+            assert!(offsets.windows(2).all(|two| two[0] + SAMPLE_CHUNK <= two[1]), "{offsets:?}");
+            let (first, last) = (offsets[0], players - offsets[offsets.len() - 1] - SAMPLE_CHUNK);
+            assert!(first.abs_diff(last) <= 1, "{offsets:?}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The low-priority thread that renders ended battles one at a time, from their recording or by replaying them.
 //!
-//! A battle's coordinator renders it. If the coordinator is dead or has not done so within [`HOME_PATIENCE_MS`], the
+//! A battle's coordinator renders it. If the coordinator is dead or has not done so within [`COORDINATOR_TIMEOUT_MS`], the
 //! leader does. Both may render it, because only the first result is stored. Only a few reports are proposed at a time,
 //! and only one if it is large, so that they do not delay turns. A failure is stored as such and not retried.
 //!
@@ -17,49 +17,49 @@ use std::time::{Duration, Instant};
 use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::Recordings;
 use serverv2_machine::{
-    PendingReport, Rendered, ReportDetails, ReportId, ReportMessages, ReportRow, ReportsView,
-    RoomId, WhyMissing,
+    MissingReason, PendingReport, Rendered, ReportDetails, ReportId, ReportMessages, ReportRow,
+    ReportsView, RoomId,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::runtime::Handle;
 use tracing::{debug, warn};
 
 use super::ReportCounters;
-use super::postgres::{PostgresReports, Written};
-use super::rendering::{Played, render, unpack};
-use super::storing::{Stopped, Storing};
+use super::postgres::{PostgresReports, ReportWrite};
+use super::proposer::{NodeStopped, ReportProposer};
+use super::rendering::{ReplaySource, render, unpack};
 use crate::records::RecordsError;
 
 /// The `nice` value of the renderer thread.
 const NICENESS: i32 = 10;
 /// Interval between scans for pending reports.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval between pings of the database.
-const ASK_AGAIN: Duration = Duration::from_secs(2);
+const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum number of pending reports per scan.
-const LOOK_MAX: usize = 128;
+const SCAN_MAX: usize = 128;
 /// Time that the coordinator has to render a battle, in milliseconds of log time.
-const HOME_PATIENCE_MS: u64 = 30_000;
+const COORDINATOR_TIMEOUT_MS: u64 = 30_000;
 
 /// Delay before retrying a report that the database rejected, and the maximum number of such reports tracked.
-const OFFER_AGAIN: Duration = Duration::from_secs(30);
-const REFUSED_MAX: usize = 1_024;
+const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(30);
+const REJECTED_MAX: usize = 1_024;
 
 struct Renderer {
     cluster: Cluster,
     engines: Engines,
     runtime: Handle,
-    orders: Receiver<RoomId>,
+    requests: Receiver<RoomId>,
     recordings: Arc<Recordings>,
     counters: Arc<ReportCounters>,
     database: Option<Arc<PostgresReports>>,
     /// Time of the next database ping.
-    ask_again: Instant,
+    next_ping: Instant,
     /// Number of the report at which the next scan starts.
     from: u64,
     /// Reports that the database rejected, with the time of their next attempt.
-    refused: HashMap<RoomId, Instant>,
-    storing: Storing,
+    rejected: HashMap<RoomId, Instant>,
+    proposer: ReportProposer,
 }
 
 /// Starts the renderer thread. It proposes through the current tokio runtime, and exits when all senders of its queue
@@ -67,26 +67,26 @@ struct Renderer {
 pub(super) fn start(
     cluster: &Cluster,
     engines: &Engines,
-    orders: Receiver<RoomId>,
+    requests: Receiver<RoomId>,
     recordings: Arc<Recordings>,
     counters: Arc<ReportCounters>,
     database: Option<Arc<PostgresReports>>,
 ) -> std::io::Result<()> {
     let (cluster, engines) = (cluster.clone(), engines.clone());
-    let (runtime, ask_again) = (Handle::current(), Instant::now());
-    let storing = Storing::new(cluster.clone(), runtime.clone(), Arc::clone(&counters));
+    let (runtime, next_ping) = (Handle::current(), Instant::now());
+    let proposer = ReportProposer::new(cluster.clone(), runtime.clone(), Arc::clone(&counters));
     let renderer = Renderer {
         cluster,
         engines,
         runtime,
-        orders,
+        requests,
         recordings,
         counters,
         database,
-        ask_again,
+        next_ping,
         from: 0,
-        refused: HashMap::new(),
-        storing,
+        rejected: HashMap::new(),
+        proposer,
     };
     std::thread::Builder::new().name("reports".into()).spawn(move || renderer.run())?;
     Ok(())
@@ -97,61 +97,63 @@ impl Renderer {
         if let Err(error) = rustix::process::setpriority_process(None, NICENESS) {
             debug!(%error, "failed to lower the priority of the report renderer");
         }
-        let mut looked = Instant::now();
+        let mut last_scan = Instant::now();
         loop {
             // The periodic scan runs even if requests keep arriving.
-            let until_look = LOOK_AGAIN.saturating_sub(looked.elapsed());
-            let order = if until_look.is_zero() {
+            let until_scan = SCAN_INTERVAL.saturating_sub(last_scan.elapsed());
+            let request = if until_scan.is_zero() {
                 Err(RecvTimeoutError::Timeout)
             } else {
-                self.orders.recv_timeout(until_look)
+                self.requests.recv_timeout(until_scan)
             };
-            let done = match order {
+            let done = match request {
                 // A scan will find it once the database is back.
-                Ok(_) if self.database.as_ref().is_some_and(|it| it.is_away()) => Ok(()),
-                Ok(room) => self.settle(room),
+                Ok(_) if self.database.as_ref().is_some_and(|it| it.is_unreachable()) => Ok(()),
+                Ok(room) => self.process(room),
                 Err(RecvTimeoutError::Timeout) => {
-                    let done = self.left_over();
-                    looked = Instant::now();
+                    let done = self.scan_pending();
+                    last_scan = Instant::now();
                     done
                 }
                 Err(RecvTimeoutError::Disconnected) => return,
             };
-            if let Err(Stopped) = done {
+            if let Err(NodeStopped) = done {
                 return;
             }
         }
     }
 
     /// Renders pending reports that were never queued or that their coordinator has not rendered.
-    fn left_over(&mut self) -> Result<(), Stopped> {
-        if !self.database_answers() {
+    fn scan_pending(&mut self) -> Result<(), NodeStopped> {
+        if !self.is_database_reachable() {
             return Ok(());
         }
-        let (me, leads, from) = (self.cluster.node(), self.cluster.status().is_leader, self.from);
+        let (me, is_leader, from) =
+            (self.cluster.node(), self.cluster.status().is_leader, self.from);
         let now = self.cluster.log_time();
         let found = self.cluster.read(|machine, records| {
-            let view = ReportsView::of(records);
+            let view = ReportsView::new(records);
             if view.pending_count().0 == 0 {
                 return (Vec::new(), 0);
             }
-            let live = |home| machine.nodes().any(|node| node.id == home && node.live);
-            let mine = |pending: &PendingReport| {
-                let late = now.ms_since(pending.since) > HOME_PATIENCE_MS;
-                pending.home == me || leads && (late || !live(pending.home))
+            let live =
+                |coordinator| machine.nodes().any(|node| node.id == coordinator && node.live);
+            let is_responsible = |pending: &PendingReport| {
+                let is_overdue = now.ms_since(pending.since) > COORDINATOR_TIMEOUT_MS;
+                pending.coordinator == me || is_leader && (is_overdue || !live(pending.coordinator))
             };
-            let found = view.pending_from(from, LOOK_MAX);
+            let found = view.pending_from(from, SCAN_MAX);
             // Wrap around after the last one, so that reports that cannot be stored do not block the others.
-            let last = found.last().filter(|_| found.len() == LOOK_MAX);
+            let last = found.last().filter(|_| found.len() == SCAN_MAX);
             let next = last.map_or(0, |(number, _)| number.saturating_add(1));
             let found = found.into_iter().map(|(_, pending)| pending);
-            (found.filter(mine).map(|pending| pending.room).collect(), next)
+            (found.filter(is_responsible).map(|pending| pending.room).collect(), next)
         });
         let (rooms, next) = found.value;
         self.from = next;
         for room in rooms {
-            self.settle(room)?;
-            if self.database.as_ref().is_some_and(|it| it.is_away()) {
+            self.process(room)?;
+            if self.database.as_ref().is_some_and(|it| it.is_unreachable()) {
                 break;
             }
         }
@@ -160,34 +162,39 @@ impl Renderer {
 
     /// Returns whether the database is reachable or there is none. Pings it periodically, which keeps its reported
     /// status current.
-    fn database_answers(&mut self) -> bool {
+    fn is_database_reachable(&mut self) -> bool {
         let Some(database) = &self.database else { return true };
-        if self.ask_again <= Instant::now() {
-            // The result is read through `is_away`.
+        if self.next_ping <= Instant::now() {
+            // The result is read through `is_unreachable`.
             let _ = self.runtime.block_on(database.ping());
-            self.ask_again = Instant::now() + ASK_AGAIN;
+            self.next_ping = Instant::now() + PING_INTERVAL;
         }
-        !database.is_away()
+        !database.is_unreachable()
     }
 
     /// Renders a report if it is still pending, and stores the result.
-    fn settle(&mut self, room: RoomId) -> Result<(), Stopped> {
+    fn process(&mut self, room: RoomId) -> Result<(), NodeStopped> {
         #[cfg(feature = "failpoints")]
         fail::fail_point!("reports");
-        let is_refused = self.refused.get(&room).is_some_and(|until| *until > Instant::now());
-        if is_refused || self.storing.is_under_way(room) {
+        let is_rejected = self.rejected.get(&room).is_some_and(|until| *until > Instant::now());
+        if is_rejected || self.proposer.is_in_flight(room) {
             return Ok(());
         }
         let found = self.cluster.read(|_, records| {
-            let view = ReportsView::of(records);
+            let view = ReportsView::new(records);
             let pending = view.pending_of(room)?;
-            let row = view.find(ReportId::of(room))?;
-            Some((view.pending_battle(&pending), pending, row, view.details(ReportId::of(room))))
+            let row = view.find(ReportId::for_room(room))?;
+            Some((
+                view.pending_battle(&pending),
+                pending,
+                row,
+                view.details(ReportId::for_room(room)),
+            ))
         });
         let Some((battle, pending, row, details)) = found.value else { return Ok(()) };
         let rendered = battle.map(|(setup, inputs)| {
             let rule_set = details.rule_set.clone();
-            let battle = Played { room, setup: Arc::new(setup), rule_set, inputs };
+            let battle = ReplaySource { room, setup: Arc::new(setup), rule_set, inputs };
             let recorded = self.recordings.take(room, pending.digest);
             match render(&self.engines, &battle, pending.digest, recorded) {
                 Ok(bytes) => {
@@ -196,7 +203,7 @@ impl Renderer {
                 }
                 Err(error) => {
                     warn!(room.id = %room, %error, "failed to render a battle; its report will have no messages");
-                    Err(error.why())
+                    Err(error.missing_reason())
                 }
             }
         });
@@ -204,7 +211,7 @@ impl Renderer {
             return self.write(&database, (&row, &details), rendered);
         }
         match rendered {
-            Some(rendered) => self.storing.begin(room, rendered),
+            Some(rendered) => self.proposer.spawn_store(room, rendered),
             None => Ok(()),
         }
     }
@@ -214,27 +221,28 @@ impl Renderer {
         &mut self,
         database: &PostgresReports,
         (row, details): (&ReportRow, &ReportDetails),
-        rendered: Option<Result<Vec<u8>, WhyMissing>>,
-    ) -> Result<(), Stopped> {
+        rendered: Option<Result<Vec<u8>, MissingReason>>,
+    ) -> Result<(), NodeStopped> {
         let room = row.room;
         let failed = matches!(rendered, Some(Err(_)));
         let body = match (rendered, row.messages) {
             (Some(Ok(bytes)), _) => Ok(unpack(&bytes)),
-            (Some(Err(why)), _) | (None, ReportMessages::Missing(why)) => Err(why),
+            (Some(Err(reason)), _) | (None, ReportMessages::Missing(reason)) => Err(reason),
             (None, _) => Ok(None),
         };
         // This node may be lagging, and another may have written the report so long ago that it has since been deleted.
-        let waits = self
+        let is_pending = self
             .cluster
-            .read_linearizable(|_, records| ReportsView::of(records).pending_of(room).is_some());
-        match self.runtime.block_on(waits) {
-            Ok(waits) if !waits.value => return Ok(()),
+            .read_linearizable(|_, records| ReportsView::new(records).pending_of(room).is_some());
+        match self.runtime.block_on(is_pending) {
+            Ok(is_pending) if !is_pending.value => return Ok(()),
             Ok(_) => {}
-            Err(ProposeError::Stopped) => return Err(Stopped),
+            Err(ProposeError::Stopped) => return Err(NodeStopped),
             Err(_) => return Ok(()),
         }
-        let borrowed = body.as_ref().map(Option::as_ref).map_err(|why| *why);
-        let fault = self.cluster.read(|_, records| ReportsView::of(records).fault(row.id())).value;
+        let borrowed = body.as_ref().map(Option::as_ref).map_err(|reason| *reason);
+        let fault =
+            self.cluster.read(|_, records| ReportsView::new(records).failure(row.id())).value;
         let closing = database.close((row, details), borrowed, fault.as_deref());
         let written = match self.runtime.block_on(closing) {
             Ok(written) => written,
@@ -242,26 +250,26 @@ impl Renderer {
                 debug!(room.id = %room, %error, "failed to write a report; will retry");
                 if error == RecordsError::Failed {
                     // The cause has been logged. Clearing a full map only makes the retries happen sooner.
-                    if self.refused.len() >= REFUSED_MAX {
-                        self.refused.clear();
+                    if self.rejected.len() >= REJECTED_MAX {
+                        self.rejected.clear();
                     }
-                    self.refused.insert(room, Instant::now() + OFFER_AGAIN);
+                    self.rejected.insert(room, Instant::now() + REJECTED_RETRY_DELAY);
                 }
                 return Ok(());
             }
         };
-        self.refused.remove(&room);
+        self.rejected.remove(&room);
         #[cfg(feature = "failpoints")]
         fail::fail_point!("report-written");
-        if written == Written::Now {
+        if written == ReportWrite::Written {
             match body {
                 Ok(Some(_)) => self.counters.stored(),
-                Err(why) if failed => self.counters.missing(why),
+                Err(reason) if failed => self.counters.missing(reason),
                 // There was nothing to render. Messages that were already missing were counted when the battle ended.
                 Ok(None) | Err(_) => {}
             }
         }
-        self.storing.finish(room, Rendered::Elsewhere)?;
+        self.proposer.store_blocking(room, Rendered::Elsewhere)?;
         Ok(())
     }
 }

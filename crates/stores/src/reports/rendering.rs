@@ -15,16 +15,16 @@ use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::{Recorder, Recording};
 use serverv2_battle::replica::Replica;
 use serverv2_machine::limits::REPORT_BYTES_MAX;
-use serverv2_machine::{BattleSetup, Digest, NumberedInput, RoomId, RuleSetId, WhyMissing};
+use serverv2_machine::{BattleSetup, Digest, MissingReason, NumberedInput, RoomId, RuleSetId};
 use tokio::sync::Semaphore;
 
 /// Format version. It is followed by the length of the messages, then the deflated messages and final state.
 const FORMAT: u8 = 1;
-const HEAD_BYTES: usize = 5;
+const HEADER_BYTES: usize = 5;
 /// Maximum size of a battle's messages and final state as JSON. Larger ones are not stored.
 const TEXT_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Maximum number of concurrent replays for watching a battle.
-const WATCHED_MAX: usize = 2;
+const CONCURRENT_REPLAYS_MAX: usize = 2;
 
 /// Error in replaying a battle.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -34,19 +34,19 @@ pub enum RenderError {
     #[error("the battle cannot be set up: {0}")]
     Setup(String),
     #[error("an input is missing")]
-    Gap,
+    MissingInput,
     #[error("the engine failed")]
     Panic,
     #[error("the replay produced different messages than the original battle")]
-    OtherMessages,
+    DigestMismatch,
     #[error("the battle has too many messages")]
     TooLarge,
 }
 
 impl RenderError {
     /// Returns the reason to store in the report.
-    pub(super) fn why(&self) -> WhyMissing {
-        if *self == Self::TooLarge { WhyMissing::TooLarge } else { WhyMissing::ReplayFailed }
+    pub(super) fn missing_reason(&self) -> MissingReason {
+        if *self == Self::TooLarge { MissingReason::TooLarge } else { MissingReason::ReplayFailed }
     }
 }
 
@@ -60,7 +60,7 @@ pub struct ReportBody {
 }
 
 /// The data needed to replay a battle.
-pub struct Played {
+pub struct ReplaySource {
     /// The battle's room.
     pub room: RoomId,
     /// The setup from which the battle started.
@@ -74,13 +74,13 @@ pub struct Played {
 /// Encodes a battle's recording, replaying the battle if there is none. An engine panic is returned as an error.
 pub(super) fn render(
     engines: &Engines,
-    battle: &Played,
+    battle: &ReplaySource,
     digest: Digest,
     recorded: Option<Recording>,
 ) -> Result<Vec<u8>, RenderError> {
     let replay = || match play(engines, battle, 0)? {
-        (Some(own), recording) if own == digest => Ok(recording),
-        _ => Err(RenderError::OtherMessages),
+        (Some(replayed), recording) if replayed == digest => Ok(recording),
+        _ => Err(RenderError::DigestMismatch),
     };
     let Recording { messages, state } = match recorded {
         Some(recording) => recording,
@@ -96,7 +96,7 @@ pub(super) fn render(
 /// Replays a battle and records its messages from number `from` on. Also returns their digest if the battle has ended.
 fn play(
     engines: &Engines,
-    Played { room, setup, rule_set, inputs }: &Played,
+    ReplaySource { room, setup, rule_set, inputs }: &ReplaySource,
     from: u64,
 ) -> Result<(Option<Digest>, Recording), RenderError> {
     let engine =
@@ -105,7 +105,7 @@ fn play(
         .map_err(|error| RenderError::Setup(error.to_string()))?;
     let recorder = Recorder::start(&mut replica, from, TEXT_BYTES_MAX);
     for input in inputs {
-        replica.consume(input).map_err(|_| RenderError::Gap)?;
+        replica.consume(input).map_err(|_| RenderError::MissingInput)?;
     }
     let recording = recorder.finish(&mut replica).ok_or(RenderError::TooLarge)?;
     Ok((replica.end().map(|(_, digest)| digest), recording))
@@ -115,11 +115,11 @@ fn play(
 /// at a time, off the threads that serve players.
 pub async fn watch(
     engines: &Engines,
-    battle: Played,
+    battle: ReplaySource,
     from: u64,
 ) -> Result<ReportBody, RenderError> {
-    static WATCHED: Semaphore = Semaphore::const_new(WATCHED_MAX);
-    let _place = WATCHED.acquire().await.map_err(|_| RenderError::Panic)?;
+    static REPLAY_PERMITS: Semaphore = Semaphore::const_new(CONCURRENT_REPLAYS_MAX);
+    let _permit = REPLAY_PERMITS.acquire().await.map_err(|_| RenderError::Panic)?;
     let engines = engines.clone();
     let playing = tokio::task::spawn_blocking(move || {
         let (_, Recording { messages, state }) = play(&engines, &battle, from)?;
@@ -143,7 +143,7 @@ fn pack(messages: &[u8], state: &[u8]) -> Option<Vec<u8>> {
 
 /// Decodes the output of [`render`]. Returns `None` unless this version or an earlier one produced it.
 pub(super) fn unpack(packed: &[u8]) -> Option<ReportBody> {
-    let (head, deflated) = packed.split_at_checked(HEAD_BYTES)?;
+    let (head, deflated) = packed.split_at_checked(HEADER_BYTES)?;
     let (FORMAT, length) = (head[0], u32::from_be_bytes(head[1..].try_into().ok()?) as usize)
     else {
         return None;
@@ -185,7 +185,7 @@ mod tests {
         let (room, setup, inputs) = (pending.room, Arc::new(setup), inputs.to_vec());
         super::render(
             engines,
-            &Played { room, setup, rule_set: None, inputs },
+            &ReplaySource { room, setup, rule_set: None, inputs },
             pending.digest,
             None,
         )
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn an_observer_sees_every_message_and_the_state_at_the_end() {
+    fn report_contains_all_messages_and_final_state() {
         let engines = Engines::load(None).unwrap();
         let pending = recorded(&engines);
         let (setup, inputs) = battle();
@@ -223,33 +223,37 @@ mod tests {
     }
 
     #[test]
-    fn a_replay_that_differs_or_can_not_be_made_is_no_report() {
+    fn mismatched_or_failed_replay_is_an_error() {
         let engines = Engines::load(None).unwrap();
         let pending = recorded(&engines);
         let (setup, inputs) = battle();
-        let other = PendingReport::new(pending.room, pending.home, pending.since, Digest([1; 32]));
+        let other =
+            PendingReport::new(pending.room, pending.coordinator, pending.since, Digest([1; 32]));
         let attempt = |pending: &PendingReport, setup: &BattleSetup, inputs: &[NumberedInput]| {
             render(&engines, pending, setup.clone(), inputs).unwrap_err()
         };
-        assert_eq!(attempt(&other, &setup, &inputs), RenderError::OtherMessages);
-        assert_eq!(attempt(&pending, &setup, &inputs[..3]), RenderError::OtherMessages);
-        assert_eq!(attempt(&pending, &setup, &inputs[1..]), RenderError::Gap);
-        let mut elsewhere = setup.clone();
-        elsewhere.pack.digest = Digest([1; 32]);
-        assert!(matches!(attempt(&pending, &elsewhere, &inputs), RenderError::NoEngine(_)));
+        assert_eq!(attempt(&other, &setup, &inputs), RenderError::DigestMismatch);
+        assert_eq!(attempt(&pending, &setup, &inputs[..3]), RenderError::DigestMismatch);
+        assert_eq!(attempt(&pending, &setup, &inputs[1..]), RenderError::MissingInput);
+        let mut unknown_pack = setup.clone();
+        unknown_pack.pack.digest = Digest([1; 32]);
+        assert!(matches!(attempt(&pending, &unknown_pack, &inputs), RenderError::NoEngine(_)));
         let mut broken = setup;
         broken.players[0].team = "no team".into();
-        assert_eq!(attempt(&pending, &broken, &inputs).why(), WhyMissing::ReplayFailed);
+        assert_eq!(
+            attempt(&pending, &broken, &inputs).missing_reason(),
+            MissingReason::ReplayFailed
+        );
     }
 
     #[test]
-    fn broken_bytes_are_no_report() {
+    fn corrupt_bytes_do_not_unpack() {
         let packed = pack(b"[1,2]", b"{}").unwrap();
         assert!(unpack(&packed).is_some());
         for end in 0..packed.len() {
             assert!(unpack(&packed[..end]).is_none(), "truncated at {end}");
         }
-        for at in 0..HEAD_BYTES {
+        for at in 0..HEADER_BYTES {
             let mut bytes = packed.clone();
             bytes[at] ^= 0x41;
             assert!(unpack(&bytes).is_none(), "changed at {at}");

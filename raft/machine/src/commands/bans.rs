@@ -5,23 +5,23 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Rule;
-use super::sessions::{end_all, expel, leave_parties};
+use super::CommandHandler;
+use super::sessions::{end_all, expel, leave_private_rooms};
 use crate::applied::{Done, Ended, Rejection};
-use crate::bans::{self, Ban, Banned};
+use crate::bans::{self, Ban, BanTarget};
 use crate::clock::WallTime;
 use crate::ids::SessionKey;
 use crate::levels::BANS_LEVEL;
 use crate::limits::BAN_TEXT_BYTES_MAX;
 use crate::state::sessions::Session;
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 /// Bans a player or a network, replacing any earlier ban of the same target. Affected players are disconnected and lose
 /// their battles, since they cannot reconnect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutBan {
     /// The player or network to ban.
-    pub whom: Banned,
+    pub whom: BanTarget,
     /// The expiry, or `None` if the ban lasts until it is lifted.
     pub until: Option<WallTime>,
     /// The reason.
@@ -30,34 +30,34 @@ pub struct PutBan {
     pub by: Arc<str>,
 }
 
-impl Rule for PutBan {
+impl CommandHandler for PutBan {
     const POSITION: u32 = 45;
     const KIND: u8 = 46;
     const LEVEL: u32 = BANS_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Ended, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Ended, Rejection> {
         if self.reason.len() > BAN_TEXT_BYTES_MAX || self.by.len() > BAN_TEXT_BYTES_MAX {
             return Err(Rejection::InputInvalid);
         }
         let (reason, by) = (Arc::clone(&self.reason), Arc::clone(&self.by));
-        let ban = Ban { since: turn.wall, until: self.until, reason, by };
-        if !bans::set(turn.records, self.whom, Some(&ban), turn.wall) {
+        let ban = Ban { since: ctx.wall, until: self.until, reason, by };
+        if !bans::set(ctx.records, self.whom, Some(&ban), ctx.wall) {
             return Err(Rejection::BansFull);
         }
         let sessions = match self.whom {
-            Banned::Player(player) => expel(machine, turn, player),
-            Banned::Network(network) => {
-                let is_there = |socket: &Session| {
+            BanTarget::Player(player) => expel(machine, ctx, player),
+            BanTarget::Network(network) => {
+                let is_in_network = |socket: &Session| {
                     socket.address.parse().is_ok_and(|address| network.contains(address))
                 };
                 // Check older sockets too: one would take over the session as soon as the newest closes.
-                let from_there = |(key, newest): (SessionKey, &Session)| {
-                    let older = machine.sessions.older.of(&key);
-                    (is_there(newest) || older.iter().any(is_there)).then_some(key)
+                let affected = |(key, newest): (SessionKey, &Session)| {
+                    let older = machine.sessions.older.of_session(&key);
+                    (is_in_network(newest) || older.iter().any(is_in_network)).then_some(key)
                 };
-                let keys: Vec<_> = machine.sessions.iter().filter_map(from_there).collect();
-                let sessions = end_all(machine, turn, keys.clone(), 0);
-                leave_parties(machine, turn, &keys);
+                let keys: Vec<_> = machine.sessions.iter().filter_map(affected).collect();
+                let sessions = end_all(machine, ctx, keys.clone(), 0);
+                leave_private_rooms(machine, ctx, &keys);
                 sessions
             }
         };
@@ -78,16 +78,16 @@ impl fmt::Display for PutBan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiftBan {
     /// The player or network.
-    pub whom: Banned,
+    pub whom: BanTarget,
 }
 
-impl Rule for LiftBan {
+impl CommandHandler for LiftBan {
     const POSITION: u32 = 46;
     const KIND: u8 = 47;
     const LEVEL: u32 = BANS_LEVEL;
 
-    fn apply(&self, _machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        bans::set(turn.records, self.whom, None, turn.wall);
+    fn apply(&self, _machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        bans::set(ctx.records, self.whom, None, ctx.wall);
         Ok(Done)
     }
 }

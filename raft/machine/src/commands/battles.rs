@@ -12,16 +12,16 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Rule;
+use super::CommandHandler;
 use crate::applied::{Abandoned, Done, Numbered, Rejection};
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat, SessionKey, SocketId};
 use crate::input::{Digest, EndReason, Input, LeaveReason, Outcome};
 use crate::levels::PACKS_LEVEL;
-use crate::limits::{ANIMATION_TEXT_MAX, FAULT_BYTES_MAX, SELECTION_BYTES_MAX, clipped};
-use crate::reports::{ReportId, Store as _, Writer};
+use crate::limits::{ANIMATION_TEXT_MAX, FAILURE_BYTES_MAX, SELECTION_BYTES_MAX, truncated};
+use crate::reports::{ReportId, ReportReader as _, ReportsWriter};
 use crate::state::rooms::Room;
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 /// Abandons a battle that a session has inherited without knowing it, before the session queues (design section 5,
 /// *Grace*). This is a battle to which it was bound in place of a lost session or, for a client without its own session
@@ -34,18 +34,22 @@ pub struct AbandonBattle {
     pub socket: SocketId,
 }
 
-impl Rule for AbandonBattle {
+impl CommandHandler for AbandonBattle {
     const POSITION: u32 = 10;
     const KIND: u8 = 10;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Abandoned, Rejection> {
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Abandoned, Rejection> {
         let older = || machine.sessions.older.find(&self.session, &self.socket);
         let current = machine.sessions.by_socket(&self.session, &self.socket);
         let session = current.or_else(older).ok_or(Rejection::SessionGone)?;
         let found = machine.inherited_seat(&self.session, session);
         if let Some((id, seat)) = found {
-            machine.leave_battle(turn, id, seat, LeaveReason::QueuedAgain);
+            machine.leave_battle(ctx, id, seat, LeaveReason::QueuedAgain);
         }
         Ok(Abandoned { room: found.map(|(id, _)| id) })
     }
@@ -68,24 +72,28 @@ pub struct AppendInput {
     pub input: Input,
 }
 
-impl Rule for AppendInput {
+impl CommandHandler for AppendInput {
     const POSITION: u32 = 11;
     const KIND: u8 = 11;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Numbered, Rejection> {
-        let room = open_battle(machine, self.room)?;
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Numbered, Rejection> {
+        let room = live_battle(machine, self.room)?;
         let seat = room.seat_of(&self.session).ok_or(Rejection::NotSeated)?;
         if sender(&self.input)? != seat {
             return Err(Rejection::NotSeated);
         }
-        if room.is_left() {
+        if room.has_player_left() {
             return Err(Rejection::BattleOver);
         }
         if let Some(room) = machine.rooms.edit(self.room) {
             room.seat_mut(seat).bound = false;
         }
-        let number = machine.append(turn, self.room, self.input.clone())?;
+        let number = machine.append(ctx, self.room, self.input.clone())?;
         Ok(Numbered { room: self.room, number })
     }
 }
@@ -115,16 +123,16 @@ pub struct TickBattle {
     pub after: u32,
 }
 
-impl Rule for TickBattle {
+impl CommandHandler for TickBattle {
     const POSITION: u32 = 12;
     const KIND: u8 = 12;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        if battle_after(machine, self.room, self.after)?.is_left() {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        if battle_after(machine, self.room, self.after)?.has_player_left() {
             return Err(Rejection::BattleOver);
         }
-        machine.append(turn, self.room, Input::Tick)?;
+        machine.append(ctx, self.room, Input::Tick)?;
         Ok(Done)
     }
 }
@@ -149,19 +157,19 @@ pub struct EndBattle {
     pub digest: Digest,
 }
 
-impl Rule for EndBattle {
+impl CommandHandler for EndBattle {
     const POSITION: u32 = 13;
     const KIND: u8 = 13;
     const LEVEL: u32 = 1;
 
     /// Older builds cannot decode `EndReason::Rules`.
-    fn since_level(&self) -> u32 {
+    fn required_level(&self) -> u32 {
         if self.outcome.reason == EndReason::Rules { PACKS_LEVEL } else { Self::LEVEL }
     }
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         battle_after(machine, self.room, self.after)?;
-        machine.finish(turn, self.room, Some((self.outcome, self.digest)));
+        machine.finish(ctx, self.room, Some((self.outcome, self.digest)));
         Ok(Done)
     }
 }
@@ -183,14 +191,14 @@ pub struct AbortBattle {
     pub after: u32,
 }
 
-impl Rule for AbortBattle {
+impl CommandHandler for AbortBattle {
     const POSITION: u32 = 14;
     const KIND: u8 = 14;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         battle_after(machine, self.room, self.after)?;
-        machine.finish(turn, self.room, None);
+        machine.finish(ctx, self.room, None);
         Ok(Done)
     }
 }
@@ -209,20 +217,21 @@ pub struct FailBattle {
     pub room: RoomId,
     /// Number of the last input that the replica had applied.
     pub after: u32,
-    /// The error text. It is truncated to [`FAULT_BYTES_MAX`], and ignored if empty.
+    /// The error text. It is truncated to [`FAILURE_BYTES_MAX`], and ignored if empty.
     pub why: Arc<str>,
 }
 
-impl Rule for FailBattle {
+impl CommandHandler for FailBattle {
     const POSITION: u32 = 37;
     const KIND: u8 = 38;
     const LEVEL: u32 = PACKS_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         battle_after(machine, self.room, self.after)?;
-        machine.finish(turn, self.room, None);
-        if let Some(report) = turn.records.report_number(ReportId::of(self.room)) {
-            Writer(turn.records).put_fault(report, &clipped(&self.why, FAULT_BYTES_MAX));
+        machine.finish(ctx, self.room, None);
+        if let Some(report) = ctx.records.report_number(ReportId::for_room(self.room)) {
+            ReportsWriter(ctx.records)
+                .put_failure(report, &truncated(&self.why, FAILURE_BYTES_MAX));
         }
         Ok(Done)
     }
@@ -230,7 +239,7 @@ impl Rule for FailBattle {
 
 impl fmt::Display for FailBattle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let why = clipped(&self.why, FAULT_BYTES_MAX);
+        let why = truncated(&self.why, FAILURE_BYTES_MAX);
         write!(f, "fail-battle {} after={} {why:?}", self.room, self.after)
     }
 }
@@ -249,18 +258,18 @@ pub struct StateDigest {
     pub rebuilt: bool,
 }
 
-impl Rule for StateDigest {
+impl CommandHandler for StateDigest {
     const POSITION: u32 = 34;
     const KIND: u8 = 36;
     const LEVEL: u32 = 2;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        if open_battle(machine, self.room)?.last_number() < self.number {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        if live_battle(machine, self.room)?.last_number() < self.number {
             return Err(Rejection::InputInvalid);
         }
-        turn.emit(Effect::DigestStated {
+        ctx.emit(Effect::DigestReported {
             room: self.room,
-            by: turn.request.node,
+            by: ctx.request.node,
             number: self.number,
             digest: self.digest,
             rebuilt: self.rebuilt,
@@ -276,13 +285,13 @@ impl fmt::Display for StateDigest {
     }
 }
 
-pub(super) fn open_battle(machine: &Machine, id: RoomId) -> Result<&Room, Rejection> {
+pub(super) fn live_battle(machine: &Machine, id: RoomId) -> Result<&Room, Rejection> {
     let room = machine.rooms.get(id).ok_or(Rejection::RoomUnknown)?;
     if room.is_live() { Ok(room) } else { Err(Rejection::BattleOver) }
 }
 
 /// Returns the battle, if `after` is still its last input.
 fn battle_after(machine: &Machine, id: RoomId, after: u32) -> Result<&Room, Rejection> {
-    let room = open_battle(machine, id)?;
+    let room = live_battle(machine, id)?;
     if room.last_number() == after { Ok(room) } else { Err(Rejection::Overtaken) }
 }

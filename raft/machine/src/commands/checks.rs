@@ -7,17 +7,17 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{JoinLine, Rule, StartParty};
-use crate::applied::{Done, InParty, Queued, Rejection};
+use super::{CommandHandler, JoinLine, StartPrivateRoom};
+use crate::applied::{Done, InPrivateRoom, Queued, Rejection};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
 use crate::input::{Clocks, Digest, PackRef};
 use crate::levels::CHECKS_LEVEL;
-use crate::limits::{REFUSAL_BYTES_MAX, TEAM_BYTES_MAX};
-use crate::lines::{Line, RuleSetChoice};
-use crate::parties::{Member, PartyRefusal};
+use crate::limits::{REJECTION_BYTES_MAX, TEAM_BYTES_MAX};
+use crate::private_rooms::{Member, PrivateRoomRejection};
+use crate::queues::{QueueConfig, RuleSetChoice};
 use crate::ratings::Rating;
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 /// Adds a session to a queue. If another pack has been activated since its team was validated, the ticket is put on
 /// hold.
@@ -31,15 +31,19 @@ pub struct JoinChecked {
     pub choice: RuleSetChoice,
 }
 
-impl Rule for JoinChecked {
+impl CommandHandler for JoinChecked {
     const POSITION: u32 = 51;
     const KIND: u8 = 52;
     const LEVEL: u32 = CHECKS_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Queued, Rejection> {
-        let queued = self.join.apply(machine, turn)?;
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Queued, Rejection> {
+        let queued = self.join.apply(machine, ctx)?;
         let session = &self.join.join.session;
-        if let Some(place) = machine.queue.get(session).map(|ticket| ticket.place) {
+        if let Some(place) = machine.queue.get(session).map(|ticket| ticket.position) {
             let is_held = machine.active_pack() != Some(&self.pack);
             machine.queue.checks.put(session, place, self.choice.clone(), is_held);
             machine.refresh_ticket(session);
@@ -76,37 +80,37 @@ pub struct Readmission {
     /// The clocks of its rule set in that pack.
     pub clocks: Clocks,
     /// The queue of that rule set.
-    pub line: Line,
+    pub line: QueueConfig,
     /// See [`JoinLine::known`].
     pub known: Option<Rating>,
 }
 
 impl RecheckTicket {
-    /// Creates the command, truncating a rejection message to [`REFUSAL_BYTES_MAX`].
+    /// Creates the command, truncating a rejection message to [`REJECTION_BYTES_MAX`].
     pub fn new(
         session: SessionKey,
         place: u64,
         pack: PackRef,
         verdict: Result<Readmission, String>,
     ) -> Self {
-        let cut = |mut text: String| {
-            while text.len() > REFUSAL_BYTES_MAX {
+        let truncate = |mut text: String| {
+            while text.len() > REJECTION_BYTES_MAX {
                 text.pop();
             }
             text.into()
         };
-        Self { session, place, pack, verdict: verdict.map_err(cut) }
+        Self { session, place, pack, verdict: verdict.map_err(truncate) }
     }
 }
 
-impl Rule for RecheckTicket {
+impl CommandHandler for RecheckTicket {
     const POSITION: u32 = 52;
     const KIND: u8 = 53;
     const LEVEL: u32 = CHECKS_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let Self { session, place, pack, verdict } = self;
-        let is_current = machine.queue.at_place(*place) == Some(session)
+        let is_current = machine.queue.at_position(*place) == Some(session)
             && machine.queue.checks.is_held(*place)
             && machine.active_pack() == Some(pack);
         if !is_current {
@@ -117,18 +121,18 @@ impl Rule for RecheckTicket {
                 return Err(Rejection::TeamTooLarge);
             }
             Ok(Readmission { team, clocks, line, known }) => {
-                let choice = machine.choice_of(session);
+                let choice = machine.rule_set_choice(session);
                 machine.queue.checks.put(session, *place, choice, false);
                 machine.queue.replace_team(session, Arc::clone(team), *clocks);
-                let known = known.as_ref().filter(|_| machine.keeps_records_outside());
-                super::queue::adopt(turn.records, session.player, line, known);
-                let rating = machine.rating_in(turn.records, session.player, line);
-                machine.stand_in(session, line.clone(), rating);
+                let known = known.as_ref().filter(|_| machine.uses_external_database());
+                super::queue::import_rating(ctx.records, session.player, line, known);
+                let rating = machine.rating_in(ctx.records, session.player, line);
+                machine.enqueue(session, line.clone(), rating);
             }
-            Err(_) => machine.lose_ticket(turn, session),
+            Err(_) => machine.lose_ticket(ctx, session),
         }
-        let refusal = verdict.as_ref().err().cloned();
-        turn.emit(Effect::TicketRechecked { session: session.clone(), refusal });
+        let rejection = verdict.as_ref().err().cloned();
+        ctx.emit(Effect::TicketRechecked { session: session.clone(), rejection });
         Ok(Done)
     }
 }
@@ -145,9 +149,9 @@ impl fmt::Display for RecheckTicket {
 
 /// Starts a private room's battle, unless the pack or a team has changed since the teams were validated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StartCheckedParty {
+pub struct StartCheckedPrivateRoom {
     /// The host, their team, and the rule set.
-    pub start: StartParty,
+    pub start: StartPrivateRoom,
     /// The pack against which all teams were validated.
     pub pack: PackRef,
     /// The teams of the players other than the host.
@@ -175,28 +179,32 @@ fn digest(team: &str) -> Digest {
     Digest(Sha256::digest(team).into())
 }
 
-impl Rule for StartCheckedParty {
+impl CommandHandler for StartCheckedPrivateRoom {
     const POSITION: u32 = 53;
     const KIND: u8 = 54;
     const LEVEL: u32 = CHECKS_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<InParty, Rejection> {
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<InPrivateRoom, Rejection> {
         if self.others.iter().any(|other| other.team.len() > TEAM_BYTES_MAX) {
             return Err(Rejection::TeamTooLarge);
         }
         if machine.active_pack() != Some(&self.pack) {
-            return Err(PartyRefusal::OtherRules.into());
+            return Err(PrivateRoomRejection::OtherRules.into());
         }
-        self.start.start(machine, turn, |member: &Member, stored| {
-            let is_it = |it: &&CheckedTeam| {
+        self.start.start(machine, ctx, |member: &Member, stored| {
+            let is_match = |it: &&CheckedTeam| {
                 it.player == member.session.player && it.stored == digest(stored)
             };
-            self.others.iter().find(is_it).map(|checked| Arc::clone(&checked.team))
+            self.others.iter().find(is_match).map(|checked| Arc::clone(&checked.team))
         })
     }
 }
 
-impl fmt::Display for StartCheckedParty {
+impl fmt::Display for StartCheckedPrivateRoom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} for={}", self.start, self.pack)
     }

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::players::check_free;
-use super::{Accounts, Rule};
+use super::players::check_email_available;
+use super::{AccountRequirement, CommandHandler};
 use crate::applied::{Done, Rejection};
 use crate::ids::{Email, PlayerId};
 use crate::input::CodeHash;
 use crate::state::codes::{CodeLimits, Purpose};
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 /// Sets the code for an email address and purpose, invalidating any older one. The caller emails the code once this is
 /// applied.
@@ -33,24 +33,24 @@ pub struct CreateCode {
     pub limits: CodeLimits,
 }
 
-impl Rule for CreateCode {
+impl CommandHandler for CreateCode {
     const POSITION: u32 = 20;
     const KIND: u8 = 20;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        let owner = turn.records.player_by_email(&self.email);
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let owner = ctx.records.player_by_email(&self.email);
         match self.purpose {
             Purpose::Bind => {
-                let player = self.player.and_then(|player| turn.records.player(player));
+                let player = self.player.and_then(|player| ctx.records.player(player));
                 let player = player.ok_or(Rejection::PlayerUnknown)?;
-                check_free(owner.as_ref(), player.id)?;
+                check_email_available(owner.as_ref(), player.id)?;
             }
             Purpose::Recover => drop(owner.ok_or(Rejection::EmailUnbound)?),
         }
         let slot = (self.email.clone(), self.purpose);
-        machine.codes.create(slot, self.hash, &self.source, self.limits, turn.now)?;
+        machine.codes.create(slot, self.hash, &self.source, self.limits, ctx.now)?;
         Ok(Done)
     }
 }
@@ -72,15 +72,15 @@ pub struct CheckCode {
     pub hash: CodeHash,
 }
 
-impl Rule for CheckCode {
+impl CommandHandler for CheckCode {
     const POSITION: u32 = 21;
     const KIND: u8 = 21;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let slot = (self.email.clone(), self.purpose);
-        machine.codes.check(&slot, &self.hash, turn.now).map(|_| Done)
+        machine.codes.check(&slot, &self.hash, ctx.now).map(|_| Done)
     }
 }
 

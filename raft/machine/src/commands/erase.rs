@@ -4,17 +4,17 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Rule;
+use super::CommandHandler;
 use super::sessions::expel;
 use crate::applied::{Rejection, Swept};
 use crate::blocks;
 use crate::effect::Effect;
 use crate::ids::PlayerId;
-use crate::levels::ERASING_LEVEL;
+use crate::levels::ERASURE_LEVEL;
 use crate::limits::REPORTS_SWEPT_MAX;
 use crate::ratings;
-use crate::reports::Writer;
-use crate::state::{Machine, Turn};
+use crate::reports::ReportsWriter;
+use crate::state::{ApplyContext, Machine};
 
 /// Erases a player incrementally. The caller repeats it until the reply's `next` is `None`.
 ///
@@ -30,31 +30,31 @@ pub struct ErasePlayer {
     pub player: PlayerId,
 }
 
-impl Rule for ErasePlayer {
+impl CommandHandler for ErasePlayer {
     const POSITION: u32 = 47;
     const KIND: u8 = 48;
-    const LEVEL: u32 = ERASING_LEVEL;
+    const LEVEL: u32 = ERASURE_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Swept, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Swept, Rejection> {
         let player = self.player;
-        expel(machine, turn, player);
+        expel(machine, ctx, player);
         // Wait for the battle to end, because that writes data about the player again.
         if machine.live_rooms_of(player).next().is_some() {
             return Ok(Swept { reports: 0, next: Some(0) });
         }
-        let reports = Writer(turn.records).forget_player(player, REPORTS_SWEPT_MAX);
+        let reports = ReportsWriter(ctx.records).erase_player(player, REPORTS_SWEPT_MAX);
         if reports == REPORTS_SWEPT_MAX {
             return Ok(Swept { reports, next: Some(0) });
         }
-        ratings::Writer(turn.records).forget_player(player);
-        blocks::forget(turn.records, player);
+        ratings::RatingsWriter(ctx.records).erase_player(player);
+        blocks::remove_all(ctx.records, player);
         let logins: Vec<_> = machine.tokens.logins_of(player).collect();
         for login in logins {
             // If the revocation limit has been reached, the token still resolves to no account.
-            let _ = machine.revoke(turn, login.pair.access, login.end);
+            let _ = machine.revoke(ctx, login.pair.access, login.end);
         }
-        turn.records.remove_player(player);
-        turn.emit(Effect::PlayerErased { player });
+        ctx.records.remove_player(player);
+        ctx.emit(Effect::PlayerErased { player });
         Ok(Swept { reports, next: None })
     }
 }

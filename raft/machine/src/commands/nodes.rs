@@ -15,7 +15,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Rule;
+use super::CommandHandler;
 use crate::applied::{Done, Rejection};
 use crate::effect::Effect;
 use crate::ids::{Incarnation, NodeId, RequestId, SessionId, SessionKey};
@@ -24,8 +24,8 @@ use crate::limits::{
     GRACE_MAX_MS, NODE_LOSS_GRACE_MIN_MS, PACK_ENGINE_LEN_MAX, PACKS_PER_NODE_MAX,
 };
 use crate::packs::PacksView;
-use crate::state::nodes::{Node, Standing};
-use crate::state::{Machine, Turn};
+use crate::state::nodes::{Node, ProcessStatus};
+use crate::state::{ApplyContext, Machine};
 
 /// Registers a newly started process of the proposing node. Sessions of its earlier incarnations are closed and their
 /// tickets suspended. Commands from those incarnations are rejected from now on.
@@ -39,36 +39,36 @@ pub struct NodeUp {
     pub grace_ms: u64,
 }
 
-impl Rule for NodeUp {
+impl CommandHandler for NodeUp {
     const POSITION: u32 = 0;
     const KIND: u8 = 0;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        let RequestId { node: id, incarnation, .. } = turn.request;
-        if !machine.nodes.has_place(id) || self.packs.len() > PACKS_PER_NODE_MAX {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let RequestId { node: id, incarnation, .. } = ctx.request;
+        if !machine.nodes.has_capacity_for(id) || self.packs.len() > PACKS_PER_NODE_MAX {
             return Err(Rejection::NodesFull);
         }
         if self.packs.iter().any(|pack| pack.engine.len() > PACK_ENGINE_LEN_MAX) {
             return Err(Rejection::InputInvalid);
         }
         let active = machine.nodes.active_pack.as_ref();
-        let packs = PacksView::of(turn.records);
-        let is_here = |pack: &PackRef| machine.keeps_pack(pack) && packs.is_whole(pack);
+        let packs = PacksView::new(ctx.records);
+        let is_stored = |pack: &PackRef| machine.stores_pack(pack) && packs.is_complete(pack);
         let lacks_pack =
-            active.is_some_and(|active| !self.packs.contains(active) && !is_here(active));
-        let alone = machine.nodes.live().all(|(other, _)| other == id);
-        if self.level < machine.level || (lacks_pack && !alone) {
+            active.is_some_and(|active| !self.packs.contains(active) && !is_stored(active));
+        let is_only_live_node = machine.nodes.live().all(|(other, _)| other == id);
+        if self.level < machine.level || (lacks_pack && !is_only_live_node) {
             return Err(Rejection::NotEverywhere);
         }
-        if lacks_pack && let Some(brought) = self.packs.first() {
-            machine.set_active_pack(brought);
+        if lacks_pack && let Some(first_pack) = self.packs.first() {
+            machine.set_active_pack(first_pack);
         }
-        let standing = Standing::Live;
+        let standing = ProcessStatus::Live;
         let node = Node { incarnation, standing, packs: self.packs.clone(), level: self.level };
         machine.nodes.put(id, node);
         machine.windows.open(id, incarnation);
-        lose_sessions_at(machine, turn, id, self.grace_ms);
+        lose_sessions_at(machine, ctx, id, self.grace_ms);
         Ok(Done)
     }
 }
@@ -91,16 +91,16 @@ pub struct NodeGone {
     pub grace_ms: u64,
 }
 
-impl Rule for NodeGone {
+impl CommandHandler for NodeGone {
     const POSITION: u32 = 1;
     const KIND: u8 = 1;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if let Some(process) = machine.nodes.live_process(self.node, self.incarnation) {
-            process.standing = Standing::Gone;
-            turn.emit(Effect::NodeCountedOut { node: self.node, incarnation: self.incarnation });
-            lose_sessions_at(machine, turn, self.node, self.grace_ms);
+            process.standing = ProcessStatus::Gone;
+            ctx.emit(Effect::NodeMarkedDead { node: self.node, incarnation: self.incarnation });
+            lose_sessions_at(machine, ctx, self.node, self.grace_ms);
         }
         Ok(Done)
     }
@@ -122,15 +122,15 @@ pub struct DrainNode {
     pub incarnation: Incarnation,
 }
 
-impl Rule for DrainNode {
+impl CommandHandler for DrainNode {
     const POSITION: u32 = 33;
     const KIND: u8 = 35;
     const LEVEL: u32 = 2;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if let Some(process) = machine.nodes.live_process(self.node, self.incarnation) {
-            process.standing = Standing::Draining;
-            machine.move_homes_from(turn, self.node);
+            process.standing = ProcessStatus::Draining;
+            machine.move_coordinators_from(ctx, self.node);
         }
         Ok(Done)
     }
@@ -150,13 +150,17 @@ pub struct ForgetNode {
     pub node: NodeId,
 }
 
-impl Rule for ForgetNode {
+impl CommandHandler for ForgetNode {
     const POSITION: u32 = 35;
     const KIND: u8 = 34;
     const LEVEL: u32 = 2;
 
     /// The node's id belongs to a data directory that is no longer in the membership, so it cannot return.
-    fn apply(&self, machine: &mut Machine, _turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        _turn: &mut ApplyContext<'_>,
+    ) -> Result<Done, Rejection> {
         if !machine.nodes.is_live(self.node) && machine.nodes.remove(self.node) {
             machine.windows.close(self.node);
         }
@@ -179,14 +183,14 @@ pub struct ActivatePack {
     pub pack: PackRef,
 }
 
-impl Rule for ActivatePack {
+impl CommandHandler for ActivatePack {
     const POSITION: u32 = 2;
     const KIND: u8 = 2;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        let is_everywhere = if machine.keeps_pack(&self.pack) {
-            PacksView::of(turn.records).is_whole(&self.pack)
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let is_everywhere = if machine.stores_pack(&self.pack) {
+            PacksView::new(ctx.records).is_complete(&self.pack)
         } else {
             machine.nodes.live().all(|(_, node)| node.packs.contains(&self.pack))
         };
@@ -211,20 +215,24 @@ pub struct RaiseLevel {
     pub level: u32,
 }
 
-impl Rule for RaiseLevel {
+impl CommandHandler for RaiseLevel {
     const POSITION: u32 = 3;
     const KIND: u8 = 3;
     const LEVEL: u32 = 1;
 
     /// Never lowers the level. A request for a lower one succeeds without effect.
-    fn apply(&self, machine: &mut Machine, _turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        _turn: &mut ApplyContext<'_>,
+    ) -> Result<Done, Rejection> {
         if machine.nodes.live().any(|(_, node)| node.level < self.level) {
             return Err(Rejection::NotEverywhere);
         }
-        let had_lines = machine.has_lines();
+        let had_queues = machine.has_rule_set_queues();
         machine.level = machine.level.max(self.level);
-        if machine.has_lines() && !had_lines {
-            machine.form_lines();
+        if machine.has_rule_set_queues() && !had_queues {
+            machine.migrate_to_rule_set_queues();
         }
         Ok(Done)
     }
@@ -238,25 +246,31 @@ impl fmt::Display for RaiseLevel {
 
 /// Closes all sessions of a process that is gone. The players are not at fault, so their tickets are suspended, and
 /// they get at least the minimum grace period to reconnect.
-fn lose_sessions_at(machine: &mut Machine, turn: &mut Turn<'_>, node: NodeId, grace_ms: u64) {
+fn lose_sessions_at(
+    machine: &mut Machine,
+    ctx: &mut ApplyContext<'_>,
+    node: NodeId,
+    grace_ms: u64,
+) {
     let grace_ms = grace_ms.clamp(NODE_LOSS_GRACE_MIN_MS, GRACE_MAX_MS);
-    machine.sessions.older.lose(node);
+    machine.sessions.older.remove_node(node);
     let held: Vec<SessionKey> = machine.sessions.at_node(node).cloned().collect();
     // A session that also has a socket on another node stays connected.
-    let lost: Vec<_> = held.into_iter().filter(|key| !machine.pass_on(turn, key)).collect();
+    let lost: Vec<_> =
+        held.into_iter().filter(|key| !machine.promote_older_socket(ctx, key)).collect();
     // Collect siblings before closing any session, so that tabs lost together do not become each other's successors.
     let siblings: Vec<BTreeSet<SessionId>> =
         lost.iter().map(|session| machine.sessions.siblings(session)).collect();
     for (session, siblings) in lost.iter().zip(siblings) {
-        let Some(was) = machine.sessions.close(session) else { continue };
-        turn.emit(Effect::SessionClosed {
+        let Some(closed) = machine.sessions.close(session) else { continue };
+        ctx.emit(Effect::SessionClosed {
             session: session.clone(),
-            socket: was.socket.clone(),
-            node: was.node,
+            socket: closed.socket.clone(),
+            node: closed.node,
         });
-        machine.suspend_ticket(turn.now.plus_ms(grace_ms), session);
-        machine.note_in_party(turn, session, Some(std::sync::Arc::clone(&was.address)));
-        machine.lose_seat(turn, session, &was, siblings, grace_ms);
+        machine.suspend_ticket(ctx.now.plus_ms(grace_ms), session);
+        machine.set_member_connection(ctx, session, Some(std::sync::Arc::clone(&closed.address)));
+        machine.lose_seat(ctx, session, &closed, siblings, grace_ms);
     }
-    machine.move_homes_from(turn, node);
+    machine.move_coordinators_from(ctx, node);
 }

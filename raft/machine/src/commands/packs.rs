@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Rule;
+use super::CommandHandler;
 use super::reports::Blob;
 use crate::applied::{Done, Rejection};
 use crate::input::PackRef;
@@ -14,7 +14,7 @@ use crate::limits::{
     PACK_BYTES_MAX, PACK_ENGINE_LEN_MAX, PACK_PART_BYTES_MAX, PACK_PARTS_MAX, PACK_RESTART_MS,
 };
 use crate::packs::{PacksView, PacksWriter};
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 /// Stores one part of a scripted pack. Parts must be sent in order. Success means that the part is stored with exactly
 /// these bytes, regardless of who uploaded it. A caller that succeeds for every part therefore knows what the cluster
@@ -31,48 +31,53 @@ pub struct StorePack {
     pub bytes: Blob,
 }
 
-impl Rule for StorePack {
+impl CommandHandler for StorePack {
     const POSITION: u32 = 36;
     const KIND: u8 = 37;
     const LEVEL: u32 = PACKS_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let bytes = &*self.bytes.0;
-        let is_one = self.pack.is_stored()
+        let is_valid = self.pack.is_stored()
             && self.pack.engine.len() <= PACK_ENGINE_LEN_MAX
             && (1..=PACK_PARTS_MAX).contains(&self.parts)
             && (1..=PACK_PART_BYTES_MAX).contains(&bytes.len());
-        if !is_one {
+        if !is_valid {
             return Err(Rejection::InputInvalid);
         }
-        let view = PacksView::of(turn.records);
+        let view = PacksView::new(ctx.records);
         let mut row = view.row(&self.pack);
-        if let Some(there) = &row {
-            let same = there.parts == self.parts;
-            if same && self.part < there.stored && view.has_part(there, self.part, bytes) {
+        if let Some(existing) = &row {
+            let has_same_part_count = existing.parts == self.parts;
+            if has_same_part_count
+                && self.part < existing.stored
+                && view.has_part(existing, self.part, bytes)
+            {
                 return Ok(Done);
             }
             // Another build may encode the same pack differently. It may restart the upload once this one has stalled.
-            let waits = !there.is_whole() && turn.now.ms_since(there.at) >= PACK_RESTART_MS;
-            if self.part == 0 && waits {
-                PacksWriter(turn.records).remove(there);
+            let is_stalled =
+                !existing.is_complete() && ctx.now.ms_since(existing.at) >= PACK_RESTART_MS;
+            if self.part == 0 && is_stalled {
+                PacksWriter(ctx.records).remove(existing);
                 row = None;
-            } else if !same || self.part != there.stored || there.is_whole() {
+            } else if !has_same_part_count || self.part != existing.stored || existing.is_complete()
+            {
                 return Err(Rejection::InputInvalid);
             }
         }
         let row = match row {
             Some(row) => row,
             None if self.part == 0 => {
-                machine.make_place_for_pack(turn)?;
-                PacksWriter(turn.records).begin(&self.pack, self.parts)
+                machine.evict_pack_if_full(ctx)?;
+                PacksWriter(ctx.records).new_row(&self.pack, self.parts)
             }
             None => return Err(Rejection::InputInvalid),
         };
         if row.bytes as usize + bytes.len() > PACK_BYTES_MAX {
             return Err(Rejection::InputInvalid);
         }
-        PacksWriter(turn.records).add(row, bytes, turn.now);
+        PacksWriter(ctx.records).add(row, bytes, ctx.now);
         Ok(Done)
     }
 }

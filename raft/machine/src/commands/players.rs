@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Accounts, Rule};
+use super::{AccountRequirement, CommandHandler};
 use crate::applied::{Done, Issued, Rejection};
 use crate::ids::{Email, PlayerId};
 use crate::input::CodeHash;
 use crate::limits::{NAME_CHARS_MAX, PLAYERS_MAX};
 use crate::records::Player;
 use crate::state::codes::Purpose;
-use crate::state::tokens::Lifetimes;
-use crate::state::{Machine, Turn};
+use crate::state::tokens::TokenLifetimes;
+use crate::state::{ApplyContext, Machine};
 
 /// Creates a guest account with an id that the gateway generated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,29 +27,33 @@ pub struct CreatePlayer {
     pub name: Arc<str>,
 }
 
-impl Rule for CreatePlayer {
+impl CommandHandler for CreatePlayer {
     const POSITION: u32 = 4;
     const KIND: u8 = 4;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, _machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Player, Rejection> {
+    fn apply(
+        &self,
+        _machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Player, Rejection> {
         check_name(&self.name)?;
-        if turn.records.player(self.player).is_some() {
+        if ctx.records.player(self.player).is_some() {
             return Err(Rejection::PlayerExists);
         }
-        if turn.records.player_count() >= PLAYERS_MAX {
+        if ctx.records.player_count() >= PLAYERS_MAX {
             return Err(Rejection::PlayersFull);
         }
         let player = Player {
             id: self.player,
             name: Arc::clone(&self.name),
-            created: turn.wall,
-            last_login: turn.wall,
+            created: ctx.wall,
+            last_login: ctx.wall,
             email: None,
             email_bound: None,
         };
-        turn.records.put_player(&player);
+        ctx.records.put_player(&player);
         Ok(player)
     }
 }
@@ -69,17 +73,21 @@ pub struct RenamePlayer {
     pub name: Arc<str>,
 }
 
-impl Rule for RenamePlayer {
+impl CommandHandler for RenamePlayer {
     const POSITION: u32 = 5;
     const KIND: u8 = 5;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, _machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Player, Rejection> {
+    fn apply(
+        &self,
+        _machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Player, Rejection> {
         check_name(&self.name)?;
-        let player = turn.records.player(self.player).ok_or(Rejection::PlayerUnknown)?;
+        let player = ctx.records.player(self.player).ok_or(Rejection::PlayerUnknown)?;
         let player = Player { name: Arc::clone(&self.name), ..player };
-        turn.records.put_player(&player);
+        ctx.records.put_player(&player);
         Ok(player)
     }
 }
@@ -109,28 +117,32 @@ pub struct BindEmail {
     /// Hash of the submitted verification code.
     pub hash: CodeHash,
     /// Lifetimes of the first token pair.
-    pub lifetimes: Lifetimes,
+    pub lifetimes: TokenLifetimes,
 }
 
-impl Rule for BindEmail {
+impl CommandHandler for BindEmail {
     const POSITION: u32 = 22;
     const KIND: u8 = 22;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Issued, Rejection> {
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Issued, Rejection> {
         let slot = (self.email.clone(), Purpose::Bind);
-        let code = machine.codes.check(&slot, &self.hash, turn.now)?;
-        let mut player = turn.records.player(self.player).ok_or(Rejection::PlayerUnknown)?;
+        let code = machine.codes.check(&slot, &self.hash, ctx.now)?;
+        let mut player = ctx.records.player(self.player).ok_or(Rejection::PlayerUnknown)?;
         if player.is_registered() && !self.authenticated {
             return Err(Rejection::TokenRequired);
         }
-        check_free(turn.records.player_by_email(&self.email).as_ref(), player.id)?;
+        check_email_available(ctx.records.player_by_email(&self.email).as_ref(), player.id)?;
         code.used = true;
         player.email = Some(self.email.as_str().into());
-        player.email_bound = Some(turn.wall);
-        turn.records.put_player(&player);
-        Ok(machine.issue(turn, player, self.lifetimes))
+        player.email_bound = Some(ctx.wall);
+        ctx.records.put_player(&player);
+        Ok(machine.issue(ctx, player, self.lifetimes))
     }
 }
 
@@ -142,7 +154,10 @@ impl fmt::Display for BindEmail {
 }
 
 /// Checks that the email address does not belong to another player.
-pub(super) fn check_free(owner: Option<&Player>, player: PlayerId) -> Result<(), Rejection> {
+pub(super) fn check_email_available(
+    owner: Option<&Player>,
+    player: PlayerId,
+) -> Result<(), Rejection> {
     if owner.is_some_and(|owner| owner.id != player) { Err(Rejection::EmailTaken) } else { Ok(()) }
 }
 
@@ -154,21 +169,25 @@ pub struct RecoverPlayer {
     /// Hash of the submitted verification code.
     pub hash: CodeHash,
     /// Lifetimes of the new tokens.
-    pub lifetimes: Lifetimes,
+    pub lifetimes: TokenLifetimes,
 }
 
-impl Rule for RecoverPlayer {
+impl CommandHandler for RecoverPlayer {
     const POSITION: u32 = 23;
     const KIND: u8 = 23;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Issued, Rejection> {
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Issued, Rejection> {
         let slot = (self.email.clone(), Purpose::Recover);
-        let code = machine.codes.check(&slot, &self.hash, turn.now)?;
-        let player = turn.records.player_by_email(&self.email).ok_or(Rejection::EmailUnbound)?;
+        let code = machine.codes.check(&slot, &self.hash, ctx.now)?;
+        let player = ctx.records.player_by_email(&self.email).ok_or(Rejection::EmailUnbound)?;
         code.used = true;
-        Ok(machine.issue(turn, player, self.lifetimes))
+        Ok(machine.issue(ctx, player, self.lifetimes))
     }
 }
 
@@ -185,19 +204,19 @@ pub struct UnbindEmail {
     pub player: PlayerId,
 }
 
-impl Rule for UnbindEmail {
+impl CommandHandler for UnbindEmail {
     const POSITION: u32 = 24;
     const KIND: u8 = 24;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, _machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        let mut player = turn.records.player(self.player).ok_or(Rejection::PlayerUnknown)?;
+    fn apply(&self, _machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let mut player = ctx.records.player(self.player).ok_or(Rejection::PlayerUnknown)?;
         if player.email.is_none() {
             return Err(Rejection::EmailUnbound);
         }
         (player.email, player.email_bound) = (None, None);
-        turn.records.put_player(&player);
+        ctx.records.put_player(&player);
         Ok(Done)
     }
 }

@@ -1,25 +1,25 @@
 //! Commands to join and leave the matchmaking queue, and to block players. Pairing is in [`crate::state::queue`] and
-//! [`crate::state::lines`].
+//! [`crate::state::queues`].
 
 use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Rule;
+use super::CommandHandler;
 use crate::applied::{Done, Queued, Rejection};
 use crate::blocks::{self, BlocksView};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey, SocketId};
 use crate::input::Clocks;
-use crate::levels::LINES_LEVEL;
+use crate::levels::QUEUES_LEVEL;
 use crate::limits::{BLOCKS_MAX, TEAM_BYTES_MAX, TICKETS_MAX};
-use crate::lines::Line;
-use crate::parties::PartyRefusal;
+use crate::private_rooms::PrivateRoomRejection;
+use crate::queues::QueueConfig;
 use crate::ratings::{self, Rating};
 use crate::records::Records;
 use crate::state::queue::Ticket;
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 /// Adds a session to the queue. Joining again moves the ticket to the end, except that a suspended ticket keeps its
 /// join time. A ticket is not paired while its session still has a seat.
@@ -35,13 +35,17 @@ pub struct JoinQueue {
     pub clocks: Clocks,
 }
 
-impl Rule for JoinQueue {
+impl CommandHandler for JoinQueue {
     const POSITION: u32 = 8;
     const KIND: u8 = 8;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Queued, Rejection> {
-        self.join(machine, turn, |_| Line::casual())
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Queued, Rejection> {
+        self.join(machine, ctx, |_| QueueConfig::casual())
     }
 }
 
@@ -51,43 +55,43 @@ impl JoinQueue {
     fn join(
         &self,
         machine: &mut Machine,
-        turn: &mut Turn<'_>,
-        line: impl FnOnce(&mut dyn Records) -> Line,
+        ctx: &mut ApplyContext<'_>,
+        line: impl FnOnce(&mut dyn Records) -> QueueConfig,
     ) -> Result<Queued, Rejection> {
         // Any socket of the session may join, because older ones stay connected alongside the newest (contract 3.8).
         if machine.sessions.get(&self.session).is_none() {
             return Err(Rejection::SessionGone);
         }
-        if machine.playable_pack(turn.records).is_none() {
+        if machine.playable_pack(ctx.records).is_none() {
             return Err(Rejection::NoPack);
         }
         if self.team.len() > TEAM_BYTES_MAX {
             return Err(Rejection::TeamTooLarge);
         }
-        if machine.parties.of(&self.session).is_some() {
-            return Err(PartyRefusal::Elsewhere.into());
+        if machine.private_rooms.of_session(&self.session).is_some() {
+            return Err(PrivateRoomRejection::Elsewhere.into());
         }
         let before = machine.take_ticket(&self.session);
         if before.is_none() && machine.queue.len() >= TICKETS_MAX {
             return Err(Rejection::QueueFull);
         }
         let again = before.is_some();
-        let (place, at, wall) = match before {
-            Some(Ticket { place, at, wall, suspended: Some(_), .. }) => (place, at, wall),
-            _ => (machine.queue.next_place(), turn.now, turn.wall),
+        let (position, at, wall) = match before {
+            Some(Ticket { position, at, wall, suspended: Some(_), .. }) => (position, at, wall),
+            _ => (machine.queue.next_position(), ctx.now, ctx.wall),
         };
         let team = Arc::clone(&self.team);
-        let (clocks, key) = (self.clocks, turn.client_key.cloned());
-        let ticket = Ticket { place, at, wall, team, clocks, key, suspended: None };
+        let (clocks, key) = (self.clocks, ctx.client_key.cloned());
+        let ticket = Ticket { position, at, wall, team, clocks, key, suspended: None };
         machine.queue.put(&self.session, ticket);
-        if machine.has_lines() {
-            let line = line(turn.records);
-            let rating = machine.rating_in(turn.records, self.session.player, &line);
-            machine.stand_in(&self.session, line, rating);
+        if machine.has_rule_set_queues() {
+            let line = line(ctx.records);
+            let rating = machine.rating_in(ctx.records, self.session.player, &line);
+            machine.enqueue(&self.session, line, rating);
         } else {
             machine.refresh_ticket(&self.session);
         }
-        turn.emit(Effect::TicketAdded { session: self.session.clone() });
+        ctx.emit(Effect::TicketAdded { session: self.session.clone() });
         Ok(Queued { again })
     }
 }
@@ -105,13 +109,13 @@ pub struct LeaveQueue {
     pub session: SessionKey,
 }
 
-impl Rule for LeaveQueue {
+impl CommandHandler for LeaveQueue {
     const POSITION: u32 = 9;
     const KIND: u8 = 9;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        machine.drop_ticket(turn, &self.session);
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        machine.drop_ticket(ctx, &self.session);
         Ok(Done)
     }
 }
@@ -128,34 +132,38 @@ pub struct JoinLine {
     /// The session and its team.
     pub join: JoinQueue,
     /// The queue to join. If two tickets describe it differently, the older ticket's description applies.
-    pub line: Line,
+    pub line: QueueConfig,
     /// The player's rating from the external database, used if the cluster has none for the player.
     pub known: Option<Rating>,
 }
 
-impl Rule for JoinLine {
+impl CommandHandler for JoinLine {
     const POSITION: u32 = 38;
     const KIND: u8 = 39;
-    const LEVEL: u32 = LINES_LEVEL;
+    const LEVEL: u32 = QUEUES_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Queued, Rejection> {
-        let known = self.known.as_ref().filter(|_| machine.keeps_records_outside());
-        self.join.join(machine, turn, |records| {
-            adopt(records, self.join.session.player, &self.line, known);
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Queued, Rejection> {
+        let known = self.known.as_ref().filter(|_| machine.uses_external_database());
+        self.join.join(machine, ctx, |records| {
+            import_rating(records, self.join.session.player, &self.line, known);
             self.line.clone()
         })
     }
 }
 
 /// Imports a player's rating for a queue's rule set from the external database.
-pub(super) fn adopt(
+pub(super) fn import_rating(
     records: &mut dyn Records,
     player: PlayerId,
-    line: &Line,
+    line: &QueueConfig,
     known: Option<&Rating>,
 ) {
     if let Some(known) = known {
-        ratings::Writer(records).adopt(player, &line.rule_set, known);
+        ratings::RatingsWriter(records).import(player, &line.rule_set, known);
     }
 }
 
@@ -176,23 +184,23 @@ pub struct BlockPlayer {
     pub blocked: bool,
 }
 
-impl Rule for BlockPlayer {
+impl CommandHandler for BlockPlayer {
     const POSITION: u32 = 39;
     const KIND: u8 = 40;
-    const LEVEL: u32 = LINES_LEVEL;
+    const LEVEL: u32 = QUEUES_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let Self { by, whom, blocked } = *self;
-        let known = BlocksView::of(turn.records).list(by);
+        let known = BlocksView::new(ctx.records).list(by);
         if by == whom {
             return Err(Rejection::InputInvalid);
         }
         if blocked && !known.contains(&whom) && known.len() >= BLOCKS_MAX {
             return Err(Rejection::BlocksFull);
         }
-        blocks::set(turn.records, by, whom, blocked);
+        blocks::set(ctx.records, by, whom, blocked);
         if !blocked {
-            machine.look_anew(by);
+            machine.search_again(by);
         }
         Ok(Done)
     }

@@ -4,38 +4,38 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Rule;
+use super::CommandHandler;
 use crate::applied::{Done, Rejection};
 use crate::ids::{PlayerId, RuleSetId};
-use crate::levels::LINES_LEVEL;
-use crate::limits::RATINGS_KEPT_MAX;
-use crate::ratings::{Rating, Writer};
-use crate::state::{Machine, Turn};
+use crate::levels::QUEUES_LEVEL;
+use crate::limits::RATINGS_SYNCED_MAX;
+use crate::ratings::{Rating, RatingsWriter};
+use crate::state::{ApplyContext, Machine};
 
 /// Records that the external database has stored these ratings. A rating that has changed since then stays pending.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeepRatings {
-    /// The stored ratings, as player, rule set and number of games. At most [`RATINGS_KEPT_MAX`].
+    /// The stored ratings, as player, rule set and number of games. At most [`RATINGS_SYNCED_MAX`].
     pub kept: Vec<(PlayerId, RuleSetId, u32)>,
     /// Ratings found in the database for players who had none here when they first played, with the same limit. Their
     /// battles in this cluster are applied on top.
     pub found: Vec<(PlayerId, RuleSetId, Rating)>,
 }
 
-impl Rule for KeepRatings {
+impl CommandHandler for KeepRatings {
     const POSITION: u32 = 40;
     const KIND: u8 = 41;
-    const LEVEL: u32 = LINES_LEVEL;
+    const LEVEL: u32 = QUEUES_LEVEL;
 
-    fn apply(&self, _machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        if self.kept.len().max(self.found.len()) > RATINGS_KEPT_MAX {
+    fn apply(&self, _machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        if self.kept.len().max(self.found.len()) > RATINGS_SYNCED_MAX {
             return Err(Rejection::InputInvalid);
         }
         for (player, rule_set, games) in &self.kept {
-            Writer(turn.records).kept(*player, rule_set, *games);
+            RatingsWriter(ctx.records).mark_synced(*player, rule_set, *games);
         }
         for (player, rule_set, rating) in &self.found {
-            Writer(turn.records).found(*player, rule_set, rating);
+            RatingsWriter(ctx.records).merge_imported(*player, rule_set, rating);
         }
         Ok(Done)
     }

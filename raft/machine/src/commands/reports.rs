@@ -6,16 +6,17 @@ use std::sync::Arc;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::Rule;
+use super::CommandHandler;
 use crate::applied::{Done, Rejection, Swept};
 use crate::clock::WallTime;
 use crate::ids::RoomId;
 use crate::limits::{REPORT_BYTES_MAX, REPORTS_SWEPT_MAX};
-use crate::records::{Counter, Kind, Order, read_number};
+use crate::records::{Counter, KeyKind, Order, read_number};
 use crate::reports::{
-    Oldest, ReportId, ReportMessages, ReportResult, ReportRow, Store as _, WhyMissing, Writer,
+    DeleteOutcome, MissingReason, ReportId, ReportMessages, ReportReader as _, ReportResult,
+    ReportRow, ReportsWriter,
 };
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 /// Enables or disables reports for new battles. Running battles are not affected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,12 +25,16 @@ pub struct SetReports {
     pub enabled: bool,
 }
 
-impl Rule for SetReports {
+impl CommandHandler for SetReports {
     const POSITION: u32 = 29;
     const KIND: u8 = 25;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, _turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        _turn: &mut ApplyContext<'_>,
+    ) -> Result<Done, Rejection> {
         machine.reports.enabled = self.enabled;
         Ok(Done)
     }
@@ -50,23 +55,23 @@ pub struct StoreReport {
     pub rendered: Rendered,
 }
 
-impl Rule for StoreReport {
+impl CommandHandler for StoreReport {
     const POSITION: u32 = 30;
     const KIND: u8 = 26;
     const LEVEL: u32 = 1;
     const IS_LARGE: bool = true;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        let report = turn.records.report_number(ReportId::of(self.room));
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let report = ctx.records.report_number(ReportId::for_room(self.room));
         let report = report.ok_or(Rejection::ReportUnknown)?;
-        let row = turn.records.report(report).ok_or(Rejection::ReportUnknown)?;
-        let elsewhere = self.rendered == Rendered::Elsewhere;
-        if elsewhere != machine.keeps_records_outside() {
+        let row = ctx.records.report(report).ok_or(Rejection::ReportUnknown)?;
+        let is_external = self.rendered == Rendered::Elsewhere;
+        if is_external != machine.uses_external_database() {
             return Err(Rejection::RecordsElsewhere);
         }
-        if elsewhere {
+        if is_external {
             if row.end.is_some() {
-                Writer(turn.records).forget(report, &row);
+                ReportsWriter(ctx.records).remove_external(report, &row);
             }
             return Ok(Done);
         }
@@ -74,14 +79,14 @@ impl Rule for StoreReport {
             // Another proposal has already stored it.
             return Ok(Done);
         }
-        let mut writer = Writer(turn.records);
+        let mut writer = ReportsWriter(ctx.records);
         writer.remove_pending(report);
         let messages = match &self.rendered {
             Rendered::Messages(blob) if blob.0.len() <= REPORT_BYTES_MAX => {
-                ReportMessages::Stored(writer.put_pieces(Kind::REPORT_PIECE, report, &blob.0))
+                ReportMessages::Stored(writer.put_blob(KeyKind::REPORT_CHUNK, report, &blob.0))
             }
-            Rendered::Messages(_) => ReportMessages::Missing(WhyMissing::TooLarge),
-            Rendered::Nothing(why) => ReportMessages::Missing(*why),
+            Rendered::Messages(_) => ReportMessages::Missing(MissingReason::TooLarge),
+            Rendered::Nothing(reason) => ReportMessages::Missing(*reason),
             // Handled above.
             Rendered::Elsewhere => return Ok(Done),
         };
@@ -96,7 +101,7 @@ impl fmt::Display for StoreReport {
             Rendered::Messages(blob) => {
                 write!(f, "store-report {} bytes={}", self.room, blob.0.len())
             }
-            Rendered::Nothing(why) => write!(f, "store-report {} nothing: {why}", self.room),
+            Rendered::Nothing(reason) => write!(f, "store-report {} nothing: {reason}", self.room),
             Rendered::Elsewhere => write!(f, "store-report {} elsewhere", self.room),
         }
     }
@@ -106,10 +111,10 @@ impl fmt::Display for StoreReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rendered {
     /// The battle's rendered messages, which are opaque to the state machine. More than
-    /// [`crate::limits::REPORT_BYTES_MAX`] is recorded as [`WhyMissing::TooLarge`].
+    /// [`crate::limits::REPORT_BYTES_MAX`] is recorded as [`MissingReason::TooLarge`].
     Messages(Blob),
     /// The report will never have messages, for the given reason.
-    Nothing(WhyMissing),
+    Nothing(MissingReason),
     /// The whole report is in the external database, so the local copy can be deleted. This is the only valid variant
     /// if an external database is used, and is rejected otherwise.
     Elsewhere,
@@ -173,22 +178,28 @@ pub struct ExpireReports {
     pub at_most: u32,
 }
 
-impl Rule for ExpireReports {
+impl CommandHandler for ExpireReports {
     const POSITION: u32 = 31;
     const KIND: u8 = 27;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, _machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Swept, Rejection> {
-        let (now, mut reports) = (turn.now, 0);
+    fn apply(
+        &self,
+        _machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Swept, Rejection> {
+        let (now, mut reports) = (ctx.now, 0);
         let is_old = |row: &ReportRow| {
             row.started < self.before || now.ms_since(row.opened) >= self.older_than_ms
         };
         let at_most = self.at_most.min(REPORTS_SWEPT_MAX);
-        while reports < at_most && Writer(turn.records).delete_oldest(is_old) == Oldest::Deleted {
+        while reports < at_most
+            && ReportsWriter(ctx.records).delete_oldest(is_old) == DeleteOutcome::Deleted
+        {
             reports += 1;
         }
         let more = reports > 0 && reports == at_most;
-        Ok(Swept { reports, next: more.then(|| turn.records.counter(Counter::FirstReport)) })
+        Ok(Swept { reports, next: more.then(|| ctx.records.counter(Counter::FirstReport)) })
     }
 }
 
@@ -209,23 +220,23 @@ pub struct CloseStaleReports {
     pub from: u64,
 }
 
-impl Rule for CloseStaleReports {
+impl CommandHandler for CloseStaleReports {
     const POSITION: u32 = 32;
     const KIND: u8 = 28;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Swept, Rejection> {
-        let (from, _) = Kind::OPEN_REPORT.span(&[&self.from.to_be_bytes()]);
-        let (_, to) = Kind::OPEN_REPORT.span(&[]);
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Swept, Rejection> {
+        let (from, _) = KeyKind::OPEN_REPORT.span(&[&self.from.to_be_bytes()]);
+        let (_, to) = KeyKind::OPEN_REPORT.span(&[]);
         let open: Vec<u64> = {
-            let found = turn.records.range(&from, &to, Order::Up);
+            let found = ctx.records.range(&from, &to, Order::Ascending);
             let numbers = found.map(|(_, value)| read_number(&value));
             numbers.take(REPORTS_SWEPT_MAX as usize).collect()
         };
         let mut reports = 0;
         for report in &open {
-            let Some(mut row) = turn.records.report(*report) else { continue };
-            if turn.now.ms_since(row.opened) < self.older_than_ms {
+            let Some(mut row) = ctx.records.report(*report) else { continue };
+            if ctx.now.ms_since(row.opened) < self.older_than_ms {
                 // All later reports are newer.
                 return Ok(Swept { reports, next: None });
             }
@@ -233,12 +244,12 @@ impl Rule for CloseStaleReports {
                 continue;
             }
             let result = ReportResult::Abandoned { timeout: true };
-            row.end = Some(row.end_at(turn.now, turn.wall, result));
-            if machine.keeps_records_outside() {
-                let home = turn.request.node;
-                Writer(turn.records).close_for_elsewhere(*report, &row, home, turn.now);
+            row.end = Some(row.end_at(ctx.now, ctx.wall, result));
+            if machine.uses_external_database() {
+                let coordinator = ctx.request.node;
+                ReportsWriter(ctx.records).close_external(*report, &row, coordinator, ctx.now);
             } else {
-                Writer(turn.records).close(*report, &row);
+                ReportsWriter(ctx.records).close(*report, &row);
             }
             reports += 1;
         }

@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Rule;
-use super::battles::{EndBattle, open_battle};
+use super::CommandHandler;
+use super::battles::{EndBattle, live_battle};
 use super::reports::Blob;
 use crate::applied::{Done, Rejection};
 use crate::checkpoints;
 use crate::ids::{RoomId, Seat};
 use crate::input::Input;
 use crate::levels::SCRIPTED_LEVEL;
-use crate::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX, PAUSES_MAX, clipped};
-use crate::reports::{ReportId, Store as _, Writer};
-use crate::state::{Machine, Turn};
+use crate::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX, PAUSES_MAX, truncated};
+use crate::reports::{ReportId, ReportReader as _, ReportsWriter};
+use crate::state::{ApplyContext, Machine};
 
 /// [`EndBattle`] with the reason that the rules gave. The battle's report keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,17 +27,17 @@ pub struct EndBattleBecause {
     pub reason: Arc<str>,
 }
 
-impl Rule for EndBattleBecause {
+impl CommandHandler for EndBattleBecause {
     const POSITION: u32 = 48;
     const KIND: u8 = 49;
     const LEVEL: u32 = SCRIPTED_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        self.end.apply(machine, turn)?;
-        if let Some(report) = turn.records.report_number(ReportId::of(self.end.room)) {
-            let mut details = turn.records.details(report);
-            details.reason = Some(clipped(&self.reason, END_REASON_BYTES_MAX));
-            Writer(turn.records).put_details(report, &details);
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        self.end.apply(machine, ctx)?;
+        if let Some(report) = ctx.records.report_number(ReportId::for_room(self.end.room)) {
+            let mut details = ctx.records.details(report);
+            details.reason = Some(truncated(&self.reason, END_REASON_BYTES_MAX));
+            ReportsWriter(ctx.records).put_details(report, &details);
         }
         Ok(Done)
     }
@@ -45,7 +45,7 @@ impl Rule for EndBattleBecause {
 
 impl fmt::Display for EndBattleBecause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} because {:?}", self.end, clipped(&self.reason, END_REASON_BYTES_MAX))
+        write!(f, "{} because {:?}", self.end, truncated(&self.reason, END_REASON_BYTES_MAX))
     }
 }
 
@@ -60,21 +60,21 @@ pub struct SaveCheckpoint {
     pub bytes: Blob,
 }
 
-impl Rule for SaveCheckpoint {
+impl CommandHandler for SaveCheckpoint {
     const POSITION: u32 = 49;
     const KIND: u8 = 50;
     const LEVEL: u32 = SCRIPTED_LEVEL;
     const IS_LARGE: bool = true;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        let room = open_battle(machine, self.room)?;
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let room = live_battle(machine, self.room)?;
         let is_valid = room.setup.pack.is_stored()
             && self.after <= room.last_number()
             && (1..=CHECKPOINT_BYTES_MAX).contains(&self.bytes.0.len());
         if !is_valid {
             return Err(Rejection::InputInvalid);
         }
-        checkpoints::put(turn.records, self.room, self.after, &self.bytes.0);
+        checkpoints::put(ctx.records, self.room, self.after, &self.bytes.0);
         Ok(Done)
     }
 }
@@ -97,22 +97,23 @@ pub struct PauseClocks {
     pub ms: u32,
 }
 
-impl Rule for PauseClocks {
+impl CommandHandler for PauseClocks {
     const POSITION: u32 = 50;
     const KIND: u8 = 51;
     const LEVEL: u32 = SCRIPTED_LEVEL;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let Self { room: id, seat, ms } = *self;
-        let room = open_battle(machine, id)?;
-        if room.is_left() {
+        let room = live_battle(machine, id)?;
+        if room.has_player_left() {
             return Err(Rejection::BattleOver);
         }
-        let of_seat = |input: &Input| match *input {
-            Input::Pause { seat: whose, ms } if whose == seat => Some(ms),
+        let pause_of_seat = |input: &Input| match *input {
+            Input::Pause { seat: paused_seat, ms } if paused_seat == seat => Some(ms),
             _ => None,
         };
-        let earlier: Vec<u32> = room.inputs.iter().filter_map(|it| of_seat(&it.input)).collect();
+        let earlier: Vec<u32> =
+            room.inputs.iter().filter_map(|it| pause_of_seat(&it.input)).collect();
         // A pause that has started can always be ended, but only once.
         let is_allowed = match ms {
             0 => earlier.last().is_some_and(|last| *last > 0),
@@ -121,7 +122,7 @@ impl Rule for PauseClocks {
         if !is_allowed || !room.setup.pack.is_stored() {
             return Err(Rejection::InputInvalid);
         }
-        machine.append(turn, id, Input::Pause { seat, ms })?;
+        machine.append(ctx, id, Input::Pause { seat, ms })?;
         Ok(Done)
     }
 }

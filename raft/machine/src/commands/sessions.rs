@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Accounts, Rule};
+use super::{AccountRequirement, CommandHandler};
 use crate::applied::{Done, Ended, Opened, Rejection};
 use crate::bans::BansView;
 use crate::effect::Effect;
 use crate::ids::{PlayerId, Seat, SessionId, SessionKey, SocketId};
 use crate::input::LeaveReason;
-use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, clipped};
+use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, truncated};
 use crate::state::sessions::Session;
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 /// Records that the proposing node has admitted a socket for a session. The session's previous socket is replaced but
 /// not closed. A lost seat is bound again as described in `state/seats.rs`.
@@ -32,17 +32,21 @@ pub struct OpenSession {
     pub authenticated: bool,
 }
 
-impl Rule for OpenSession {
+impl CommandHandler for OpenSession {
     const POSITION: u32 = 6;
     const KIND: u8 = 6;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Opened, Rejection> {
-        if turn.records.player(self.session.player).is_none() {
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Opened, Rejection> {
+        if ctx.records.player(self.session.player).is_none() {
             return Err(Rejection::PlayerUnknown);
         }
-        self.open(machine, turn, None)
+        self.open(machine, ctx, None)
     }
 }
 
@@ -52,11 +56,11 @@ impl OpenSession {
     pub(super) fn open(
         &self,
         machine: &mut Machine,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         name: Option<Arc<str>>,
     ) -> Result<Opened, Rejection> {
         let address = self.address.parse().ok();
-        if BansView::of(turn.records).find(self.session.player, address, turn.wall).is_some() {
+        if BansView::new(ctx.records).find(self.session.player, address, ctx.wall).is_some() {
             return Err(Rejection::Banned);
         }
         let before = machine.sessions.get(&self.session).cloned();
@@ -64,28 +68,28 @@ impl OpenSession {
             && machine.sessions.older.find(&self.session, &self.socket).is_some()
         {
             // This is a retry, and a newer socket has connected since.
-            return Ok(Opened { seat: machine.take_seat(turn, &self.session, newer) });
+            return Ok(Opened { seat: machine.take_seat(ctx, &self.session, newer) });
         }
         let session = Session {
             socket: self.socket.clone(),
-            node: turn.request.node,
-            address: clipped(&self.address, ADDRESS_LEN_MAX),
+            node: ctx.request.node,
+            address: truncated(&self.address, ADDRESS_LEN_MAX),
             chosen: self.chosen,
             authenticated: self.authenticated,
-            opened: before.as_ref().map_or(turn.wall, |before| before.opened),
+            opened: before.as_ref().map_or(ctx.wall, |before| before.opened),
             name,
         };
         machine.sessions.open(&self.session, session.clone())?;
         if let Some(before) = before.filter(|before| before.socket != self.socket) {
-            machine.keep_older(&self.session, before);
+            machine.track_older_socket(&self.session, before);
         }
-        turn.emit(Effect::SessionOpened {
+        ctx.emit(Effect::SessionOpened {
             session: self.session.clone(),
             socket: self.socket.clone(),
-            node: turn.request.node,
+            node: ctx.request.node,
         });
-        machine.note_in_party(turn, &self.session, None);
-        Ok(Opened { seat: machine.take_seat(turn, &self.session, &session) })
+        machine.set_member_connection(ctx, &self.session, None);
+        Ok(Opened { seat: machine.take_seat(ctx, &self.session, &session) })
     }
 }
 
@@ -106,20 +110,20 @@ pub struct CloseSession {
     pub grace_ms: u64,
 }
 
-impl Rule for CloseSession {
+impl CommandHandler for CloseSession {
     const POSITION: u32 = 7;
     const KIND: u8 = 7;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         machine.sessions.older.remove(&self.session, &self.socket);
         if machine.sessions.by_socket(&self.session, &self.socket).is_none()
-            || machine.pass_on(turn, &self.session)
+            || machine.promote_older_socket(ctx, &self.session)
         {
             return Ok(Done);
         }
         let siblings = machine.sessions.siblings(&self.session);
-        let_go(machine, turn, &self.session, siblings, self.grace_ms);
+        close_session(machine, ctx, &self.session, siblings, self.grace_ms);
         Ok(Done)
     }
 }
@@ -142,15 +146,16 @@ pub struct EndSessions {
     pub grace_ms: u64,
 }
 
-impl Rule for EndSessions {
+impl CommandHandler for EndSessions {
     const POSITION: u32 = 19;
     const KIND: u8 = 19;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Ended, Rejection> {
-        let meant = |key: &SessionKey| self.session.as_ref().is_none_or(|id| *id == key.session);
-        let keys: Vec<_> = machine.sessions.of_player(self.player).filter(meant).collect();
-        Ok(Ended { sessions: end_all(machine, turn, keys, self.grace_ms) })
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Ended, Rejection> {
+        let is_selected =
+            |key: &SessionKey| self.session.as_ref().is_none_or(|id| *id == key.session);
+        let keys: Vec<_> = machine.sessions.of_player(self.player).filter(is_selected).collect();
+        Ok(Ended { sessions: end_all(machine, ctx, keys, self.grace_ms) })
     }
 }
 
@@ -168,7 +173,7 @@ impl fmt::Display for EndSessions {
 /// sessions closed.
 pub(super) fn end_all(
     machine: &mut Machine,
-    turn: &mut Turn<'_>,
+    ctx: &mut ApplyContext<'_>,
     keys: Vec<SessionKey>,
     grace_ms: u64,
 ) -> u32 {
@@ -177,10 +182,10 @@ pub(super) fn end_all(
     let mut sessions = 0;
     for (key, siblings) in keys.into_iter().zip(siblings) {
         let older = machine.sessions.older.take_all(&key);
-        if let Some(socket) = let_go(machine, turn, &key, siblings, grace_ms) {
+        if let Some(socket) = close_session(machine, ctx, &key, siblings, grace_ms) {
             let all = older.into_iter().map(|older| older.socket).chain([socket]);
             all.for_each(|socket| {
-                turn.emit(Effect::SessionEnded { session: key.clone(), socket });
+                ctx.emit(Effect::SessionEnded { session: key.clone(), socket });
             });
             sessions += 1;
         }
@@ -190,46 +195,50 @@ pub(super) fn end_all(
 
 /// Removes a player from all sessions, queues, battles and private rooms, including places held for their reconnect.
 /// Returns the number of sessions closed.
-pub(super) fn expel(machine: &mut Machine, turn: &mut Turn<'_>, player: PlayerId) -> u32 {
+pub(super) fn expel(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -> u32 {
     let keys = machine.sessions.of_player(player).collect();
-    let sessions = end_all(machine, turn, keys, 0);
+    let sessions = end_all(machine, ctx, keys, 0);
     let tickets: Vec<_> = machine.queue.of_player(player).map(|(key, _)| key.clone()).collect();
-    tickets.iter().for_each(|key| machine.drop_ticket(turn, key));
+    tickets.iter().for_each(|key| machine.drop_ticket(ctx, key));
     let battles: Vec<_> = machine.rooms.live_of_player(player).map(|(id, _)| id).collect();
     for id in battles {
-        let is_his = |seat: &Seat| {
+        let is_players_seat = |seat: &Seat| {
             machine.rooms.get(id).is_some_and(|room| room.seat(*seat).session.player == player)
         };
-        if let Some(seat) = Seat::BOTH.into_iter().find(is_his) {
-            machine.leave_battle(turn, id, seat, LeaveReason::Disconnected);
+        if let Some(seat) = Seat::BOTH.into_iter().find(is_players_seat) {
+            machine.leave_battle(ctx, id, seat, LeaveReason::Disconnected);
         }
     }
-    let members = machine.parties.sessions_of(player);
-    leave_parties(machine, turn, &members);
+    let members = machine.private_rooms.sessions_of(player);
+    leave_private_rooms(machine, ctx, &members);
     sessions
 }
 
 /// Removes the sessions from their private rooms.
-pub(super) fn leave_parties(machine: &mut Machine, turn: &mut Turn<'_>, members: &[SessionKey]) {
+pub(super) fn leave_private_rooms(
+    machine: &mut Machine,
+    ctx: &mut ApplyContext<'_>,
+    members: &[SessionKey],
+) {
     for key in members {
         // The session may not be in a private room.
-        let _ = machine.leave_party(turn, key, None);
+        let _ = machine.leave_private_room(ctx, key, None);
     }
 }
 
 /// Closes a session, and gives up its ticket and, after the grace period, its seat. Returns the socket that it had.
-fn let_go(
+fn close_session(
     machine: &mut Machine,
-    turn: &mut Turn<'_>,
+    ctx: &mut ApplyContext<'_>,
     key: &SessionKey,
     siblings: BTreeSet<SessionId>,
     grace_ms: u64,
 ) -> Option<SocketId> {
-    let was = machine.sessions.close(key)?;
-    let (session, socket) = (key.clone(), was.socket.clone());
-    turn.emit(Effect::SessionClosed { session, socket, node: was.node });
-    machine.lose_ticket(turn, key);
-    machine.note_in_party(turn, key, Some(Arc::clone(&was.address)));
-    machine.lose_seat(turn, key, &was, siblings, grace_ms.min(GRACE_MAX_MS));
-    Some(was.socket)
+    let closed = machine.sessions.close(key)?;
+    let (session, socket) = (key.clone(), closed.socket.clone());
+    ctx.emit(Effect::SessionClosed { session, socket, node: closed.node });
+    machine.lose_ticket(ctx, key);
+    machine.set_member_connection(ctx, key, Some(Arc::clone(&closed.address)));
+    machine.lose_seat(ctx, key, &closed, siblings, grace_ms.min(GRACE_MAX_MS));
+    Some(closed.socket)
 }

@@ -26,7 +26,7 @@ macro_rules! commands {
             /// Returns the lowest feature level at which the command may be proposed.
             pub fn since_level(&self) -> u32 {
                 match self {
-                    $(Self::$command(command) => command.since_level(),)+
+                    $(Self::$command(command) => command.required_level(),)+
                 }
             }
 
@@ -38,13 +38,13 @@ macro_rules! commands {
                 }
             }
 
-            fn accounts(&self) -> Accounts {
+            fn accounts(&self) -> AccountRequirement {
                 match self {
                     $(Self::$command(_) => $command::ACCOUNTS,)+
                 }
             }
 
-            fn dispatch(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Reply, Rejection> {
+            fn dispatch(&self, machine: &mut Machine, turn: &mut ApplyContext<'_>) -> Result<Reply, Rejection> {
                 match self {
                     $(Self::$command(command) => command.apply(machine, turn).map(Reply::from),)+
                 }
@@ -84,7 +84,7 @@ macro_rules! commands {
         )+
 
         const _: () = assert!(
-            table::are_different(&[$($command::KIND,)+]),
+            table::are_distinct(&[$($command::KIND,)+]),
             "two commands have the same KIND",
         );
     };
@@ -92,7 +92,7 @@ macro_rules! commands {
 
 pub(super) use commands;
 
-pub(super) const fn are_different(kinds: &[u8]) -> bool {
+pub(super) const fn are_distinct(kinds: &[u8]) -> bool {
     let mut at = 0;
     while at < kinds.len() {
         let mut other = 0;

@@ -4,21 +4,25 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Rule;
+use super::CommandHandler;
 use crate::applied::{Done, Rejection};
-use crate::state::{Machine, Turn};
+use crate::state::{ApplyContext, Machine};
 
 /// Advances log time so that due deadlines fire. The leader proposes it at [`crate::Machine::next_deadline`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tick;
 
-impl Rule for Tick {
+impl CommandHandler for Tick {
     const POSITION: u32 = 15;
     const KIND: u8 = 15;
     const LEVEL: u32 = 1;
 
     /// Does nothing, because due deadlines fire before every command.
-    fn apply(&self, _machine: &mut Machine, _turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+    fn apply(
+        &self,
+        _machine: &mut Machine,
+        _turn: &mut ApplyContext<'_>,
+    ) -> Result<Done, Rejection> {
         Ok(Done)
     }
 }

@@ -16,12 +16,12 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::players::CreatePlayer;
-use super::{Accounts, Rule};
+use super::{AccountRequirement, CommandHandler};
 use crate::applied::{Done, Issued, Rejection};
 use crate::ids::{PlayerId, TokenId};
 use crate::records::Player;
-use crate::state::tokens::Lifetimes;
-use crate::state::{Machine, Turn};
+use crate::state::tokens::TokenLifetimes;
+use crate::state::{ApplyContext, Machine};
 
 /// Exchanges a refresh token for a new pair. The proposer has already checked its signature and expiry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,18 +33,22 @@ pub struct RefreshTokens {
     /// The token's remaining lifetime, in milliseconds.
     pub remaining_ms: u64,
     /// Lifetimes of the new pair.
-    pub lifetimes: Lifetimes,
+    pub lifetimes: TokenLifetimes,
 }
 
-impl Rule for RefreshTokens {
+impl CommandHandler for RefreshTokens {
     const POSITION: u32 = 16;
     const KIND: u8 = 16;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Issued, Rejection> {
-        let player = turn.records.player(self.player).ok_or(Rejection::PlayerUnknown)?;
-        self.refresh(machine, turn, player)
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Issued, Rejection> {
+        let player = ctx.records.player(self.player).ok_or(Rejection::PlayerUnknown)?;
+        self.refresh(machine, ctx, player)
     }
 }
 
@@ -53,27 +57,27 @@ impl RefreshTokens {
     pub(super) fn refresh(
         &self,
         machine: &mut Machine,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         player: Player,
     ) -> Result<Issued, Rejection> {
         let id = self.token.family();
         if machine.tokens.is_revoked(id) {
             return Err(Rejection::TokenRevoked);
         }
-        let presented_end = turn.now.plus_ms(self.remaining_ms);
+        let presented_end = ctx.now.plus_ms(self.remaining_ms);
         let end = match machine.tokens.family(id) {
             None => presented_end,
             Some(family) if family.player != self.player => return Err(Rejection::TokenRevoked),
             Some(family) if family.pair.refresh == self.token => family.end.max(presented_end),
-            Some(family) if family.repeats(self.token, turn.now) => {
+            Some(family) if family.is_retry(self.token, ctx.now) => {
                 return Ok(Issued { player, pair: family.pair });
             }
             Some(_) => {
-                machine.revoke(turn, self.token, presented_end)?;
+                machine.revoke(ctx, self.token, presented_end)?;
                 return Err(Rejection::TokenReused);
             }
         };
-        Ok(machine.next_pair(turn, id, player, Some(self.token), self.lifetimes, end))
+        Ok(machine.next_pair(ctx, id, player, Some(self.token), self.lifetimes, end))
     }
 }
 
@@ -93,14 +97,14 @@ pub struct RevokeToken {
     pub remaining_ms: u64,
 }
 
-impl Rule for RevokeToken {
+impl CommandHandler for RevokeToken {
     const POSITION: u32 = 17;
     const KIND: u8 = 17;
     const LEVEL: u32 = 1;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
-        let end = turn.now.plus_ms(self.remaining_ms);
-        machine.revoke(turn, self.token, end).map(|()| Done)
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let end = ctx.now.plus_ms(self.remaining_ms);
+        machine.revoke(ctx, self.token, end).map(|()| Done)
     }
 }
 
@@ -116,18 +120,22 @@ pub struct CreateGuestWithTokens {
     /// The account to create.
     pub guest: CreatePlayer,
     /// Lifetimes of the pair.
-    pub lifetimes: Lifetimes,
+    pub lifetimes: TokenLifetimes,
 }
 
-impl Rule for CreateGuestWithTokens {
+impl CommandHandler for CreateGuestWithTokens {
     const POSITION: u32 = 18;
     const KIND: u8 = 18;
     const LEVEL: u32 = 1;
-    const ACCOUNTS: Accounts = Accounts::Here;
+    const ACCOUNTS: AccountRequirement = AccountRequirement::Internal;
 
-    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Issued, Rejection> {
-        let guest = self.guest.apply(machine, turn)?;
-        Ok(machine.issue(turn, guest, self.lifetimes))
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<Issued, Rejection> {
+        let guest = self.guest.apply(machine, ctx)?;
+        Ok(machine.issue(ctx, guest, self.lifetimes))
     }
 }
 

@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{board, reckon};
+use super::{calculation, leaderboard};
 use crate::clock::WallTime;
 use crate::codec;
 use crate::ids::{PlayerId, RoomId, RuleSetId, Seat};
 use crate::input::Outcome;
-use crate::limits::RATED_GAMES_KEPT;
-use crate::lines::RatingSystem;
-use crate::records::{KeyValue, Kind, Order, Records};
+use crate::limits::RATING_HISTORY_MAX;
+use crate::queues::RatingSystem;
+use crate::records::{KeyKind, KeyValue, Order, Records};
 
 /// Format version of a stored rating and of a stored game.
 pub(super) const ROW_FORMAT: u8 = 1;
@@ -32,12 +32,12 @@ pub struct Rating {
     /// Wall time of the last update.
     pub updated: WallTime,
     /// Additional Glicko-2 state.
-    pub spread: Option<Spread>,
+    pub spread: Option<GlickoState>,
 }
 
 /// Glicko-2 state of a rating.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spread {
+pub struct GlickoState {
     /// The unrounded rating, in thousandths.
     pub exact: u32,
     /// The rating deviation, in thousandths.
@@ -58,7 +58,7 @@ pub enum Score {
 }
 
 impl Score {
-    fn of(outcome: Outcome, seat: Seat) -> Self {
+    fn for_seat(outcome: Outcome, seat: Seat) -> Self {
         match outcome.winner {
             None => Self::Drew,
             Some(winner) if winner == seat => Self::Won,
@@ -96,8 +96,8 @@ impl Rating {
     /// Creates the rating of a player who has not played yet.
     pub fn new(at: WallTime) -> Self {
         Self {
-            value: reckon::RATING_START,
-            highest: reckon::RATING_START,
+            value: calculation::RATING_START,
+            highest: calculation::RATING_START,
             wins: 0,
             losses: 0,
             draws: 0,
@@ -114,26 +114,26 @@ impl Rating {
 
     /// Clamps a rating from any source to the valid range.
     fn bounded(&self) -> Self {
-        let value = self.value.clamp(reckon::RATING_MIN, reckon::RATING_MAX);
-        let highest = self.highest.clamp(value, reckon::RATING_MAX);
-        let spread = self.spread.map(reckon::bounded);
+        let value = self.value.clamp(calculation::RATING_MIN, calculation::RATING_MAX);
+        let highest = self.highest.clamp(value, calculation::RATING_MAX);
+        let spread = self.spread.map(calculation::bounded);
         Self { value, highest, spread, ..self.clone() }
     }
 
-    pub(super) fn with(
+    pub(super) fn after_game(
         &self,
         value: u32,
-        spread: Option<Spread>,
+        spread: Option<GlickoState>,
         score: Score,
         at: WallTime,
     ) -> Self {
         let mut after = Self { value, spread, highest: self.highest.max(value), ..self.clone() };
-        let counted = match score {
+        let counter = match score {
             Score::Won => &mut after.wins,
             Score::Lost => &mut after.losses,
             Score::Drew => &mut after.draws,
         };
-        *counted = counted.saturating_add(1);
+        *counter = counter.saturating_add(1);
         after.updated = after.updated.max(at);
         after
     }
@@ -141,25 +141,25 @@ impl Rating {
 
 /// A stored rating. It includes the rule set id because the key holds only its hash.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Row {
+pub(super) struct RatingRow {
     pub(super) rule_set: RuleSetId,
     pub(super) rating: Rating,
 }
 
 pub(super) fn rating_key(player: PlayerId, set: [u8; 8]) -> Vec<u8> {
-    Kind::RATING.key(&[player.as_str().as_bytes(), &set])
+    KeyKind::RATING.key(&[player.as_str().as_bytes(), &set])
 }
 
 pub(super) fn game_key(player: PlayerId, set: [u8; 8], number: u32) -> Vec<u8> {
-    Kind::RATED_GAME.key(&[player.as_str().as_bytes(), &set, &number.to_be_bytes()])
+    KeyKind::RATED_GAME.key(&[player.as_str().as_bytes(), &set, &number.to_be_bytes()])
 }
 
-pub(super) fn unkept_key(player: PlayerId, set: [u8; 8]) -> Vec<u8> {
-    Kind::UNKEPT_RATING.key(&[player.as_str().as_bytes(), &set])
+pub(super) fn unsynced_key(player: PlayerId, set: [u8; 8]) -> Vec<u8> {
+    KeyKind::UNSYNCED_RATING.key(&[player.as_str().as_bytes(), &set])
 }
 
 /// A rated battle that has ended.
-pub(crate) struct Ended<'a> {
+pub(crate) struct EndedBattle<'a> {
     pub(crate) room: RoomId,
     pub(crate) rule_set: &'a RuleSetId,
     pub(crate) system: RatingSystem,
@@ -167,23 +167,24 @@ pub(crate) struct Ended<'a> {
     pub(crate) outcome: Outcome,
     pub(crate) at: WallTime,
     /// Whether the new ratings must be written to an external database.
-    pub(crate) is_kept_outside: bool,
+    pub(crate) has_external_database: bool,
 }
 
 /// Writes ratings.
-pub(crate) struct Writer<'a>(pub(crate) &'a mut dyn Records);
+pub(crate) struct RatingsWriter<'a>(pub(crate) &'a mut dyn Records);
 
-impl Writer<'_> {
+impl RatingsWriter<'_> {
     /// Updates the rating and history of both players.
-    pub(crate) fn rate(&mut self, ended: &Ended<'_>) {
-        let set = board::set_key(ended.rule_set);
-        let known = ended.players.map(|player| self.get(player, set));
-        let before = known.each_ref().map(|it| it.clone().unwrap_or_else(|| Rating::new(ended.at)));
-        let scores = Seat::BOTH.map(|seat| Score::of(ended.outcome, seat));
-        let after = reckon::after(ended.system, before.each_ref(), scores, ended.at);
+    pub(crate) fn rate(&mut self, ended: &EndedBattle<'_>) {
+        let set = leaderboard::rule_set_key(ended.rule_set);
+        let existing = ended.players.map(|player| self.get(player, set));
+        let before =
+            existing.each_ref().map(|it| it.clone().unwrap_or_else(|| Rating::new(ended.at)));
+        let scores = Seat::BOTH.map(|seat| Score::for_seat(ended.outcome, seat));
+        let after = calculation::after_battle(ended.system, before.each_ref(), scores, ended.at);
         for (at, seat) in Seat::BOTH.into_iter().enumerate() {
             let player = ended.players[at];
-            self.put(player, ended.rule_set, known[at].as_ref(), &after[at]);
+            self.put(player, ended.rule_set, existing[at].as_ref(), &after[at]);
             let game = RatedGame {
                 room: ended.room,
                 opponent: ended.players[seat.opponent().index()],
@@ -195,38 +196,43 @@ impl Writer<'_> {
             let number = before[at].games();
             self.0
                 .set(game_key(player, set, number), Some(codec::encode(ROW_FORMAT, &game).into()));
-            if let Some(old) = number.checked_sub(RATED_GAMES_KEPT) {
+            if let Some(old) = number.checked_sub(RATING_HISTORY_MAX) {
                 self.0.set(game_key(player, set, old), None);
             }
-            if ended.is_kept_outside {
-                self.0.set(unkept_key(player, set), Some([1][..].into()));
+            if ended.has_external_database {
+                self.0.set(unsynced_key(player, set), Some([1][..].into()));
             }
         }
     }
 
     /// Imports a rating from the external database, unless the player already has one here.
-    pub(crate) fn adopt(&mut self, player: PlayerId, rule_set: &RuleSetId, rating: &Rating) {
-        if self.get(player, board::set_key(rule_set)).is_none() {
+    pub(crate) fn import(&mut self, player: PlayerId, rule_set: &RuleSetId, rating: &Rating) {
+        if self.get(player, leaderboard::rule_set_key(rule_set)).is_none() {
             self.put(player, rule_set, None, &rating.bounded());
         }
     }
 
     /// Imports a rating for a player who played here while the database was unreachable: the changes from those battles
     /// are applied on top of it. Idempotent, because the merged rating takes the earlier creation time.
-    pub(crate) fn found(&mut self, player: PlayerId, rule_set: &RuleSetId, earlier: &Rating) {
-        let set = board::set_key(rule_set);
+    pub(crate) fn merge_imported(
+        &mut self,
+        player: PlayerId,
+        rule_set: &RuleSetId,
+        earlier: &Rating,
+    ) {
+        let set = leaderboard::rule_set_key(rule_set);
         let Some(ours) = self.get(player, set).filter(|ours| earlier.created < ours.created) else {
             return;
         };
         let earlier = earlier.bounded();
-        let upon = |value: u32| {
+        let rebase = |value: u32| {
             (value + earlier.value)
-                .saturating_sub(reckon::RATING_START)
-                .clamp(reckon::RATING_MIN, reckon::RATING_MAX)
+                .saturating_sub(calculation::RATING_START)
+                .clamp(calculation::RATING_MIN, calculation::RATING_MAX)
         };
         let after = Rating {
-            value: upon(ours.value),
-            highest: earlier.highest.max(upon(ours.highest)),
+            value: rebase(ours.value),
+            highest: earlier.highest.max(rebase(ours.highest)),
             wins: earlier.wins.saturating_add(ours.wins),
             losses: earlier.losses.saturating_add(ours.losses),
             draws: earlier.draws.saturating_add(ours.draws),
@@ -234,7 +240,7 @@ impl Writer<'_> {
             updated: earlier.updated.max(ours.updated),
             spread: earlier.spread,
         };
-        self.renumber_games(player, set, &ours, earlier.games(), upon);
+        self.renumber_games(player, set, &ours, earlier.games(), rebase);
         self.put(player, rule_set, Some(&ours), &after);
     }
 
@@ -245,11 +251,11 @@ impl Writer<'_> {
         set: [u8; 8],
         rating: &Rating,
         earlier: u32,
-        upon: impl Fn(u32) -> u32,
+        rebase: impl Fn(u32) -> u32,
     ) {
-        let kept = rating.games().saturating_sub(RATED_GAMES_KEPT)..rating.games();
+        let retained = rating.games().saturating_sub(RATING_HISTORY_MAX)..rating.games();
         let mut games = Vec::new();
-        for number in kept {
+        for number in retained {
             let key = game_key(player, set, number);
             if let Some(value) = self.0.get(&key) {
                 games.push((number, read_game(self.0, &value)));
@@ -257,32 +263,32 @@ impl Writer<'_> {
             }
         }
         for (number, game) in games {
-            let game = RatedGame { before: upon(game.before), after: upon(game.after), ..game };
+            let game = RatedGame { before: rebase(game.before), after: rebase(game.after), ..game };
             let key = game_key(player, set, number.saturating_add(earlier));
             self.0.set(key, Some(codec::encode(ROW_FORMAT, &game).into()));
         }
     }
 
     /// Removes all of a player's ratings and history, and erases their id from their opponents' history.
-    pub(crate) fn forget_player(&mut self, player: PlayerId) {
-        let of = player.as_str().as_bytes();
-        for (key, value) in self.all(Kind::RATING.span(&[of])) {
-            let Row { rule_set, rating } = read(self.0, &value);
-            let set = board::set_key(&rule_set);
-            for (key, value) in self.all(Kind::RATED_GAME.span(&[of, &set])) {
-                self.forget_opponent(player, set, &read_game(self.0, &value));
+    pub(crate) fn erase_player(&mut self, player: PlayerId) {
+        let player_key = player.as_str().as_bytes();
+        for (key, value) in self.collect_range(KeyKind::RATING.span(&[player_key])) {
+            let RatingRow { rule_set, rating } = read_row(self.0, &value);
+            let set = leaderboard::rule_set_key(&rule_set);
+            for (key, value) in self.collect_range(KeyKind::RATED_GAME.span(&[player_key, &set])) {
+                self.erase_from_opponent(player, set, &read_game(self.0, &value));
                 self.0.set(key, None);
             }
-            board::left(self.0, player, set, &rating);
-            self.0.set(unkept_key(player, set), None);
+            leaderboard::remove(self.0, player, set, &rating);
+            self.0.set(unsynced_key(player, set), None);
             self.0.set(key, None);
         }
     }
 
     /// Erases the player's id from the opponent's entry for the same battle, if it is still stored.
-    fn forget_opponent(&mut self, player: PlayerId, set: [u8; 8], game: &RatedGame) {
-        let span = Kind::RATED_GAME.span(&[game.opponent.as_str().as_bytes(), &set]);
-        let found = self.0.range(&span.0, &span.1, Order::Down).find_map(|(key, value)| {
+    fn erase_from_opponent(&mut self, player: PlayerId, set: [u8; 8], game: &RatedGame) {
+        let span = KeyKind::RATED_GAME.span(&[game.opponent.as_str().as_bytes(), &set]);
+        let found = self.0.range(&span.0, &span.1, Order::Descending).find_map(|(key, value)| {
             let theirs = read_game(self.0, &value);
             (theirs.room == game.room).then_some((key, theirs))
         });
@@ -292,21 +298,21 @@ impl Writer<'_> {
         }
     }
 
-    fn all(&self, (from, to): (Vec<u8>, Vec<u8>)) -> Vec<KeyValue> {
-        self.0.range(&from, &to, Order::Up).collect()
+    fn collect_range(&self, (from, to): (Vec<u8>, Vec<u8>)) -> Vec<KeyValue> {
+        self.0.range(&from, &to, Order::Ascending).collect()
     }
 
     /// Marks a rating as written to the database, unless it has changed since it had `games` games.
-    pub(crate) fn kept(&mut self, player: PlayerId, rule_set: &RuleSetId, games: u32) {
-        let set = board::set_key(rule_set);
+    pub(crate) fn mark_synced(&mut self, player: PlayerId, rule_set: &RuleSetId, games: u32) {
+        let set = leaderboard::rule_set_key(rule_set);
         if self.get(player, set).is_none_or(|rating| rating.games() == games) {
-            self.0.set(unkept_key(player, set), None);
+            self.0.set(unsynced_key(player, set), None);
         }
     }
 
     fn get(&self, player: PlayerId, set: [u8; 8]) -> Option<Rating> {
         let value = self.0.get(&rating_key(player, set))?;
-        Some(read(self.0, &value).rating)
+        Some(read_row(self.0, &value).rating)
     }
 
     fn put(
@@ -316,9 +322,9 @@ impl Writer<'_> {
         before: Option<&Rating>,
         after: &Rating,
     ) {
-        let set = board::set_key(rule_set);
-        board::moved(self.0, player, set, before, after);
-        let row = Row { rule_set: rule_set.clone(), rating: after.clone() };
+        let set = leaderboard::rule_set_key(rule_set);
+        leaderboard::update(self.0, player, set, before, after);
+        let row = RatingRow { rule_set: rule_set.clone(), rating: after.clone() };
         self.0.set(rating_key(player, set), Some(codec::encode(ROW_FORMAT, &row).into()));
     }
 }
@@ -327,6 +333,6 @@ pub(super) fn read_game(records: &dyn Records, value: &[u8]) -> RatedGame {
     codec::decode_record(ROW_FORMAT, value).unwrap_or_else(|error| records.unreadable(&error))
 }
 
-pub(super) fn read(records: &dyn Records, value: &[u8]) -> Row {
+pub(super) fn read_row(records: &dyn Records, value: &[u8]) -> RatingRow {
     codec::decode_record(ROW_FORMAT, value).unwrap_or_else(|error| records.unreadable(&error))
 }

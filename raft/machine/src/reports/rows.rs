@@ -25,7 +25,7 @@ pub struct ReportId(pub [u8; 16]);
 
 impl ReportId {
     /// Returns the id of this room's report.
-    pub fn of(room: RoomId) -> Self {
+    pub fn for_room(room: RoomId) -> Self {
         Self(uuid_v5(&NAMESPACE, room.as_str().as_bytes()))
     }
 
@@ -33,9 +33,9 @@ impl ReportId {
     pub fn parse(text: &str) -> Option<Self> {
         let mut id = [0; 16];
         let groups: Vec<&str> = text.split('-').collect();
-        let right = groups.iter().map(|group| group.len()).eq([8, 4, 4, 4, 12]);
+        let is_well_formed = groups.iter().map(|group| group.len()).eq([8, 4, 4, 4, 12]);
         let digits = groups.concat();
-        if !right || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        if !is_well_formed || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return None;
         }
         for (at, byte) in id.iter_mut().enumerate() {
@@ -93,7 +93,7 @@ pub struct ReportRow {
 impl ReportRow {
     /// Returns the report's public id.
     pub fn id(&self) -> ReportId {
-        ReportId::of(self.room)
+        ReportId::for_room(self.room)
     }
 
     /// Builds the report's end for a battle that ends at this time.
@@ -149,7 +149,7 @@ pub enum ReportMessages {
     /// The messages are stored, with this size in bytes.
     Stored(u32),
     /// The messages are permanently missing.
-    Missing(WhyMissing),
+    Missing(MissingReason),
 }
 
 impl fmt::Display for ReportMessages {
@@ -158,14 +158,14 @@ impl fmt::Display for ReportMessages {
             Self::None => f.write_str("none"),
             Self::Pending => f.write_str("pending"),
             Self::Stored(bytes) => write!(f, "{bytes} bytes"),
-            Self::Missing(why) => write!(f, "missing: {why}"),
+            Self::Missing(reason) => write!(f, "missing: {reason}"),
         }
     }
 }
 
 /// Reason for which a report has no messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum WhyMissing {
+pub enum MissingReason {
     /// The backlog of pending reports was full when the battle ended.
     TooManyPending,
     /// The battle or its rendered messages are too large.
@@ -176,7 +176,7 @@ pub enum WhyMissing {
     PlayerErased,
 }
 
-impl fmt::Display for WhyMissing {
+impl fmt::Display for MissingReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::TooManyPending => "too many pending",
@@ -206,20 +206,20 @@ impl PlayerStats {
         self.wins.saturating_add(self.losses).saturating_add(self.draws)
     }
 
-    pub(crate) fn count(&mut self, outcome: Outcome, seat: Seat, at: WallTime) {
-        let which = match outcome.winner {
+    pub(crate) fn record(&mut self, outcome: Outcome, seat: Seat, at: WallTime) {
+        let counter = match outcome.winner {
             None => &mut self.draws,
             Some(winner) if winner == seat => &mut self.wins,
             Some(_) => &mut self.losses,
         };
-        *which = which.saturating_add(1);
+        *counter = counter.saturating_add(1);
         self.updated = self.updated.max(at);
     }
 }
 
 /// Index of one player's reports. They are numbered consecutively from 0 and deleted oldest first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct OfPlayer {
+pub(crate) struct PlayerReportIndex {
     /// Number of the oldest stored report.
     pub(super) first: u64,
     /// Number of the next report.
@@ -236,7 +236,7 @@ pub struct PendingReport {
     /// The battle's room.
     pub room: RoomId,
     /// The battle's coordinator. It has already run the battle, so it is the first to render it.
-    pub home: NodeId,
+    pub coordinator: NodeId,
     /// Log time at which the report became pending.
     pub since: LogTime,
     /// Digest of all events. The replay must produce the same one.
@@ -246,8 +246,8 @@ pub struct PendingReport {
 
 impl PendingReport {
     /// Creates a pending report with no set-up or inputs stored yet.
-    pub fn new(room: RoomId, home: NodeId, since: LogTime, digest: Digest) -> Self {
-        Self { room, home, since, digest, bytes: 0 }
+    pub fn new(room: RoomId, coordinator: NodeId, since: LogTime, digest: Digest) -> Self {
+        Self { room, coordinator, since, digest, bytes: 0 }
     }
 }
 
@@ -256,16 +256,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_are_uuids_of_version_5_and_read_back() {
+    fn report_ids_are_v5_uuids_and_round_trip() {
         // RFC 9562, A.4.
         let dns = ReportId::parse("6ba7b810-9dad-11d1-80b4-00c04fd430c8").unwrap();
         let known = ReportId(uuid_v5(&dns.0, b"www.example.com"));
         assert_eq!(known.to_string(), "2ed6657d-e927-568b-95e1-2665a8aea6a2");
-        let id = ReportId::of("room-________________".parse().unwrap());
+        let id = ReportId::for_room("room-________________".parse().unwrap());
         assert_eq!(ReportId::parse(&id.to_string()), Some(id));
-        let no_ids =
+        let invalid =
             ["", "x", "2ed6657de927568b95e12665a8aea6a2", "ééééééé0-9dad-11d1-80b4-00c04fd430c8"];
-        for text in no_ids {
+        for text in invalid {
             assert_eq!(ReportId::parse(text), None, "{text}");
         }
     }

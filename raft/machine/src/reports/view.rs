@@ -1,13 +1,14 @@
 //! Report queries. Each one reads a few records by key, however many reports are stored.
 
 use super::rows::{
-    OfPlayer, PendingReport, PlayerStats, ReportDetails, ReportId, ReportMessages, ReportRow,
+    PendingReport, PlayerReportIndex, PlayerStats, ReportDetails, ReportId, ReportMessages,
+    ReportRow,
 };
-use super::store::{self, Store};
+use super::store::{self, ReportReader};
 use crate::codec;
 use crate::ids::{PlayerId, RoomId};
 use crate::input::{BattleSetup, NumberedInput};
-use crate::records::{Counter, KeyValue, Kind, Order, Player, Records, read_number};
+use crate::records::{Counter, KeyKind, KeyValue, Order, Player, Records, read_number};
 
 /// Read-only view of the reports in the records.
 #[derive(Clone, Copy)]
@@ -30,7 +31,7 @@ pub struct ReportStatistics {
 
 impl<'a> ReportsView<'a> {
     /// Creates a view of these records.
-    pub fn of(records: &'a dyn Records) -> Self {
+    pub fn new(records: &'a dyn Records) -> Self {
         Self(records)
     }
 
@@ -43,7 +44,7 @@ impl<'a> ReportsView<'a> {
     /// Returns a page of reports, newest first.
     pub fn newest(self, offset: u64, limit: usize) -> Vec<ReportRow> {
         let (first, next) = self.bounds();
-        numbers_down(first, next, offset, limit).filter_map(|number| self.row(number)).collect()
+        page_numbers(first, next, offset, limit).filter_map(|number| self.row(number)).collect()
     }
 
     /// Returns the report whose battle started first.
@@ -58,23 +59,23 @@ impl<'a> ReportsView<'a> {
 
     /// Returns the number of a player's reports.
     pub fn count_of(self, player: PlayerId) -> u64 {
-        let of = self.of_player(player);
-        of.next.saturating_sub(of.first)
+        let index = self.player_index(player);
+        index.next.saturating_sub(index.first)
     }
 
     /// Returns a page of a player's reports, newest first.
     pub fn newest_of(self, player: PlayerId, offset: u64, limit: usize) -> Vec<ReportRow> {
-        let OfPlayer { first, next, .. } = self.of_player(player);
-        let row = |own: u64| {
-            let value = self.0.get(&store::player_report_key(player, own))?;
+        let PlayerReportIndex { first, next, .. } = self.player_index(player);
+        let row = |sequence: u64| {
+            let value = self.0.get(&store::player_report_key(player, sequence))?;
             self.row(read_number(&value))
         };
-        numbers_down(first, next, offset, limit).filter_map(row).collect()
+        page_numbers(first, next, offset, limit).filter_map(row).collect()
     }
 
     /// Returns a player's statistics; `None` until they have completed a battle.
     pub fn stats(self, player: PlayerId) -> Option<PlayerStats> {
-        self.of_player(player).stats
+        self.player_index(player).stats
     }
 
     /// Returns statistics of all reports. `today` is the number of days since 1970-01-01, a Thursday.
@@ -82,9 +83,9 @@ impl<'a> ReportsView<'a> {
         let count = |counter| self.0.counter(counter);
         let monday = today.saturating_sub((today + 3) % 7);
         let since = |day: u32| {
-            let (from, _) = Kind::REPORT_DAY.span(&[&day.to_be_bytes()]);
-            let (_, to) = Kind::REPORT_DAY.span(&[]);
-            let days = self.0.range(&from, &to, Order::Up);
+            let (from, _) = KeyKind::REPORT_DAY.span(&[&day.to_be_bytes()]);
+            let (_, to) = KeyKind::REPORT_DAY.span(&[]);
+            let days = self.0.range(&from, &to, Order::Ascending);
             days.map(|(_, value)| read_number(&value)).fold(0, u64::saturating_add)
         };
         ReportStatistics {
@@ -100,12 +101,12 @@ impl<'a> ReportsView<'a> {
     pub fn messages(self, id: ReportId) -> Option<Vec<u8>> {
         let number = self.0.report_number(id)?;
         let ReportMessages::Stored(bytes) = self.row(number)?.messages else { return None };
-        Some(self.0.pieces(Kind::REPORT_PIECE, number, bytes))
+        Some(self.0.chunks(KeyKind::REPORT_CHUNK, number, bytes))
     }
 
     /// Returns the error message of a failed battle, if one was recorded ([`FailBattle`](crate::FailBattle)).
-    pub fn fault(self, id: ReportId) -> Option<String> {
-        self.0.fault(self.0.report_number(id)?)
+    pub fn failure(self, id: ReportId) -> Option<String> {
+        self.0.failure(self.0.report_number(id)?)
     }
 
     /// Returns a report's details; empty if it has none.
@@ -120,36 +121,40 @@ impl<'a> ReportsView<'a> {
 
     /// Returns the oldest pending reports.
     pub fn pending(self, limit: usize) -> Vec<PendingReport> {
-        let (from, to) = Kind::PENDING_REPORT.span(&[]);
-        let decode = |value: &[u8]| self.0.decoded(value);
-        self.0.range(&from, &to, Order::Up).take(limit).map(|(_, value)| decode(&value)).collect()
+        let (from, to) = KeyKind::PENDING_REPORT.span(&[]);
+        let decode = |value: &[u8]| self.0.decode_row(value);
+        self.0
+            .range(&from, &to, Order::Ascending)
+            .take(limit)
+            .map(|(_, value)| decode(&value))
+            .collect()
     }
 
     /// Returns pending reports with their numbers, starting at this number.
     pub fn pending_from(self, number: u64, limit: usize) -> Vec<(u64, PendingReport)> {
-        let (from, _) = Kind::PENDING_REPORT.span(&[&number.to_be_bytes()]);
-        let (_, to) = Kind::PENDING_REPORT.span(&[]);
-        let found = self.0.range(&from, &to, Order::Up).take(limit);
-        found.map(|(key, value)| (read_number(&key[1..]), self.0.decoded(&value))).collect()
+        let (from, _) = KeyKind::PENDING_REPORT.span(&[&number.to_be_bytes()]);
+        let (_, to) = KeyKind::PENDING_REPORT.span(&[]);
+        let found = self.0.range(&from, &to, Order::Ascending).take(limit);
+        found.map(|(key, value)| (read_number(&key[1..]), self.0.decode_row(&value))).collect()
     }
 
     /// Returns all open and pending reports: those that may still have to be written to the external database.
     pub fn unwritten(self) -> Vec<ReportId> {
         let id = |number: u64| self.row(number).map(|row| row.id());
-        let of = |kind: Kind| {
+        let ids_of_kind = |kind: KeyKind| {
             let (from, to) = kind.span(&[]);
-            let found = self.0.range(&from, &to, Order::Up);
+            let found = self.0.range(&from, &to, Order::Ascending);
             found.filter_map(|(key, _)| id(read_number(&key[1..]))).collect::<Vec<_>>()
         };
-        [of(Kind::OPEN_REPORT), of(Kind::PENDING_REPORT)].concat()
+        [ids_of_kind(KeyKind::OPEN_REPORT), ids_of_kind(KeyKind::PENDING_REPORT)].concat()
     }
 
     /// Returns whether this player has an open or pending report, which may still have to be written to the external
     /// database.
-    pub fn awaits(self, player: PlayerId) -> bool {
-        [Kind::OPEN_REPORT, Kind::PENDING_REPORT].into_iter().any(|kind| {
+    pub fn has_unwritten(self, player: PlayerId) -> bool {
+        [KeyKind::OPEN_REPORT, KeyKind::PENDING_REPORT].into_iter().any(|kind| {
             let (from, to) = kind.span(&[]);
-            let rows = self.0.range(&from, &to, Order::Up);
+            let rows = self.0.range(&from, &to, Order::Ascending);
             let mut rows = rows.filter_map(|(key, _)| self.row(read_number(&key[1..])));
             rows.any(|row| row.players.contains(&player))
         })
@@ -157,10 +162,10 @@ impl<'a> ReportsView<'a> {
 
     /// Returns this room's pending report, if any.
     pub fn pending_of(self, room: RoomId) -> Option<PendingReport> {
-        let number = self.0.report_number(ReportId::of(room))?;
-        let (from, to) = Kind::PENDING_REPORT.span(&[&number.to_be_bytes()]);
-        let (_, value) = self.0.range(&from, &to, Order::Up).next()?;
-        Some(self.0.decoded(&value))
+        let number = self.0.report_number(ReportId::for_room(room))?;
+        let (from, to) = KeyKind::PENDING_REPORT.span(&[&number.to_be_bytes()]);
+        let (_, value) = self.0.range(&from, &to, Order::Ascending).next()?;
+        Some(self.0.decode_row(&value))
     }
 
     /// Returns the set-up and inputs of a pending report.
@@ -172,8 +177,8 @@ impl<'a> ReportsView<'a> {
             // The report only waits to be written to the database; there is nothing to render.
             return None;
         }
-        let number = self.0.report_number(ReportId::of(pending.room))?;
-        let bytes = self.0.pieces(Kind::PENDING_PIECE, number, pending.bytes);
+        let number = self.0.report_number(ReportId::for_room(pending.room))?;
+        let bytes = self.0.chunks(KeyKind::PENDING_CHUNK, number, pending.bytes);
         match codec::decode_pending(store::PENDING_FORMAT, &bytes) {
             Ok(battle) => Some(battle),
             Err(error) => self.0.unreadable(&error),
@@ -186,7 +191,7 @@ impl<'a> ReportsView<'a> {
             Ok(player) => player,
             Err(error) => self.0.unreadable(&error),
         };
-        let found = self.behind(Kind::PLAYER, after);
+        let found = self.scan_after(KeyKind::PLAYER, after);
         found.take(at_most).map(|(_, value)| decode(&value)).collect()
     }
 
@@ -197,35 +202,41 @@ impl<'a> ReportsView<'a> {
         after: Option<PlayerId>,
         at_most: usize,
     ) -> Vec<(PlayerId, Option<PlayerStats>)> {
-        let found = self.behind(Kind::OF_PLAYER, after).take(at_most);
-        let of = |(key, value): KeyValue| {
+        let found = self.scan_after(KeyKind::PLAYER_REPORT_INDEX, after).take(at_most);
+        let decode = |(key, value): KeyValue| {
             let id = std::str::from_utf8(&key[1..]).ok()?.parse().ok()?;
-            Some((id, self.0.decoded::<OfPlayer>(&value).stats))
+            Some((id, self.0.decode_row::<PlayerReportIndex>(&value).stats))
         };
-        found.filter_map(of).collect()
+        found.filter_map(decode).collect()
     }
 
-    fn behind(self, kind: Kind, after: Option<PlayerId>) -> impl Iterator<Item = KeyValue> + 'a {
+    fn scan_after(
+        self,
+        kind: KeyKind,
+        after: Option<PlayerId>,
+    ) -> impl Iterator<Item = KeyValue> + 'a {
         let (mut from, to) = kind.span(&[]);
         if let Some(after) = after {
             from = kind.key(&[after.as_str().as_bytes()]);
         }
         let skipped = after.map(|_| from.clone());
-        self.0.range(&from, &to, Order::Up).filter(move |(key, _)| Some(key) != skipped.as_ref())
+        self.0
+            .range(&from, &to, Order::Ascending)
+            .filter(move |(key, _)| Some(key) != skipped.as_ref())
     }
 
     /// Returns the number of open reports, capped at `at_most`.
     pub fn open_count(self, at_most: usize) -> usize {
-        let (from, to) = Kind::OPEN_REPORT.span(&[]);
-        self.0.range(&from, &to, Order::Up).take(at_most).count()
+        let (from, to) = KeyKind::OPEN_REPORT.span(&[]);
+        self.0.range(&from, &to, Order::Ascending).take(at_most).count()
     }
 
     fn row(self, number: u64) -> Option<ReportRow> {
         self.0.report(number)
     }
 
-    fn of_player(self, player: PlayerId) -> OfPlayer {
-        self.0.of_player(player)
+    fn player_index(self, player: PlayerId) -> PlayerReportIndex {
+        self.0.player_index(player)
     }
 
     fn bounds(self) -> (u64, u64) {
@@ -234,7 +245,7 @@ impl<'a> ReportsView<'a> {
 }
 
 /// Returns the report numbers of a page, newest first.
-fn numbers_down(first: u64, next: u64, offset: u64, limit: usize) -> impl Iterator<Item = u64> {
+fn page_numbers(first: u64, next: u64, offset: u64, limit: usize) -> impl Iterator<Item = u64> {
     let end = next.saturating_sub(offset).max(first);
     (first..end).rev().take(limit)
 }

@@ -16,14 +16,14 @@ use crate::records::Records;
 
 /// Storage location of accounts, email addresses and verification codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RecordsHome {
+pub enum RecordsLocation {
     /// In the replicated records.
     Cluster,
     /// In the external database with this id, which was assigned when its tables were created.
     Database([u8; 16]),
 }
 
-impl fmt::Display for RecordsHome {
+impl fmt::Display for RecordsLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Cluster => f.write_str("cluster"),
@@ -34,20 +34,20 @@ impl fmt::Display for RecordsHome {
 
 impl Machine {
     /// Returns the storage location of accounts, once it is decided.
-    pub fn records_home(&self) -> Option<RecordsHome> {
-        self.records_home
+    pub fn records_location(&self) -> Option<RecordsLocation> {
+        self.records_coordinator
     }
 
     /// Returns whether an external database stores the accounts, and with them the reports and statistics.
-    pub fn keeps_records_outside(&self) -> bool {
-        matches!(self.records_home, Some(RecordsHome::Database(_)))
+    pub fn uses_external_database(&self) -> bool {
+        matches!(self.records_coordinator, Some(RecordsLocation::Database(_)))
     }
 
     /// Returns the display name of a session's player, or a name derived from their id if the account cannot be read
     /// (contract 3.6).
     pub fn display_name(&self, records: &dyn Records, key: &SessionKey) -> Arc<str> {
-        let outside = self.sessions.get(key).and_then(|session| session.name.clone());
-        match outside.or_else(|| records.player(key.player).map(|player| player.name)) {
+        let external_name = self.sessions.get(key).and_then(|session| session.name.clone());
+        match external_name.or_else(|| records.player(key.player).map(|player| player.name)) {
             Some(name) => name,
             None => format!("Player {}", &key.player.as_str()[..8]).into(),
         }

@@ -2,21 +2,21 @@
 //! always the last input, because engines end the battle there.
 
 use super::due::Due;
-use super::rooms::{End, Room};
+use super::rooms::{Room, RoomEnd};
 use super::seats::Presence;
-use super::{Machine, Turn};
+use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat};
 use crate::input::{Digest, Input, LeaveReason, NumberedInput, Outcome};
 use crate::limits::{ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, ROOM_AGE_MAX_MS};
-use crate::lines::Terms;
-use crate::parties::PartyChanged;
-use crate::ratings::{self, Ended};
+use crate::private_rooms::PrivateRoomChanged;
+use crate::queues::BattleTerms;
+use crate::ratings::{self, EndedBattle};
 
 impl Room {
     /// Returns whether a player has left, in which case the battle only waits for its end to be recorded.
-    pub(crate) fn is_left(&self) -> bool {
+    pub(crate) fn has_player_left(&self) -> bool {
         self.seats.iter().any(|seat| seat.is_gone())
     }
 }
@@ -25,7 +25,7 @@ impl Machine {
     /// Marks a player as having left permanently. Only the first player to leave appends an input.
     pub(crate) fn leave_battle(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         id: RoomId,
         seat: Seat,
         reason: LeaveReason,
@@ -34,35 +34,35 @@ impl Machine {
         if !room.is_live() || room.seat(seat).is_gone() {
             return;
         }
-        let first = !room.is_left();
-        let was = std::mem::replace(&mut room.seat_mut(seat).presence, Presence::Gone(reason));
-        if let Presence::Lost(lost) = was {
+        let first = !room.has_player_left();
+        let previous = std::mem::replace(&mut room.seat_mut(seat).presence, Presence::Gone(reason));
+        if let Presence::LostSeat(lost) = previous {
             self.due.cancel(lost.deadline, Due::Grace(id, seat));
         }
         if first {
             // If the battle is at its input limit, this aborts it, so it ends either way.
-            let _ = self.append(turn, id, Input::Leave(seat, reason));
+            let _ = self.append(ctx, id, Input::Leave(seat, reason));
         }
     }
 
     /// Records a battle's end and releases its players. `None` aborts the battle.
     pub(crate) fn finish(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         id: RoomId,
         result: Option<(Outcome, Digest)>,
     ) {
-        self.conclude(turn, id, result, false);
+        self.record_end(ctx, id, result, false);
     }
 
     /// Aborts a battle that has exceeded the maximum age.
-    pub(crate) fn finish_old(&mut self, turn: &mut Turn<'_>, id: RoomId) {
-        self.conclude(turn, id, None, true);
+    pub(crate) fn abort_expired(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
+        self.record_end(ctx, id, None, true);
     }
 
-    fn conclude(
+    fn record_end(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         id: RoomId,
         result: Option<(Outcome, Digest)>,
         too_old: bool,
@@ -74,53 +74,53 @@ impl Machine {
             }
         }
         self.due.cancel(room.setup.at.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
-        let short = result.is_none() || room.is_left();
+        let short = result.is_none() || room.has_player_left();
         let linger_ms = if short { LEFT_ROOM_LINGER_MS } else { ENDED_ROOM_LINGER_MS };
-        let remove_at = turn.now.plus_ms(linger_ms);
+        let remove_at = ctx.now.plus_ms(linger_ms);
         let sessions = [room.seats[0].session.clone(), room.seats[1].session.clone()];
-        self.rooms.end(id, End { result, at: turn.now, remove_at });
+        self.rooms.end(id, RoomEnd { result, at: ctx.now, remove_at });
         self.due.add(remove_at, Due::RoomRemoval(id));
         let outcome = result.map(|(outcome, _)| outcome);
-        let party = self.count(turn, id, outcome);
+        let private_room = self.settle_result(ctx, id, outcome);
         for session in &sessions {
-            self.renew_tickets_of(turn.records, session.player);
+            self.renew_tickets_of(ctx.records, session.player);
         }
-        turn.emit(Effect::BattleEnded {
+        ctx.emit(Effect::BattleEnded {
             room: id,
             outcome,
             digest: result.map(|(_, digest)| digest),
             sessions,
-            party,
+            private_room,
         });
-        self.close_report(turn, id, result, too_old);
+        self.close_report(ctx, id, result, too_old);
     }
 
     /// Applies a battle's end to its players: updates their ratings and last opponents, or returns their private room
     /// to the waiting stage.
-    fn count(
+    fn settle_result(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         id: RoomId,
         outcome: Option<Outcome>,
-    ) -> Option<PartyChanged> {
-        let Terms { rule_set, rating, party } = self.rooms.terms.get(&id).cloned()?;
-        if let Some(code) = party {
-            return self.fought(turn, &code, id, outcome);
+    ) -> Option<PrivateRoomChanged> {
+        let BattleTerms { rule_set, rating, private_room } = self.rooms.terms.get(&id).cloned()?;
+        if let Some(code) = private_room {
+            return self.end_private_battle(ctx, &code, id, outcome);
         }
         let players = self.rooms.get(id)?.setup.players.each_ref().map(|seat| seat.player);
-        self.met.note(players, turn.now);
+        self.met.record(players, ctx.now);
         if let (Some(outcome), Some(system)) = (outcome, rating) {
-            let (at, is_kept_outside) = (turn.wall, self.keeps_records_outside());
-            let ended = Ended {
+            let (at, has_external_database) = (ctx.wall, self.uses_external_database());
+            let ended = EndedBattle {
                 room: id,
                 rule_set: &rule_set,
                 system,
                 players,
                 outcome,
                 at,
-                is_kept_outside,
+                has_external_database,
             };
-            ratings::Writer(turn.records).rate(&ended);
+            ratings::RatingsWriter(ctx.records).rate(&ended);
         }
         None
     }
@@ -128,19 +128,19 @@ impl Machine {
     /// Appends an input and returns its number. Exceeding the input limit aborts the battle.
     pub(crate) fn append(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         id: RoomId,
         input: Input,
     ) -> Result<u32, Rejection> {
         let room = self.rooms.edit(id).ok_or(Rejection::RoomUnknown)?;
         if room.last_number() >= INPUTS_MAX {
-            self.finish(turn, id, None);
+            self.finish(ctx, id, None);
             return Err(Rejection::InputsFull);
         }
         let number = room.last_number() + 1;
-        let input = NumberedInput { number, at: turn.now, wall: turn.wall, input };
+        let input = NumberedInput { number, at: ctx.now, wall: ctx.wall, input };
         room.inputs.push(input.clone());
-        turn.emit(Effect::InputAppended { room: id, input });
+        ctx.emit(Effect::InputAppended { room: id, input });
         Ok(number)
     }
 }

@@ -12,12 +12,12 @@ use super::Machine;
 use crate::ids::SessionKey;
 use crate::input::PackRef;
 use crate::levels::CHECKS_LEVEL;
-use crate::lines::{Line, RuleSetChoice};
+use crate::queues::{QueueConfig, RuleSetChoice};
 
 /// Validation state of tickets, with at most one entry of each kind per ticket. Serialized separately because older
 /// snapshot versions have no field for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Checks {
+pub(crate) struct TicketChecks {
     /// The rule set that each client requested, which may resolve to a different queue with another pack.
     choices: BTreeMap<SessionKey, RuleSetChoice>,
     /// Positions of the held tickets. Suspended tickets are never held, because they are replaced when their session
@@ -25,13 +25,13 @@ pub(crate) struct Checks {
     held: BTreeSet<u64>,
 }
 
-impl Checks {
+impl TicketChecks {
     pub(crate) fn is_empty(&self) -> bool {
         self.choices.is_empty() && self.held.is_empty()
     }
 
-    pub(crate) fn is_held(&self, place: u64) -> bool {
-        self.held.contains(&place)
+    pub(crate) fn is_held(&self, position: u64) -> bool {
+        self.held.contains(&position)
     }
 
     /// Returns the positions of the held tickets, oldest first.
@@ -43,21 +43,21 @@ impl Checks {
     pub(crate) fn put(
         &mut self,
         session: &SessionKey,
-        place: u64,
+        position: u64,
         choice: RuleSetChoice,
         is_held: bool,
     ) {
         self.choices.insert(session.clone(), choice);
         if is_held {
-            self.held.insert(place);
+            self.held.insert(position);
         } else {
-            self.held.remove(&place);
+            self.held.remove(&position);
         }
     }
 
-    pub(crate) fn forget(&mut self, session: &SessionKey, place: u64) {
+    pub(crate) fn remove(&mut self, session: &SessionKey, position: u64) {
         self.choices.remove(session);
-        self.held.remove(&place);
+        self.held.remove(&position);
     }
 }
 
@@ -69,21 +69,21 @@ impl Machine {
             return;
         }
         let waiting = self.queue.iter().filter(|(_, ticket)| ticket.suspended.is_none());
-        let tickets: Vec<_> = waiting.map(|(session, it)| (session.clone(), it.place)).collect();
-        for (session, place) in tickets {
-            self.queue.checks.held.insert(place);
+        let tickets: Vec<_> = waiting.map(|(session, it)| (session.clone(), it.position)).collect();
+        for (session, position) in tickets {
+            self.queue.checks.held.insert(position);
             self.refresh_ticket(&session);
         }
     }
 
     /// Returns the rule set that this session's client requested. If the join did not record it, it is inferred from
     /// the ticket's queue.
-    pub fn choice_of(&self, session: &SessionKey) -> RuleSetChoice {
+    pub fn rule_set_choice(&self, session: &SessionKey) -> RuleSetChoice {
         if let Some(choice) = self.queue.checks.choices.get(session) {
             return choice.clone();
         }
-        match self.queue.lines.get(session).map(|stand| &stand.line.rule_set) {
-            Some(id) if *id != Line::casual().rule_set => RuleSetChoice::Named(id.clone()),
+        match self.queue.lines.get(session).map(|entry| &entry.config.rule_set) {
+            Some(id) if *id != QueueConfig::casual().rule_set => RuleSetChoice::Named(id.clone()),
             _ => RuleSetChoice::Legacy,
         }
     }

@@ -2,7 +2,7 @@
 //! the rate limits hold across all nodes.
 //!
 //! There is one code per email address and purpose. A new code replaces it, but not within [`CODE_RESEND_MS`]. A code
-//! is valid for [`CODE_LIFE_MS`] of log time, until it is used, or until [`CODE_TRIES_MAX`] attempts have failed, which
+//! is valid for [`CODE_TTL_MS`] of log time, until it is used, or until [`CODE_TRIES_MAX`] attempts have failed, which
 //! prevents guessing the six digits. An invalidated code is kept until it expires, because the resend interval still
 //! applies. Codes are not tied to the client that requested them.
 //!
@@ -24,8 +24,8 @@ use crate::clock::LogTime;
 use crate::ids::Email;
 use crate::input::CodeHash;
 use crate::limits::{
-    ADDRESS_LEN_MAX, CODE_LIFE_MS, CODE_RESEND_MS, CODE_TRIES_MAX, CODE_WINDOW_MS,
-    CODE_WINDOWS_MAX, CODES_MAX, clipped,
+    ADDRESS_LEN_MAX, CODE_RESEND_MS, CODE_TRIES_MAX, CODE_TTL_MS, CODE_WINDOW_MS, CODE_WINDOWS_MAX,
+    CODES_MAX, truncated,
 };
 
 /// Purpose of a verification code.
@@ -58,18 +58,18 @@ pub struct CodeLimits {
 /// All verification codes and their rate limit windows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Codes {
-    codes: BTreeMap<Slot, Code>,
-    windows: BTreeMap<Counted, Window>,
+    codes: BTreeMap<CodeKey, Code>,
+    windows: BTreeMap<RateLimitKey, RateLimitWindow>,
     /// Index of codes, oldest first.
     #[serde(skip)]
-    by_age: BTreeSet<(LogTime, Slot)>,
+    by_age: BTreeSet<(LogTime, CodeKey)>,
     /// Index of windows, earliest expiry first.
     #[serde(skip)]
-    by_opening: BTreeSet<(LogTime, Counted)>,
+    by_opening: BTreeSet<(LogTime, RateLimitKey)>,
 }
 
 /// Key of a code. There is at most one code per key.
-pub(crate) type Slot = (Email, Purpose);
+pub(crate) type CodeKey = (Email, Purpose);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Code {
@@ -80,31 +80,31 @@ pub(crate) struct Code {
 }
 
 impl Code {
-    fn is_over(&self, now: LogTime) -> bool {
-        now.ms_since(self.at) >= CODE_LIFE_MS
+    fn is_expired(&self, now: LogTime) -> bool {
+        now.ms_since(self.at) >= CODE_TTL_MS
     }
 
-    fn is_void(&self, now: LogTime) -> bool {
-        self.used || self.wrong_tries >= CODE_TRIES_MAX || self.is_over(now)
+    fn is_invalid(&self, now: LogTime) -> bool {
+        self.used || self.wrong_tries >= CODE_TRIES_MAX || self.is_expired(now)
     }
 }
 
 /// Key of a rate limit window.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Counted {
+enum RateLimitKey {
     /// An email address in lower case, because most mail servers ignore case.
     Address(Arc<str>),
     Source(Arc<str>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Window {
+struct RateLimitWindow {
     opened: LogTime,
     count: u32,
 }
 
-impl Window {
-    fn is_over(&self, now: LogTime) -> bool {
+impl RateLimitWindow {
+    fn is_expired(&self, now: LogTime) -> bool {
         now.ms_since(self.opened) >= CODE_WINDOW_MS
     }
 }
@@ -116,80 +116,84 @@ impl Codes {
     }
 
     pub(crate) fn reindex(&mut self) {
-        self.by_age = self.codes.iter().map(|(slot, code)| (code.at, slot.clone())).collect();
+        self.by_age =
+            self.codes.iter().map(|(code_key, code)| (code.at, code_key.clone())).collect();
         let windows = self.windows.iter();
-        self.by_opening = windows.map(|(what, window)| (window.opened, what.clone())).collect();
+        self.by_opening = windows.map(|(key, window)| (window.opened, key.clone())).collect();
     }
 
-    fn forget_old(&mut self, now: LogTime) {
-        while let Some((_, slot)) = self.by_age.first()
-            && self.codes.get(slot).is_none_or(|code| code.is_over(now))
-            && let Some((_, slot)) = self.by_age.pop_first()
+    fn remove_expired(&mut self, now: LogTime) {
+        while let Some((_, code_key)) = self.by_age.first()
+            && self.codes.get(code_key).is_none_or(|code| code.is_expired(now))
+            && let Some((_, code_key)) = self.by_age.pop_first()
         {
-            self.codes.remove(&slot);
+            self.codes.remove(&code_key);
         }
-        while let Some((_, what)) = self.by_opening.first()
-            && self.windows.get(what).is_none_or(|window| window.is_over(now))
-            && let Some((_, what)) = self.by_opening.pop_first()
+        while let Some((_, key)) = self.by_opening.first()
+            && self.windows.get(key).is_none_or(|window| window.is_expired(now))
+            && let Some((_, key)) = self.by_opening.pop_first()
         {
-            self.windows.remove(&what);
+            self.windows.remove(&key);
         }
     }
 
     /// Stores a new code if the resend interval, rate limits and capacity allow it.
     pub(crate) fn create(
         &mut self,
-        slot: Slot,
+        code_key: CodeKey,
         hash: CodeHash,
         source: &Arc<str>,
         limits: CodeLimits,
         now: LogTime,
     ) -> Result<(), Rejection> {
-        self.forget_old(now);
-        let before = self.codes.get(&slot).map(|code| code.at);
+        self.remove_expired(now);
+        let before = self.codes.get(&code_key).map(|code| code.at);
         if before.is_some_and(|at| now.ms_since(at) < CODE_RESEND_MS) {
             return Err(Rejection::CodeTooSoon);
         }
-        let counted = [
-            (Counted::Address(slot.0.as_str().to_ascii_lowercase().into()), limits.per_address),
-            (Counted::Source(clipped(source, ADDRESS_LEN_MAX)), limits.per_source),
+        let limit_keys = [
+            (
+                RateLimitKey::Address(code_key.0.as_str().to_ascii_lowercase().into()),
+                limits.per_address,
+            ),
+            (RateLimitKey::Source(truncated(source, ADDRESS_LEN_MAX)), limits.per_source),
         ];
-        let count = |what| self.windows.get(what).map_or(0, |window: &Window| window.count);
-        if counted.iter().any(|(what, max)| *max > 0 && count(what) >= *max) {
+        let count = |key| self.windows.get(key).map_or(0, |window: &RateLimitWindow| window.count);
+        if limit_keys.iter().any(|(key, max)| *max > 0 && count(key) >= *max) {
             return Err(Rejection::CodesLimited);
         }
-        let new = counted.iter().filter(|(what, _)| !self.windows.contains_key(what)).count();
+        let new = limit_keys.iter().filter(|(key, _)| !self.windows.contains_key(key)).count();
         let full = before.is_none() && self.codes.len() >= CODES_MAX;
         if full || self.windows.len() + new > CODE_WINDOWS_MAX {
             return Err(Rejection::CodesFull);
         }
-        for (what, _) in counted {
-            let window = self.windows.entry(what.clone()).or_insert_with(|| {
-                self.by_opening.insert((now, what));
-                Window { opened: now, count: 0 }
+        for (key, _) in limit_keys {
+            let window = self.windows.entry(key.clone()).or_insert_with(|| {
+                self.by_opening.insert((now, key));
+                RateLimitWindow { opened: now, count: 0 }
             });
             window.count = window.count.saturating_add(1);
         }
         if let Some(at) = before {
-            self.by_age.remove(&(at, slot.clone()));
+            self.by_age.remove(&(at, code_key.clone()));
         }
-        self.by_age.insert((now, slot.clone()));
-        self.codes.insert(slot, Code { hash, at: now, wrong_tries: 0, used: false });
+        self.by_age.insert((now, code_key.clone()));
+        self.codes.insert(code_key, Code { hash, at: now, wrong_tries: 0, used: false });
         Ok(())
     }
 
     /// Returns the stored code if it is valid and matches `hash`. A mismatch counts as a failed attempt.
     pub(crate) fn check(
         &mut self,
-        slot: &Slot,
+        code_key: &CodeKey,
         hash: &CodeHash,
         now: LogTime,
     ) -> Result<&mut Code, Rejection> {
-        let code = self.codes.get_mut(slot).ok_or(Rejection::CodeInvalid)?;
-        if code.is_void(now) {
+        let code = self.codes.get_mut(code_key).ok_or(Rejection::CodeInvalid)?;
+        if code.is_invalid(now) {
             return Err(Rejection::CodeInvalid);
         }
-        if !code.hash.is(hash) {
+        if !code.hash.constant_time_eq(hash) {
             code.wrong_tries += 1;
             return Err(Rejection::CodeInvalid);
         }

@@ -5,7 +5,7 @@
 //! * **Windows.** A node retries with the same [`RequestId`] when a leader change loses the reply. Its window holds
 //!   every reply, including rejections, from the lowest sequence number that the node still waits for. A late duplicate
 //!   below that is rejected (`StaleRequest`). A window belongs to one incarnation and holds at most
-//!   [`ANSWERS_PER_NODE_MAX`] replies; a request beyond that is rejected (`WindowFull`) and not cached.
+//!   [`REPLIES_PER_NODE_MAX`] replies; a request beyond that is rejected (`WindowFull`) and not cached.
 //! * **Client keys.** A client retries with an id that it chose itself, possibly through another node. Only successes
 //!   are cached: a rejection changed nothing, so the client may retry with the same id. The same applies to a join that
 //!   was undone by a lost connection: the client retries because of that loss, and a cached reply would wrongly report
@@ -21,16 +21,16 @@ use crate::applied::{Rejection, Reply};
 use crate::clock::LogTime;
 use crate::ids::{ClientKey, Incarnation, NodeId, PlayerId, RequestId};
 use crate::limits::{
-    ADDRESS_LEN_MAX, ANSWERS_PER_NODE_MAX, CLIENT_KEY_MS, CLIENT_KEY_SCOPES_MAX,
-    CLIENT_KEYS_PER_SCOPE_MAX, clipped,
+    ADDRESS_LEN_MAX, CLIENT_KEY_MS, CLIENT_KEY_SCOPES_MAX, CLIENT_KEYS_PER_SCOPE_MAX,
+    REPLIES_PER_NODE_MAX, truncated,
 };
 
-type Outcome = Result<Reply, Rejection>;
+type CommandResult = Result<Reply, Rejection>;
 
 /// Declares that a node will never retry a sequence number below `lowest_open`. Replies below it are dropped, and a
 /// late duplicate of such a request is rejected instead of being applied twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Floor {
+pub struct DedupFloor {
     /// The node that owns the window.
     pub node: NodeId,
     /// The node's incarnation. A floor from another incarnation is ignored.
@@ -59,20 +59,20 @@ pub enum KeyScope {
 
 /// Cached replies, by node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Windows(BTreeMap<NodeId, Window>);
+pub(crate) struct DedupWindows(BTreeMap<NodeId, DedupWindow>);
 
 /// Cached replies to the requests of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Window {
+struct DedupWindow {
     incarnation: Incarnation,
     lowest_open: u64,
-    answers: BTreeMap<u64, Outcome>,
+    answers: BTreeMap<u64, CommandResult>,
 }
 
-impl Windows {
+impl DedupWindows {
     /// Starts an empty window for this incarnation, replacing that of the node's previous process.
     pub(crate) fn open(&mut self, node: NodeId, incarnation: Incarnation) {
-        let window = Window { incarnation, lowest_open: 0, answers: BTreeMap::new() };
+        let window = DedupWindow { incarnation, lowest_open: 0, answers: BTreeMap::new() };
         self.0.insert(node, window);
     }
 
@@ -81,7 +81,7 @@ impl Windows {
         self.0.remove(&node);
     }
 
-    pub(crate) fn forget_below(&mut self, floor: Floor) {
+    pub(crate) fn advance_floor(&mut self, floor: DedupFloor) {
         if let Some(window) = self.0.get_mut(&floor.node)
             && window.incarnation == floor.incarnation
             && window.lowest_open < floor.lowest_open
@@ -92,7 +92,7 @@ impl Windows {
     }
 
     /// Returns the result for a request that must not be applied: its cached reply or a rejection.
-    pub(crate) fn answer(&self, request: RequestId) -> Option<Outcome> {
+    pub(crate) fn deduplicate(&self, request: RequestId) -> Option<CommandResult> {
         let window = self.0.get(&request.node)?;
         if window.incarnation != request.incarnation {
             return None;
@@ -100,19 +100,19 @@ impl Windows {
         if request.sequence < window.lowest_open {
             return Some(Err(Rejection::StaleRequest));
         }
-        if let Some(outcome) = self.answered(request) {
+        if let Some(outcome) = self.cached_reply(request) {
             return Some(outcome.clone());
         }
-        (window.answers.len() >= ANSWERS_PER_NODE_MAX).then_some(Err(Rejection::WindowFull))
+        (window.answers.len() >= REPLIES_PER_NODE_MAX).then_some(Err(Rejection::WindowFull))
     }
 
-    pub(crate) fn answered(&self, request: RequestId) -> Option<&Outcome> {
+    pub(crate) fn cached_reply(&self, request: RequestId) -> Option<&CommandResult> {
         let window = self.0.get(&request.node)?;
         let same = window.incarnation == request.incarnation;
         window.answers.get(&request.sequence).filter(|_| same)
     }
 
-    pub(crate) fn remember(&mut self, request: RequestId, outcome: &Outcome) {
+    pub(crate) fn insert(&mut self, request: RequestId, outcome: &CommandResult) {
         if let Some(window) = self.0.get_mut(&request.node)
             && window.incarnation == request.incarnation
         {
@@ -124,7 +124,7 @@ impl Windows {
 /// Cached replies to requests with a client-chosen id, by scope.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClientKeys {
-    scopes: BTreeMap<KeyScope, VecDeque<Remembered>>,
+    scopes: BTreeMap<KeyScope, VecDeque<CachedReply>>,
     /// Index of scopes by their latest insertion. The first is evicted next.
     #[serde(skip)]
     newest: BTreeSet<(LogTime, KeyScope)>,
@@ -132,7 +132,7 @@ pub(crate) struct ClientKeys {
 
 /// A cached reply. Each scope stores them oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Remembered {
+struct CachedReply {
     key: ClientKey,
     kind: u8,
     at: LogTime,
@@ -142,25 +142,30 @@ struct Remembered {
 impl ClientKeys {
     /// Returns the result for a request that must not be applied: its cached reply, or `KeyReused` if the command
     /// differs.
-    pub(crate) fn answer(&self, key: &ScopedKey, kind: u8, now: LogTime) -> Option<Outcome> {
+    pub(crate) fn deduplicate(
+        &self,
+        key: &ScopedKey,
+        kind: u8,
+        now: LogTime,
+    ) -> Option<CommandResult> {
         let found = self.find(key, now)?;
         Some(if found.kind == kind { Ok(found.reply.clone()) } else { Err(Rejection::KeyReused) })
     }
 
     /// Returns the reply cached under this id, whatever the command was.
-    pub(crate) fn answered(&self, key: &ScopedKey, now: LogTime) -> Option<&Reply> {
+    pub(crate) fn cached_reply(&self, key: &ScopedKey, now: LogTime) -> Option<&Reply> {
         self.find(key, now).map(|found| &found.reply)
     }
 
-    fn find(&self, key: &ScopedKey, now: LogTime) -> Option<&Remembered> {
-        let remembered = self.scopes.get(&bounded(&key.scope))?;
-        remembered.iter().find(|it| it.key == key.key && is_fresh(it, now))
+    fn find(&self, key: &ScopedKey, now: LogTime) -> Option<&CachedReply> {
+        let replies = self.scopes.get(&truncated_scope(&key.scope))?;
+        replies.iter().find(|it| it.key == key.key && is_fresh(it, now))
     }
 
-    pub(crate) fn remember(&mut self, key: &ScopedKey, kind: u8, now: LogTime, reply: &Reply) {
-        let scope = bounded(&key.scope);
-        let more = usize::from(!self.scopes.contains_key(&scope));
-        self.forget_old(now, CLIENT_KEY_SCOPES_MAX - more);
+    pub(crate) fn insert(&mut self, key: &ScopedKey, kind: u8, now: LogTime, reply: &Reply) {
+        let scope = truncated_scope(&key.scope);
+        let new_scopes = usize::from(!self.scopes.contains_key(&scope));
+        self.evict(now, CLIENT_KEY_SCOPES_MAX - new_scopes);
         let list = self.scopes.entry(scope.clone()).or_default();
         if let Some(last) = list.back() {
             self.newest.remove(&(last.at, scope.clone()));
@@ -169,13 +174,13 @@ impl ClientKeys {
         if list.len() >= CLIENT_KEYS_PER_SCOPE_MAX {
             list.pop_front();
         }
-        list.push_back(Remembered { key: key.key.clone(), kind, at: now, reply: reply.clone() });
+        list.push_back(CachedReply { key: key.key.clone(), kind, at: now, reply: reply.clone() });
         self.newest.insert((now, scope));
     }
 
     /// Removes an id whose command was undone, so that it can be used again.
-    pub(crate) fn forget(&mut self, key: &ScopedKey) {
-        let scope = bounded(&key.scope);
+    pub(crate) fn remove(&mut self, key: &ScopedKey) {
+        let scope = truncated_scope(&key.scope);
         let Some(list) = self.scopes.get_mut(&scope) else { return };
         if let Some(last) = list.back() {
             self.newest.remove(&(last.at, scope.clone()));
@@ -189,7 +194,7 @@ impl ClientKeys {
     }
 
     /// Evicts scopes whose entries have all expired, and the oldest scopes beyond `max`.
-    fn forget_old(&mut self, now: LogTime, max: usize) {
+    fn evict(&mut self, now: LogTime, max: usize) {
         while let Some((at, _)) = self.newest.first() {
             let stale = now.ms_since(*at) >= CLIENT_KEY_MS;
             if !stale && self.scopes.len() <= max {
@@ -203,20 +208,20 @@ impl ClientKeys {
 
     pub(crate) fn reindex(&mut self) {
         self.scopes.retain(|_, list| !list.is_empty());
-        let newest = |(scope, list): (&KeyScope, &VecDeque<Remembered>)| {
+        let newest = |(scope, list): (&KeyScope, &VecDeque<CachedReply>)| {
             list.back().map(|last| (last.at, scope.clone()))
         };
         self.newest = self.scopes.iter().filter_map(newest).collect();
     }
 }
 
-fn is_fresh(it: &Remembered, now: LogTime) -> bool {
+fn is_fresh(it: &CachedReply, now: LogTime) -> bool {
     now.ms_since(it.at) < CLIENT_KEY_MS
 }
 
-fn bounded(scope: &KeyScope) -> KeyScope {
+fn truncated_scope(scope: &KeyScope) -> KeyScope {
     match scope {
         KeyScope::Player(player) => KeyScope::Player(*player),
-        KeyScope::Address(address) => KeyScope::Address(clipped(address, ADDRESS_LEN_MAX)),
+        KeyScope::Address(address) => KeyScope::Address(truncated(address, ADDRESS_LEN_MAX)),
     }
 }

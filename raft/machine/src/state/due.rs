@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{Machine, Turn};
+use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
-use crate::ids::{FamilyId, PartyCode, RoomId, Seat, SessionKey};
+use crate::ids::{FamilyId, PrivateRoomCode, RoomId, Seat, SessionKey};
 use crate::input::LeaveReason;
 use crate::limits::ROOM_AGE_MAX_MS;
 
@@ -28,7 +28,7 @@ pub(crate) enum Due {
     /// All tokens of a revoked family have expired.
     RevocationEnd(FamilyId),
     /// An idle private room expires.
-    PartyEnd(PartyCode),
+    PrivateRoomEnd(PrivateRoomCode),
 }
 
 /// All scheduled actions, ordered by deadline.
@@ -48,7 +48,7 @@ impl DueSet {
         self.0.remove(&(at, due));
     }
 
-    fn take(&mut self, now: LogTime) -> Option<Due> {
+    fn pop_due(&mut self, now: LogTime) -> Option<Due> {
         if self.first()? > now {
             return None;
         }
@@ -58,21 +58,21 @@ impl DueSet {
 
 impl Machine {
     /// Runs all actions that are due, then pairs tickets.
-    pub(crate) fn happen_due(&mut self, turn: &mut Turn<'_>) {
-        while let Some(due) = self.due.take(turn.now) {
+    pub(crate) fn run_due(&mut self, ctx: &mut ApplyContext<'_>) {
+        while let Some(due) = self.due.pop_due(ctx.now) {
             match due {
                 Due::Grace(room, seat) => {
-                    self.leave_battle(turn, room, seat, LeaveReason::GraceExpired);
+                    self.leave_battle(ctx, room, seat, LeaveReason::GraceExpired);
                 }
-                Due::RoomAge(room) => self.finish_old(turn, room),
-                Due::RoomRemoval(room) => self.remove_room(turn, room),
-                Due::TicketDrop(session) => self.drop_ticket(turn, &session),
-                Due::FamilyEnd(family) => drop(self.tokens.forget(family)),
+                Due::RoomAge(room) => self.abort_expired(ctx, room),
+                Due::RoomRemoval(room) => self.remove_room(ctx, room),
+                Due::TicketDrop(session) => self.drop_ticket(ctx, &session),
+                Due::FamilyEnd(family) => drop(self.tokens.remove(family)),
                 Due::RevocationEnd(family) => self.tokens.end_revocation(family),
-                Due::PartyEnd(code) => self.end_party(turn, &code),
+                Due::PrivateRoomEnd(code) => self.expire_private_room(ctx, &code),
             }
         }
-        self.pair(turn);
+        self.pair(ctx);
     }
 
     /// Rebuilds the schedule from tickets, tokens, private rooms and rooms.
@@ -87,8 +87,8 @@ impl Machine {
         for (family, at) in self.tokens.revocation_ends() {
             self.due.add(at, Due::RevocationEnd(family));
         }
-        for (code, at) in self.parties.ends() {
-            self.due.add(at, Due::PartyEnd(code));
+        for (code, at) in self.private_rooms.expiries() {
+            self.due.add(at, Due::PrivateRoomEnd(code));
         }
         for (id, room) in self.rooms.iter() {
             if let Some(end) = &room.end {

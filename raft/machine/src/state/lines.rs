@@ -8,25 +8,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::queue::Ticket;
-use super::rooms::Side;
-use super::{Machine, Turn};
+use super::rooms::RoomSide;
+use super::{ApplyContext, Machine};
 use crate::blocks::BlocksView;
 use crate::clock::LogTime;
 use crate::ids::{PlayerId, RuleSetId, SessionKey};
 use crate::input::PackRef;
-use crate::levels::LINES_LEVEL;
+use crate::levels::QUEUES_LEVEL;
 use crate::limits::{REMATCH_MS, ROOMS_MAX};
-use crate::lines::{Found, Line, May, Terms, Waiter, Waiting};
+use crate::queues::{
+    BattleTerms, Candidate, CandidatePool, Eligibility, QueueConfig, SearchResult,
+};
 use crate::ratings::{RATING_START, RatingsView};
 use crate::records::Records;
 
 /// Per-rule-set queue state of all tickets. Serialized separately because snapshot version 1 has no field for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Lines {
-    stands: BTreeMap<SessionKey, Stand>,
+pub(crate) struct RuleSetQueues {
+    stands: BTreeMap<SessionKey, QueueEntry>,
     /// Tickets that can be paired, by rule set.
     #[serde(skip)]
-    waiting: BTreeMap<RuleSetId, Waiting>,
+    candidates: BTreeMap<RuleSetId, CandidatePool>,
     /// Scheduled searches, as (time, ticket position).
     #[serde(skip)]
     looks: BTreeSet<(LogTime, u64)>,
@@ -34,178 +36,196 @@ pub(crate) struct Lines {
 
 /// A ticket's entry in its rule set's queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Stand {
-    pub(crate) line: Line,
+pub(crate) struct QueueEntry {
+    pub(crate) config: QueueConfig,
     pub(crate) rating: u32,
     /// Time of the next search; `None` if the ticket waits for another player to join.
     look_at: Option<LogTime>,
 }
 
-impl Lines {
+impl RuleSetQueues {
     pub(crate) fn is_empty(&self) -> bool {
         self.stands.is_empty()
     }
 
-    pub(crate) fn get(&self, session: &SessionKey) -> Option<&Stand> {
+    pub(crate) fn get(&self, session: &SessionKey) -> Option<&QueueEntry> {
         self.stands.get(session)
     }
 
-    pub(crate) fn waiting(&self, rule_set: &RuleSetId) -> Option<&Waiting> {
-        self.waiting.get(rule_set)
+    pub(crate) fn candidates(&self, rule_set: &RuleSetId) -> Option<&CandidatePool> {
+        self.candidates.get(rule_set)
     }
 
-    pub(crate) fn put(&mut self, session: &SessionKey, line: Line, rating: u32) {
-        self.stands.insert(session.clone(), Stand { line, rating, look_at: None });
+    pub(crate) fn put(&mut self, session: &SessionKey, config: QueueConfig, rating: u32) {
+        self.stands.insert(session.clone(), QueueEntry { config, rating, look_at: None });
     }
 
     /// Removes the entry of a ticket that has already been excluded from pairing.
-    pub(crate) fn forget(&mut self, session: &SessionKey) {
+    pub(crate) fn remove(&mut self, session: &SessionKey) {
         self.stands.remove(session);
     }
 
     /// Makes a ticket available for pairing. `news` is the time for a new search if the ticket has just become
     /// available; `None` keeps its scheduled search.
-    fn admit(&mut self, session: &SessionKey, place: u64, since: LogTime, news: Option<LogTime>) {
-        let Some(stand) = self.stands.get_mut(session) else { return };
-        let waiting = self.waiting.entry(stand.line.rule_set.clone()).or_default();
-        if waiting.contains(place) {
+    fn admit(
+        &mut self,
+        session: &SessionKey,
+        position: u64,
+        since: LogTime,
+        search_at: Option<LogTime>,
+    ) {
+        let Some(entry) = self.stands.get_mut(session) else { return };
+        let waiting = self.candidates.entry(entry.config.rule_set.clone()).or_default();
+        if waiting.contains(position) {
             return;
         }
-        waiting.add(place, Waiter { player: session.player, rating: stand.rating, since });
-        stand.look_at = news.or(stand.look_at);
-        self.looks.extend(stand.look_at.map(|at| (at, place)));
+        waiting.add(position, Candidate { player: session.player, rating: entry.rating, since });
+        entry.look_at = search_at.or(entry.look_at);
+        self.looks.extend(entry.look_at.map(|at| (at, position)));
     }
 
     /// Excludes a ticket from pairing. If that leaves exactly two players, returns the one who arrived first.
-    fn hold(&mut self, session: &SessionKey, place: u64) -> Option<PlayerId> {
-        let stand = self.stands.get_mut(session)?;
-        if let Some(at) = stand.look_at.take() {
-            self.looks.remove(&(at, place));
+    fn exclude(&mut self, session: &SessionKey, position: u64) -> Option<PlayerId> {
+        let entry = self.stands.get_mut(session)?;
+        if let Some(at) = entry.look_at.take() {
+            self.looks.remove(&(at, position));
         }
-        let waiting = self.waiting.get_mut(&stand.line.rule_set)?;
-        let has_left = waiting.remove(place);
+        let waiting = self.candidates.get_mut(&entry.config.rule_set)?;
+        let was_removed = waiting.remove(position);
         let first = waiting.players().next();
-        let are_two = waiting.players().len() == 2;
+        let two_remain = waiting.players().len() == 2;
         if waiting.is_empty() {
-            self.waiting.remove(&stand.line.rule_set);
+            self.candidates.remove(&entry.config.rule_set);
         }
-        first.filter(|_| has_left && are_two)
+        first.filter(|_| was_removed && two_remain)
     }
 
     /// Sets or clears the time of a pairable ticket's next search.
-    fn look_again(&mut self, session: &SessionKey, place: u64, at: Option<LogTime>) {
-        let Some(stand) = self.stands.get_mut(session) else { return };
-        if let Some(before) = std::mem::replace(&mut stand.look_at, at) {
-            self.looks.remove(&(before, place));
+    fn schedule_search(&mut self, session: &SessionKey, position: u64, at: Option<LogTime>) {
+        let Some(entry) = self.stands.get_mut(session) else { return };
+        if let Some(before) = std::mem::replace(&mut entry.look_at, at) {
+            self.looks.remove(&(before, position));
         }
-        self.looks.extend(at.map(|at| (at, place)));
+        self.looks.extend(at.map(|at| (at, position)));
     }
 
     fn is_due(&self, now: LogTime) -> bool {
         self.looks.first().is_some_and(|(at, _)| *at <= now)
     }
 
-    /// Removes the earliest search and returns its ticket's position. Use [`Self::look_again`] to schedule the next
+    /// Removes the earliest search and returns its ticket's position. Use [`Self::schedule_search`] to schedule the next
     /// one.
     fn take_due(&mut self) -> Option<u64> {
-        self.looks.pop_first().map(|(_, place)| place)
+        self.looks.pop_first().map(|(_, position)| position)
     }
 
     /// Returns the time of the earliest future search. Searches that are already due are blocked by something other
     /// than time.
-    pub(crate) fn next_look(&self, now: LogTime) -> Option<LogTime> {
+    pub(crate) fn next_search(&self, now: LogTime) -> Option<LogTime> {
         self.looks.range((now.plus_ms(1), 0)..).next().map(|(at, _)| *at)
     }
 }
 
 impl Machine {
     /// Migrates all tickets to per-rule-set queues.
-    pub(crate) fn form_lines(&mut self) {
-        self.leave_old_queue();
+    pub(crate) fn migrate_to_rule_set_queues(&mut self) {
+        self.clear_legacy_index();
         let tickets: Vec<SessionKey> = self.queue.iter().map(|(key, _)| key.clone()).collect();
         for session in tickets {
-            self.queue.lines.put(&session, Line::casual(), RATING_START);
+            self.queue.lines.put(&session, QueueConfig::casual(), RATING_START);
             self.refresh_ticket(&session);
         }
     }
 
     /// Updates whether a ticket can be paired: it must be free and below its queue's limit on concurrent battles. If
     /// `news` is set, a ticket that becomes pairable searches immediately.
-    pub(super) fn refresh_in_line(&mut self, session: &SessionKey, is_free: bool, news: bool) {
-        let Some(Ticket { place, at, .. }) = self.queue.get(session) else { return };
-        let (place, since) = (*place, *at);
-        let at_once = self.queue.lines.get(session).map_or(0, |stand| stand.line.battles_at_once);
+    pub(super) fn refresh_pairable(
+        &mut self,
+        session: &SessionKey,
+        is_free: bool,
+        search_now: bool,
+    ) {
+        let Some(Ticket { position, at, .. }) = self.queue.get(session) else { return };
+        let (position, since) = (*position, *at);
+        let max_battles =
+            self.queue.lines.get(session).map_or(0, |entry| entry.config.battles_at_once);
         let is_busy = || {
-            let battles = self.rooms.live_of_player(session.player).take(at_once as usize);
-            at_once > 0 && battles.count() >= at_once as usize
+            let battles = self.rooms.live_of_player(session.player).take(max_battles as usize);
+            max_battles > 0 && battles.count() >= max_battles as usize
         };
         if is_free && !is_busy() {
-            let news = news.then_some(self.now);
-            self.queue.lines.admit(session, place, since, news);
+            let search_now = search_now.then_some(self.now);
+            self.queue.lines.admit(session, position, since, search_now);
         } else {
-            self.hold_in_line(session, place);
+            self.exclude_from_pairing(session, position);
         }
     }
 
     /// Excludes a ticket from pairing. If only two players remain, searches again, because their rematch may have been
     /// delayed in favour of other opponents.
-    pub(super) fn hold_in_line(&mut self, session: &SessionKey, place: u64) {
-        if let Some(left) = self.queue.lines.hold(session, place) {
-            self.look_anew(left);
+    pub(super) fn exclude_from_pairing(&mut self, session: &SessionKey, position: u64) {
+        if let Some(remaining) = self.queue.lines.exclude(session, position) {
+            self.search_again(remaining);
         }
     }
 
     /// Updates a player's other tickets after a battle ends. They get the new rating and search again, because the
     /// player's last opponent has changed.
     pub(super) fn renew_tickets_of(&mut self, records: &dyn Records, player: PlayerId) {
-        let tickets = self.places_of(player);
-        for (session, place) in &tickets {
-            let Some(stand) = self.queue.lines.get(session) else { continue };
-            let (line, rating) = (stand.line.clone(), self.rating_in(records, player, &stand.line));
-            self.hold_in_line(session, *place);
-            self.queue.lines.put(session, line, rating);
+        let tickets = self.positions_of(player);
+        for (session, position) in &tickets {
+            let Some(entry) = self.queue.lines.get(session) else { continue };
+            let (config, rating) =
+                (entry.config.clone(), self.rating_in(records, player, &entry.config));
+            self.exclude_from_pairing(session, *position);
+            self.queue.lines.put(session, config, rating);
         }
         self.refresh_tickets_of(player);
     }
 
-    fn places_of(&self, player: PlayerId) -> Vec<(SessionKey, u64)> {
-        self.queue.of_player(player).map(|(key, ticket)| (key.clone(), ticket.place)).collect()
+    fn positions_of(&self, player: PlayerId) -> Vec<(SessionKey, u64)> {
+        self.queue.of_player(player).map(|(key, ticket)| (key.clone(), ticket.position)).collect()
     }
 
     /// Schedules an immediate search for a player's pairable tickets, because a previously excluded opponent may now be
     /// allowed.
-    pub(crate) fn look_anew(&mut self, player: PlayerId) {
+    pub(crate) fn search_again(&mut self, player: PlayerId) {
         let now = self.now;
-        for (session, place) in self.places_of(player) {
-            let stand = self.queue.lines.get(&session);
-            let waiting = stand.and_then(|stand| self.queue.lines.waiting(&stand.line.rule_set));
-            if waiting.is_some_and(|waiting| waiting.contains(place)) {
-                self.queue.lines.look_again(&session, place, Some(now));
+        for (session, position) in self.positions_of(player) {
+            let entry = self.queue.lines.get(&session);
+            let waiting =
+                entry.and_then(|entry| self.queue.lines.candidates(&entry.config.rule_set));
+            if waiting.is_some_and(|waiting| waiting.contains(position)) {
+                self.queue.lines.schedule_search(&session, position, Some(now));
             }
         }
     }
 
     /// Runs the searches that are due and creates rooms, until none is due or the room limit is reached.
-    pub(super) fn pair_in_lines(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn pair_by_rule_set(&mut self, ctx: &mut ApplyContext<'_>) {
         while self.rooms.len() < ROOMS_MAX
-            && self.queue.lines.is_due(turn.now)
-            && let Some(pack) = self.playable_pack(turn.records).cloned()
-            && let Some(place) = self.queue.lines.take_due()
+            && self.queue.lines.is_due(ctx.now)
+            && let Some(pack) = self.playable_pack(ctx.records).cloned()
+            && let Some(position) = self.queue.lines.take_due()
         {
-            let Some(session) = self.queue.at_place(place).cloned() else { continue };
-            let found = self.partner_of(turn.records, &session, place);
-            if let Found::Partner(other) = found
-                && let Some(partner) = self.queue.at_place(other).cloned()
+            let Some(session) = self.queue.at_position(position).cloned() else { continue };
+            let found = self.find_opponent(ctx.records, &session, position);
+            if let SearchResult::Opponent(other) = found
+                && let Some(opponent) = self.queue.at_position(other).cloned()
             {
-                self.open_matched_room(turn, pack, session, partner);
+                self.open_matched_room(ctx, pack, session, opponent);
                 continue;
             }
-            let later = match found {
-                Found::Later(at) => Some(at.max(turn.now.plus_ms(1))),
-                Found::Partner(_) | Found::Nobody => None,
+            let retry_at = match found {
+                SearchResult::RetryAt(at) => Some(at.max(ctx.now.plus_ms(1))),
+                SearchResult::Opponent(_) | SearchResult::NoOpponent => None,
             };
             // Never reschedule for the current time, even if log time has saturated; that would loop forever.
-            self.queue.lines.look_again(&session, place, later.filter(|at| *at > turn.now));
+            self.queue.lines.schedule_search(
+                &session,
+                position,
+                retry_at.filter(|at| *at > ctx.now),
+            );
         }
     }
 
@@ -213,70 +233,79 @@ impl Machine {
     /// apply.
     fn open_matched_room(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         pack: PackRef,
         one: SessionKey,
         other: SessionKey,
     ) {
-        let place = |session: &SessionKey| self.queue.get(session).map(|ticket| ticket.place);
-        let keys = if place(&one) <= place(&other) { [one, other] } else { [other, one] };
-        let line = self.queue.lines.get(&keys[0]).map(|stand| stand.line.clone());
-        let line = line.unwrap_or_else(Line::casual);
-        let terms = Terms { rule_set: line.rule_set, rating: line.rating, party: None };
+        let position = |session: &SessionKey| self.queue.get(session).map(|ticket| ticket.position);
+        let keys = if position(&one) <= position(&other) { [one, other] } else { [other, one] };
+        let config = self.queue.lines.get(&keys[0]).map(|entry| entry.config.clone());
+        let config = config.unwrap_or_else(QueueConfig::casual);
+        let terms =
+            BattleTerms { rule_set: config.rule_set, rating: config.rating, private_room: None };
         let [a, b] = keys;
         if let (Some(first), Some(second)) = (self.take_ticket(&a), self.take_ticket(&b)) {
             let clocks = first.clocks;
-            let sides =
-                [Side { session: a, team: first.team }, Side { session: b, team: second.team }];
-            self.open_room(turn, pack, sides, clocks, Some(terms));
+            let sides = [
+                RoomSide { session: a, team: first.team },
+                RoomSide { session: b, team: second.team },
+            ];
+            self.open_room(ctx, pack, sides, clocks, Some(terms));
         }
     }
 
     /// Searches for an opponent for a pairable ticket.
-    pub(crate) fn partner_of(
+    pub(crate) fn find_opponent(
         &self,
         records: &dyn Records,
         session: &SessionKey,
-        place: u64,
-    ) -> Found {
-        let Some(stand) = self.queue.lines.get(session) else { return Found::Nobody };
-        let Some(waiting) = self.queue.lines.waiting(&stand.line.rule_set) else {
-            return Found::Nobody;
+        position: u64,
+    ) -> SearchResult {
+        let Some(entry) = self.queue.lines.get(session) else { return SearchResult::NoOpponent };
+        let Some(waiting) = self.queue.lines.candidates(&entry.config.rule_set) else {
+            return SearchResult::NoOpponent;
         };
-        waiting.partner_of(place, stand.line.pairing, self.now, |one, other| {
-            self.may_meet(records, waiting, one, other)
+        waiting.find_opponent(position, entry.config.pairing, self.now, |one, other| {
+            self.eligibility(records, waiting, one, other)
         })
     }
 
     /// Returns whether two players may be paired, ignoring their ratings.
-    pub(crate) fn may_meet(
+    pub(crate) fn eligibility(
         &self,
         records: &dyn Records,
-        waiting: &Waiting,
-        one: &Waiter,
-        other: &Waiter,
-    ) -> May {
+        waiting: &CandidatePool,
+        one: &Candidate,
+        other: &Candidate,
+    ) -> Eligibility {
         let (a, b) = (one.player, other.player);
-        if BlocksView::of(records).are_apart(a, b) {
-            return May::Never;
+        if BlocksView::new(records).is_either_blocked(a, b) {
+            return Eligibility::Never;
         }
-        let rested = one.since.max(other.since).plus_ms(REMATCH_MS);
-        let again = self.met.until(a, b).map(|until| until.min(rested));
-        match again.filter(|again| *again > self.now && waiting.players().len() > 2) {
-            Some(again) => May::From(again),
-            None => May::Now,
+        let rematch_at = one.since.max(other.since).plus_ms(REMATCH_MS);
+        let allowed_at = self.met.until(a, b).map(|until| until.min(rematch_at));
+        match allowed_at.filter(|allowed_at| *allowed_at > self.now && waiting.players().len() > 2)
+        {
+            Some(allowed_at) => Eligibility::From(allowed_at),
+            None => Eligibility::Now,
         }
     }
 
     /// Returns a player's rating in this queue's rule set.
-    pub(crate) fn rating_in(&self, records: &dyn Records, player: PlayerId, line: &Line) -> u32 {
-        let known = RatingsView::of(records).rating(player, &line.rule_set);
-        known.map_or(RATING_START, |rating| rating.value)
+    pub(crate) fn rating_in(
+        &self,
+        records: &dyn Records,
+        player: PlayerId,
+        config: &QueueConfig,
+    ) -> u32 {
+        let stored = RatingsView::new(records).rating(player, &config.rule_set);
+        stored.map_or(RATING_START, |rating| rating.value)
     }
 
     /// Returns whether per-rule-set queues are enabled.
-    pub(crate) fn has_lines(&self) -> bool {
-        self.level >= LINES_LEVEL
+    pub(crate) fn has_rule_set_queues(&self) -> bool {
+        self.level >= QUEUES_LEVEL
     }
 }
 

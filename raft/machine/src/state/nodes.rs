@@ -24,7 +24,7 @@ pub(crate) struct Nodes {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Node {
     pub(crate) incarnation: Incarnation,
-    pub(crate) standing: Standing,
+    pub(crate) standing: ProcessStatus,
     pub(crate) packs: Vec<PackRef>,
     pub(crate) level: u32,
 }
@@ -32,7 +32,7 @@ pub(crate) struct Node {
 /// Status of a process. Stored as one byte in this order, which keeps the first two variants compatible with a stored
 /// `bool`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Standing {
+pub(crate) enum ProcessStatus {
     /// Marked dead.
     Gone,
     /// Fully active.
@@ -43,31 +43,31 @@ pub(crate) enum Standing {
 
 impl Node {
     pub(crate) fn is_live(&self) -> bool {
-        self.standing != Standing::Gone
+        self.standing != ProcessStatus::Gone
     }
 }
 
 impl Nodes {
-    /// Checks whether this process may send commands. `starts` is set if the command is its `NodeUp`.
-    pub(crate) fn admit(&self, request: RequestId, starts: bool) -> Result<(), Rejection> {
+    /// Checks whether this process may send commands. `is_node_up` is set if the command is its `NodeUp`.
+    pub(crate) fn admit(&self, request: RequestId, is_node_up: bool) -> Result<(), Rejection> {
         match self.by_id.get(&request.node) {
             Some(node) if request.incarnation < node.incarnation => {
                 Err(Rejection::StaleIncarnation)
             }
             Some(node) if request.incarnation == node.incarnation => {
-                if node.is_live() && !starts {
+                if node.is_live() && !is_node_up {
                     Ok(())
                 } else {
                     Err(Rejection::StaleIncarnation)
                 }
             }
-            _ if starts => Ok(()),
+            _ if is_node_up => Ok(()),
             _ => Err(Rejection::NodeUnknown),
         }
     }
 
     /// Returns whether the node is known or there is capacity for another.
-    pub(crate) fn has_place(&self, id: NodeId) -> bool {
+    pub(crate) fn has_capacity_for(&self, id: NodeId) -> bool {
         self.by_id.contains_key(&id) || self.by_id.len() < NODES_MAX
     }
 
@@ -99,7 +99,7 @@ impl Nodes {
     }
 
     /// Returns whether the node is live and not draining. Such nodes are preferred as coordinators.
-    pub(crate) fn stays(&self, id: NodeId) -> bool {
-        self.by_id.get(&id).is_some_and(|node| node.standing == Standing::Live)
+    pub(crate) fn is_active(&self, id: NodeId) -> bool {
+        self.by_id.get(&id).is_some_and(|node| node.standing == ProcessStatus::Live)
     }
 }

@@ -16,18 +16,18 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::checks::Checks;
+use super::checks::TicketChecks;
 use super::dedup::ScopedKey;
 use super::due::Due;
-use super::lines::Lines;
-use super::rooms::Side;
-use super::{Machine, Turn};
+use super::lines::RuleSetQueues;
+use super::rooms::RoomSide;
+use super::{ApplyContext, Machine};
 use crate::clock::{LogTime, WallTime};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
 use crate::input::Clocks;
 use crate::limits::ROOMS_MAX;
-use crate::lines::Line;
+use crate::queues::QueueConfig;
 
 /// All tickets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,16 +42,16 @@ pub(crate) struct Queue {
     pairable: BTreeMap<u64, SessionKey>,
     /// Replaces `pairable` from feature level 5 on. Serialized separately in snapshots.
     #[serde(skip)]
-    pub(crate) lines: Lines,
+    pub(crate) lines: RuleSetQueues,
     /// Validation state, from feature level 7 on. Serialized separately in snapshots.
     #[serde(skip)]
-    pub(crate) checks: Checks,
+    pub(crate) checks: TicketChecks,
 }
 
 /// A session's entry in the queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ticket {
-    pub(crate) place: u64,
+    pub(crate) position: u64,
     pub(crate) at: LogTime,
     pub(crate) wall: WallTime,
     pub(crate) team: Arc<str>,
@@ -86,14 +86,14 @@ impl Queue {
         &self,
         player: PlayerId,
     ) -> impl Iterator<Item = (&SessionKey, &Ticket)> {
-        let from = SessionKey::before_all_of(player);
+        let from = SessionKey::lower_bound(player);
         self.tickets.range(from..).take_while(move |(key, _)| key.player == player)
     }
 
     /// Returns the players with a ticket, starting after this one. A player appears once per ticket.
     pub(crate) fn players_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
         let from = after
-            .map_or(Bound::Unbounded, |player| Bound::Included(SessionKey::before_all_of(player)));
+            .map_or(Bound::Unbounded, |player| Bound::Included(SessionKey::lower_bound(player)));
         let keys = self.tickets.range((from, Bound::Unbounded)).map(|(key, _)| key.player);
         keys.skip_while(move |player| Some(*player) == after)
     }
@@ -104,15 +104,15 @@ impl Queue {
 
     pub(crate) fn take(&mut self, session: &SessionKey) -> Option<Ticket> {
         let ticket = self.tickets.remove(session)?;
-        self.order.remove(&ticket.place);
-        self.pairable.remove(&ticket.place);
-        self.lines.forget(session);
-        self.checks.forget(session, ticket.place);
+        self.order.remove(&ticket.position);
+        self.pairable.remove(&ticket.position);
+        self.lines.remove(session);
+        self.checks.remove(session, ticket.position);
         Some(ticket)
     }
 
     pub(crate) fn put(&mut self, session: &SessionKey, ticket: Ticket) {
-        self.order.insert(ticket.place, session.clone());
+        self.order.insert(ticket.position, session.clone());
         self.tickets.insert(session.clone(), ticket);
     }
 
@@ -122,11 +122,11 @@ impl Queue {
         }
     }
 
-    pub(crate) fn at_place(&self, place: u64) -> Option<&SessionKey> {
-        self.order.get(&place)
+    pub(crate) fn at_position(&self, position: u64) -> Option<&SessionKey> {
+        self.order.get(&position)
     }
 
-    pub(crate) fn next_place(&mut self) -> u64 {
+    pub(crate) fn next_position(&mut self) -> u64 {
         self.joins = self.joins.saturating_add(1);
         self.joins
     }
@@ -137,7 +137,8 @@ impl Queue {
     }
 
     pub(crate) fn reindex(&mut self) {
-        self.order = self.tickets.iter().map(|(key, ticket)| (ticket.place, key.clone())).collect();
+        self.order =
+            self.tickets.iter().map(|(key, ticket)| (ticket.position, key.clone())).collect();
         self.pairable = BTreeMap::new();
     }
 }
@@ -152,100 +153,102 @@ fn first_pair<'a>(
 
 impl Machine {
     /// Creates rooms until no pair is left or the room limit is reached.
-    pub(crate) fn pair(&mut self, turn: &mut Turn<'_>) {
-        if self.has_lines() {
-            return self.pair_in_lines(turn);
+    pub(crate) fn pair(&mut self, ctx: &mut ApplyContext<'_>) {
+        if self.has_rule_set_queues() {
+            return self.pair_by_rule_set(ctx);
         }
         while self.rooms.len() < ROOMS_MAX
             && let Some((first, second)) = self.queue.next_pair()
-            && let Some(pack) = self.playable_pack(turn.records).cloned()
+            && let Some(pack) = self.playable_pack(ctx.records).cloned()
             && let (Some(a), Some(b)) = (self.take_ticket(&first), self.take_ticket(&second))
         {
-            let sides =
-                [Side { session: first, team: a.team }, Side { session: second, team: b.team }];
-            self.open_room(turn, pack, sides, a.clocks, None);
+            let sides = [
+                RoomSide { session: first, team: a.team },
+                RoomSide { session: second, team: b.team },
+            ];
+            self.open_room(ctx, pack, sides, a.clocks, None);
         }
     }
 
     /// Removes the ticket of a disconnected session. A retry of the join with the same client-chosen id must then count
     /// as a new join, or the client would wait forever.
-    pub(crate) fn lose_ticket(&mut self, turn: &mut Turn<'_>, session: &SessionKey) {
-        self.forget_join(session);
-        self.drop_ticket(turn, session);
+    pub(crate) fn lose_ticket(&mut self, ctx: &mut ApplyContext<'_>, session: &SessionKey) {
+        self.remove_join_key(session);
+        self.drop_ticket(ctx, session);
     }
 
-    pub(crate) fn drop_ticket(&mut self, turn: &mut Turn<'_>, session: &SessionKey) {
+    pub(crate) fn drop_ticket(&mut self, ctx: &mut ApplyContext<'_>, session: &SessionKey) {
         if self.take_ticket(session).is_some() {
-            turn.emit(Effect::TicketRemoved { session: session.clone() });
+            ctx.emit(Effect::TicketRemoved { session: session.clone() });
         }
     }
 
     /// Suspends a ticket until its session rejoins, at most until `drop_at`.
     pub(crate) fn suspend_ticket(&mut self, drop_at: LogTime, session: &SessionKey) {
-        self.forget_join(session);
-        let stand = self.queue.lines.get(session).map(|stand| (stand.line.clone(), stand.rating));
+        self.remove_join_key(session);
+        let entry = self.queue.lines.get(session).map(|entry| (entry.config.clone(), entry.rating));
         if let Some(ticket) = self.take_ticket(session) {
             let drop_at = ticket.suspended.unwrap_or(drop_at);
             self.due.add(drop_at, Due::TicketDrop(session.clone()));
             self.queue.put(session, Ticket { suspended: Some(drop_at), ..ticket });
-            if let Some((line, rating)) = stand {
-                self.queue.lines.put(session, line, rating);
+            if let Some((config, rating)) = entry {
+                self.queue.lines.put(session, config, rating);
             }
         }
     }
 
     /// Updates whether a ticket is pairable. Call this whenever one of the conditions changes.
     pub(crate) fn refresh_ticket(&mut self, session: &SessionKey) {
-        self.place_ticket(session, true);
+        self.index_ticket(session, true);
     }
 
     /// Refreshes all of a player's tickets, because pairability can depend on their number of battles.
     pub(crate) fn refresh_tickets_of(&mut self, player: PlayerId) {
         let sessions: Vec<_> = self.queue.of_player(player).map(|(key, _)| key.clone()).collect();
-        sessions.iter().for_each(|session| self.place_ticket(session, true));
+        sessions.iter().for_each(|session| self.index_ticket(session, true));
     }
 
     /// Rebuilds the pairing indexes after a restore, without scheduling new searches.
-    pub(crate) fn place_all_tickets(&mut self) {
+    pub(crate) fn index_all_tickets(&mut self) {
         let sessions: Vec<SessionKey> = self.queue.tickets.keys().cloned().collect();
-        sessions.iter().for_each(|session| self.place_ticket(session, false));
+        sessions.iter().for_each(|session| self.index_ticket(session, false));
     }
 
-    fn place_ticket(&mut self, session: &SessionKey, news: bool) {
+    fn index_ticket(&mut self, session: &SessionKey, search_now: bool) {
         let Some(ticket) = self.queue.get(session) else { return };
-        let (place, suspended) = (ticket.place, ticket.suspended.is_some());
+        let (position, suspended) = (ticket.position, ticket.suspended.is_some());
         let connected = self.sessions.get(session).is_some();
-        let is_aside = suspended || self.queue.checks.is_held(place);
-        let is_free = connected && !is_aside && self.rooms.live_seat(session).is_none();
-        if self.has_lines() {
-            self.refresh_in_line(session, is_free, news);
+        let is_excluded = suspended || self.queue.checks.is_held(position);
+        let is_free = connected && !is_excluded && self.rooms.live_seat(session).is_none();
+        if self.has_rule_set_queues() {
+            self.refresh_pairable(session, is_free, search_now);
         } else if is_free {
-            self.queue.pairable.insert(place, session.clone());
+            self.queue.pairable.insert(position, session.clone());
         } else {
-            self.queue.pairable.remove(&place);
+            self.queue.pairable.remove(&position);
         }
     }
 
     /// Adds a session's ticket to a rule set's queue.
-    pub(crate) fn stand_in(&mut self, session: &SessionKey, line: Line, rating: u32) {
-        self.queue.lines.put(session, line, rating);
+    pub(crate) fn enqueue(&mut self, session: &SessionKey, config: QueueConfig, rating: u32) {
+        self.queue.lines.put(session, config, rating);
         self.refresh_ticket(session);
     }
 
     /// Clears the pairing index that is used below feature level 5.
-    pub(crate) fn leave_old_queue(&mut self) {
+    pub(crate) fn clear_legacy_index(&mut self) {
         self.queue.pairable = BTreeMap::new();
     }
 
-    fn forget_join(&mut self, session: &SessionKey) {
+    fn remove_join_key(&mut self, session: &SessionKey) {
         if let Some(key) = self.queue.get(session).and_then(|ticket| ticket.key.as_ref()) {
-            self.keys.forget(key);
+            self.keys.remove(key);
         }
     }
 
     pub(crate) fn take_ticket(&mut self, session: &SessionKey) -> Option<Ticket> {
-        let place = self.queue.get(session)?.place;
-        self.hold_in_line(session, place);
+        let position = self.queue.get(session)?.position;
+        self.exclude_from_pairing(session, position);
         let ticket = self.queue.take(session)?;
         if let Some(drop_at) = ticket.suspended {
             self.due.cancel(drop_at, Due::TicketDrop(session.clone()));

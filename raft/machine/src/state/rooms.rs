@@ -13,14 +13,14 @@ use serde::{Deserialize, Serialize};
 
 use super::due::Due;
 use super::seats::SeatState;
-use super::{Machine, Turn};
+use super::{ApplyContext, Machine};
 use crate::checkpoints;
 use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{NanoId, NodeId, PlayerId, RoomId, Seat, SessionId, SessionKey};
 use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef, SetupSeat};
 use crate::limits::ROOM_AGE_MAX_MS;
-use crate::lines::Terms;
+use crate::queues::BattleTerms;
 
 /// All rooms.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,18 +33,18 @@ pub(crate) struct Rooms {
     by_player: BTreeMap<PlayerId, BTreeMap<SessionId, Vec<RoomId>>>,
     /// Live rooms by coordinator.
     #[serde(skip)]
-    homes: BTreeMap<NodeId, BTreeSet<RoomId>>,
+    coordinators: BTreeMap<NodeId, BTreeSet<RoomId>>,
     #[serde(skip)]
     live: usize,
     /// Terms of each room, from feature level 5 on. Serialized separately because snapshot version 1 has no field for
     /// them.
     #[serde(skip)]
-    pub(crate) terms: BTreeMap<RoomId, Terms>,
+    pub(crate) terms: BTreeMap<RoomId, BattleTerms>,
 }
 
 /// The session and team for one seat of a new room.
 #[derive(Clone, Debug)]
-pub(crate) struct Side {
+pub(crate) struct RoomSide {
     pub(crate) session: SessionKey,
     pub(crate) team: Arc<str>,
 }
@@ -57,15 +57,15 @@ pub(crate) struct Room {
     pub(crate) setup: Arc<BattleSetup>,
     /// Input number `n` is at index `n - 1`.
     pub(crate) inputs: Vec<NumberedInput>,
-    pub(crate) home: NodeId,
+    pub(crate) coordinator: NodeId,
     pub(crate) seats: [SeatState; 2],
     /// `None` while the room is live.
-    pub(crate) end: Option<End>,
+    pub(crate) end: Option<RoomEnd>,
 }
 
 /// The recorded end of a room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct End {
+pub(crate) struct RoomEnd {
     /// The outcome and the digest of the battle's events; `None` if it was aborted.
     pub(crate) result: Option<(Outcome, Digest)>,
     pub(crate) at: LogTime,
@@ -100,7 +100,7 @@ impl Rooms {
         self.by_id.get(&id).map(Arc::as_ref)
     }
 
-    /// Returns a room for editing. Do not change `home`, `end` or the seats' sessions, which are indexed.
+    /// Returns a room for editing. Do not change `coordinator`, `end` or the seats' sessions, which are indexed.
     pub(crate) fn edit(&mut self, id: RoomId) -> Option<&mut Room> {
         self.by_id.get_mut(&id).map(Arc::make_mut)
     }
@@ -155,14 +155,14 @@ impl Rooms {
         self.index_seat(id, to);
     }
 
-    pub(crate) fn end(&mut self, id: RoomId, end: End) {
+    pub(crate) fn end(&mut self, id: RoomId, end: RoomEnd) {
         if let Some(room) = self.edit(id)
             && room.end.is_none()
         {
-            let home = room.home;
+            let coordinator = room.coordinator;
             room.end = Some(end);
             self.live -= 1;
-            self.unindex_home(id, home);
+            self.unindex_coordinator(id, coordinator);
         }
     }
 
@@ -179,16 +179,16 @@ impl Rooms {
         }
         if room.is_live() {
             self.live -= 1;
-            self.unindex_home(id, room.home);
+            self.unindex_coordinator(id, room.coordinator);
         }
         Some(room)
     }
 
-    fn rehome(&mut self, id: RoomId, to: NodeId) {
+    fn set_coordinator(&mut self, id: RoomId, to: NodeId) {
         if let Some(room) = self.edit(id) {
-            let from = std::mem::replace(&mut room.home, to);
-            self.unindex_home(id, from);
-            self.homes.entry(to).or_default().insert(id);
+            let from = std::mem::replace(&mut room.coordinator, to);
+            self.unindex_coordinator(id, from);
+            self.coordinators.entry(to).or_default().insert(id);
         }
     }
 
@@ -199,7 +199,7 @@ impl Rooms {
         }
         if room.is_live() {
             self.live += 1;
-            self.homes.entry(room.home).or_default().insert(id);
+            self.coordinators.entry(room.coordinator).or_default().insert(id);
         }
     }
 
@@ -223,18 +223,18 @@ impl Rooms {
         }
     }
 
-    fn unindex_home(&mut self, id: RoomId, home: NodeId) {
-        if let Some(ids) = self.homes.get_mut(&home) {
+    fn unindex_coordinator(&mut self, id: RoomId, coordinator: NodeId) {
+        if let Some(ids) = self.coordinators.get_mut(&coordinator) {
             ids.remove(&id);
             if ids.is_empty() {
-                self.homes.remove(&home);
+                self.coordinators.remove(&coordinator);
             }
         }
     }
 
     pub(crate) fn reindex(&mut self) {
         self.by_player = BTreeMap::new();
-        self.homes = BTreeMap::new();
+        self.coordinators = BTreeMap::new();
         self.live = 0;
         let ids: Vec<RoomId> = self.by_id.keys().copied().collect();
         for id in ids {
@@ -247,49 +247,49 @@ impl Machine {
     /// Creates a room for two sides, A first. Players paired by matchmaking are notified.
     pub(crate) fn open_room(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         pack: PackRef,
-        sides: [Side; 2],
+        sides: [RoomSide; 2],
         clocks: Clocks,
-        terms: Option<Terms>,
+        terms: Option<BattleTerms>,
     ) -> RoomId {
-        let id = self.draw_room_id(turn);
-        let players = sides.each_ref().map(|Side { session, team }| SetupSeat {
+        let id = self.new_room_id(ctx);
+        let players = sides.each_ref().map(|RoomSide { session, team }| SetupSeat {
             player: session.player,
             session: session.session.clone(),
-            name: self.display_name(turn.records, session),
+            name: self.display_name(ctx.records, session),
             team: Arc::clone(team),
         });
         let setup = Arc::new(BattleSetup {
             pack,
-            seed: battle_seed(turn),
+            seed: battle_seed(ctx),
             players,
             clocks,
-            at: turn.now,
-            wall: turn.wall,
+            at: ctx.now,
+            wall: ctx.wall,
         });
         let keys = sides.map(|side| side.session);
-        let is_matched = terms.as_ref().is_none_or(|terms| terms.party.is_none());
-        let home = self.choose_home(&keys).unwrap_or(turn.request.node);
-        turn.pairs += 1;
+        let is_matched = terms.as_ref().is_none_or(|terms| terms.private_room.is_none());
+        let coordinator = self.choose_coordinator(&keys).unwrap_or(ctx.request.node);
+        ctx.rooms_opened += 1;
         self.rooms.opened = self.rooms.opened.saturating_add(1);
         let room = Room {
             order: self.rooms.opened,
             setup: Arc::clone(&setup),
             inputs: Vec::new(),
-            home,
+            coordinator,
             seats: keys.clone().map(SeatState::new),
             end: None,
         };
         self.rooms.insert(id, room);
         self.rooms.terms.extend(terms.map(|terms| (id, terms)));
         keys.iter().for_each(|key| self.refresh_tickets_of(key.player));
-        self.due.add(turn.now.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
-        self.open_report(turn, id, &setup);
-        turn.emit(Effect::RoomOpened { room: id, setup: Arc::clone(&setup), home });
+        self.due.add(ctx.now.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
+        self.open_report(ctx, id, &setup);
+        ctx.emit(Effect::RoomOpened { room: id, setup: Arc::clone(&setup), coordinator });
         for (seat, session) in Seat::BOTH.into_iter().zip(keys).filter(|_| is_matched) {
             let opponent = &setup.players[seat.opponent().index()];
-            turn.emit(Effect::MatchFound {
+            ctx.emit(Effect::MatchFound {
                 session,
                 room: id,
                 seat,
@@ -300,63 +300,70 @@ impl Machine {
         id
     }
 
-    pub(crate) fn remove_room(&mut self, turn: &mut Turn<'_>, id: RoomId) {
+    pub(crate) fn remove_room(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
         if let Some(room) = self.rooms.remove(id) {
             if room.setup.pack.is_stored() {
-                checkpoints::remove(turn.records, id);
+                checkpoints::remove(ctx.records, id);
             }
-            turn.emit(Effect::RoomRemoved { room: id });
+            ctx.emit(Effect::RoomRemoved { room: id });
         }
     }
 
     /// Reassigns the rooms of this node, and of any dead or draining node, if a better coordinator is available.
-    pub(crate) fn move_homes_from(&mut self, turn: &mut Turn<'_>, node: NodeId) {
-        let homeless =
-            |(home, _): &(&NodeId, &BTreeSet<RoomId>)| **home == node || !self.nodes.stays(**home);
-        let rooms: Vec<RoomId> =
-            self.rooms.homes.iter().filter(homeless).flat_map(|(_, ids)| ids).copied().collect();
+    pub(crate) fn move_coordinators_from(&mut self, ctx: &mut ApplyContext<'_>, node: NodeId) {
+        let needs_move = |(coordinator, _): &(&NodeId, &BTreeSet<RoomId>)| {
+            **coordinator == node || !self.nodes.is_active(**coordinator)
+        };
+        let rooms: Vec<RoomId> = self
+            .rooms
+            .coordinators
+            .iter()
+            .filter(needs_move)
+            .flat_map(|(_, ids)| ids)
+            .copied()
+            .collect();
         for id in rooms {
             let Some(room) = self.rooms.get(id) else { continue };
             let keys = [room.seats[0].session.clone(), room.seats[1].session.clone()];
-            let from = room.home;
-            if let Some(home) = self.choose_home(&keys)
-                && home != from
-                && (self.nodes.stays(home) || !self.nodes.is_live(from))
+            let from = room.coordinator;
+            if let Some(coordinator) = self.choose_coordinator(&keys)
+                && coordinator != from
+                && (self.nodes.is_active(coordinator) || !self.nodes.is_live(from))
             {
-                self.rooms.rehome(id, home);
-                turn.emit(Effect::HomeMoved { room: id, home });
+                self.rooms.set_coordinator(id, coordinator);
+                ctx.emit(Effect::CoordinatorMoved { room: id, coordinator });
             }
         }
     }
 
     /// Chooses a coordinator. Prefers a node that runs a replica anyway (that of A's socket, then B's), and otherwise
     /// the node that coordinates the fewest rooms. Draining nodes are a last resort.
-    fn choose_home(&self, keys: &[SessionKey; 2]) -> Option<NodeId> {
-        let of_sockets = keys.iter().filter_map(|key| self.sessions.get(key)).map(|it| it.node);
-        let homes = |id: NodeId| self.rooms.homes.get(&id).map_or(0, BTreeSet::len);
-        let of_sockets: Vec<NodeId> = of_sockets.collect();
-        let best = |may: &dyn Fn(NodeId) -> bool| {
-            let all = self.nodes.iter().map(|(id, _)| id).filter(|id| may(*id));
-            let of_sockets = of_sockets.iter().copied().find(|id| may(*id));
-            of_sockets.or_else(|| all.min_by_key(|id| (homes(*id), *id)))
+    fn choose_coordinator(&self, keys: &[SessionKey; 2]) -> Option<NodeId> {
+        let socket_nodes = keys.iter().filter_map(|key| self.sessions.get(key)).map(|it| it.node);
+        let load = |id: NodeId| self.rooms.coordinators.get(&id).map_or(0, BTreeSet::len);
+        let socket_nodes: Vec<NodeId> = socket_nodes.collect();
+        let best = |is_eligible: &dyn Fn(NodeId) -> bool| {
+            let all = self.nodes.iter().map(|(id, _)| id).filter(|id| is_eligible(*id));
+            let socket_nodes = socket_nodes.iter().copied().find(|id| is_eligible(*id));
+            socket_nodes.or_else(|| all.min_by_key(|id| (load(*id), *id)))
         };
-        best(&|id| self.nodes.stays(id)).or_else(|| best(&|id| self.nodes.is_live(id)))
+        best(&|id| self.nodes.is_active(id)).or_else(|| best(&|id| self.nodes.is_live(id)))
     }
 
     /// Derives a room id from the Raft log position and the seed, so it is the same on all nodes and never repeats.
-    fn draw_room_id(&self, turn: &mut Turn<'_>) -> RoomId {
+    fn new_room_id(&self, ctx: &mut ApplyContext<'_>) -> RoomId {
         loop {
-            let id = RoomId(NanoId::from_entropy(&turn.draw(b"room")));
+            let id = RoomId(NanoId::from_entropy(&ctx.derive_bytes(b"room")));
             if self.rooms.get(id).is_none() {
                 return id;
             }
-            turn.pairs += 1;
+            ctx.rooms_opened += 1;
         }
     }
 }
 
-fn battle_seed(turn: &Turn<'_>) -> [u8; 16] {
+fn battle_seed(ctx: &ApplyContext<'_>) -> [u8; 16] {
     let mut seed = [0; 16];
-    seed.copy_from_slice(&turn.draw(b"battle")[..16]);
+    seed.copy_from_slice(&ctx.derive_bytes(b"battle")[..16]);
     seed
 }

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::due::Due;
 use super::sessions::Session;
-use super::{Machine, Turn};
+use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat, SessionId, SessionKey};
@@ -40,13 +40,13 @@ pub(crate) struct SeatState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Presence {
     Here,
-    Lost(Lost),
+    LostSeat(LostSeat),
     Gone(LeaveReason),
 }
 
 /// A seat during its grace period.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Lost {
+pub(crate) struct LostSeat {
     pub(crate) deadline: LogTime,
     /// IP address of the lost session.
     address: Arc<str>,
@@ -59,9 +59,9 @@ impl SeatState {
         Self { session, bound: false, presence: Presence::Here }
     }
 
-    pub(crate) fn lost(&self) -> Option<&Lost> {
+    pub(crate) fn lost(&self) -> Option<&LostSeat> {
         match &self.presence {
-            Presence::Lost(lost) => Some(lost),
+            Presence::LostSeat(lost) => Some(lost),
             Presence::Here | Presence::Gone(_) => None,
         }
     }
@@ -71,13 +71,13 @@ impl SeatState {
     }
 }
 
-impl Lost {
+impl LostSeat {
     fn is_sibling(&self, key: &SessionKey) -> bool {
         self.siblings.contains(&key.session)
     }
 
     /// Returns whether the session has the same IP address. An unknown address never matches.
-    fn is_same_place(&self, session: &Session) -> bool {
+    fn is_same_address(&self, session: &Session) -> bool {
         !self.address.is_empty() && self.address == session.address
     }
 }
@@ -86,40 +86,40 @@ impl Machine {
     /// Handles a closed session: its seat is given up immediately or after the grace period.
     pub(crate) fn lose_seat(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         key: &SessionKey,
-        was: &Session,
+        closed: &Session,
         siblings: BTreeSet<SessionId>,
         grace_ms: u64,
     ) {
         let Some((id, seat)) = self.rooms.live_seat(key) else { return };
         if grace_ms == 0 {
-            self.leave_battle(turn, id, seat, LeaveReason::Disconnected);
+            self.leave_battle(ctx, id, seat, LeaveReason::Disconnected);
             return;
         }
         let Some(room) = self.rooms.edit(id) else { return };
         if room.seat(seat).presence != Presence::Here {
             return;
         }
-        let deadline = turn.now.plus_ms(grace_ms);
-        let lost = Lost { deadline, address: Arc::clone(&was.address), siblings };
-        room.seat_mut(seat).presence = Presence::Lost(lost);
+        let deadline = ctx.now.plus_ms(grace_ms);
+        let lost = LostSeat { deadline, address: Arc::clone(&closed.address), siblings };
+        room.seat_mut(seat).presence = Presence::LostSeat(lost);
         let opponent = room.seat(seat.opponent()).session.clone();
         self.due.add(deadline, Due::Grace(id, seat));
-        turn.emit(Effect::SeatLost { room: id, seat, player: key.player, opponent, grace_ms });
+        ctx.emit(Effect::SeatLost { room: id, seat, player: key.player, opponent, grace_ms });
     }
 
     /// Gives a connected session its lost seat back, or another session's if that is allowed. Returns its room and seat
     /// if it can still play there.
     pub(crate) fn take_seat(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         key: &SessionKey,
         session: &Session,
     ) -> Option<(RoomId, Seat)> {
         let (id, seat) = match self.rooms.live_seat(key) {
             Some(own) => own,
-            None => self.bind_seat(turn, key, session)?,
+            None => self.bind_seat(ctx, key, session)?,
         };
         let room = self.rooms.edit(id)?;
         if room.seat(seat).is_gone() {
@@ -129,7 +129,7 @@ impl Machine {
             room.seat_mut(seat).presence = Presence::Here;
             let opponent = room.seat(seat.opponent()).session.clone();
             self.due.cancel(deadline, Due::Grace(id, seat));
-            turn.emit(Effect::SeatBack { room: id, seat, player: key.player, opponent });
+            ctx.emit(Effect::SeatReconnected { room: id, seat, player: key.player, opponent });
         }
         Some((id, seat))
     }
@@ -137,20 +137,20 @@ impl Machine {
     /// Binds a session to another session's lost seat, if that is allowed.
     fn bind_seat(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         key: &SessionKey,
         session: &Session,
     ) -> Option<(RoomId, Seat)> {
-        let may_have = |lost: &Lost| {
-            !lost.is_sibling(key) && (session.authenticated || lost.is_same_place(session))
+        let can_reclaim = |lost: &LostSeat| {
+            !lost.is_sibling(key) && (session.authenticated || lost.is_same_address(session))
         };
-        let (id, seat) = self.newest_lost_seat(key, may_have)?;
+        let (id, seat) = self.newest_lost_seat(key, can_reclaim)?;
         let former = self.rooms.get(id)?.seat(seat).session.clone();
         self.rooms.reseat(id, seat, key);
         self.rooms.edit(id)?.seat_mut(seat).bound = true;
         self.refresh_ticket(&former);
         self.refresh_ticket(key);
-        turn.emit(Effect::SeatBound { room: id, seat, session: key.clone() });
+        ctx.emit(Effect::SeatBound { room: id, seat, session: key.clone() });
         Some((id, seat))
     }
 
@@ -166,8 +166,9 @@ impl Machine {
                 let bound = self.rooms.get(id).is_some_and(|room| room.seat(seat).bound);
                 bound.then_some((id, seat))
             }
-            None if !session.chosen => self
-                .newest_lost_seat(key, |lost| !lost.is_sibling(key) && lost.is_same_place(session)),
+            None if !session.chosen => self.newest_lost_seat(key, |lost| {
+                !lost.is_sibling(key) && lost.is_same_address(session)
+            }),
             None => None,
         }
     }
@@ -176,7 +177,7 @@ impl Machine {
     fn newest_lost_seat(
         &self,
         key: &SessionKey,
-        allows: impl Fn(&Lost) -> bool,
+        allows: impl Fn(&LostSeat) -> bool,
     ) -> Option<(RoomId, Seat)> {
         let mut newest = None;
         for (id, room) in self.rooms.live_of_player(key.player) {

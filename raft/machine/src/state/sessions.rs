@@ -97,7 +97,7 @@ impl Sessions {
             self.by_player.remove(&key.player);
         }
         self.count -= 1;
-        self.leave_node(session.node, key);
+        self.unindex_node(session.node, key);
         Some(session)
     }
 
@@ -106,7 +106,7 @@ impl Sessions {
         let of_player = self.by_player.get(&key.player);
         let replaced = of_player.and_then(|of_player| of_player.get(&key.session)).map(|s| s.node);
         if let Some(node) = replaced {
-            self.leave_node(node, key);
+            self.unindex_node(node, key);
         } else {
             let of_player = of_player.map_or(0, BTreeMap::len);
             if self.count >= SESSIONS_MAX || of_player >= SESSIONS_PER_PLAYER_MAX {
@@ -119,7 +119,7 @@ impl Sessions {
         Ok(())
     }
 
-    fn leave_node(&mut self, node: NodeId, key: &SessionKey) {
+    fn unindex_node(&mut self, node: NodeId, key: &SessionKey) {
         if let Some(keys) = self.by_node.get_mut(&node) {
             keys.remove(key);
             if keys.is_empty() {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::sessions::Session;
-use super::{Machine, Turn};
+use super::{ApplyContext, Machine};
 use crate::effect::Effect;
 use crate::ids::{NodeId, SessionKey, SocketId};
 use crate::levels::SOCKETS_LEVEL;
@@ -26,10 +26,10 @@ impl OlderSockets {
     }
 
     pub(crate) fn find(&self, key: &SessionKey, socket: &SocketId) -> Option<&Session> {
-        self.of(key).iter().find(|older| older.socket == *socket)
+        self.of_session(key).iter().find(|older| older.socket == *socket)
     }
 
-    pub(crate) fn of(&self, key: &SessionKey) -> &[Session] {
+    pub(crate) fn of_session(&self, key: &SessionKey) -> &[Session] {
         self.0.get(key).map_or(&[], Vec::as_slice)
     }
 
@@ -47,7 +47,7 @@ impl OlderSockets {
     }
 
     /// Removes all sockets of a lost node.
-    pub(crate) fn lose(&mut self, node: NodeId) {
+    pub(crate) fn remove_node(&mut self, node: NodeId) {
         self.0.retain(|_, sockets| {
             sockets.retain(|older| older.node != node);
             !sockets.is_empty()
@@ -55,8 +55,8 @@ impl OlderSockets {
     }
 
     /// Keeps only the sessions that match the predicate.
-    pub(crate) fn retain(&mut self, is_there: impl Fn(&SessionKey) -> bool) {
-        self.0.retain(|key, sockets| !sockets.is_empty() && is_there(key));
+    pub(crate) fn retain(&mut self, keep: impl Fn(&SessionKey) -> bool) {
+        self.0.retain(|key, sockets| !sockets.is_empty() && keep(key));
     }
 
     fn add(&mut self, key: &SessionKey, socket: Session) {
@@ -79,20 +79,24 @@ impl OlderSockets {
 
 impl Machine {
     /// Tracks a socket that a newer one has replaced.
-    pub(crate) fn keep_older(&mut self, key: &SessionKey, older: Session) {
+    pub(crate) fn track_older_socket(&mut self, key: &SessionKey, older: Session) {
         if self.level >= SOCKETS_LEVEL {
             self.sessions.older.add(key, older);
         }
     }
 
     /// Makes the next newest socket current after the current one has closed. Returns `false` if there is none.
-    pub(crate) fn pass_on(&mut self, turn: &mut Turn<'_>, key: &SessionKey) -> bool {
+    pub(crate) fn promote_older_socket(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        key: &SessionKey,
+    ) -> bool {
         let Some(next) = self.sessions.older.take_newest(key) else { return false };
         let (socket, node) = (next.socket.clone(), next.node);
         // This replaces an existing session's socket, so the session limits do not apply.
         let is_open = self.sessions.open(key, next).is_ok();
         if is_open {
-            turn.emit(Effect::SessionOpened { session: key.clone(), socket, node });
+            ctx.emit(Effect::SessionOpened { session: key.clone(), socket, node });
         }
         is_open
     }

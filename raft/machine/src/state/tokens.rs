@@ -16,7 +16,7 @@ use std::ops::Bound;
 use serde::{Deserialize, Serialize};
 
 use super::due::Due;
-use super::{Machine, Turn};
+use super::{ApplyContext, Machine};
 use crate::applied::{Issued, Rejection, TokenPair};
 use crate::clock::LogTime;
 use crate::effect::Effect;
@@ -26,14 +26,14 @@ use crate::records::Player;
 
 /// Lifetimes of new tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lifetimes {
+pub struct TokenLifetimes {
     /// Access token lifetime in milliseconds.
     pub access_ms: u64,
     /// Refresh token lifetime in milliseconds.
     pub refresh_ms: u64,
 }
 
-impl fmt::Display for Lifetimes {
+impl fmt::Display for TokenLifetimes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "access={}ms refresh={}ms", self.access_ms, self.refresh_ms)
     }
@@ -42,8 +42,8 @@ impl fmt::Display for Lifetimes {
 /// All families and revocations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tokens {
-    families: BTreeMap<FamilyId, Family>,
-    revoked: BTreeMap<FamilyId, Revoked>,
+    families: BTreeMap<FamilyId, TokenFamily>,
+    revoked: BTreeMap<FamilyId, Revocation>,
     /// Index of families by last refresh. The first is evicted next.
     #[serde(skip)]
     by_refresh: BTreeSet<(LogTime, FamilyId)>,
@@ -65,7 +65,7 @@ pub struct Login {
 
 /// State of the tokens derived from one login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Family {
+pub(crate) struct TokenFamily {
     pub(crate) player: PlayerId,
     pub(crate) pair: TokenPair,
     /// The refresh token that was exchanged for the pair; `None` if the pair came from a login.
@@ -78,7 +78,7 @@ pub(crate) struct Family {
 
 /// A revoked token family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Revoked {
+struct Revocation {
     /// The token that was presented.
     token: TokenId,
     /// Time at which all of its tokens have expired.
@@ -90,7 +90,7 @@ impl Tokens {
         self.revoked.contains_key(&family)
     }
 
-    pub(crate) fn family(&self, id: FamilyId) -> Option<&Family> {
+    pub(crate) fn family(&self, id: FamilyId) -> Option<&TokenFamily> {
         self.families.get(&id)
     }
 
@@ -110,7 +110,7 @@ impl Tokens {
         self.revoked.iter().map(|(id, revoked)| (*id, revoked.end))
     }
 
-    pub(crate) fn forget(&mut self, id: FamilyId) -> Option<LogTime> {
+    pub(crate) fn remove(&mut self, id: FamilyId) -> Option<LogTime> {
         let family = self.families.remove(&id)?;
         self.by_refresh.remove(&(family.refreshed, id));
         if let Some(of_player) = self.by_player.get_mut(&family.player) {
@@ -122,7 +122,7 @@ impl Tokens {
         Some(family.end)
     }
 
-    fn know(&mut self, id: FamilyId, family: Family) {
+    fn insert(&mut self, id: FamilyId, family: TokenFamily) {
         self.by_refresh.insert((family.refreshed, id));
         self.by_player.entry(family.player).or_default().insert((family.refreshed, id));
         self.families.insert(id, family);
@@ -132,7 +132,7 @@ impl Tokens {
     pub(crate) fn logins_of(&self, player: PlayerId) -> impl Iterator<Item = Login> {
         let ids = self.by_player.get(&player).into_iter().flatten().rev();
         ids.filter_map(|(_, id)| {
-            let Family { pair, end, .. } = *self.families.get(id)?;
+            let TokenFamily { pair, end, .. } = *self.families.get(id)?;
             Some(Login { family: *id, pair, end })
         })
     }
@@ -161,27 +161,27 @@ impl Machine {
     /// Issues the first pair of a new family to a player who has just authenticated.
     pub(crate) fn issue(
         &mut self,
-        turn: &Turn<'_>,
+        ctx: &ApplyContext<'_>,
         player: Player,
-        lifetimes: Lifetimes,
+        lifetimes: TokenLifetimes,
     ) -> Issued {
-        let family = TokenId(NanoId::from_entropy(&turn.draw(b"token family"))).family();
-        let none_before = LogTime::default();
-        self.next_pair(turn, family, player, None, lifetimes, none_before)
+        let family = TokenId(NanoId::from_entropy(&ctx.derive_bytes(b"token family"))).family();
+        let no_earlier_expiry = LogTime::default();
+        self.next_pair(ctx, family, player, None, lifetimes, no_earlier_expiry)
     }
 
     /// Issues a family's next pair. `end` is the time at which all of its earlier tokens have expired.
     pub(crate) fn next_pair(
         &mut self,
-        turn: &Turn<'_>,
+        ctx: &ApplyContext<'_>,
         id: FamilyId,
         player: Player,
         previous: Option<TokenId>,
-        lifetimes: Lifetimes,
+        lifetimes: TokenLifetimes,
         end: LogTime,
     ) -> Issued {
-        let token = |tag| TokenId::in_family(id, NanoId::from_entropy(&turn.draw(tag)));
-        let issued_s = turn.wall.0 / 1_000;
+        let token = |tag| TokenId::in_family(id, NanoId::from_entropy(&ctx.derive_bytes(tag)));
+        let issued_s = ctx.wall.0 / 1_000;
         let expires_s = |ms: u64| issued_s.saturating_add(ms / 1_000);
         let pair = TokenPair {
             access: token(b"access token"),
@@ -190,16 +190,16 @@ impl Machine {
             access_expires_s: expires_s(lifetimes.access_ms),
             refresh_expires_s: expires_s(lifetimes.refresh_ms),
         };
-        let of_pair = turn.now.plus_ms(lifetimes.access_ms.max(lifetimes.refresh_ms));
-        let (refreshed, end) = (turn.now, end.max(of_pair));
-        self.forget_family(id);
+        let pair_expiry = ctx.now.plus_ms(lifetimes.access_ms.max(lifetimes.refresh_ms));
+        let (refreshed, end) = (ctx.now, end.max(pair_expiry));
+        self.remove_family(id);
         while self.tokens.families.len() >= TOKEN_FAMILIES_MAX
             && let Some((_, oldest)) = self.tokens.by_refresh.first().copied()
         {
-            self.forget_family(oldest);
+            self.remove_family(oldest);
         }
-        let family = Family { player: player.id, pair, previous, refreshed, end };
-        self.tokens.know(id, family);
+        let family = TokenFamily { player: player.id, pair, previous, refreshed, end };
+        self.tokens.insert(id, family);
         self.due.add(end, Due::FamilyEnd(id));
         Issued { player, pair }
     }
@@ -207,7 +207,7 @@ impl Machine {
     /// Revokes this token's family until `end` or the family's known expiry, whichever is later.
     pub(crate) fn revoke(
         &mut self,
-        turn: &mut Turn<'_>,
+        ctx: &mut ApplyContext<'_>,
         token: TokenId,
         end: LogTime,
     ) -> Result<(), Rejection> {
@@ -217,10 +217,10 @@ impl Machine {
             return Err(Rejection::RevocationsFull);
         }
         let player = self.tokens.families.get(&id).map(|family| family.player);
-        let end = end.max(self.forget_family(id).unwrap_or_default());
+        let end = end.max(self.remove_family(id).unwrap_or_default());
         let (token, end) = match before {
             None => {
-                turn.emit(Effect::TokensRevoked { token, player });
+                ctx.emit(Effect::TokensRevoked { token, player });
                 (token, end)
             }
             Some(before) => {
@@ -228,21 +228,21 @@ impl Machine {
                 (before.token, end.max(before.end))
             }
         };
-        self.tokens.revoked.insert(id, Revoked { token, end });
+        self.tokens.revoked.insert(id, Revocation { token, end });
         self.due.add(end, Due::RevocationEnd(id));
         Ok(())
     }
 
-    fn forget_family(&mut self, id: FamilyId) -> Option<LogTime> {
-        let end = self.tokens.forget(id)?;
+    fn remove_family(&mut self, id: FamilyId) -> Option<LogTime> {
+        let end = self.tokens.remove(id)?;
         self.due.cancel(end, Due::FamilyEnd(id));
         Some(end)
     }
 }
 
-impl Family {
+impl TokenFamily {
     /// Returns whether this token was exchanged for the current pair recently enough to be a retry after a lost reply.
-    pub(crate) fn repeats(&self, token: TokenId, now: LogTime) -> bool {
+    pub(crate) fn is_retry(&self, token: TokenId, now: LogTime) -> bool {
         self.previous == Some(token) && now.ms_since(self.refreshed) < REFRESH_REPEAT_MS
     }
 }

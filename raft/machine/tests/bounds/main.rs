@@ -2,37 +2,37 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
-mod company;
-mod crowd;
+mod matchmaking;
+mod sessions;
 
 use std::sync::Arc;
 
 use serverv2_machine::limits::{
-    ANSWERS_PER_NODE_MAX, CODE_LIFE_MS, CODE_RESEND_MS, CODE_WINDOW_MS, CODE_WINDOWS_MAX,
-    CODES_MAX, ENDED_ROOM_LINGER_MS, FAULT_BYTES_MAX, INPUTS_MAX, NODES_MAX, PACK_BYTES_MAX,
-    PACK_PART_BYTES_MAX, PACK_PARTS_MAX, PACKS_PER_NODE_MAX, PACKS_STORED_MAX, PENDING_REPORTS_MAX,
-    REFRESH_REPEAT_MS, REVOCATIONS_MAX, ROOMS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
+    CODE_RESEND_MS, CODE_TTL_MS, CODE_WINDOW_MS, CODE_WINDOWS_MAX, CODES_MAX, ENDED_ROOM_LINGER_MS,
+    FAILURE_BYTES_MAX, INPUTS_MAX, NODES_MAX, PACK_BYTES_MAX, PACK_PART_BYTES_MAX, PACK_PARTS_MAX,
+    PACKS_PER_NODE_MAX, PACKS_STORED_MAX, PENDING_REPORTS_MAX, REFRESH_REPEAT_MS,
+    REPLIES_PER_NODE_MAX, REVOCATIONS_MAX, ROOMS_MAX, SESSIONS_PER_PLAYER_MAX, TICKETS_MAX,
     TOKEN_FAMILIES_MAX,
 };
 use serverv2_machine::{
     ActivatePack, AppendInput, Applied, Blob, Clocks, CodeHash, CodeLimits, Command, CreateCode,
-    CreatePlayer, Digest, Effect, EndBattle, EndReason, Entry, FailBattle, Floor, Incarnation,
-    Input, JoinQueue, LATEST_LEVEL, Lifetimes, LogTime, Machine, MemoryRecords, NodeId, NodeUp,
+    CreatePlayer, DedupFloor, Digest, Effect, EndBattle, EndReason, Entry, FailBattle, Incarnation,
+    Input, JoinQueue, LATEST_LEVEL, LogTime, Machine, MemoryRecords, MissingReason, NodeId, NodeUp,
     OpenSession, Outcome, PackRef, PacksView, PlayerId, Proposal, Purpose, RaiseLevel,
     RefreshTokens, Rejection, Rendered, ReportId, ReportMessages, ReportsView, RequestId,
     RevokeToken, RoomId, Seat, SessionKey, SetReports, StorePack, StoreReport, Tick, TickBattle,
-    TokenId, WallTime, WhyMissing,
+    TokenId, TokenLifetimes, WallTime,
 };
 
 /// A state machine whose deduplication floor advances with each request, as it does for a well-behaved node.
-struct World {
+struct Fixture {
     machine: Machine,
     records: MemoryRecords,
     index: u64,
     now: u64,
 }
 
-impl World {
+impl Fixture {
     fn new() -> Self {
         let (machine, records) = (Machine::new(), MemoryRecords::default());
         let mut world = Self { machine, records, index: 0, now: 0 };
@@ -41,7 +41,7 @@ impl World {
         world
     }
 
-    fn apply_keeping_answers(&mut self, command: impl Into<Command>, floor: u64) -> Applied {
+    fn apply_with_floor(&mut self, command: impl Into<Command>, floor: u64) -> Applied {
         self.index += 1;
         let (node, incarnation) = (NodeId(1), Incarnation(1));
         let proposal = Proposal {
@@ -52,13 +52,13 @@ impl World {
             seed: [1; 16],
             command: command.into(),
         };
-        let floors = vec![Floor { node, incarnation, lowest_open: floor }];
+        let floors = vec![DedupFloor { node, incarnation, lowest_open: floor }];
         let entry = Entry { floors, proposals: vec![proposal] };
         self.machine.apply_entry(&mut self.records, self.index, &entry).remove(0)
     }
 
     fn apply(&mut self, command: impl Into<Command>) -> Applied {
-        self.apply_keeping_answers(command, self.index)
+        self.apply_with_floor(command, self.index)
     }
 
     fn ok(&mut self, command: impl Into<Command>) -> Applied {
@@ -67,9 +67,9 @@ impl World {
         applied
     }
 
-    fn refused(&mut self, command: impl Into<Command>, why: &Rejection) -> Applied {
+    fn assert_rejected(&mut self, command: impl Into<Command>, expected: &Rejection) -> Applied {
         let applied = self.apply(command);
-        assert_eq!(applied.outcome.as_ref(), Err(why), "{applied}");
+        assert_eq!(applied.outcome.as_ref(), Err(expected), "{applied}");
         applied
     }
 
@@ -93,8 +93,8 @@ impl World {
 }
 
 #[test]
-fn a_full_house_refuses_and_empties_again() {
-    let mut world = World::new();
+fn room_and_ticket_limits_apply_until_capacity_is_freed() {
+    let mut world = Fixture::new();
     // Two sessions per room, plus some spare. Sessions with distant numbers belong to different players, so every
     // second join creates a pair.
     let keys = world.connect(2 * ROOMS_MAX + 128);
@@ -113,7 +113,7 @@ fn a_full_house_refuses_and_empties_again() {
         assert_eq!(opened(&world.ok(join(key))), []);
     }
     assert_eq!(world.machine.counts().tickets, TICKETS_MAX);
-    world.refused(join(last), &Rejection::QueueFull);
+    world.assert_rejected(join(last), &Rejection::QueueFull);
 
     // An ended room still counts. Removing it frees a slot for the oldest pair of distinct players.
     world.now = 1_000;
@@ -125,7 +125,9 @@ fn a_full_house_refuses_and_empties_again() {
     );
     world.now = 6_000;
     let applied = world.ok(Tick);
-    let [room] = opened(&applied)[..] else { panic!("expected one new room for the one free slot: {applied}") };
+    let [room] = opened(&applied)[..] else {
+        panic!("expected one new room for the one free slot: {applied}")
+    };
     let setup = world.machine.room(room).unwrap().setup;
     assert_eq!(setup.players[0].player, spare[0].player);
     assert_eq!(setup.players[1].player, spare[SESSIONS_PER_PLAYER_MAX].player);
@@ -133,8 +135,8 @@ fn a_full_house_refuses_and_empties_again() {
 }
 
 #[test]
-fn one_input_too_many_aborts_the_battle() {
-    let mut world = World::new();
+fn exceeding_input_limit_aborts_battle() {
+    let mut world = Fixture::new();
     let keys = world.connect(SESSIONS_PER_PLAYER_MAX + 1);
     let (a, b) = (&keys[0], &keys[SESSIONS_PER_PLAYER_MAX]);
     world.ok(join(a));
@@ -143,28 +145,28 @@ fn one_input_too_many_aborts_the_battle() {
     for _ in 0..INPUTS_MAX {
         world.ok(ready());
     }
-    let applied = world.refused(ready(), &Rejection::InputsFull);
+    let applied = world.assert_rejected(ready(), &Rejection::InputsFull);
     assert!(matches!(applied.effects[..], [Effect::BattleEnded { outcome: None, .. }]));
-    world.refused(ready(), &Rejection::BattleOver);
-    world.refused(TickBattle { room, after: INPUTS_MAX }, &Rejection::BattleOver);
+    world.assert_rejected(ready(), &Rejection::BattleOver);
+    world.assert_rejected(TickBattle { room, after: INPUTS_MAX }, &Rejection::BattleOver);
 }
 
 #[test]
-fn a_node_that_keeps_all_its_requests_open_is_refused() {
-    let mut world = World::new();
+fn node_with_full_dedup_window_is_rejected() {
+    let mut world = Fixture::new();
     let floor = world.index + 1;
-    for _ in 0..ANSWERS_PER_NODE_MAX {
-        let applied = world.apply_keeping_answers(Tick, floor);
+    for _ in 0..REPLIES_PER_NODE_MAX {
+        let applied = world.apply_with_floor(Tick, floor);
         assert!(applied.outcome.is_ok());
     }
-    let applied = world.apply_keeping_answers(Tick, floor);
+    let applied = world.apply_with_floor(Tick, floor);
     assert_eq!(applied.outcome, Err(Rejection::WindowFull));
     world.ok(Tick);
 }
 
 #[test]
-fn a_full_store_of_codes_refuses_new_ones_and_empties_again() {
-    let mut world = World::new();
+fn codes_over_limit_are_rejected_until_old_ones_expire() {
+    let mut world = Fixture::new();
     let player: PlayerId = format!("{:_<21}", "ann").parse().unwrap();
     world.ok(CreatePlayer { player, name: "Ann".into() });
     let create = |number: usize| CreateCode {
@@ -180,19 +182,19 @@ fn a_full_store_of_codes_refuses_new_ones_and_empties_again() {
     for _ in 0..CODES_MAX {
         world.ok(next());
     }
-    world.refused(next(), &Rejection::CodesFull);
+    world.assert_rejected(next(), &Rejection::CodesFull);
     // A code that replaces another needs no free slot.
     world.now = CODE_RESEND_MS;
     world.ok(create(0));
     // Codes expire long before their rate limit windows, so the window table fills up too.
     while world.machine.code_counts().1 < CODE_WINDOWS_MAX {
         if world.machine.code_counts().0 == CODES_MAX {
-            world.now += CODE_LIFE_MS;
+            world.now += CODE_TTL_MS;
         }
         world.ok(next());
     }
     world.now += CODE_RESEND_MS;
-    world.refused(next(), &Rejection::CodesFull);
+    world.assert_rejected(next(), &Rejection::CodesFull);
     world.now += CODE_WINDOW_MS;
     world.ok(next());
     assert_eq!(world.machine.code_counts(), (1, 2));
@@ -200,7 +202,7 @@ fn a_full_store_of_codes_refuses_new_ones_and_empties_again() {
 
 #[test]
 fn nodes_and_packs_are_bounded() {
-    let mut world = World::new();
+    let mut world = Fixture::new();
     let up = |packs: usize| NodeUp { packs: (0..packs).map(pack).collect(), level: 1, grace_ms: 0 };
     let mut start = |node: usize, command: NodeUp| {
         let incarnation = Incarnation(1);
@@ -218,8 +220,8 @@ fn nodes_and_packs_are_bounded() {
     assert_eq!(start(2, up(PACKS_PER_NODE_MAX + 1)), Err(Rejection::NodesFull));
     let long = PackRef { engine: "e".repeat(65).as_str().into(), digest: Digest([0; 32]) };
     let packs = vec![pack(0), long];
-    let refused = start(2, NodeUp { packs, level: 1, grace_ms: 0 });
-    assert_eq!(refused, Err(Rejection::InputInvalid));
+    let rejected = start(2, NodeUp { packs, level: 1, grace_ms: 0 });
+    assert_eq!(rejected, Err(Rejection::InputInvalid));
     for node in 2..=NODES_MAX {
         assert!(start(node, up(PACKS_PER_NODE_MAX)).is_ok());
     }
@@ -227,9 +229,9 @@ fn nodes_and_packs_are_bounded() {
 }
 
 #[test]
-fn the_family_refreshed_least_recently_makes_place_and_revocations_never_do() {
-    let mut world = World::new();
-    let lifetimes = Lifetimes { access_ms: 1_000_000_000, refresh_ms: 1_000_000_000 };
+fn oldest_token_family_is_evicted_but_revocations_are_not() {
+    let mut world = Fixture::new();
+    let lifetimes = TokenLifetimes { access_ms: 1_000_000_000, refresh_ms: 1_000_000_000 };
     let player = session(0).player;
     world.ok(CreatePlayer { player, name: "p".into() });
     let refresh = |number: usize| {
@@ -245,7 +247,7 @@ fn the_family_refreshed_least_recently_makes_place_and_revocations_never_do() {
     world.now += REFRESH_REPEAT_MS;
     world.ok(refresh(TOKEN_FAMILIES_MAX));
     assert_eq!(world.machine.token_counts(), (TOKEN_FAMILIES_MAX, 0));
-    world.refused(refresh(1), &Rejection::TokenReused);
+    world.assert_rejected(refresh(1), &Rejection::TokenReused);
     world.ok(refresh(0));
 
     let revoke = |number: usize| RevokeToken {
@@ -255,10 +257,10 @@ fn the_family_refreshed_least_recently_makes_place_and_revocations_never_do() {
     for number in 1..REVOCATIONS_MAX {
         world.ok(revoke(number));
     }
-    world.refused(revoke(0), &Rejection::RevocationsFull);
+    world.assert_rejected(revoke(0), &Rejection::RevocationsFull);
     world.ok(revoke(1));
     // No tokens are issued while they could not be revoked.
-    world.refused(refresh(2), &Rejection::RevocationsFull);
+    world.assert_rejected(refresh(2), &Rejection::RevocationsFull);
     assert!(world.machine.is_revoked(token(1)) && world.machine.is_revoked(token(10_000_001)));
     world.now += 3_000_000_000;
     world.ok(revoke(0));
@@ -296,12 +298,12 @@ fn pack(number: usize) -> PackRef {
 }
 
 #[test]
-fn too_many_battles_that_wait_to_be_rendered_cost_the_next_ones_their_messages() {
-    let mut world = World::new();
+fn reports_get_no_messages_when_backlog_is_full() {
+    let mut world = Fixture::new();
     world.ok(SetReports { enabled: true });
     let keys = world.connect(SESSIONS_PER_PLAYER_MAX + 1);
     let (a, b) = (&keys[0], &keys[SESSIONS_PER_PLAYER_MAX]);
-    let fight = |world: &mut World| {
+    let play_battle = |world: &mut Fixture| {
         world.ok(join(a));
         let room = opened(&world.ok(join(b))).remove(0);
         let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Surrender };
@@ -314,45 +316,49 @@ fn too_many_battles_that_wait_to_be_rendered_cost_the_next_ones_their_messages()
         (room, closed.unwrap())
     };
     for _ in 0..PENDING_REPORTS_MAX {
-        assert_eq!(fight(&mut world).1, ReportMessages::Pending);
+        assert_eq!(play_battle(&mut world).1, ReportMessages::Pending);
     }
-    let full = ReportMessages::Missing(WhyMissing::TooManyPending);
-    let (first, one_too_many) = fight(&mut world);
+    let full = ReportMessages::Missing(MissingReason::TooManyPending);
+    let (first, one_too_many) = play_battle(&mut world);
     assert_eq!(one_too_many, full);
-    let view = ReportsView::of(&world.records);
+    let view = ReportsView::new(&world.records);
     assert_eq!(view.pending_count().0, PENDING_REPORTS_MAX);
-    assert_eq!(view.find(ReportId::of(first)).unwrap().messages, full);
-    let fought = PENDING_REPORTS_MAX + 1;
-    assert_eq!(view.stats(a.player).unwrap().wins, fought, "the battle must still count in the statistics");
+    assert_eq!(view.find(ReportId::for_room(first)).unwrap().messages, full);
+    let battles = PENDING_REPORTS_MAX + 1;
+    assert_eq!(
+        view.stats(a.player).unwrap().wins,
+        battles,
+        "the battle must still count in the statistics"
+    );
 
     // Rendering a report frees a slot.
-    let room = ReportsView::of(&world.records).pending(1)[0].room;
+    let room = ReportsView::new(&world.records).pending(1)[0].room;
     world.ok(StoreReport { room, rendered: Rendered::Messages(Blob([1].into())) });
-    assert_eq!(fight(&mut world).1, ReportMessages::Pending);
-    assert_eq!(fight(&mut world).1, full);
+    assert_eq!(play_battle(&mut world).1, ReportMessages::Pending);
+    assert_eq!(play_battle(&mut world).1, full);
 
     // From feature level 4 on, the backlog is larger.
     world.ok(RaiseLevel { level: 4 });
-    assert_eq!(fight(&mut world).1, ReportMessages::Pending);
+    assert_eq!(play_battle(&mut world).1, ReportMessages::Pending);
 }
 
-fn own_pack(number: usize) -> PackRef {
+fn scripted_pack(number: usize) -> PackRef {
     PackRef { engine: "js/1".into(), digest: Digest([u8::try_from(number).unwrap(); 32]) }
 }
 
 fn part(number: usize, part: u16, parts: u16) -> StorePack {
-    StorePack { pack: own_pack(number), part, parts, bytes: Blob([7].into()) }
+    StorePack { pack: scripted_pack(number), part, parts, bytes: Blob([7].into()) }
 }
 
 /// Returns the numbers of the stored packs, oldest first.
-fn stored(world: &World) -> Vec<usize> {
-    let packs = PacksView::of(&world.records).list();
+fn stored(world: &Fixture) -> Vec<usize> {
+    let packs = PacksView::new(&world.records).list();
     packs.iter().map(|stored| usize::from(stored.pack.digest.0[0])).collect()
 }
 
 #[test]
-fn one_pack_too_many_takes_the_place_of_the_oldest_that_nothing_needs() {
-    let mut world = World::new();
+fn pack_over_limit_evicts_oldest_unused_pack() {
+    let mut world = Fixture::new();
     world.ok(RaiseLevel { level: LATEST_LEVEL });
     world.ok(SetReports { enabled: true });
     let keys = world.connect(SESSIONS_PER_PLAYER_MAX + 1);
@@ -360,14 +366,14 @@ fn one_pack_too_many_takes_the_place_of_the_oldest_that_nothing_needs() {
     (0..PACKS_STORED_MAX).for_each(|number| drop(world.ok(part(number, 0, 1))));
 
     // Pack 0 is active.
-    world.ok(ActivatePack { pack: own_pack(0) });
+    world.ok(ActivatePack { pack: scripted_pack(0) });
     world.ok(part(16, 0, 1));
     assert_eq!(stored(&world)[..2], [0, 2]);
 
     // Now pack 2 is active, and a battle uses pack 0.
     world.ok(join(a));
     let room = opened(&world.ok(join(b))).remove(0);
-    world.ok(ActivatePack { pack: own_pack(2) });
+    world.ok(ActivatePack { pack: scripted_pack(2) });
     world.ok(part(17, 0, 1));
     assert_eq!(stored(&world)[..3], [0, 2, 4]);
 
@@ -375,7 +381,7 @@ fn one_pack_too_many_takes_the_place_of_the_oldest_that_nothing_needs() {
     let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };
     world.ok(EndBattle { room, after: 0, outcome, digest: Digest([3; 32]) });
     let before = stored(&world);
-    world.refused(part(18, 0, 1), &Rejection::PacksFull);
+    world.assert_rejected(part(18, 0, 1), &Rejection::PacksFull);
     assert_eq!(stored(&world), before);
     world.ok(StoreReport { room, rendered: Rendered::Messages(Blob([1].into())) });
 
@@ -390,51 +396,55 @@ fn one_pack_too_many_takes_the_place_of_the_oldest_that_nothing_needs() {
     world.ok(part(20, 0, 1));
     let left = stored(&world);
     assert_eq!((left.len(), left[1], left[14], left[15]), (PACKS_STORED_MAX, 5, 18, 20));
-    world.refused(part(19, 1, 2), &Rejection::InputInvalid);
+    world.assert_rejected(part(19, 1, 2), &Rejection::InputInvalid);
 }
 
 #[test]
-fn a_pack_is_as_large_as_it_may_be_and_no_larger() {
-    let mut world = World::new();
+fn pack_size_is_limited() {
+    let mut world = Fixture::new();
     world.ok(RaiseLevel { level: LATEST_LEVEL });
     let part = |part: u16, bytes: usize| {
         let bytes = Blob(vec![u8::try_from(part).unwrap(); bytes].into());
-        StorePack { pack: own_pack(1), part, parts: PACK_PARTS_MAX, bytes }
+        StorePack { pack: scripted_pack(1), part, parts: PACK_PARTS_MAX, bytes }
     };
     let last = PACK_PARTS_MAX - 1;
     (0..last).for_each(|number| drop(world.ok(part(number, PACK_PART_BYTES_MAX))));
     let left = PACK_BYTES_MAX - usize::from(last) * PACK_PART_BYTES_MAX;
-    world.refused(part(last, left + 1), &Rejection::InputInvalid);
-    assert_eq!(PacksView::of(&world.records).bytes(&own_pack(1)), None);
+    world.assert_rejected(part(last, left + 1), &Rejection::InputInvalid);
+    assert_eq!(PacksView::new(&world.records).bytes(&scripted_pack(1)), None);
     world.ok(part(last, left));
-    let bytes = PacksView::of(&world.records).bytes(&own_pack(1)).unwrap();
+    let bytes = PacksView::new(&world.records).bytes(&scripted_pack(1)).unwrap();
     assert_eq!(bytes.len(), PACK_BYTES_MAX);
     let in_order = |(at, byte): (usize, &u8)| usize::from(*byte) == at / PACK_PART_BYTES_MAX;
     assert!(bytes.iter().enumerate().all(in_order));
 }
 
 #[test]
-fn the_same_data_under_other_rules_is_another_pack() {
-    let mut world = World::new();
+fn same_data_with_different_engine_is_different_pack() {
+    let mut world = Fixture::new();
     world.ok(RaiseLevel { level: LATEST_LEVEL });
-    let newer = PackRef { engine: "js/2".into(), ..own_pack(1) };
+    let newer = PackRef { engine: "js/2".into(), ..scripted_pack(1) };
     world.ok(part(1, 0, 1));
-    assert!(!PacksView::of(&world.records).is_whole(&newer));
+    assert!(!PacksView::new(&world.records).is_complete(&newer));
     world.ok(StorePack { pack: newer.clone(), part: 0, parts: 1, bytes: Blob([8].into()) });
-    let view = PacksView::of(&world.records);
-    assert_eq!((view.bytes(&own_pack(1)), view.bytes(&newer)), (Some(vec![7]), Some(vec![8])));
+    let view = PacksView::new(&world.records);
+    assert_eq!((view.bytes(&scripted_pack(1)), view.bytes(&newer)), (Some(vec![7]), Some(vec![8])));
 }
 
 #[test]
-fn why_a_battle_failed_is_cut_between_two_characters() {
-    let mut world = World::new();
+fn failure_message_is_truncated_at_char_boundary() {
+    let mut world = Fixture::new();
     world.ok(RaiseLevel { level: LATEST_LEVEL });
     world.ok(SetReports { enabled: true });
     let keys = world.connect(SESSIONS_PER_PLAYER_MAX + 1);
     world.ok(join(&keys[0]));
     let room = opened(&world.ok(join(&keys[SESSIONS_PER_PLAYER_MAX]))).remove(0);
-    let why = format!("x{}", "\u{e9}".repeat(FAULT_BYTES_MAX));
+    let why = format!("x{}", "\u{e9}".repeat(FAILURE_BYTES_MAX));
     world.ok(FailBattle { room, after: 0, why: why.as_str().into() });
-    let kept = ReportsView::of(&world.records).fault(ReportId::of(room)).unwrap();
-    assert_eq!((kept.len(), kept.as_str()), (FAULT_BYTES_MAX - 1, &why[..FAULT_BYTES_MAX - 1]));
+    let stored_message =
+        ReportsView::new(&world.records).failure(ReportId::for_room(room)).unwrap();
+    assert_eq!(
+        (stored_message.len(), stored_message.as_str()),
+        (FAILURE_BYTES_MAX - 1, &why[..FAILURE_BYTES_MAX - 1])
+    );
 }

@@ -2,8 +2,8 @@
 
 use serverv2_machine::{
     ActivatePack, CheckedTeam, Clocks, Command, CreatePlayer, Digest, Entry, JoinChecked, JoinLine,
-    JoinQueue, Line, Machine, MemoryRecords, NodeUp, OpenSession, PackRef, RaiseLevel, Readmission,
-    RecheckTicket, RuleSetChoice, StartCheckedParty, StartParty,
+    JoinQueue, Machine, MemoryRecords, NodeUp, OpenSession, PackRef, QueueConfig, RaiseLevel,
+    Readmission, RecheckTicket, RuleSetChoice, StartCheckedPrivateRoom, StartPrivateRoom,
 };
 
 use crate::{pack, player, proposal, session};
@@ -13,9 +13,13 @@ const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_0
 /// Returns an entry for every command and every variant of its fields.
 pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
     let recheck = |verdict| RecheckTicket::new(session("ann", "1"), 3, pack(), verdict).into();
-    let kept =
-        Readmission { team: "[2]".into(), clocks: CLOCKS, line: Line::casual(), known: None };
-    let start = StartParty {
+    let readmission = Readmission {
+        team: "[2]".into(),
+        clocks: CLOCKS,
+        line: QueueConfig::casual(),
+        known: None,
+    };
+    let start = StartPrivateRoom {
         session: session("ann", "1"),
         team: Some("[3]".into()),
         rule_set: "cup".parse().unwrap(),
@@ -26,9 +30,9 @@ pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
         ("join-checked-legacy", join("ann", pack(), RuleSetChoice::Legacy)),
         ("join-checked-default", join("ann", pack(), RuleSetChoice::Default)),
         ("join-checked-named", join("ann", pack(), cup())),
-        ("recheck-ticket-kept", recheck(Ok(kept))),
+        ("recheck-ticket-kept", recheck(Ok(readmission))),
         ("recheck-ticket-refused", recheck(Err("tôo strong".into()))),
-        ("start-checked-party", StartCheckedParty { start, pack: pack(), others }.into()),
+        ("start-checked-party", StartCheckedPrivateRoom { start, pack: pack(), others }.into()),
     ];
     let named = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
@@ -38,14 +42,16 @@ pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
 }
 
 /// Returns a state machine with one pairable ticket and one held ticket.
-pub(crate) fn held() -> (Machine, MemoryRecords) {
+pub(crate) fn state_with_held_ticket() -> (Machine, MemoryRecords) {
     let mut commands: Vec<Command> = vec![
         NodeUp { packs: vec![pack()], level: 7, grace_ms: 0 }.into(),
         RaiseLevel { level: 7 }.into(),
         ActivatePack { pack: pack() }.into(),
     ];
-    let former = PackRef { digest: Digest([9; 32]), ..pack() };
-    for (name, pack, choice) in [("ann", pack(), RuleSetChoice::Default), ("bob", former, cup())] {
+    let previous_pack = PackRef { digest: Digest([9; 32]), ..pack() };
+    for (name, pack, choice) in
+        [("ann", pack(), RuleSetChoice::Default), ("bob", previous_pack, cup())]
+    {
         let open = OpenSession {
             session: session(name, "1"),
             socket: name.parse().unwrap(),
@@ -71,5 +77,6 @@ fn cup() -> RuleSetChoice {
 fn join(name: &str, pack: PackRef, choice: RuleSetChoice) -> Command {
     let (session, socket) = (session(name, "1"), name.parse().unwrap());
     let join = JoinQueue { session, socket, team: "[1]".into(), clocks: CLOCKS };
-    JoinChecked { join: JoinLine { join, line: Line::casual(), known: None }, pack, choice }.into()
+    JoinChecked { join: JoinLine { join, line: QueueConfig::casual(), known: None }, pack, choice }
+        .into()
 }

@@ -2,13 +2,13 @@
 
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, BindEmail, CheckCode, Clocks,
-    CloseSession, CloseStaleReports, Command, CreateGuestWithTokens, CreatePlayer, Digest,
-    DrainNode, EndBattle, EndReason, EndSessions, Entry, ExpireReports, FailBattle, Floor,
-    ForgetNode, Incarnation, Input, IssueTokens, JoinQueue, KeyScope, LeaveQueue, NanoId, NodeGone,
-    NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, Purpose, RaiseLevel, RecordsHome,
-    RecoverPlayer, RefreshTokens, RefreshTokensOutside, RenamePlayer, Rendered, RevokeToken,
-    RoomId, ScopedKey, Seat, SetRecords, SetReports, StateDigest, StoreReport, Tick, TickBattle,
-    TokenId, UnbindEmail, WallTime, WhyMissing,
+    CloseSession, CloseStaleReports, Command, CreateGuestWithTokens, CreatePlayer, DedupFloor,
+    Digest, DrainNode, EndBattle, EndReason, EndSessions, Entry, ExpireReports, FailBattle,
+    ForgetNode, Incarnation, Input, IssueTokens, JoinQueue, KeyScope, LeaveQueue, MissingReason,
+    NanoId, NodeGone, NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, Purpose,
+    RaiseLevel, RecordsLocation, RecoverPlayer, RefreshTokens, RefreshTokensOutside, RenamePlayer,
+    Rendered, RevokeToken, RoomId, ScopedKey, Seat, SetRecords, SetReports, StateDigest,
+    StoreReport, Tick, TickBattle, TokenId, UnbindEmail, WallTime,
 };
 
 use crate::{
@@ -117,8 +117,11 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
             RecoverPlayer { email: email(), hash: HASH, lifetimes: LIFETIMES }.into(),
         ),
         ("unbind-email", UnbindEmail { player: owner }.into()),
-        ("set-records-cluster", SetRecords { home: RecordsHome::Cluster }.into()),
-        ("set-records-database", SetRecords { home: RecordsHome::Database([7; 16]) }.into()),
+        ("set-records-cluster", SetRecords { coordinator: RecordsLocation::Cluster }.into()),
+        (
+            "set-records-database",
+            SetRecords { coordinator: RecordsLocation::Database([7; 16]) }.into(),
+        ),
         (
             "open-session-outside",
             OpenSessionOutside {
@@ -151,7 +154,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         ("store-report", StoreReport { room, rendered: blob(b"messages") }.into()),
         (
             "store-report-without-messages",
-            StoreReport { room, rendered: Rendered::Nothing(WhyMissing::ReplayFailed) }.into(),
+            StoreReport { room, rendered: Rendered::Nothing(MissingReason::ReplayFailed) }.into(),
         ),
         (
             "expire-reports",
@@ -167,7 +170,8 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
             CloseStaleReports { older_than_ms: 86_400_000, from: 70_000 }.into(),
         ),
     ];
-    let floors = vec![Floor { node: NodeId(1), incarnation: Incarnation(2), lowest_open: 70_000 }];
+    let floors =
+        vec![DedupFloor { node: NodeId(1), incarnation: Incarnation(2), lowest_open: 70_000 }];
     let mut entries = vec![("floors", Entry { floors, proposals: Vec::new() })];
     for (number, (name, command)) in (1..).zip(commands) {
         let proposals = vec![proposal(number, None, command)];
@@ -183,11 +187,14 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let proposals = vec![proposal(301, None, elsewhere)];
     entries.push(("store-report-elsewhere", Entry { floors: Vec::new(), proposals }));
     let drain = DrainNode { node: NodeId(3), incarnation: Incarnation(7) }.into();
-    let stated = StateDigest { room, number: 64, digest: Digest([8; 32]), rebuilt: true }.into();
+    let state_digest =
+        StateDigest { room, number: 64, digest: Digest([8; 32]), rebuilt: true }.into();
     let forget = ForgetNode { node: NodeId(3) }.into();
-    for (number, name, command) in
-        [(302, "drain-node", drain), (303, "state-digest", stated), (304, "forget-node", forget)]
-    {
+    for (number, name, command) in [
+        (302, "drain-node", drain),
+        (303, "state-digest", state_digest),
+        (304, "forget-node", forget),
+    ] {
         let proposals = vec![proposal(number, None, command)];
         entries.push((name, Entry { floors: Vec::new(), proposals }));
     }

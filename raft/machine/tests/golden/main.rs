@@ -15,27 +15,27 @@ use serverv2_machine::{
     ActivatePack, AppendInput, BindEmail, Blob, Clocks, CloseSession, CodeHash, CodeLimits,
     CodecError, Command, CreateCode, CreateGuestWithTokens, CreatePlayer, Digest, Effect, Email,
     EndBattle, EndReason, Entry, FailBattle, Incarnation, Input, Issued, JoinQueue, KeyScope,
-    LATEST_LEVEL, Lifetimes, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp,
-    OpenSession, Outcome, PackRef, Player, PlayerId, Proposal, Purpose, RaiseLevel, Records,
-    RecordsHome, RefreshTokens, Rendered, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat,
-    SessionKey, SetRecords, SetReports, Snapshot, StorePack, StoreReport, WallTime, decode_entry,
-    encode_entry,
+    LATEST_LEVEL, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp, OpenSession, Outcome,
+    PackRef, Player, PlayerId, Proposal, Purpose, RaiseLevel, Records, RecordsLocation,
+    RefreshTokens, Rendered, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat, SessionKey,
+    SetRecords, SetReports, Snapshot, StorePack, StoreReport, TokenLifetimes, WallTime,
+    decode_entry, encode_entry,
 };
 
 mod bans;
 mod checks;
-mod company;
 mod entries;
+mod matchmaking;
 mod scripted;
 
-use bans::{banned, entries_of_level_6};
-use checks::{entries_with_checks, held};
-use company::{entries_of_level_5, in_company};
+use bans::{entries_of_level_6, state_with_bans};
+use checks::{entries_with_checks, state_with_held_ticket};
 use entries::{entries, entries_of_level_4};
-use scripted::{entries_of_level_7, scripted};
+use matchmaking::{entries_of_level_5, state_with_matchmaking};
+use scripted::{entries_of_level_7, state_with_checkpoint};
 
 #[test]
-fn every_command_keeps_its_bytes() {
+fn command_encodings_match_golden_files() {
     let mut mint = Mint::new(testdata());
     for (file, entries) in files() {
         let mut file = mint.new_goldenfile(file).unwrap();
@@ -46,7 +46,7 @@ fn every_command_keeps_its_bytes() {
 }
 
 #[test]
-fn bytes_of_released_commands_decode_to_equal_values() {
+fn released_commands_decode_to_equal_values() {
     for (file, entries) in files() {
         let stored = std::fs::read_to_string(testdata().join(file)).unwrap();
         assert_eq!(stored.lines().count(), entries.len());
@@ -71,7 +71,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 6] {
 }
 
 #[test]
-fn no_command_is_without_bytes() {
+fn every_command_has_golden_entry() {
     let kinds: BTreeSet<_> = files()
         .iter()
         .flat_map(|(_, entries)| entries)
@@ -84,7 +84,7 @@ fn no_command_is_without_bytes() {
 }
 
 #[test]
-fn a_snapshot_keeps_its_bytes() {
+fn snapshot_encodings_match_golden_files() {
     let mut mint = Mint::new(testdata());
     for (name, (machine, records)) in snapshots() {
         let mut file = mint.new_goldenfile(name).unwrap();
@@ -95,39 +95,39 @@ fn a_snapshot_keeps_its_bytes() {
 }
 
 #[test]
-fn a_released_snapshot_decodes_to_an_equal_machine() {
+fn released_snapshots_decode_to_equal_state() {
     for (name, (machine, records)) in snapshots() {
         let stored = std::fs::read_to_string(testdata().join(name)).unwrap();
         let bytes: Vec<u8> = stored.lines().flat_map(unhex).collect();
-        let (restored, kept) = Snapshot::decode(&bytes).unwrap().restore();
+        let (restored, restored_records) = Snapshot::decode(&bytes).unwrap().restore();
         assert_eq!(restored, machine);
-        assert_eq!(kept, records.all().collect::<Vec<_>>());
+        assert_eq!(restored_records, records.all().collect::<Vec<_>>());
     }
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
 fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 7] {
     [
-        ("snapshot-1.txt", busy()),
-        ("snapshot-2.txt", doubled()),
-        ("snapshot-3.txt", in_company()),
-        ("snapshot-1-level-4.txt", studio()),
-        ("snapshot-1-level-6.txt", banned()),
-        ("snapshot-3-level-7.txt", scripted()),
-        ("snapshot-4.txt", held()),
+        ("snapshot-1.txt", populated_state()),
+        ("snapshot-2.txt", state_with_two_sockets()),
+        ("snapshot-3.txt", state_with_matchmaking()),
+        ("snapshot-1-level-4.txt", state_with_scripted_pack()),
+        ("snapshot-1-level-6.txt", state_with_bans()),
+        ("snapshot-3-level-7.txt", state_with_checkpoint()),
+        ("snapshot-4.txt", state_with_held_ticket()),
     ]
 }
 
 /// Returns a state with a scripted pack, an incomplete pack, and a battle whose rules failed.
-fn studio() -> (Machine, MemoryRecords) {
+fn state_with_scripted_pack() -> (Machine, MemoryRecords) {
     let up = NodeUp { packs: Vec::new(), level: 4, grace_ms: 0 };
-    studio_with([up.into(), RaiseLevel { level: 4 }.into()], |room| {
+    scripted_state_with([up.into(), RaiseLevel { level: 4 }.into()], |room| {
         vec![FailBattle { room, after: 0, why: "x is undefined".into() }.into()]
     })
 }
 
 /// Returns a state with two packs and a battle, applying `first` before and `last` after.
-fn studio_with(
+fn scripted_state_with(
     first: [Command; 2],
     last: impl FnOnce(RoomId) -> Vec<Command>,
 ) -> (Machine, MemoryRecords) {
@@ -148,7 +148,7 @@ fn studio_with(
     apply(store_pack(5, 0, 2).into());
     apply(store_pack(5, 1, 2).into());
     apply(store_pack(6, 0, 2).into());
-    apply(ActivatePack { pack: own_pack(5) }.into());
+    apply(ActivatePack { pack: scripted_pack(5) }.into());
     let mut room = None;
     for name in ["ann", "bob"] {
         apply(CreatePlayer { player: player(name), name: name.into() }.into());
@@ -173,7 +173,7 @@ fn studio_with(
 }
 
 /// Returns a state with a session that has two sockets, which requires feature level 3.
-fn doubled() -> (Machine, MemoryRecords) {
+fn state_with_two_sockets() -> (Machine, MemoryRecords) {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     let open = |socket: &str| -> Command {
         let (session, socket) = (session("ann", "1"), socket.parse().unwrap());
@@ -194,7 +194,7 @@ fn doubled() -> (Machine, MemoryRecords) {
 }
 
 #[test]
-fn a_stored_player_keeps_its_bytes_and_decodes_to_an_equal_one() {
+fn player_encoding_matches_golden_file_and_round_trips() {
     let guest = Player {
         id: player("ann"),
         name: "Ann Ø".into(),
@@ -219,7 +219,7 @@ fn a_stored_player_keeps_its_bytes_and_decodes_to_an_equal_one() {
 }
 
 #[test]
-fn what_is_not_ours_is_refused_by_name() {
+fn invalid_encodings_are_rejected_with_specific_errors() {
     assert_eq!(decode_entry(&[9, 0, 0]), Err(CodecError::UnknownVersion(9)));
     assert_eq!(Snapshot::decode(&[5, 0]).unwrap_err(), CodecError::UnknownVersion(5));
     assert!(matches!(decode_entry(&[]), Err(CodecError::Malformed(_))));
@@ -231,7 +231,7 @@ fn what_is_not_ours_is_refused_by_name() {
 }
 
 #[test]
-fn a_snapshot_of_a_newer_behaviour_level_is_refused() {
+fn snapshot_with_newer_feature_level_is_rejected() {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     let newer = LATEST_LEVEL + 1;
     let commands: [Command; 2] = [
@@ -242,14 +242,15 @@ fn a_snapshot_of_a_newer_behaviour_level_is_refused() {
         (1..).zip(commands).map(|(number, command)| proposal(number, None, command)).collect();
     machine.apply_entry(&mut records, 1, &Entry { floors: Vec::new(), proposals });
     let bytes = Snapshot::take(&machine, &records).encode();
-    let refused = CodecError::UnknownLevel { level: newer, known: LATEST_LEVEL };
-    assert_eq!(Snapshot::decode(&bytes).unwrap_err(), refused);
+    let expected = CodecError::UnknownLevel { level: newer, known: LATEST_LEVEL };
+    assert_eq!(Snapshot::decode(&bytes).unwrap_err(), expected);
 }
 
-const LIFETIMES: Lifetimes = Lifetimes { access_ms: 15_552_000_000, refresh_ms: 31_536_000_000 };
+const LIFETIMES: TokenLifetimes =
+    TokenLifetimes { access_ms: 15_552_000_000, refresh_ms: 31_536_000_000 };
 
 /// Returns a state with data in every part.
-fn busy() -> (Machine, MemoryRecords) {
+fn populated_state() -> (Machine, MemoryRecords) {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     let mut sequence = 0;
     let mut apply = |node: u64, key: Option<&str>, command: Command| {
@@ -269,7 +270,7 @@ fn busy() -> (Machine, MemoryRecords) {
         apply(node, None, NodeUp { packs: vec![pack()], level: 1, grace_ms: 0 }.into());
     }
     apply(1, None, ActivatePack { pack: pack() }.into());
-    apply(1, None, SetRecords { home: RecordsHome::Cluster }.into());
+    apply(1, None, SetRecords { coordinator: RecordsLocation::Cluster }.into());
     apply(1, None, SetReports { enabled: true }.into());
     let names = ["ann", "bob", "cat", "dan", "eve"];
     for (name, node) in names.into_iter().zip([1, 1, 2, 2, 2]) {
@@ -358,11 +359,11 @@ fn email() -> Email {
     "ann@x.co".parse().unwrap()
 }
 
-fn create_code(email: &str, purpose: Purpose, of: &str) -> CreateCode {
+fn create_code(email: &str, purpose: Purpose, player_name: &str) -> CreateCode {
     CreateCode {
         email: email.parse().unwrap(),
         purpose,
-        player: Some(player(of)),
+        player: Some(player(player_name)),
         source: "192.0.2.7".into(),
         hash: HASH,
         limits: CodeLimits { per_address: 5, per_source: 20 },
@@ -388,12 +389,12 @@ fn session(player_name: &str, id: &str) -> SessionKey {
     SessionKey { player: player(player_name), session: id.parse().unwrap() }
 }
 
-fn own_pack(digest: u8) -> PackRef {
+fn scripted_pack(digest: u8) -> PackRef {
     PackRef { engine: "js/1".into(), digest: Digest([digest; 32]) }
 }
 
 fn store_pack(digest: u8, part: u16, parts: u16) -> StorePack {
-    StorePack { pack: own_pack(digest), part, parts, bytes: Blob(b"rules"[..].into()) }
+    StorePack { pack: scripted_pack(digest), part, parts, bytes: Blob(b"rules"[..].into()) }
 }
 
 fn pack() -> PackRef {

@@ -5,7 +5,7 @@ use serverv2_machine::{
     NodeUp, Outcome, PauseClocks, RaiseLevel, RoomId, SaveCheckpoint, Seat,
 };
 
-use crate::{proposal, studio_with};
+use crate::{proposal, scripted_state_with};
 
 fn commands(room: RoomId) -> [(&'static str, Command); 3] {
     let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };
@@ -27,9 +27,9 @@ pub(crate) fn entries_of_level_7() -> Vec<(&'static str, Entry)> {
 }
 
 /// Returns a state with a battle that was paused, has a checkpoint, and was ended by its rules.
-pub(crate) fn scripted() -> (Machine, MemoryRecords) {
+pub(crate) fn state_with_checkpoint() -> (Machine, MemoryRecords) {
     let up = NodeUp { packs: Vec::new(), level: 7, grace_ms: 0 };
-    studio_with([up.into(), RaiseLevel { level: 7 }.into()], |room| {
+    scripted_state_with([up.into(), RaiseLevel { level: 7 }.into()], |room| {
         commands(room).map(|(_, command)| command).into()
     })
 }

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
-    Banned, BansView, Command, ErasePlayer, LiftBan, Machine, MemoryRecords, PlayerId, PutBan,
+    BanTarget, BansView, Command, ErasePlayer, LiftBan, Machine, MemoryRecords, PlayerId, PutBan,
     WallTime,
 };
 
@@ -32,29 +32,34 @@ pub(crate) fn step() -> impl Strategy<Value = BanStep> {
 }
 
 pub(crate) fn command(step: BanStep, player: PlayerId, now: u64) -> Command {
-    let whom = |is_network| match is_network {
-        true => Banned::Network("10.0.0.1/32".parse().unwrap()),
-        false => Banned::Player(player),
+    let target = |is_network| match is_network {
+        true => BanTarget::Network("10.0.0.1/32".parse().unwrap()),
+        false => BanTarget::Player(player),
     };
     match step {
         BanStep::Put { is_network, for_ms } => {
             let until = for_ms.map(|ms| WallTime(now + ms));
-            PutBan { whom: whom(is_network), until, reason: "x".into(), by: "y".into() }.into()
+            PutBan { whom: target(is_network), until, reason: "x".into(), by: "y".into() }.into()
         }
-        BanStep::Lift { is_network } => LiftBan { whom: whom(is_network) }.into(),
+        BanStep::Lift { is_network } => LiftBan { whom: target(is_network) }.into(),
         BanStep::Erase => ErasePlayer { player }.into(),
     }
 }
 
 /// Checks that no connected session is permanently banned. Only permanent bans are active at every time.
-pub(crate) fn nobody_is_connected_who_is_banned(
+pub(crate) fn check_no_banned_sessions(
     machine: &Machine,
     records: &MemoryRecords,
 ) -> Result<(), TestCaseError> {
-    let (view, always) = (BansView::of(records), WallTime(u64::MAX));
+    let (view, always) = (BansView::new(records), WallTime(u64::MAX));
     for (key, session) in machine.sessions() {
         let address = session.address.parse().ok();
-        prop_assert_eq!(view.find(key.player, address, always), None, "{} is connected although banned", key);
+        prop_assert_eq!(
+            view.find(key.player, address, always),
+            None,
+            "{} is connected although banned",
+            key
+        );
     }
     Ok(())
 }

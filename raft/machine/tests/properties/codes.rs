@@ -6,18 +6,18 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::{
-    CODE_LIFE_MS, CODE_RESEND_MS, CODE_TRIES_MAX, CODE_WINDOW_MS, EMAIL_LEN_MAX,
+    CODE_RESEND_MS, CODE_TRIES_MAX, CODE_TTL_MS, CODE_WINDOW_MS, EMAIL_LEN_MAX,
 };
 use serverv2_machine::{
-    BindEmail, CheckCode, CodeHash, CodeLimits, Command, CreateCode, Email, Issued, Lifetimes,
-    LogTime, MemoryRecords, PlayerId, Purpose, Records, RecoverPlayer, Rejection, Reply, Swept,
-    UnbindEmail,
+    BindEmail, CheckCode, CodeHash, CodeLimits, Command, CreateCode, Email, Issued, LogTime,
+    MemoryRecords, PlayerId, Purpose, Records, RecoverPlayer, Rejection, Reply, Swept,
+    TokenLifetimes, UnbindEmail,
 };
 
 /// One step. Its numbers select from small fixed sets of values.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CodeStep {
-    pub(crate) what: u8,
+    pub(crate) action: u8,
     pub(crate) player: u8,
     email: u8,
     purpose: bool,
@@ -27,9 +27,9 @@ pub(crate) struct CodeStep {
 
 pub(crate) fn step() -> impl Strategy<Value = CodeStep> {
     (0..12u8, 0..5u8, 0..4u8, any::<bool>(), 0..2u8, 0..2u8).prop_map(
-        |(what, player, email, purpose, code, source)| {
-            let purpose = purpose || what.is_multiple_of(4);
-            CodeStep { what, player, email, purpose, code, source }
+        |(action, player, email, purpose, code, source)| {
+            let purpose = purpose || action.is_multiple_of(4);
+            CodeStep { action, player, email, purpose, code, source }
         },
     )
 }
@@ -39,12 +39,12 @@ pub(crate) fn command(step: CodeStep, player: PlayerId) -> Command {
     let purpose = if step.purpose { Purpose::Bind } else { Purpose::Recover };
     let email = email(step.email);
     let hash = CodeHash([step.code; 32]);
-    let lifetimes = Lifetimes { access_ms: 5_000, refresh_ms: 9_000 };
-    match step.what {
+    let lifetimes = TokenLifetimes { access_ms: 5_000, refresh_ms: 9_000 };
+    match step.action {
         0..4 => {
             let source = format!("192.0.2.{}", step.source).as_str().into();
             let limits = CodeLimits { per_address: 3, per_source: 4 };
-            let player = (step.what > 0).then_some(player);
+            let player = (step.action > 0).then_some(player);
             CreateCode { email, purpose, player, source, hash, limits }.into()
         }
         4..7 => CheckCode { email, purpose, hash }.into(),
@@ -63,23 +63,23 @@ fn email(number: u8) -> Email {
     ["a@x.co", "A@x.co", "b@x.co", &long][usize::from(number)].parse().unwrap()
 }
 
-struct Made {
+struct ModelCode {
     at: LogTime,
-    of: CreateCode,
-    wrong: u8,
+    request: CreateCode,
+    failed_attempts: u8,
     used: bool,
 }
 
 /// Reference model: every code ever created, and each player's bound email address.
 #[derive(Default)]
-pub(crate) struct Reader {
-    made: Vec<Made>,
+pub(crate) struct CodeModel {
+    created: Vec<ModelCode>,
     bound: BTreeMap<PlayerId, Email>,
 }
 
-impl Reader {
+impl CodeModel {
     /// Checks the state machine's result for a newly applied command against the model.
-    pub(crate) fn follow(
+    pub(crate) fn check_command(
         &mut self,
         now: LogTime,
         command: &Command,
@@ -116,8 +116,8 @@ impl Reader {
             prop_assert_eq!(player.email.as_deref(), email.map(Email::as_str));
             prop_assert_eq!(player.email_bound.is_some(), email.is_some());
         }
-        let kept = records.all().filter(|(key, _)| key[0] == b'e').count();
-        prop_assert_eq!(kept, self.bound.len(), "a released email address must leave no record");
+        let stored = records.all().filter(|(key, _)| key[0] == b'e').count();
+        prop_assert_eq!(stored, self.bound.len(), "a released email address must leave no record");
         for number in 0..4 {
             let email = email(number);
             let owner = records.player_by_email(&email).map(|player| player.id);
@@ -148,34 +148,42 @@ impl Reader {
             }
         }
         let last = self.newest(&c.email, c.purpose);
-        if last.is_some_and(|made| now.ms_since(made.at) < CODE_RESEND_MS) {
+        if last.is_some_and(|created| now.ms_since(created.at) < CODE_RESEND_MS) {
             return Err(Rejection::CodeTooSoon);
         }
-        let mailbox = |of: &CreateCode| of.email.as_str().eq_ignore_ascii_case(c.email.as_str());
-        let to_it = self.in_window(now, mailbox);
-        let by_it = self.in_window(now, |of| of.source == c.source);
-        if to_it >= c.limits.per_address || by_it >= c.limits.per_source {
+        let mailbox =
+            |request: &CreateCode| request.email.as_str().eq_ignore_ascii_case(c.email.as_str());
+        let per_address = self.in_window(now, mailbox);
+        let per_source = self.in_window(now, |request| request.source == c.source);
+        if per_address >= c.limits.per_address || per_source >= c.limits.per_source {
             return Err(Rejection::CodesLimited);
         }
-        self.made.push(Made { at: now, of: c.clone(), wrong: 0, used: false });
+        self.created.push(ModelCode {
+            at: now,
+            request: c.clone(),
+            failed_attempts: 0,
+            used: false,
+        });
         Ok(())
     }
 
     /// Returns the number of matching codes created in the current window.
-    fn in_window(&self, now: LogTime, counts: impl Fn(&CreateCode) -> bool) -> u32 {
+    fn in_window(&self, now: LogTime, matches: impl Fn(&CreateCode) -> bool) -> u32 {
         let mut window = (LogTime(0), 0);
-        for made in self.made.iter().filter(|made| counts(&made.of)) {
-            if window.1 == 0 || made.at.ms_since(window.0) >= CODE_WINDOW_MS {
-                window = (made.at, 0);
+        for created in self.created.iter().filter(|created| matches(&created.request)) {
+            if window.1 == 0 || created.at.ms_since(window.0) >= CODE_WINDOW_MS {
+                window = (created.at, 0);
             }
             window.1 += 1;
         }
         if now.ms_since(window.0) >= CODE_WINDOW_MS { 0 } else { window.1 }
     }
 
-    fn newest(&mut self, email: &Email, purpose: Purpose) -> Option<&mut Made> {
-        let same = |made: &&mut Made| made.of.email == *email && made.of.purpose == purpose;
-        self.made.iter_mut().rev().find(same)
+    fn newest(&mut self, email: &Email, purpose: Purpose) -> Option<&mut ModelCode> {
+        let same = |created: &&mut ModelCode| {
+            created.request.email == *email && created.request.purpose == purpose
+        };
+        self.created.iter_mut().rev().find(same)
     }
 
     fn check(
@@ -184,14 +192,15 @@ impl Reader {
         email: &Email,
         purpose: Purpose,
         hash: &CodeHash,
-    ) -> Result<&mut Made, Rejection> {
-        let made = self.newest(email, purpose).ok_or(Rejection::CodeInvalid)?;
-        let good =
-            !made.used && made.wrong < CODE_TRIES_MAX && now.ms_since(made.at) < CODE_LIFE_MS;
-        if good && made.of.hash == *hash {
-            return Ok(made);
+    ) -> Result<&mut ModelCode, Rejection> {
+        let created = self.newest(email, purpose).ok_or(Rejection::CodeInvalid)?;
+        let is_valid = !created.used
+            && created.failed_attempts < CODE_TRIES_MAX
+            && now.ms_since(created.at) < CODE_TTL_MS;
+        if is_valid && created.request.hash == *hash {
+            return Ok(created);
         }
-        made.wrong = made.wrong.saturating_add(u8::from(good));
+        created.failed_attempts = created.failed_attempts.saturating_add(u8::from(is_valid));
         Err(Rejection::CodeInvalid)
     }
 

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use serverv2_machine::{Entry, Machine, Snapshot, decode_entry, encode_entry};
 
 use crate::reference::Reference;
-use crate::steps::{in_company, steps};
+use crate::steps::{matchmaking_steps, steps};
 
 /// Maximum number of corrupt copies per snapshot. Building a snapshot takes far longer than decoding it.
 const COPIES_MAX: usize = 64;
@@ -17,32 +17,32 @@ const ID_BYTES: usize = 21;
 enum Damage {
     Set(u8),
     /// Changes a count, variant or flag.
-    Nudge(i8),
+    Add(i8),
     /// Replaces a small number with one that is this far below the maximum for the given byte width.
     Huge(u8, usize),
     /// Copies an id's length of bytes from another offset.
     Copy(usize),
-    Cut,
+    Truncate,
 }
 
 fn damages() -> impl Strategy<Value = Vec<(usize, Damage)>> {
     let width = prop_oneof![Just(2), Just(4), Just(8)];
     let damage = prop_oneof![
         3 => any::<u8>().prop_map(Damage::Set),
-        6 => (-2..=2i8).prop_map(Damage::Nudge),
+        6 => (-2..=2i8).prop_map(Damage::Add),
         4 => (0..3u8, width).prop_map(|(below, width)| Damage::Huge(below, width)),
         2 => any::<usize>().prop_map(Damage::Copy),
-        1 => Just(Damage::Cut),
+        1 => Just(Damage::Truncate),
     ];
     vec((any::<usize>(), damage), 1..4)
 }
 
 fn damaged(mut bytes: Vec<u8>, damages: &[(usize, Damage)]) -> Vec<u8> {
-    for (place, damage) in damages {
-        let Some(at) = place.checked_rem(bytes.len()) else { break };
+    for (offset, damage) in damages {
+        let Some(at) = offset.checked_rem(bytes.len()) else { break };
         match *damage {
             Damage::Set(byte) => bytes[at] = byte,
-            Damage::Nudge(by) => bytes[at] = bytes[at].wrapping_add_signed(by),
+            Damage::Add(by) => bytes[at] = bytes[at].wrapping_add_signed(by),
             Damage::Huge(below, width) => {
                 // The codec's varint marker for this width, followed by the lowest byte.
                 let mut number = vec![250 + width.ilog2() as u8, u8::MAX - below];
@@ -54,14 +54,14 @@ fn damaged(mut bytes: Vec<u8>, damages: &[(usize, Damage)]) -> Vec<u8> {
                 let length = ID_BYTES.min(bytes.len() - at.max(from));
                 bytes.copy_within(from..from + length, at);
             }
-            Damage::Cut => bytes.truncate(at),
+            Damage::Truncate => bytes.truncate(at),
         }
     }
     bytes
 }
 
 /// Returns the same entries as new requests from this state machine's current incarnations.
-fn asked_anew(log: &[Entry], machine: &Machine) -> Vec<Entry> {
+fn as_new_requests(log: &[Entry], machine: &Machine) -> Vec<Entry> {
     let mut log = log.to_vec();
     for request in log.iter_mut().flat_map(|entry| &mut entry.proposals).map(|it| &mut it.request) {
         let node = machine.nodes().find(|node| node.id == request.node);
@@ -75,8 +75,8 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
 
     #[test]
-    fn broken_bytes_are_refused_or_harmless(
-        steps in prop_oneof![steps(), in_company()],
+    fn corrupt_bytes_are_rejected_or_harmless(
+        steps in prop_oneof![steps(), matchmaking_steps()],
         copies in vec(damages(), 1..=COPIES_MAX),
     ) {
         let reference = Reference::run(&steps)?;
@@ -87,9 +87,9 @@ proptest! {
                 prop_assert_eq!(decode_entry(&again), Ok(entry));
             }
         }
-        let whole = Snapshot::without_records(&reference.machine).encode();
+        let without_records = Snapshot::without_records(&reference.machine).encode();
         let with_records = Snapshot::take(&reference.machine, &reference.records).encode();
-        for (bytes, damages) in [&whole, &whole, &with_records].into_iter().cycle().zip(&copies) {
+        for (bytes, damages) in [&without_records, &without_records, &with_records].into_iter().cycle().zip(&copies) {
             let Ok(snapshot) = Snapshot::decode(&damaged(bytes.clone(), damages)) else { continue };
             let again = snapshot.encode();
             prop_assert_eq!(Snapshot::decode(&again).unwrap().encode(), again);
@@ -97,7 +97,7 @@ proptest! {
             let (mut machine, _) = snapshot.restore();
             // Use intact records, because a node deliberately stops at an undecodable one.
             let mut records = reference.records.clone();
-            for (index, entry) in (1_000..).zip(&asked_anew(&reference.log, &machine)) {
+            for (index, entry) in (1_000..).zip(&as_new_requests(&reference.log, &machine)) {
                 machine.apply_entry(&mut records, index, entry);
             }
             machine.digest(&records);
@@ -105,7 +105,7 @@ proptest! {
     }
 
     #[test]
-    fn noise_is_no_entry_and_no_snapshot(bytes in vec(any::<u8>(), 0..400)) {
+    fn decoding_random_bytes_does_not_panic(bytes in vec(any::<u8>(), 0..400)) {
         let _ = decode_entry(&bytes);
         if let Ok(snapshot) = Snapshot::decode(&bytes) {
             snapshot.restore();

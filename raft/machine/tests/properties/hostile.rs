@@ -2,99 +2,118 @@
 
 use serverv2_machine::limits::{
     ADDRESS_LEN_MAX, ANIMATION_TEXT_MAX, NAME_CHARS_MAX, PACK_ENGINE_LEN_MAX, PACK_PART_BYTES_MAX,
-    PACKS_PER_NODE_MAX, RATINGS_KEPT_MAX, SELECTION_BYTES_MAX, TEAM_BYTES_MAX,
+    PACKS_PER_NODE_MAX, RATINGS_SYNCED_MAX, SELECTION_BYTES_MAX, TEAM_BYTES_MAX,
 };
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, Blob, BlockPlayer, Clocks, CloseSession,
     Command, CreatePlayer, Digest, DrainNode, EndBattle, EndReason, FailBattle, ForgetNode,
-    Incarnation, Input, JoinLine, JoinQueue, KeepRatings, LeaveReason, Line, NanoId, NodeGone,
-    NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, PackRef, Pairing, PauseClocks,
-    PlayerId, RaiseLevel, Rating, RatingSystem, RecordsHome, RenamePlayer, RoomId, SaveCheckpoint,
-    Seat, SessionKey, SetRecords, SocketId, Spread, StartParty, StateDigest, StorePack, TickBattle,
-    WallTime, Window,
+    GlickoState, Incarnation, Input, JoinLine, JoinQueue, KeepRatings, LeaveReason, NanoId,
+    NodeGone, NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, PackRef, Pairing,
+    PauseClocks, PlayerId, QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow,
+    RecordsLocation, RenamePlayer, RoomId, SaveCheckpoint, Seat, SessionKey, SetRecords, SocketId,
+    StartPrivateRoom, StateDigest, StorePack, TickBattle, WallTime,
 };
 
 /// Builds one such command for this session, socket and room.
-pub(crate) fn command(what: u8, session: SessionKey, socket: SocketId, room: RoomId) -> Command {
-    let by = if what.is_multiple_of(2) { Seat::A } else { Seat::B };
+pub(crate) fn command(
+    selector: u8,
+    session: SessionKey,
+    socket: SocketId,
+    room: RoomId,
+) -> Command {
+    let by = if selector.is_multiple_of(2) { Seat::A } else { Seat::B };
     let input = |input| AppendInput { session: session.clone(), room, input }.into();
-    let nobody: PlayerId = "nobody_______________".parse().unwrap();
+    let unknown_player: PlayerId = "nobody_______________".parse().unwrap();
     let clocks = Clocks { turn_s: 0, total_s: u32::MAX, animation_max_ms: u32::MAX };
     let join = |length: usize| {
         let (session, socket) = (session.clone(), socket.clone());
         JoinQueue { session, socket, team: text(length), clocks }
     };
-    match what % 40 {
+    match selector % 40 {
         0 => input(Input::Select(by, "x".repeat(SELECTION_BYTES_MAX + 1).as_str().into())),
         1 => input(Input::Select(by, "x".repeat(SELECTION_BYTES_MAX).as_str().into())),
         2 => input(animation(by, ANIMATION_TEXT_MAX + 1)),
         3 => input(animation(by, ANIMATION_TEXT_MAX)),
-        4 => input(Input::EndAnimation { by, id: NanoId::from_entropy(&[what; 32]) }),
+        4 => input(Input::EndAnimation { by, id: NanoId::from_entropy(&[selector; 32]) }),
         5 => input(Input::Leave(by, LeaveReason::GraceExpired)),
         6 => input(Input::Leave(by.opponent(), LeaveReason::Disconnected)),
         7 => join(TEAM_BYTES_MAX + 1).into(),
         8 => join(TEAM_BYTES_MAX).into(),
         9 => open(session, socket, ADDRESS_LEN_MAX + 1).into(),
-        10 => open(SessionKey { player: nobody, ..session }, socket, 1).into(),
+        10 => open(SessionKey { player: unknown_player, ..session }, socket, 1).into(),
         11 => CloseSession { session, socket, grace_ms: u64::MAX }.into(),
         12 => AbandonBattle { session, socket }.into(),
         13 => RenamePlayer { player: session.player, name: text(NAME_CHARS_MAX + 1) }.into(),
         14 => RenamePlayer { player: session.player, name: "".into() }.into(),
-        15 => RenamePlayer { player: nobody, name: "x".into() }.into(),
+        15 => RenamePlayer { player: unknown_player, name: "x".into() }.into(),
         16 => CreatePlayer { player: session.player, name: text(NAME_CHARS_MAX + 1) }.into(),
         17 => ActivatePack { pack: pack(1) }.into(),
         // Some of these feature levels are valid.
-        18 => RaiseLevel { level: u32::from(what / 40 % 6) }.into(),
-        19 => NodeUp { packs: packs(what), level: u32::from(what % 2), grace_ms: u64::MAX }.into(),
+        18 => RaiseLevel { level: u32::from(selector / 40 % 6) }.into(),
+        19 => NodeUp { packs: packs(selector), level: u32::from(selector % 2), grace_ms: u64::MAX }
+            .into(),
         20 => {
-            let (node, incarnation) = (NodeId(u64::from(what % 5)), Incarnation(u64::from(what)));
+            let (node, incarnation) =
+                (NodeId(u64::from(selector % 5)), Incarnation(u64::from(selector)));
             NodeGone { node, incarnation, grace_ms: u64::MAX }.into()
         }
         21 => TickBattle { room, after: u32::MAX }.into(),
         22 => AbortBattle { room, after: u32::MAX }.into(),
         // These test clusters store their players in the records.
         23 => {
-            let open = open(SessionKey { player: nobody, ..session }, socket, 1);
+            let open = open(SessionKey { player: unknown_player, ..session }, socket, 1);
             OpenSessionOutside { open, name: "x".into() }.into()
         }
-        24 => SetRecords { home: RecordsHome::Database([what; 16]) }.into(),
+        24 => SetRecords { coordinator: RecordsLocation::Database([selector; 16]) }.into(),
         25 => {
-            let (node, incarnation) = (NodeId(u64::from(what % 5)), Incarnation(u64::from(what)));
+            let (node, incarnation) =
+                (NodeId(u64::from(selector % 5)), Incarnation(u64::from(selector)));
             DrainNode { node, incarnation }.into()
         }
         26 => {
-            let digest = Digest([what; 32]);
-            StateDigest { room, number: u32::from(what), digest, rebuilt: what.is_multiple_of(2) }
-                .into()
+            let digest = Digest([selector; 32]);
+            StateDigest {
+                room,
+                number: u32::from(selector),
+                digest,
+                rebuilt: selector.is_multiple_of(2),
+            }
+            .into()
         }
-        27 => ForgetNode { node: NodeId(u64::from(what % 5)) }.into(),
+        27 => ForgetNode { node: NodeId(u64::from(selector % 5)) }.into(),
         28 => {
-            let bytes = if what < 40 { PACK_PART_BYTES_MAX + 1 } else { usize::from(what) };
-            let bytes = Blob(vec![what; bytes].into());
-            let part = u16::from(what / 32);
+            let bytes = if selector < 40 { PACK_PART_BYTES_MAX + 1 } else { usize::from(selector) };
+            let bytes = Blob(vec![selector; bytes].into());
+            let part = u16::from(selector / 32);
             StorePack { pack: pack(PACK_ENGINE_LEN_MAX + 1), part, parts: 0, bytes }.into()
         }
-        29 => FailBattle { room, after: u32::MAX, why: text(usize::from(what)) }.into(),
+        29 => FailBattle { room, after: u32::MAX, why: text(usize::from(selector)) }.into(),
         30 => {
             let outcome = Outcome { winner: None, reason: EndReason::Rules };
             EndBattle { room, after: u32::MAX, outcome, digest: Digest([9; 32]) }.into()
         }
-        31 => JoinLine { join: join(2), line: strange(), known: Some(unlikely()) }.into(),
-        32 => JoinLine { join: join(TEAM_BYTES_MAX + 1), line: strange(), known: None }.into(),
+        31 => {
+            JoinLine { join: join(2), line: extreme_queue_config(), known: Some(extreme_rating()) }
+                .into()
+        }
+        32 => {
+            JoinLine { join: join(TEAM_BYTES_MAX + 1), line: extreme_queue_config(), known: None }
+                .into()
+        }
         33 => BlockPlayer { by: session.player, whom: session.player, blocked: true }.into(),
-        34 => BlockPlayer { by: nobody, whom: session.player, blocked: true }.into(),
+        34 => BlockPlayer { by: unknown_player, whom: session.player, blocked: true }.into(),
         35 => {
-            let kept = (session.player, strange().rule_set, u32::MAX);
-            let kept = vec![kept; RATINGS_KEPT_MAX + usize::from(what / 40 % 2)];
-            let found = vec![(session.player, strange().rule_set, unlikely())];
+            let kept = (session.player, extreme_queue_config().rule_set, u32::MAX);
+            let kept = vec![kept; RATINGS_SYNCED_MAX + usize::from(selector / 40 % 2)];
+            let found = vec![(session.player, extreme_queue_config().rule_set, extreme_rating())];
             KeepRatings { kept, found }.into()
         }
         36 => {
-            let rule_set = strange().rule_set;
-            StartParty { session, team: None, rule_set, clocks }.into()
+            let rule_set = extreme_queue_config().rule_set;
+            StartPrivateRoom { session, team: None, rule_set, clocks }.into()
         }
         37 => PauseClocks { room, seat: by, ms: u32::MAX }.into(),
-        38 => SaveCheckpoint { room, after: u32::MAX, bytes: Blob([what].into()) }.into(),
+        38 => SaveCheckpoint { room, after: u32::MAX, bytes: Blob([selector].into()) }.into(),
         _ => {
             let outcome = Outcome { winner: Some(by), reason: EndReason::AllPetFainted };
             EndBattle { room, after: u32::MAX, outcome, digest: Digest([9; 32]) }.into()
@@ -103,17 +122,17 @@ pub(crate) fn command(what: u8, session: SessionKey, socket: SocketId, room: Roo
 }
 
 /// Returns a queue configuration with nonsensical values.
-fn strange() -> Line {
-    let most = u32::MAX;
-    let window = Window { initial: most, per_second: most, max: 0, patience_s: most };
+fn extreme_queue_config() -> QueueConfig {
+    let max = u32::MAX;
+    let window = RatingWindow { initial: max, per_second: max, max: 0, timeout_s: max };
     let (pairing, rating) = (Pairing::ByRating(window), Some(RatingSystem::Glicko2));
-    Line { rule_set: "strange".parse().unwrap(), pairing, rating, battles_at_once: most }
+    QueueConfig { rule_set: "strange".parse().unwrap(), pairing, rating, battles_at_once: max }
 }
 
-fn unlikely() -> Rating {
-    let most = u32::MAX;
-    let spread = Some(Spread { exact: most, deviation: 0, volatility: 0 });
-    Rating { value: most, highest: 0, wins: most, losses: most, spread, ..Rating::new(WallTime(0)) }
+fn extreme_rating() -> Rating {
+    let max = u32::MAX;
+    let spread = Some(GlickoState { exact: max, deviation: 0, volatility: 0 });
+    Rating { value: max, highest: 0, wins: max, losses: max, spread, ..Rating::new(WallTime(0)) }
 }
 
 fn text(length: usize) -> std::sync::Arc<str> {
@@ -130,8 +149,8 @@ fn open(session: SessionKey, socket: SocketId, length: usize) -> OpenSession {
     OpenSession { session, socket, address, chosen: true, authenticated: true }
 }
 
-fn packs(what: u8) -> Vec<PackRef> {
-    match what % 3 {
+fn packs(selector: u8) -> Vec<PackRef> {
+    match selector % 3 {
         0 => Vec::new(),
         1 => vec![pack(PACK_ENGINE_LEN_MAX + 1)],
         _ => vec![pack(1); PACKS_PER_NODE_MAX + 1],

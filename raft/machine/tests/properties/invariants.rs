@@ -14,16 +14,16 @@ use serverv2_machine::limits::{
 };
 use serverv2_machine::{
     Applied, Effect, Input, Machine, MemoryRecords, PacksView, PlayerId, Records, Seat, SessionKey,
-    Snapshot, WhyWaits,
+    Snapshot, WaitReason,
 };
 
-type Holds = Result<(), TestCaseError>;
+type CheckResult = Result<(), TestCaseError>;
 
 /// How a proposal was handled, as far as the invariants depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Went {
+pub(crate) enum Handling {
     /// It was answered without being applied, as a duplicate or a stale request. At most, log time advanced.
-    Unheard,
+    Skipped,
     /// It was applied.
     Applied,
     /// It was a tick and was applied.
@@ -31,28 +31,28 @@ pub(crate) enum Went {
 }
 
 /// Checks all invariants after one proposal.
-pub(crate) fn all(
+pub(crate) fn check_all(
     machine: &Machine,
     records: &MemoryRecords,
     applied: &Applied,
-    went: Went,
-) -> Holds {
-    a_session_is_in_at_most_one_live_room(machine)?;
-    a_session_has_at_most_one_ticket(machine)?;
-    a_matched_ticket_is_gone(machine, applied)?;
-    the_seats_of_a_room_belong_to_different_players(machine)?;
-    a_seat_is_lost_exactly_while_its_session_is_away(machine)?;
-    inputs_are_numbered_densely(machine)?;
-    nobody_waits_beside_somebody_to_play_with(machine, records, went)?;
-    counts_and_indexes_agree_with_what_they_count(machine)?;
-    the_homes_of_live_rooms_are_live_nodes_if_there_are_any(machine)?;
-    a_revocation_holds_until_its_end(machine)?;
+    handling: Handling,
+) -> CheckResult {
+    session_is_in_at_most_one_live_room(machine)?;
+    session_has_at_most_one_ticket(machine)?;
+    matched_ticket_is_removed(machine, applied)?;
+    seats_belong_to_different_players(machine)?;
+    seat_is_lost_iff_session_is_disconnected(machine)?;
+    inputs_are_numbered_consecutively(machine)?;
+    no_pairable_tickets_remain(machine, records, handling)?;
+    counts_and_indexes_are_consistent(machine)?;
+    coordinators_are_live_nodes_if_any_exist(machine)?;
+    revocation_holds_until_expiry(machine)?;
     every_limit_holds(machine, records)?;
-    nothing_due_is_left_after_a_tick(machine, went)?;
-    a_snapshot_restores_an_equal_machine(machine, records)
+    tick_runs_all_due_actions(machine, handling)?;
+    snapshot_restores_equal_state(machine, records)
 }
 
-fn a_session_is_in_at_most_one_live_room(machine: &Machine) -> Holds {
+fn session_is_in_at_most_one_live_room(machine: &Machine) -> CheckResult {
     let mut seated = BTreeSet::new();
     for room in machine.rooms().filter(|room| room.is_live()) {
         for (seat, view) in Seat::BOTH.into_iter().zip(&room.seats) {
@@ -65,7 +65,7 @@ fn a_session_is_in_at_most_one_live_room(machine: &Machine) -> Holds {
     Ok(())
 }
 
-fn a_session_has_at_most_one_ticket(machine: &Machine) -> Holds {
+fn session_has_at_most_one_ticket(machine: &Machine) -> CheckResult {
     let mut queued = BTreeSet::new();
     let mut newest = None;
     for ticket in machine.queue() {
@@ -74,23 +74,30 @@ fn a_session_has_at_most_one_ticket(machine: &Machine) -> Holds {
         prop_assert!(newest <= Some(ticket.at), "the queue is not in join order");
         newest = Some(ticket.at);
         let connected = machine.session(ticket.session).is_some();
-        prop_assert!(connected || ticket.suspended, "{} is disconnected but its ticket is not suspended", ticket.session);
+        prop_assert!(
+            connected || ticket.suspended,
+            "{} is disconnected but its ticket is not suspended",
+            ticket.session
+        );
     }
     Ok(())
 }
 
-fn a_matched_ticket_is_gone(machine: &Machine, applied: &Applied) -> Holds {
+fn matched_ticket_is_removed(machine: &Machine, applied: &Applied) -> CheckResult {
     for (at, effect) in applied.effects.iter().enumerate() {
         let Effect::MatchFound { session, .. } = effect else { continue };
         let joins =
             |later: &Effect| matches!(later, Effect::TicketAdded { session: it } if it == session);
         let joined_again = applied.effects[at..].iter().any(joins);
-        prop_assert!(joined_again || machine.ticket(session).is_none(), "{session} still has a ticket after being matched");
+        prop_assert!(
+            joined_again || machine.ticket(session).is_none(),
+            "{session} still has a ticket after being matched"
+        );
     }
     Ok(())
 }
 
-fn the_seats_of_a_room_belong_to_different_players(machine: &Machine) -> Holds {
+fn seats_belong_to_different_players(machine: &Machine) -> CheckResult {
     for room in machine.rooms() {
         let [a, b] = room.seats.map(|seat| seat.session.player);
         prop_assert_ne!(a, b);
@@ -100,19 +107,22 @@ fn the_seats_of_a_room_belong_to_different_players(machine: &Machine) -> Holds {
     Ok(())
 }
 
-fn a_seat_is_lost_exactly_while_its_session_is_away(machine: &Machine) -> Holds {
+fn seat_is_lost_iff_session_is_disconnected(machine: &Machine) -> CheckResult {
     for room in machine.rooms().filter(|room| room.is_live()) {
         for seat in room.seats {
             let connected = machine.session(seat.session).is_some();
             let here = seat.lost_until.is_none();
             prop_assert!(seat.gone || here == connected, "{} here={here}", seat.session);
-            prop_assert!(!(seat.gone && seat.lost_until.is_some()), "the seat is both gone and in its grace period");
+            prop_assert!(
+                !(seat.gone && seat.lost_until.is_some()),
+                "the seat is both gone and in its grace period"
+            );
         }
     }
     Ok(())
 }
 
-fn inputs_are_numbered_densely(machine: &Machine) -> Holds {
+fn inputs_are_numbered_consecutively(machine: &Machine) -> CheckResult {
     for room in machine.rooms() {
         let mut last = room.setup.at;
         for (number, input) in (1..).zip(room.inputs) {
@@ -125,16 +135,16 @@ fn inputs_are_numbered_densely(machine: &Machine) -> Holds {
     Ok(())
 }
 
-fn nobody_waits_beside_somebody_to_play_with(
+fn no_pairable_tickets_remain(
     machine: &Machine,
     records: &MemoryRecords,
-    went: Went,
-) -> Holds {
+    handling: Handling,
+) -> CheckResult {
     if machine.level() >= 5 {
-        return nobody_waits_beside_somebody_whom_he_may_meet_now(machine, records, went);
+        return no_ticket_has_available_opponent(machine, records, handling);
     }
     let active = machine.active_pack().filter(|pack| machine.level() >= 4 && pack.is_stored());
-    if active.is_some_and(|pack| !PacksView::of(records).is_whole(pack)) {
+    if active.is_some_and(|pack| !PacksView::new(records).is_complete(pack)) {
         return Ok(());
     }
     let pairable: BTreeSet<PlayerId> = machine
@@ -147,22 +157,26 @@ fn nobody_waits_beside_somebody_to_play_with(
     Ok(())
 }
 
-fn nobody_waits_beside_somebody_whom_he_may_meet_now(
+fn no_ticket_has_available_opponent(
     machine: &Machine,
     records: &MemoryRecords,
-    went: Went,
-) -> Holds {
+    handling: Handling,
+) -> CheckResult {
     for ticket in machine.queue() {
-        let wait = machine.wait_of(records, ticket.session);
+        let wait = machine.wait_status(records, ticket.session);
         prop_assert!(wait.is_some(), "{} is not in a rule set's queue", ticket.session);
         // The passage of time alone can make two tickets compatible. The next applied proposal then pairs them.
-        let is_matched = wait.is_some_and(|wait| wait.why == WhyWaits::Now);
-        prop_assert!(went == Went::Unheard || !is_matched, "{} has an available opponent but was not matched", ticket.session);
+        let is_matched = wait.is_some_and(|wait| wait.reason == WaitReason::OpponentFound);
+        prop_assert!(
+            handling == Handling::Skipped || !is_matched,
+            "{} has an available opponent but was not matched",
+            ticket.session
+        );
     }
     Ok(())
 }
 
-fn counts_and_indexes_agree_with_what_they_count(machine: &Machine) -> Holds {
+fn counts_and_indexes_are_consistent(machine: &Machine) -> CheckResult {
     let counts = machine.counts();
     let live = machine.rooms().filter(|room| room.is_live()).count();
     prop_assert_eq!(counts.rooms, machine.rooms().count());
@@ -170,32 +184,43 @@ fn counts_and_indexes_agree_with_what_they_count(machine: &Machine) -> Holds {
     prop_assert_eq!(counts.tickets, machine.queue().count());
     let players: BTreeSet<PlayerId> = machine.sessions().map(|(key, _)| key.player).collect();
     prop_assert_eq!(counts.online_players, players.len());
-    let mut held: BTreeMap<_, BTreeSet<SessionKey>> = BTreeMap::new();
+    let mut by_node: BTreeMap<_, BTreeSet<SessionKey>> = BTreeMap::new();
     for (key, view) in machine.sessions() {
         prop_assert_eq!(machine.session(&key), Some(view));
-        held.entry(view.node).or_default().insert(key);
+        by_node.entry(view.node).or_default().insert(key);
     }
     for node in machine.nodes() {
         let keys: BTreeSet<SessionKey> = machine.sessions_at(node.id).cloned().collect();
-        prop_assert_eq!(keys, held.remove(&node.id).unwrap_or_default());
-        prop_assert!(node.live || machine.sessions_at(node.id).next().is_none(), "a dead node still has sessions");
+        prop_assert_eq!(keys, by_node.remove(&node.id).unwrap_or_default());
+        prop_assert!(
+            node.live || machine.sessions_at(node.id).next().is_none(),
+            "a dead node still has sessions"
+        );
     }
-    prop_assert!(held.is_empty(), "sessions on unknown nodes: {held:?}");
+    prop_assert!(by_node.is_empty(), "sessions on unknown nodes: {by_node:?}");
     Ok(())
 }
 
-fn the_homes_of_live_rooms_are_live_nodes_if_there_are_any(machine: &Machine) -> Holds {
+fn coordinators_are_live_nodes_if_any_exist(machine: &Machine) -> CheckResult {
     let live: BTreeSet<_> = machine.nodes().filter(|node| node.live).map(|node| node.id).collect();
-    let stay: BTreeSet<_> =
+    let active: BTreeSet<_> =
         machine.nodes().filter(|node| node.live && !node.draining).map(|node| node.id).collect();
     for room in machine.rooms().filter(|room| room.is_live()) {
-        prop_assert!(live.is_empty() || live.contains(&room.home), "coordinator {} is dead", room.home);
-        prop_assert!(stay.is_empty() || stay.contains(&room.home), "coordinator {} is draining", room.home);
+        prop_assert!(
+            live.is_empty() || live.contains(&room.coordinator),
+            "coordinator {} is dead",
+            room.coordinator
+        );
+        prop_assert!(
+            active.is_empty() || active.contains(&room.coordinator),
+            "coordinator {} is draining",
+            room.coordinator
+        );
     }
     Ok(())
 }
 
-fn a_revocation_holds_until_its_end(machine: &Machine) -> Holds {
+fn revocation_holds_until_expiry(machine: &Machine) -> CheckResult {
     for (token, until) in machine.revocations() {
         prop_assert!(machine.is_revoked(token));
         prop_assert!(machine.next_deadline().is_some_and(|deadline| deadline <= until));
@@ -203,13 +228,16 @@ fn a_revocation_holds_until_its_end(machine: &Machine) -> Holds {
     Ok(())
 }
 
-fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> Holds {
+fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> CheckResult {
     let now = machine.last_at();
     let mut of_player: BTreeMap<PlayerId, usize> = BTreeMap::new();
     for (key, session) in machine.sessions() {
         *of_player.entry(key.player).or_default() += 1;
         prop_assert!(session.address.len() <= ADDRESS_LEN_MAX);
-        prop_assert!(records.player(key.player).is_some(), "a session belongs to an unknown player");
+        prop_assert!(
+            records.player(key.player).is_some(),
+            "a session belongs to an unknown player"
+        );
     }
     prop_assert!(of_player.values().sum::<usize>() <= SESSIONS_MAX);
     prop_assert!(of_player.values().all(|count| *count <= SESSIONS_PER_PLAYER_MAX));
@@ -224,7 +252,9 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> Holds {
         prop_assert!(room.seats.iter().filter_map(|seat| seat.lost_until).all(|at| at <= latest));
         match room.end {
             None => {
-                prop_assert!(room.setup.at.plus_ms(ROOM_AGE_MAX_MS) > now || !is_swept(machine));
+                prop_assert!(
+                    room.setup.at.plus_ms(ROOM_AGE_MAX_MS) > now || !nothing_is_overdue(machine)
+                );
             }
             Some(end) => prop_assert!(end.remove_at <= end.at.plus_ms(ENDED_ROOM_LINGER_MS)),
         }
@@ -258,21 +288,24 @@ fn fits(input: &Input) -> bool {
 }
 
 /// Returns whether no scheduled action is overdue. A proposal that is not applied runs none, however late it is.
-fn is_swept(machine: &Machine) -> bool {
+fn nothing_is_overdue(machine: &Machine) -> bool {
     machine.next_deadline().is_none_or(|next| next > machine.last_at())
 }
 
-fn nothing_due_is_left_after_a_tick(machine: &Machine, went: Went) -> Holds {
-    prop_assert!(went != Went::Ticked || is_swept(machine), "a due action did not run");
+fn tick_runs_all_due_actions(machine: &Machine, handling: Handling) -> CheckResult {
+    prop_assert!(
+        handling != Handling::Ticked || nothing_is_overdue(machine),
+        "a due action did not run"
+    );
     Ok(())
 }
 
-fn a_snapshot_restores_an_equal_machine(machine: &Machine, records: &MemoryRecords) -> Holds {
+fn snapshot_restores_equal_state(machine: &Machine, records: &MemoryRecords) -> CheckResult {
     let bytes = Snapshot::take(machine, records).encode();
-    let (restored, kept) = Snapshot::decode(&bytes).unwrap().restore();
+    let (restored, snapshot_records) = Snapshot::decode(&bytes).unwrap().restore();
     prop_assert_eq!(&restored, machine);
     let mut read = MemoryRecords::default();
-    kept.into_iter().for_each(|(key, value)| read.set(key, Some(value)));
+    snapshot_records.into_iter().for_each(|(key, value)| read.set(key, Some(value)));
     prop_assert_eq!(restored.digest(&read), machine.digest(records));
     Ok(())
 }

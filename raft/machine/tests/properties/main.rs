@@ -11,10 +11,10 @@ mod codes;
 mod damage;
 mod hostile;
 mod invariants;
-mod lines;
 mod model;
 mod packs;
-mod parties;
+mod private_rooms;
+mod queues;
 mod reference;
 mod reports;
 mod steps;
@@ -26,33 +26,33 @@ use serverv2_machine::{
 };
 
 use reference::Reference;
-use steps::{in_company, steps};
+use steps::{matchmaking_steps, steps};
 
 /// Applies the log, restoring from a snapshot before each entry that `points` selects.
 fn replay(log: &[Entry], points: &[usize]) -> (Vec<Applied>, Machine, MemoryRecords) {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
-    let mut answers = Vec::new();
+    let mut replies = Vec::new();
     for (index, entry) in (1..).zip(log) {
         if points.iter().any(|point| point % log.len() + 1 == index as usize) {
             let bytes = Snapshot::take(&machine, &records).encode();
-            let (restored, kept) = Snapshot::decode(&bytes).unwrap().restore();
+            let (restored, snapshot_records) = Snapshot::decode(&bytes).unwrap().restore();
             machine = restored;
             records = MemoryRecords::default();
-            for (key, value) in kept {
+            for (key, value) in snapshot_records {
                 records.set(key, Some(value));
             }
         }
         let entry = decode_entry(&encode_entry(entry).unwrap()).unwrap();
-        answers.extend(machine.apply_entry(&mut records, index, &entry));
+        replies.extend(machine.apply_entry(&mut records, index, &entry));
     }
-    (answers, machine, records)
+    (replies, machine, records)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
 
     #[test]
-    fn equal_logs_give_equal_machines(
+    fn equal_logs_give_equal_states(
         steps in steps(),
         first in vec(any::<usize>(), 0..4),
         second in vec(any::<usize>(), 0..12),
@@ -60,21 +60,21 @@ proptest! {
         let reference = Reference::run(&steps)?;
         let digest = reference.machine.digest(&reference.records);
         for points in [&[][..], &first, &second] {
-            let (answers, machine, records) = replay(&reference.log, points);
-            prop_assert_eq!(&answers, &reference.answers);
+            let (replies, machine, records) = replay(&reference.log, points);
+            prop_assert_eq!(&replies, &reference.replies);
             prop_assert_eq!(machine.digest(&records), digest);
             prop_assert_eq!(&machine, &reference.machine);
         }
     }
 
     #[test]
-    fn who_keeps_company_finds_each_promise_kept(
-        steps in in_company(),
+    fn invariants_hold_under_matchmaking_and_private_room_load(
+        steps in matchmaking_steps(),
         points in vec(any::<usize>(), 0..12),
     ) {
         let reference = Reference::run(&steps)?;
-        let (answers, machine, _) = replay(&reference.log, &points);
-        prop_assert_eq!(&answers, &reference.answers);
+        let (replies, machine, _) = replay(&reference.log, &points);
+        prop_assert_eq!(&replies, &reference.replies);
         prop_assert_eq!(&machine, &reference.machine);
     }
 }

@@ -11,18 +11,18 @@ use serverv2_machine::{
 
 /// Model built only from the effects.
 #[derive(Default)]
-pub(crate) struct Model {
+pub(crate) struct EffectModel {
     sessions: BTreeSet<SessionKey>,
     tickets: BTreeSet<SessionKey>,
     inputs: BTreeMap<RoomId, u32>,
     live: BTreeSet<RoomId>,
     lost: BTreeSet<(RoomId, Seat)>,
     revoked: BTreeSet<FamilyId>,
-    given: BTreeMap<TokenId, (PlayerId, TokenPair)>,
+    issued_tokens: BTreeMap<TokenId, (PlayerId, TokenPair)>,
 }
 
-impl Model {
-    pub(crate) fn follow(&mut self, effect: &Effect) -> Result<(), TestCaseError> {
+impl EffectModel {
+    pub(crate) fn observe(&mut self, effect: &Effect) -> Result<(), TestCaseError> {
         match effect {
             Effect::SessionOpened { session, .. } => {
                 self.sessions.insert(session.clone());
@@ -36,12 +36,15 @@ impl Model {
             Effect::TicketRemoved { session } => {
                 prop_assert!(self.tickets.remove(session), "removed twice: {session}");
             }
-            Effect::TicketRechecked { session, refusal } => {
-                prop_assert_eq!(self.tickets.contains(session), refusal.is_none());
+            Effect::TicketRechecked { session, rejection } => {
+                prop_assert_eq!(self.tickets.contains(session), rejection.is_none());
             }
             Effect::MatchFound { session, .. } => {
                 prop_assert!(self.tickets.remove(session), "no ticket to consume: {session}");
-                prop_assert!(self.sessions.contains(session), "paired while disconnected: {session}");
+                prop_assert!(
+                    self.sessions.contains(session),
+                    "paired while disconnected: {session}"
+                );
             }
             Effect::RoomOpened { room, setup, .. } => {
                 prop_assert!(setup.players[0].player != setup.players[1].player);
@@ -57,8 +60,11 @@ impl Model {
             Effect::SeatLost { room, seat, .. } => {
                 prop_assert!(self.lost.insert((*room, *seat)), "lost twice");
             }
-            Effect::SeatBack { room, seat, .. } => {
-                prop_assert!(self.lost.remove(&(*room, *seat)), "seat reclaimed without having been lost");
+            Effect::SeatReconnected { room, seat, .. } => {
+                prop_assert!(
+                    self.lost.remove(&(*room, *seat)),
+                    "seat reclaimed without having been lost"
+                );
             }
             Effect::BattleEnded { room, .. } => {
                 prop_assert!(self.live.remove(room), "ended twice");
@@ -74,26 +80,29 @@ impl Model {
                 self.revoked.insert(token.family());
             }
             Effect::SeatBound { .. }
-            | Effect::HomeMoved { .. }
-            | Effect::NodeCountedOut { .. }
-            | Effect::PlayerProved { .. }
+            | Effect::CoordinatorMoved { .. }
+            | Effect::NodeMarkedDead { .. }
+            | Effect::PlayerVerified { .. }
             | Effect::PlayerErased { .. }
             | Effect::ReportClosed { .. }
-            | Effect::PartyChanged(_)
-            | Effect::DigestStated { .. } => {}
+            | Effect::PrivateRoomChanged(_)
+            | Effect::DigestReported { .. } => {}
         }
         Ok(())
     }
 
     /// Checks that a token id is never issued for two different players or pairs, and that both tokens of a pair share
     /// a family.
-    pub(crate) fn issued(&mut self, applied: &Applied) -> Result<(), TestCaseError> {
+    pub(crate) fn check_issued(&mut self, applied: &Applied) -> Result<(), TestCaseError> {
         let Ok(Reply::Issued(Issued { player, pair })) = &applied.outcome else { return Ok(()) };
         prop_assert!(pair.access != pair.refresh);
         prop_assert_eq!(pair.access.family(), pair.refresh.family());
         for token in [pair.access, pair.refresh] {
-            let given = (player.id, *pair);
-            prop_assert_eq!(self.given.entry(token).or_insert(given), &given);
+            let issued_tokens = (player.id, *pair);
+            prop_assert_eq!(
+                self.issued_tokens.entry(token).or_insert(issued_tokens),
+                &issued_tokens
+            );
         }
         Ok(())
     }
@@ -107,7 +116,10 @@ impl Model {
             machine.rooms().map(|room| (room.id, room.last_number())).collect();
         prop_assert_eq!(&rooms, &self.inputs);
         for (token, _) in machine.revocations() {
-            prop_assert!(self.revoked.contains(&token.family()), "revoked without an effect: {token}");
+            prop_assert!(
+                self.revoked.contains(&token.family()),
+                "revoked without an effect: {token}"
+            );
         }
         let counts = machine.counts();
         prop_assert_eq!(counts.players_in_rooms, 2 * self.live.len());

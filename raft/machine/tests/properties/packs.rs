@@ -31,47 +31,51 @@ pub(crate) fn command(step: PackStep) -> Command {
         PackStep::Store { pack, part, bytes } => {
             let parts = if pack.is_multiple_of(3) { 2 } else { 1 };
             let bytes = Blob(vec![bytes; usize::from(bytes)].into());
-            StorePack { pack: own(pack), part, parts, bytes }.into()
+            StorePack { pack: scripted_pack(pack), part, parts, bytes }.into()
         }
-        PackStep::Activate { pack } => ActivatePack { pack: own(pack) }.into(),
+        PackStep::Activate { pack } => ActivatePack { pack: scripted_pack(pack) }.into(),
     }
 }
 
-pub(crate) fn own(pack: u8) -> PackRef {
+pub(crate) fn scripted_pack(pack: u8) -> PackRef {
     PackRef { engine: "js/1".into(), digest: Digest([pack; 32]) }
 }
 
 /// Model that tracks which packs are complete.
 #[derive(Default)]
-pub(crate) struct Watcher {
-    whole: BTreeSet<PackRef>,
+pub(crate) struct PackModel {
+    complete: BTreeSet<PackRef>,
 }
 
-impl Watcher {
+impl PackModel {
     pub(crate) fn compare(
         &mut self,
         machine: &Machine,
         records: &MemoryRecords,
     ) -> Result<(), TestCaseError> {
-        let view = PacksView::of(records);
+        let view = PacksView::new(records);
         let packs = view.list();
         prop_assert!(packs.len() <= PACKS_STORED_MAX);
-        let whole = packs.iter().filter(|it| it.whole).map(|it| it.pack.clone()).collect();
-        for gone in self.whole.difference(&whole) {
-            prop_assert!(machine.active_pack() != Some(gone), "the active pack was evicted");
-            prop_assert!(machine.rooms().all(|room| room.setup.pack != *gone), "a pack that a room uses was evicted");
+        let complete = packs.iter().filter(|it| it.complete).map(|it| it.pack.clone()).collect();
+        for evicted in self.complete.difference(&complete) {
+            prop_assert!(machine.active_pack() != Some(evicted), "the active pack was evicted");
+            prop_assert!(
+                machine.rooms().all(|room| room.setup.pack != *evicted),
+                "a pack that a room uses was evicted"
+            );
         }
         for stored in &packs {
             let bytes = view.bytes(&stored.pack).map(|bytes| bytes.len());
-            prop_assert_eq!(bytes, stored.whole.then_some(stored.bytes as usize));
+            prop_assert_eq!(bytes, stored.complete.then_some(stored.bytes as usize));
         }
         // No orphaned chunks: here each part is one chunk, and a pack has at most two parts.
         let count = |tag: u8| records.all().filter(|(key, _)| key[0] == tag).count();
-        let unfinished = packs.iter().filter(|it| !it.whole).count();
-        let of_two = packs.iter().filter(|it| it.pack.digest.0[0].is_multiple_of(3)).count();
+        let unfinished = packs.iter().filter(|it| !it.complete).count();
+        let two_part_packs =
+            packs.iter().filter(|it| it.pack.digest.0[0].is_multiple_of(3)).count();
         prop_assert_eq!(count(b'k'), packs.len());
-        prop_assert_eq!(count(b'l'), packs.len() + of_two - unfinished);
-        self.whole = whole;
+        prop_assert_eq!(count(b'l'), packs.len() + two_part_packs - unfinished);
+        self.complete = complete;
         Ok(())
     }
 }

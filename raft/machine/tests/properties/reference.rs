@@ -6,59 +6,59 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, Applied, ClientKey, Clocks,
-    CloseSession, Command, CreateGuestWithTokens, CreatePlayer, Digest, Effect, EndBattle,
-    EndReason, EndSessions, Entry, FailBattle, Floor, Incarnation, Input, Issued, JoinQueue,
-    KeyScope, LATEST_LEVEL, LeaveQueue, Lifetimes, LogTime, Machine, MemoryRecords, NodeGone,
-    NodeId, NodeUp, OpenSession, Outcome, PackRef, PlayerId, Position, Proposal, RaiseLevel,
-    RefreshTokens, Rejection, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat, SessionKey,
-    SetReports, SocketId, Tick, TickBattle, TokenId, WallTime,
+    CloseSession, Command, CreateGuestWithTokens, CreatePlayer, DedupFloor, Digest, Effect,
+    EndBattle, EndReason, EndSessions, Entry, FailBattle, Incarnation, Input, Issued, JoinQueue,
+    KeyScope, LATEST_LEVEL, LeaveQueue, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp,
+    OpenSession, Outcome, PackRef, PlayerId, Position, Proposal, RaiseLevel, RefreshTokens,
+    Rejection, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat, SessionKey, SetReports,
+    SocketId, Tick, TickBattle, TokenId, TokenLifetimes, WallTime,
 };
 
-use crate::invariants::Went;
-use crate::model::Model;
+use crate::invariants::Handling;
+use crate::model::EffectModel;
 use crate::packs::PackStep;
-use crate::steps::{NODES, Name, Step, Timed, Who};
-use crate::{bans, codes, hostile, invariants, lines, packs, parties, reports};
+use crate::steps::{Actor, NODES, RequestIdKind, Step, TimedStep};
+use crate::{bans, codes, hostile, invariants, packs, private_rooms, queues, reports};
 
 /// Builds a log from steps by inspecting the reference state machine, and checks that state machine.
 pub(crate) struct Reference {
     pub(crate) machine: Machine,
     pub(crate) records: MemoryRecords,
     pub(crate) log: Vec<Entry>,
-    pub(crate) answers: Vec<Applied>,
+    pub(crate) replies: Vec<Applied>,
     proposals: Vec<Proposal>,
     now: u64,
     incarnations: BTreeMap<u64, u64>,
     sequences: BTreeMap<u64, u64>,
     rooms: Vec<RoomId>,
     tokens: Vec<(PlayerId, TokenId)>,
-    model: Model,
-    codes: codes::Reader,
-    reports: reports::Listener,
-    packs: packs::Watcher,
-    lines: lines::Watcher,
-    parties: parties::Watcher,
+    model: EffectModel,
+    codes: codes::CodeModel,
+    reports: reports::ReportModel,
+    packs: packs::PackModel,
+    lines: queues::QueueModel,
+    private_rooms: private_rooms::PrivateRoomModel,
 }
 
 impl Reference {
-    pub(crate) fn run(steps: &[Timed]) -> Result<Self, TestCaseError> {
+    pub(crate) fn run(steps: &[TimedStep]) -> Result<Self, TestCaseError> {
         let mut this = Self {
             machine: Machine::new(),
             records: MemoryRecords::default(),
             log: Vec::new(),
-            answers: Vec::new(),
+            replies: Vec::new(),
             proposals: Vec::new(),
             now: 0,
             incarnations: BTreeMap::new(),
             sequences: BTreeMap::new(),
             rooms: Vec::new(),
             tokens: Vec::new(),
-            model: Model::default(),
-            codes: codes::Reader::default(),
-            reports: reports::Listener::default(),
-            packs: packs::Watcher::default(),
-            lines: lines::Watcher::default(),
-            parties: parties::Watcher::default(),
+            model: EffectModel::default(),
+            codes: codes::CodeModel::default(),
+            reports: reports::ReportModel::default(),
+            packs: packs::PackModel::default(),
+            lines: queues::QueueModel::default(),
+            private_rooms: private_rooms::PrivateRoomModel::default(),
         };
         for node in 1..=NODES {
             this.step(&Step::Up { node }, true)?;
@@ -78,14 +78,14 @@ impl Reference {
         for player in 0..4 {
             this.step(&Step::Create { player }, true)?;
         }
-        for (step, pause, fresh) in steps {
+        for (step, pause, new_entry) in steps {
             this.now += pause;
-            this.step(step, *fresh)?;
+            this.step(step, *new_entry)?;
         }
         Ok(this)
     }
 
-    fn step(&mut self, step: &Step, fresh: bool) -> Result<(), TestCaseError> {
+    fn step(&mut self, step: &Step, new_entry: bool) -> Result<(), TestCaseError> {
         let mut client_key = None;
         let (node, command): (u64, Command) = match *step {
             Step::Up { node } => {
@@ -96,7 +96,7 @@ impl Reference {
                 *own = known.max(*own) + 1;
                 self.sequences.insert(node, 0);
                 // Every node has one scripted pack loaded, so it can be activated before it is stored.
-                let packs = vec![pack(), packs::own(0)];
+                let packs = vec![pack(), packs::scripted_pack(0)];
                 let up = NodeUp { packs, level: LATEST_LEVEL, grace_ms: 0 };
                 (node, up.into())
             }
@@ -107,20 +107,20 @@ impl Reference {
             Step::Create { player } => {
                 (self.live(1), CreatePlayer { player: player_id(player), name: "p".into() }.into())
             }
-            Step::Open { who, socket, address, chosen, authenticated } => {
+            Step::Open { actor, socket, address, chosen, authenticated } => {
                 let address = format!("10.0.0.{address}").as_str().into();
-                let (session, socket) = (session(who), socket_id(socket));
+                let (session, socket) = (session(actor), socket_id(socket));
                 let open = OpenSession { session, socket, address, chosen, authenticated };
-                let node = if who.stray { who.node } else { self.live(who.node) };
+                let node = if actor.stray { actor.node } else { self.live(actor.node) };
                 (node, open.into())
             }
-            Step::Close { who, socket, grace_ms } => {
-                let (node, session, current) = self.through(who);
+            Step::Close { actor, socket, grace_ms } => {
+                let (node, session, current) = self.route(actor);
                 let socket = socket.map_or(current, socket_id);
                 (node, CloseSession { session, socket, grace_ms }.into())
             }
-            Step::Join { who, key } => {
-                let (node, session, socket) = self.through(who);
+            Step::Join { actor, key } => {
+                let (node, session, socket) = self.route(actor);
                 client_key = key.map(|key| ScopedKey {
                     scope: KeyScope::Player(session.player),
                     key: format!("k{key}").parse::<ClientKey>().unwrap(),
@@ -128,16 +128,16 @@ impl Reference {
                 let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
                 (node, JoinQueue { session, socket, team: "[]".into(), clocks }.into())
             }
-            Step::Leave { who } => {
-                let (node, session, _) = self.through(who);
+            Step::Leave { actor } => {
+                let (node, session, _) = self.route(actor);
                 (node, LeaveQueue { session }.into())
             }
-            Step::Abandon { who } => {
-                let (node, session, socket) = self.through(who);
+            Step::Abandon { actor } => {
+                let (node, session, socket) = self.route(actor);
                 (node, AbandonBattle { session, socket }.into())
             }
-            Step::Input { who, room, kind } => {
-                let (node, session, _) = self.through(who);
+            Step::Input { actor, room, kind } => {
+                let (node, session, _) = self.route(actor);
                 let own = self.machine.seat_of(&session);
                 let (room, by) = own.unwrap_or_else(|| (self.room(room), Seat::A));
                 let input = match kind {
@@ -158,20 +158,20 @@ impl Reference {
                 let outcome = Outcome { winner, reason: EndReason::AllPetFainted };
                 (self.live(2), EndBattle { room, after, outcome, digest: Digest([1; 32]) }.into())
             }
-            Step::Abort { room, late, why } => {
+            Step::Abort { room, late, with_message } => {
                 let (room, after) = self.room_after(room, late);
-                let command = match why {
+                let command = match with_message {
                     true => FailBattle { room, after, why: "broken".into() }.into(),
                     false => AbortBattle { room, after }.into(),
                 };
                 (self.live(3), command)
             }
-            Step::EndSessions { who, all, grace_ms } => {
-                let (node, key, _) = self.through(who);
+            Step::EndSessions { actor, all, grace_ms } => {
+                let (node, key, _) = self.route(actor);
                 let session = (!all).then_some(key.session);
                 (node, EndSessions { player: key.player, session, grace_ms }.into())
             }
-            Step::Enroll { player } => {
+            Step::CreateGuest { player } => {
                 let guest = CreatePlayer { player: player_id(player), name: "g".into() };
                 (self.live(1), CreateGuestWithTokens { guest, lifetimes: lifetimes() }.into())
             }
@@ -190,13 +190,16 @@ impl Reference {
                 (self.live(2), reports::command(step, |choice| self.room(choice)))
             }
             Step::Pack(step) => (self.live(1), packs::command(step)),
-            Step::Line(step) => {
-                let (node, session, socket) = self.through(step.who);
-                (node, lines::command(step, session, &socket, player_id(step.whom), &self.machine))
+            Step::Queue(step) => {
+                let (node, session, socket) = self.route(step.actor);
+                (
+                    node,
+                    queues::command(step, session, &socket, player_id(step.target), &self.machine),
+                )
             }
-            Step::Party(step) => {
-                let (node, session, _) = self.through(step.who);
-                (node, parties::command(step, session, player_id(step.whom), &self.machine))
+            Step::PrivateRoom(step) => {
+                let (node, session, _) = self.route(step.actor);
+                (node, private_rooms::command(step, session, player_id(step.target), &self.machine))
             }
             Step::Ban(player, step) => {
                 (self.live(1), bans::command(step, player_id(player), self.now))
@@ -204,26 +207,26 @@ impl Reference {
             Step::Tick => (self.live(1), Tick.into()),
             Step::Repeat { which } => {
                 let again = self.proposals[which % self.proposals.len()].clone();
-                return self.repeat(&again, fresh);
+                return self.repeat(&again, new_entry);
             }
             Step::Floor { node, back } => {
                 let lowest_open = self.sequences[&node].saturating_sub(back);
                 let incarnation = Incarnation(self.incarnations[&node]);
-                let floor = Floor { node: NodeId(node), incarnation, lowest_open };
+                let floor = DedupFloor { node: NodeId(node), incarnation, lowest_open };
                 self.log.push(Entry { floors: vec![floor], proposals: Vec::new() });
                 let index = self.log.len() as u64;
                 self.machine.apply_entry(&mut self.records, index, self.log.last().unwrap());
                 return Ok(());
             }
-            Step::Hostile { what, who, room, name } => {
-                let (node, session, socket) = self.through(who);
-                let command = hostile::command(what, session, socket, self.room(room));
-                let request = self.hostile_request(node, name);
-                return self.propose(request, command, None, fresh);
+            Step::Hostile { selector, actor, room, id_kind } => {
+                let (node, session, socket) = self.route(actor);
+                let command = hostile::command(selector, session, socket, self.room(room));
+                let request = self.hostile_request(node, id_kind);
+                return self.propose(request, command, None, new_entry);
             }
         };
         let request = self.request(node);
-        self.propose(request, command, client_key, fresh)
+        self.propose(request, command, client_key, new_entry)
     }
 
     fn propose(
@@ -231,48 +234,51 @@ impl Reference {
         request: RequestId,
         command: Command,
         client_key: Option<ScopedKey>,
-        fresh: bool,
+        new_entry: bool,
     ) -> Result<(), TestCaseError> {
         // Timestamps may go back slightly; the state machine's clock must not.
         let back = 10 * (self.proposals.len() as u64 % 4);
         let (at, wall) = (LogTime(self.now.saturating_sub(back)), WallTime(self.now));
         let proposal = Proposal { request, client_key, at, wall, seed: [5; 16], command };
-        let is_new = self.machine.answered(request).is_none();
+        let is_new = self.machine.cached_reply(request).is_none();
         self.proposals.push(proposal.clone());
-        let (applied, went) = self.append(proposal, fresh)?;
+        let (applied, handling) = self.append(proposal, new_entry)?;
         if is_new && let Ok(Reply::Issued(Issued { pair, .. })) = &applied.outcome {
-            prop_assert!(!self.machine.is_revoked(pair.access), "issued a token of a revoked family");
+            prop_assert!(
+                !self.machine.is_revoked(pair.access),
+                "issued a token of a revoked family"
+            );
         }
-        self.check(&applied, went)
+        self.check(&applied, handling)
     }
 
-    fn repeat(&mut self, proposal: &Proposal, fresh: bool) -> Result<(), TestCaseError> {
-        let first = self.answers.iter().find(|it| it.request == proposal.request).unwrap().clone();
-        let (applied, went) = self.append(proposal.clone(), fresh)?;
+    fn repeat(&mut self, proposal: &Proposal, new_entry: bool) -> Result<(), TestCaseError> {
+        let first = self.replies.iter().find(|it| it.request == proposal.request).unwrap().clone();
+        let (applied, handling) = self.append(proposal.clone(), new_entry)?;
         // `NodeUnknown` occurs once the node has been removed.
-        let unlearned = matches!(
+        let is_evicted = matches!(
             applied.outcome,
             Err(Rejection::StaleRequest | Rejection::StaleIncarnation | Rejection::NodeUnknown)
         );
         // A request from an unregistered process is not cached, so its duplicate counts as a new request. A process
         // whose `NodeUp` was rejected stays unregistered.
-        let of = self.proposals.iter().find(|it| it.request == proposal.request).unwrap();
-        let not_let_in = matches!(of.command, Command::NodeUp(_)) && first.outcome.is_err();
+        let original = self.proposals.iter().find(|it| it.request == proposal.request).unwrap();
+        let not_admitted = matches!(original.command, Command::NodeUp(_)) && first.outcome.is_err();
         let unregistered =
             matches!(first.outcome, Err(Rejection::StaleIncarnation | Rejection::NodeUnknown));
-        if !unregistered && !not_let_in {
+        if !unregistered && !not_admitted {
             prop_assert!(applied.effects.is_empty(), "a duplicate had effects: {applied}");
-            prop_assert!(unlearned || applied.outcome == first.outcome, "{first} then {applied}");
+            prop_assert!(is_evicted || applied.outcome == first.outcome, "{first} then {applied}");
         }
-        self.check(&applied, went)
+        self.check(&applied, handling)
     }
 
     fn append(
         &mut self,
         proposal: Proposal,
-        fresh: bool,
-    ) -> Result<(Applied, Went), TestCaseError> {
-        if fresh || self.log.is_empty() || self.log.last().unwrap().proposals.is_empty() {
+        new_entry: bool,
+    ) -> Result<(Applied, Handling), TestCaseError> {
+        if new_entry || self.log.is_empty() || self.log.last().unwrap().proposals.is_empty() {
             self.log.push(Entry::default());
         }
         let index = self.log.len() as u64;
@@ -280,50 +286,50 @@ impl Reference {
         let position = Position { index, offset: u32::try_from(entry.proposals.len()).unwrap() };
         entry.proposals.push(proposal);
         let proposal = entry.proposals.last().unwrap();
-        let is_new = self.machine.answered(proposal.request).is_none();
+        let is_new = self.machine.cached_reply(proposal.request).is_none();
         let is_keyed = proposal
             .client_key
             .as_ref()
-            .is_some_and(|key| self.machine.answered_key(key).is_some());
+            .is_some_and(|key| self.machine.cached_reply_for_key(key).is_some());
         let applied = self.machine.apply(&mut self.records, position, proposal);
-        self.answers.push(applied.clone());
-        let at_the_door = matches!(
+        self.replies.push(applied.clone());
+        let is_stale = matches!(
             applied.outcome,
             Err(Rejection::StaleRequest | Rejection::StaleIncarnation | Rejection::NodeUnknown)
         );
-        if is_new && !at_the_door {
+        if is_new && !is_stale {
             let now = self.machine.last_at();
-            self.codes.follow(now, &proposal.command, &applied.outcome, &self.records)?;
+            self.codes.check_command(now, &proposal.command, &applied.outcome, &self.records)?;
         }
-        let went = match proposal.command {
-            _ if !is_new || at_the_door || is_keyed => Went::Unheard,
-            Command::Tick(_) if applied.outcome.is_ok() => Went::Ticked,
-            _ => Went::Applied,
+        let handling = match proposal.command {
+            _ if !is_new || is_stale || is_keyed => Handling::Skipped,
+            Command::Tick(_) if applied.outcome.is_ok() => Handling::Ticked,
+            _ => Handling::Applied,
         };
-        Ok((applied, went))
+        Ok((applied, handling))
     }
 
-    fn check(&mut self, applied: &Applied, went: Went) -> Result<(), TestCaseError> {
+    fn check(&mut self, applied: &Applied, handling: Handling) -> Result<(), TestCaseError> {
         for effect in &applied.effects {
             if let Effect::RoomOpened { room, .. } = effect {
                 self.rooms.push(*room);
             }
-            self.model.follow(effect)?;
+            self.model.observe(effect)?;
         }
         if let Ok(Reply::Issued(Issued { player, pair })) = &applied.outcome {
             self.tokens.extend([(player.id, pair.access), (player.id, pair.refresh)]);
         }
-        self.model.issued(applied)?;
+        self.model.check_issued(applied)?;
         self.model.compare(&self.machine)?;
-        self.reports.follow(applied)?;
+        self.reports.observe(applied)?;
         self.reports.compare(&self.records)?;
         self.packs.compare(&self.machine, &self.records)?;
-        self.lines.follow(applied, &self.machine, &self.records)?;
+        self.lines.observe(applied, &self.machine, &self.records)?;
         self.lines.compare(&self.machine, &self.records)?;
-        self.parties.follow(applied, &self.machine);
-        self.parties.compare(&self.machine)?;
-        bans::nobody_is_connected_who_is_banned(&self.machine, &self.records)?;
-        invariants::all(&self.machine, &self.records, applied, went)
+        self.private_rooms.observe(applied, &self.machine);
+        self.private_rooms.compare(&self.machine)?;
+        bans::check_no_banned_sessions(&self.machine, &self.records)?;
+        invariants::check_all(&self.machine, &self.records, applied, handling)
     }
 
     fn request(&mut self, node: u64) -> RequestId {
@@ -337,18 +343,18 @@ impl Reference {
         RequestId { node: NodeId(node), incarnation, sequence }
     }
 
-    fn hostile_request(&mut self, node: u64, name: Name) -> RequestId {
+    fn hostile_request(&mut self, node: u64, name: RequestIdKind) -> RequestId {
         let own = self.request(node.clamp(1, NODES));
         match name {
-            Name::Fresh => own,
-            Name::Sequence(sequence) => RequestId { sequence, ..own },
-            Name::FormerProcess => {
+            RequestIdKind::Fresh => own,
+            RequestIdKind::Sequence(sequence) => RequestId { sequence, ..own },
+            RequestIdKind::FormerProcess => {
                 RequestId { incarnation: Incarnation(own.incarnation.0.saturating_sub(1)), ..own }
             }
-            Name::NextProcess => {
+            RequestIdKind::NextProcess => {
                 RequestId { incarnation: Incarnation(own.incarnation.0 + 1), ..own }
             }
-            Name::Stranger => RequestId { node: NodeId(NODES + 1), ..own },
+            RequestIdKind::UnknownNode => RequestId { node: NodeId(NODES + 1), ..own },
         }
     }
 
@@ -359,28 +365,28 @@ impl Reference {
     }
 
     /// Returns the node, session and socket through which an actor sends commands.
-    fn through(&self, who: Who) -> (u64, SessionKey, SocketId) {
-        let session = session(who);
-        match self.machine.session(&session).filter(|_| !who.stray) {
+    fn route(&self, actor: Actor) -> (u64, SessionKey, SocketId) {
+        let session = session(actor);
+        match self.machine.session(&session).filter(|_| !actor.stray) {
             Some(view) => (view.node.0, session, view.socket.clone()),
-            None => (who.node, session, socket_id(9)),
+            None => (actor.node, session, socket_id(9)),
         }
     }
 
     /// Returns one of the newest rooms or a nonexistent one.
     fn room(&self, choice: usize) -> RoomId {
-        let nowhere: RoomId = "nowhere______________".parse().unwrap();
+        let nonexistent: RoomId = "nowhere______________".parse().unwrap();
         let newest = self.rooms.len().min(4);
-        self.rooms.iter().rev().nth(choice % (newest + 1)).copied().unwrap_or(nowhere)
+        self.rooms.iter().rev().nth(choice % (newest + 1)).copied().unwrap_or(nonexistent)
     }
 
     /// Returns one of the newest tokens with its owner, or a token that was never issued.
-    fn token(&self, choice: usize, stranger: u8) -> (PlayerId, TokenId) {
+    fn token(&self, choice: usize, fallback_player: u8) -> (PlayerId, TokenId) {
         let newest = self.tokens.len().min(6);
-        let given = self.tokens.iter().rev().nth(choice % (newest + 1)).copied();
-        given.unwrap_or_else(|| {
+        let issued = self.tokens.iter().rev().nth(choice % (newest + 1)).copied();
+        issued.unwrap_or_else(|| {
             let old = format!("{:-<21}", format!("old{}", choice % 3)).parse().unwrap();
-            (player_id(stranger), old)
+            (player_id(fallback_player), old)
         })
     }
 
@@ -391,8 +397,8 @@ impl Reference {
     }
 }
 
-fn lifetimes() -> Lifetimes {
-    Lifetimes { access_ms: 1_000_000, refresh_ms: 2_000_000 }
+fn lifetimes() -> TokenLifetimes {
+    TokenLifetimes { access_ms: 1_000_000, refresh_ms: 2_000_000 }
 }
 
 fn pack() -> PackRef {
@@ -403,9 +409,9 @@ fn player_id(player: u8) -> PlayerId {
     format!("{:_<21}", format!("player{player}")).parse().unwrap()
 }
 
-fn session(who: Who) -> SessionKey {
-    let session = format!("s{}", who.session).parse().unwrap();
-    SessionKey { player: player_id(who.player), session }
+fn session(actor: Actor) -> SessionKey {
+    let session = format!("s{}", actor.session).parse().unwrap();
+    SessionKey { player: player_id(actor.player), session }
 }
 
 fn socket_id(socket: u8) -> SocketId {

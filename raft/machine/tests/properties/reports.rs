@@ -6,9 +6,9 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::{PENDING_BYTES_MAX, PENDING_REPORTS_MAX};
 use serverv2_machine::{
-    Applied, Blob, CloseStaleReports, Command, Effect, ExpireReports, MemoryRecords, PlayerId,
-    Records, Rendered, ReportId, ReportMessages, ReportRow, ReportStatistics, ReportsView, RoomId,
-    Seat, SetReports, StoreReport, WallTime, WhyMissing,
+    Applied, Blob, CloseStaleReports, Command, Effect, ExpireReports, MemoryRecords, MissingReason,
+    PlayerId, Records, Rendered, ReportId, ReportMessages, ReportRow, ReportStatistics,
+    ReportsView, RoomId, Seat, SetReports, StoreReport, WallTime,
 };
 
 /// A step that affects reports.
@@ -40,7 +40,7 @@ pub(crate) fn command(step: ReportStep, room: impl FnOnce(usize) -> RoomId) -> C
         ReportStep::Store { room: choice, bytes } => {
             let rendered = match bytes {
                 Some(bytes) => Rendered::Messages(Blob(vec![7; bytes].into())),
-                None => Rendered::Nothing(WhyMissing::ReplayFailed),
+                None => Rendered::Nothing(MissingReason::ReplayFailed),
             };
             StoreReport { room: room(choice), rendered }.into()
         }
@@ -55,14 +55,14 @@ pub(crate) fn command(step: ReportStep, room: impl FnOnce(usize) -> RoomId) -> C
 
 /// Model of all battles, built only from the effects.
 #[derive(Default)]
-pub(crate) struct Listener {
+pub(crate) struct ReportModel {
     players: BTreeMap<RoomId, [PlayerId; 2]>,
     results: BTreeMap<RoomId, Option<Option<Seat>>>,
     stats: BTreeMap<PlayerId, [u64; 3]>,
 }
 
-impl Listener {
-    pub(crate) fn follow(&mut self, applied: &Applied) -> Result<(), TestCaseError> {
+impl ReportModel {
+    pub(crate) fn observe(&mut self, applied: &Applied) -> Result<(), TestCaseError> {
         for effect in &applied.effects {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
@@ -89,7 +89,7 @@ impl Listener {
     }
 
     pub(crate) fn compare(&self, records: &MemoryRecords) -> Result<(), TestCaseError> {
-        let view = ReportsView::of(records);
+        let view = ReportsView::new(records);
         for player in self.players.values().flatten() {
             let stats = view.stats(*player).map(|it| [it.wins, it.losses, it.draws]);
             prop_assert_eq!(stats, self.stats.get(player).copied());
@@ -99,7 +99,7 @@ impl Listener {
 }
 
 fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
-    let view = ReportsView::of(records);
+    let view = ReportsView::new(records);
     let rows = view.newest(0, usize::MAX);
     prop_assert_eq!(view.count(), rows.len() as u64);
     let ended: Vec<&ReportRow> = rows.iter().filter(|row| row.end.is_some()).collect();
@@ -127,11 +127,14 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     let awaited = rows.iter().rev().filter(|row| row.messages == ReportMessages::Pending);
     prop_assert!(awaited.map(|row| row.room).eq(pending.iter().map(|it| it.room)));
     for head in &pending {
-        prop_assert!(view.pending_battle(head).is_some(), "a pending report has no set-up and inputs");
+        prop_assert!(
+            view.pending_battle(head).is_some(),
+            "a pending report has no set-up and inputs"
+        );
     }
     let mut of_player: BTreeMap<PlayerId, Vec<ReportRow>> = BTreeMap::new();
     for row in &rows {
-        prop_assert_eq!(view.find(ReportId::of(row.room)), Some(row.clone()));
+        prop_assert_eq!(view.find(ReportId::for_room(row.room)), Some(row.clone()));
         let messages = view.messages(row.id()).map(|it| it.len());
         match row.messages {
             ReportMessages::Stored(bytes) => prop_assert_eq!(messages, Some(bytes as usize)),
@@ -159,7 +162,7 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
         _ => None,
     });
     prop_assert_eq!(count(b'a'), stored.sum::<usize>());
-    let failed = rows.iter().filter(|row| view.fault(row.id()).is_some());
+    let failed = rows.iter().filter(|row| view.failure(row.id()).is_some());
     prop_assert_eq!(count(b'f'), failed.count());
     prop_assert!(count(b'w') >= pending.len() && (waiting > 0 || count(b'w') == 0));
     Ok(())

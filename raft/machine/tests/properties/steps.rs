@@ -5,9 +5,9 @@ use proptest::prelude::*;
 
 use crate::bans::{self, BanStep};
 use crate::codes::{self, CodeStep};
-use crate::lines::{self, LineStep};
 use crate::packs::{self, PackStep};
-use crate::parties::{self, PartyStep};
+use crate::private_rooms::{self, PrivateRoomStep};
+use crate::queues::{self, QueueStep};
 use crate::reports::{self, ReportStep};
 
 pub(crate) const NODES: u64 = 3;
@@ -26,7 +26,7 @@ pub(crate) enum Step {
         player: u8,
     },
     Open {
-        who: Who,
+        actor: Actor,
         socket: u8,
         address: u8,
         chosen: bool,
@@ -34,22 +34,22 @@ pub(crate) enum Step {
     },
     /// Closes the session's current socket, or one that may be older.
     Close {
-        who: Who,
+        actor: Actor,
         socket: Option<u8>,
         grace_ms: u64,
     },
     Join {
-        who: Who,
+        actor: Actor,
         key: Option<u8>,
     },
     Leave {
-        who: Who,
+        actor: Actor,
     },
     Abandon {
-        who: Who,
+        actor: Actor,
     },
     Input {
-        who: Who,
+        actor: Actor,
         room: usize,
         kind: u8,
     },
@@ -65,16 +65,16 @@ pub(crate) enum Step {
     Abort {
         room: usize,
         late: bool,
-        why: bool,
+        with_message: bool,
     },
     /// Ends one or all of a player's sessions.
     EndSessions {
-        who: Who,
+        actor: Actor,
         all: bool,
         grace_ms: u64,
     },
     /// Creates a guest with tokens.
-    Enroll {
+    CreateGuest {
         player: u8,
     },
     /// Refreshes one of the newest tokens, or one that was never issued.
@@ -94,9 +94,9 @@ pub(crate) enum Step {
     /// Stored packs.
     Pack(PackStep),
     /// Queues, ratings and blocks.
-    Line(LineStep),
+    Queue(QueueStep),
     /// Private rooms.
-    Party(PartyStep),
+    PrivateRoom(PrivateRoomStep),
     /// Bans and player erasure.
     Ban(u8, BanStep),
     Tick,
@@ -111,16 +111,16 @@ pub(crate) enum Step {
     },
     /// A command that a correct node never proposes.
     Hostile {
-        what: u8,
-        who: Who,
+        selector: u8,
+        actor: Actor,
         room: usize,
-        name: Name,
+        id_kind: RequestIdKind,
     },
 }
 
 /// The kind of request id that a hostile proposal uses.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Name {
+pub(crate) enum RequestIdKind {
     /// A normal, unused id.
     Fresh,
     /// A sequence number that was already used or may be used later.
@@ -130,11 +130,11 @@ pub(crate) enum Name {
     /// An id of a process that has not started yet.
     NextProcess,
     /// An id of an unknown node.
-    Stranger,
+    UnknownNode,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Who {
+pub(crate) struct Actor {
     pub(crate) player: u8,
     pub(crate) session: u8,
     pub(crate) node: u64,
@@ -143,11 +143,11 @@ pub(crate) struct Who {
 }
 
 /// A step, its delay after the previous one, and whether it starts a new entry.
-pub(crate) type Timed = (Step, u64, bool);
+pub(crate) type TimedStep = (Step, u64, bool);
 
-pub(crate) fn who() -> impl Strategy<Value = Who> {
+pub(crate) fn actor() -> impl Strategy<Value = Actor> {
     (0..4u8, 0..3u8, 1..=NODES, prop::bool::weighted(0.05))
-        .prop_map(|(player, session, node, stray)| Who { player, session, node, stray })
+        .prop_map(|(player, session, node, stray)| Actor { player, session, node, stray })
 }
 
 pub(crate) fn step() -> impl Strategy<Value = Step> {
@@ -157,28 +157,28 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         3 => (1..=NODES).prop_map(|node| Step::Up { node }),
         1 => (1..=NODES, 1..=NODES).prop_map(|(by, node)| Step::Gone { by, node }),
         1 => (0..5u8).prop_map(|player| Step::Create { player }),
-        12 => (who(), 0..3u8, 0..2u8, any::<bool>(), any::<bool>()).prop_map(
+        12 => (actor(), 0..3u8, 0..2u8, any::<bool>(), any::<bool>()).prop_map(
             |(who, socket, address, chosen, authenticated)| {
-                Step::Open { who, socket, address, chosen, authenticated }
+                Step::Open { actor: who, socket, address, chosen, authenticated }
             }
         ),
-        5 => (who(), prop::option::weighted(0.3, 0..3u8), grace())
-            .prop_map(|(who, socket, grace_ms)| Step::Close { who, socket, grace_ms }),
-        12 => (who(), prop::option::weighted(0.1, 0..9u8))
-            .prop_map(|(who, key)| Step::Join { who, key }),
-        1 => who().prop_map(|who| Step::Leave { who }),
-        3 => who().prop_map(|who| Step::Abandon { who }),
-        10 => (who(), any::<usize>(), 0..9u8)
-            .prop_map(|(who, room, kind)| Step::Input { who, room, kind }),
+        5 => (actor(), prop::option::weighted(0.3, 0..3u8), grace())
+            .prop_map(|(who, socket, grace_ms)| Step::Close { actor: who, socket, grace_ms }),
+        12 => (actor(), prop::option::weighted(0.1, 0..9u8))
+            .prop_map(|(who, key)| Step::Join { actor: who, key }),
+        1 => actor().prop_map(|who| Step::Leave { actor: who }),
+        3 => actor().prop_map(|who| Step::Abandon { actor: who }),
+        10 => (actor(), any::<usize>(), 0..9u8)
+            .prop_map(|(who, room, kind)| Step::Input { actor: who, room, kind }),
         2 => (any::<usize>(), prop::bool::weighted(0.2))
             .prop_map(|(room, late)| Step::TickBattle { room, late }),
         3 => (any::<usize>(), prop::bool::weighted(0.2), 0..3u8)
             .prop_map(|(room, late, winner)| Step::End { room, late, winner }),
         1 => (any::<usize>(), prop::bool::weighted(0.2), any::<bool>())
-            .prop_map(|(room, late, why)| Step::Abort { room, late, why }),
-        1 => (who(), any::<bool>(), grace())
-            .prop_map(|(who, all, grace_ms)| Step::EndSessions { who, all, grace_ms }),
-        1 => (4..12u8).prop_map(|player| Step::Enroll { player }),
+            .prop_map(|(room, late, with_message)| Step::Abort { room, late, with_message }),
+        1 => (actor(), any::<bool>(), grace())
+            .prop_map(|(who, all, grace_ms)| Step::EndSessions { actor: who, all, grace_ms }),
+        1 => (4..12u8).prop_map(|player| Step::CreateGuest { player }),
         4 => (4..12u8, any::<usize>(), lifetime())
             .prop_map(|(player, token, remaining_ms)| Step::Refresh { player, token, remaining_ms }),
         1 => (any::<usize>(), lifetime())
@@ -186,14 +186,14 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         12 => codes::step().prop_map(Step::Code),
         5 => reports::step().prop_map(Step::Report),
         5 => packs::step().prop_map(Step::Pack),
-        12 => lines::step().prop_map(Step::Line),
-        16 => parties::step().prop_map(Step::Party),
+        12 => queues::step().prop_map(Step::Queue),
+        16 => private_rooms::step().prop_map(Step::PrivateRoom),
         2 => (0..5u8, bans::step()).prop_map(|(player, step)| Step::Ban(player, step)),
         2 => Just(Step::Tick),
         2 => any::<usize>().prop_map(|which| Step::Repeat { which }),
         1 => (1..=NODES, 0..4u64).prop_map(|(node, back)| Step::Floor { node, back }),
-        8 => (any::<u8>(), who(), any::<usize>(), name())
-            .prop_map(|(what, who, room, name)| Step::Hostile { what, who, room, name }),
+        8 => (any::<u8>(), actor(), any::<usize>(), id_kind())
+            .prop_map(|(selector, who, room, id_kind)| Step::Hostile { selector, actor: who, room, id_kind }),
     ]
 }
 
@@ -201,13 +201,13 @@ fn lifetime() -> impl Strategy<Value = u64> {
     prop_oneof![4 => 0..3_000_000u64, 1 => any::<u64>()]
 }
 
-fn name() -> impl Strategy<Value = Name> {
+fn id_kind() -> impl Strategy<Value = RequestIdKind> {
     prop_oneof![
-        6 => Just(Name::Fresh),
-        1 => (0..60u64).prop_map(Name::Sequence),
-        1 => Just(Name::FormerProcess),
-        1 => Just(Name::NextProcess),
-        1 => Just(Name::Stranger),
+        6 => Just(RequestIdKind::Fresh),
+        1 => (0..60u64).prop_map(RequestIdKind::Sequence),
+        1 => Just(RequestIdKind::FormerProcess),
+        1 => Just(RequestIdKind::NextProcess),
+        1 => Just(RequestIdKind::UnknownNode),
     ]
 }
 
@@ -215,32 +215,34 @@ fn pause() -> impl Strategy<Value = u64> {
     prop_oneof![40 => 0..50u64, 5 => 500..6_000u64, 1 => 50_000..700_000u64]
 }
 
-pub(crate) fn steps() -> impl Strategy<Value = Vec<Timed>> {
+pub(crate) fn steps() -> impl Strategy<Value = Vec<TimedStep>> {
     vec((step(), pause(), any::<bool>()), 1..300)
 }
 
 /// Generates steps in which most players are connected and most activity is in queues and private rooms.
-pub(crate) fn in_company() -> impl Strategy<Value = Vec<Timed>> {
-    let open = |who| Step::Open { who, socket: 0, address: 0, chosen: true, authenticated: false };
+pub(crate) fn matchmaking_steps() -> impl Strategy<Value = Vec<TimedStep>> {
+    let open =
+        |who| Step::Open { actor: who, socket: 0, address: 0, chosen: true, authenticated: false };
     let step = prop_oneof![
         6 => step(),
-        6 => who().prop_map(open),
-        10 => lines::step().prop_map(Step::Line),
-        24 => parties::step().prop_map(Step::Party),
-        2 => (who(), prop_oneof![Just(0), Just(5_000)])
-            .prop_map(|(who, grace_ms)| Step::Close { who, socket: None, grace_ms }),
+        6 => actor().prop_map(open),
+        10 => queues::step().prop_map(Step::Queue),
+        24 => private_rooms::step().prop_map(Step::PrivateRoom),
+        2 => (actor(), prop_oneof![Just(0), Just(5_000)])
+            .prop_map(|(who, grace_ms)| Step::Close { actor: who, socket: None, grace_ms }),
         5 => (any::<usize>(), 0..3u8)
             .prop_map(|(room, winner)| Step::End { room, late: false, winner }),
         1 => Just(Step::Tick),
     ];
     vec((step, pause(), any::<bool>()), 1..150).prop_map(move |steps| {
-        let everybody = (0..4u8).flat_map(|player| (0..2u8).map(move |session| (player, session)));
-        let arrive = |(player, session)| {
+        let all_sessions =
+            (0..4u8).flat_map(|player| (0..2u8).map(move |session| (player, session)));
+        let connect = |(player, session)| {
             let node = 1 + u64::from(player) % NODES;
-            (open(Who { player, session, node, stray: false }), 0, false)
+            (open(Actor { player, session, node, stray: false }), 0, false)
         };
         // An even number of steps selects the latest feature level.
         let last = (!steps.len().is_multiple_of(2)).then_some((Step::Tick, 0, false));
-        everybody.map(arrive).chain(steps).chain(last).collect()
+        all_sessions.map(connect).chain(steps).chain(last).collect()
     })
 }

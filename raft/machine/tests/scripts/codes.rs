@@ -2,20 +2,20 @@
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    BindEmail, CheckCode, CodeHash, CodeLimits, Command, CreateCode, Lifetimes, Purpose,
-    RecoverPlayer, UnbindEmail,
+    BindEmail, CheckCode, CodeHash, CodeLimits, Command, CreateCode, Purpose, RecoverPlayer,
+    TokenLifetimes, UnbindEmail,
 };
 
-use crate::world::{Failure, World, number, positional};
+use crate::world::{ScriptError, World, number, positional};
 
-const LIFETIMES: Lifetimes = Lifetimes { access_ms: 20_000, refresh_ms: 50_000 };
+const LIFETIMES: TokenLifetimes = TokenLifetimes { access_ms: 20_000, refresh_ms: 50_000 };
 
 impl World {
     pub(crate) fn code_command(
         &mut self,
         name: &str,
         args: &mut ArgumentConsumer<'_>,
-    ) -> Result<Command, Failure> {
+    ) -> Result<Command, ScriptError> {
         Ok(match name {
             "code" => {
                 let purpose = purpose(positional(args)?)?;
@@ -51,7 +51,7 @@ impl World {
     }
 }
 
-fn purpose(text: &str) -> Result<Purpose, Failure> {
+fn purpose(text: &str) -> Result<Purpose, ScriptError> {
     match text {
         "bind" => Ok(Purpose::Bind),
         "recover" => Ok(Purpose::Recover),

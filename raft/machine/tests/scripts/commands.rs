@@ -4,23 +4,23 @@ use std::sync::Arc;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    AbandonBattle, AbortBattle, ActivatePack, AppendInput, Banned, Blob, Clocks, CloseSession,
+    AbandonBattle, AbortBattle, ActivatePack, AppendInput, BanTarget, Blob, Clocks, CloseSession,
     Command, CreateGuestWithTokens, CreatePlayer, Digest, DrainNode, EndBattle, EndBattleBecause,
     EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode, Incarnation, Input,
-    JoinQueue, LeaveQueue, LeaveReason, Lifetimes, LiftBan, NanoId, NodeGone, NodeUp, OpenSession,
-    Outcome, PauseClocks, PutBan, RaiseLevel, RefreshTokens, RenamePlayer, RevokeToken,
-    SaveCheckpoint, Seat, SocketId, StateDigest, Tick, TickBattle, WallTime,
+    JoinQueue, LeaveQueue, LeaveReason, LiftBan, NanoId, NodeGone, NodeUp, OpenSession, Outcome,
+    PauseClocks, PutBan, RaiseLevel, RefreshTokens, RenamePlayer, RevokeToken, SaveCheckpoint,
+    Seat, SocketId, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
-use crate::world::{Failure, World, node_id, number, positional};
+use crate::world::{ScriptError, World, node_id, number, positional};
 
 impl World {
     pub(crate) fn command(
         &mut self,
         name: &str,
         args: &mut ArgumentConsumer<'_>,
-    ) -> Result<Command, Failure> {
+    ) -> Result<Command, ScriptError> {
         Ok(match name {
             "up" | "gone" | "drain" => self.node_command(name, args)?,
             "activate" => ActivatePack { pack: pack(positional(args)?) }.into(),
@@ -42,15 +42,15 @@ impl World {
             "open" | "close" | "join" | "leave" | "abandon" => self.session_command(name, args)?,
             "ready" | "select" | "animate" | "end-animation" | "forge" => self.input(name, args)?,
             "end-sessions" => {
-                let whose = positional(args)?;
+                let target = positional(args)?;
                 let grace_ms = args.take_key("grace").map_or(Ok(0), number)?;
-                match whose.split_once('/') {
+                match target.split_once('/') {
                     Some((player, id)) => {
                         let (player, session) = (self.player(player), Some(id.parse()?));
                         EndSessions { player, session, grace_ms }.into()
                     }
                     None => {
-                        EndSessions { player: self.player(whose), session: None, grace_ms }.into()
+                        EndSessions { player: self.player(target), session: None, grace_ms }.into()
                     }
                 }
             }
@@ -59,12 +59,12 @@ impl World {
             "reports" | "store" | "expire" | "sweep" => self.report_command(name, args)?,
             "create-holder" | "refresh" | "revoke" => self.token_command(name, args)?,
             "records" | "open-outside" | "issue" | "refresh-outside" => {
-                self.outside_command(name, args)?
+                self.external_command(name, args)?
             }
             "ban" | "lift" => {
-                let whom = self.banned(positional(args)?);
+                let target = self.ban_target(positional(args)?);
                 if name == "lift" {
-                    return Ok(LiftBan { whom }.into());
+                    return Ok(LiftBan { whom: target }.into());
                 }
                 let until = args.take_key("until").map(number::<u64>).transpose()?;
                 let until = until.map(|until| WallTime(1_700_000_000_000 + until));
@@ -72,26 +72,26 @@ impl World {
                     Some(length) => "x".repeat(number(length)?).into(),
                     None => args.take_key("reason").unwrap_or("cheats").into(),
                 };
-                PutBan { whom, until, reason, by: "ops".into() }.into()
+                PutBan { whom: target, until, reason, by: "ops".into() }.into()
             }
             "erase" => ErasePlayer { player: self.player(positional(args)?) }.into(),
             "tick-battle" | "end" | "abort" | "fail" | "state-digest" | "checkpoint" | "pause" => {
-                self.result(name, args)?
+                self.battle_command(name, args)?
             }
             "store-pack" => store_pack(args)?,
             "line" | "block" | "unblock" | "keep-ratings" | "found-rating" | "open-party"
             | "join-party" | "start-party" | "party" | "recheck" => {
-                self.company_command(name, args)?
+                self.matchmaking_command(name, args)?
             }
             _ => return Err(format!("unknown command {name}").into()),
         })
     }
 
     /// Parses a ban target: a player such as `ann`, or a network such as `192.0.2.0/24`.
-    pub(crate) fn banned(&mut self, text: &str) -> Banned {
+    pub(crate) fn ban_target(&mut self, text: &str) -> BanTarget {
         match text.parse() {
-            Ok(network) => Banned::Network(network),
-            Err(_) => Banned::Player(self.player(text)),
+            Ok(network) => BanTarget::Network(network),
+            Err(_) => BanTarget::Player(self.player(text)),
         }
     }
 
@@ -99,7 +99,7 @@ impl World {
         &mut self,
         name: &str,
         args: &mut ArgumentConsumer<'_>,
-    ) -> Result<Command, Failure> {
+    ) -> Result<Command, ScriptError> {
         let grace_ms = args.take_key("grace").map_or(Ok(0), number)?;
         if name != "up" {
             let gone = node_id(positional(args)?)?;
@@ -121,7 +121,7 @@ impl World {
         &mut self,
         name: &str,
         args: &mut ArgumentConsumer<'_>,
-    ) -> Result<Command, Failure> {
+    ) -> Result<Command, ScriptError> {
         let text = positional(args)?;
         let session = self.session(text)?;
         if name == "leave" {
@@ -162,7 +162,11 @@ impl World {
         })
     }
 
-    fn input(&mut self, name: &str, args: &mut ArgumentConsumer<'_>) -> Result<Command, Failure> {
+    fn input(
+        &mut self,
+        name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<Command, ScriptError> {
         let session = self.session(positional(args)?)?;
         let room = self.room(positional(args)?)?;
         let own = self.machine.room(room).and_then(|view| {
@@ -201,10 +205,10 @@ impl World {
         &mut self,
         name: &str,
         args: &mut ArgumentConsumer<'_>,
-    ) -> Result<Command, Failure> {
+    ) -> Result<Command, ScriptError> {
         let mut ms = |key, default: u64| args.take_key(key).map_or(Ok(default), number::<u64>);
         let lifetimes =
-            Lifetimes { access_ms: ms("access", 20_000)?, refresh_ms: ms("refresh", 50_000)? };
+            TokenLifetimes { access_ms: ms("access", 20_000)?, refresh_ms: ms("refresh", 50_000)? };
         let remaining_ms = ms("left", 10_000)?;
         if name == "revoke" {
             let token = self.token(positional(args)?)?;
@@ -220,7 +224,11 @@ impl World {
         Ok(RefreshTokens { player, token, remaining_ms, lifetimes }.into())
     }
 
-    fn result(&mut self, name: &str, args: &mut ArgumentConsumer<'_>) -> Result<Command, Failure> {
+    fn battle_command(
+        &mut self,
+        name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<Command, ScriptError> {
         let room = self.room(positional(args)?)?;
         if name == "state-digest" {
             let number = number(args.take_key("number").ok_or("number= is missing")?)?;
@@ -257,7 +265,7 @@ impl World {
     }
 }
 
-fn seat(text: &str) -> Result<Seat, Failure> {
+fn seat(text: &str) -> Result<Seat, ScriptError> {
     match text {
         "A" => Ok(Seat::A),
         "B" => Ok(Seat::B),

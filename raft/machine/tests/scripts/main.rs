@@ -19,8 +19,8 @@
 
 mod codes;
 mod commands;
-mod company;
-mod outside;
+mod external;
+mod matchmaking;
 mod packs;
 mod reports;
 mod show;
@@ -39,14 +39,14 @@ macro_rules! areas {
     )*};
 }
 
-areas! { bans checks codes erasing lines nodes outside packs parties players ratings reports sessions matchmaking rooms battles dedup snapshot tokens }
+areas! { bans checks codes erasing lines nodes outside packs private_rooms players ratings reports sessions matchmaking rooms battles dedup snapshot tokens }
 
 fn run_area(area: &str) {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(area);
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(area);
     let mut paths: Vec<_> =
-        std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+        std::fs::read_dir(&dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();
-    assert!(!paths.is_empty(), "no scripts in {}", folder.display());
+    assert!(!paths.is_empty(), "no scripts in {}", dir.display());
     for path in paths {
         println!("{}", path.display());
         goldenscript::run(&mut World::default(), path).unwrap();

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{Blob, Command, Digest, PackRef, PacksView, StorePack};
 
-use crate::world::{Failure, World, number, positional};
+use crate::world::{ScriptError, World, number, positional};
 
 /// Returns the built-in pack with this name, or a scripted pack for `own-NAME`.
 pub(crate) fn pack(name: &str) -> PackRef {
@@ -21,7 +21,7 @@ pub(crate) fn pack(name: &str) -> PackRef {
 }
 
 /// Parses `store-pack own-NAME 0/2 bytes=9`: the first of two parts, filled with the letter given by `of=x`.
-pub(crate) fn store_pack(args: &mut ArgumentConsumer<'_>) -> Result<Command, Failure> {
+pub(crate) fn store_pack(args: &mut ArgumentConsumer<'_>) -> Result<Command, ScriptError> {
     let pack = pack(positional(args)?);
     let (part, parts) = positional(args)?.split_once('/').ok_or("expected PART/PARTS")?;
     let letter = args.take_key("of").unwrap_or("p").bytes().next().unwrap_or(0);
@@ -30,13 +30,13 @@ pub(crate) fn store_pack(args: &mut ArgumentConsumer<'_>) -> Result<Command, Fai
 }
 
 impl World {
-    pub(crate) fn show_packs(&self, out: &mut String) -> Result<(), Failure> {
-        let view = PacksView::of(&self.records);
+    pub(crate) fn show_packs(&self, out: &mut String) -> Result<(), ScriptError> {
+        let view = PacksView::new(&self.records);
         for stored in view.list() {
             let bytes = view.bytes(&stored.pack).map(|bytes| bytes.len());
-            assert_eq!(bytes, stored.whole.then_some(stored.bytes as usize));
-            assert_eq!(view.is_whole(&stored.pack), stored.whole);
-            let whole = if stored.whole { "whole" } else { "unfinished" };
+            assert_eq!(bytes, stored.complete.then_some(stored.bytes as usize));
+            assert_eq!(view.is_complete(&stored.pack), stored.complete);
+            let whole = if stored.complete { "whole" } else { "unfinished" };
             writeln!(out, "{} {} bytes, {whole}", stored.pack, stored.bytes)?;
         }
         Ok(())

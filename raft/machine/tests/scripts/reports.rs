@@ -4,11 +4,11 @@ use std::fmt::Write as _;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    Blob, CloseStaleReports, Command, ExpireReports, PlayerId, Rendered, ReportResult, ReportsView,
-    SetReports, StoreReport, WallTime, WhyMissing,
+    Blob, CloseStaleReports, Command, ExpireReports, MissingReason, PlayerId, Rendered,
+    ReportResult, ReportsView, SetReports, StoreReport, WallTime,
 };
 
-use crate::world::{Failure, World, number, positional};
+use crate::world::{ScriptError, World, number, positional};
 
 impl World {
     /// Parses `reports on`, `store r1 bytes=9`, `store r1 failed|elsewhere`, `expire before=MS age=MS` and `sweep
@@ -17,7 +17,7 @@ impl World {
         &mut self,
         name: &str,
         args: &mut ArgumentConsumer<'_>,
-    ) -> Result<Command, Failure> {
+    ) -> Result<Command, ScriptError> {
         Ok(match name {
             "reports" => SetReports { enabled: positional(args)? == "on" }.into(),
             "store" => {
@@ -25,7 +25,7 @@ impl World {
                 let rendered = match args.take_key("bytes") {
                     Some(bytes) => Rendered::Messages(Blob(vec![b'm'; number(bytes)?].into())),
                     None => match positional(args)? {
-                        "failed" => Rendered::Nothing(WhyMissing::ReplayFailed),
+                        "failed" => Rendered::Nothing(MissingReason::ReplayFailed),
                         "elsewhere" => Rendered::Elsewhere,
                         _ => return Err("expected bytes=, failed or elsewhere".into()),
                     },
@@ -48,8 +48,8 @@ impl World {
         })
     }
 
-    pub(crate) fn show_reports(&self, out: &mut String) -> Result<(), Failure> {
-        let view = ReportsView::of(&self.records);
+    pub(crate) fn show_reports(&self, out: &mut String) -> Result<(), ScriptError> {
+        let view = ReportsView::new(&self.records);
         for row in view.newest(0, usize::MAX) {
             let [a, b] = row.players;
             write!(out, "{} A={a} B={b} ", row.room)?;
@@ -74,14 +74,14 @@ impl World {
         writeln!(out, "ended={battles} players={players} today={today} seconds={seconds}")?;
         writeln!(out, "pending={pending}, {kept} kept")?;
         let unwritten = view.unwritten();
-        if self.machine.keeps_records_outside() && !unwritten.is_empty() {
+        if self.machine.uses_external_database() && !unwritten.is_empty() {
             writeln!(out, "to be written elsewhere: {}", unwritten.len())?;
         }
         Ok(())
     }
 
-    pub(crate) fn show_stats(&self, out: &mut String, player: PlayerId) -> Result<(), Failure> {
-        let view = ReportsView::of(&self.records);
+    pub(crate) fn show_stats(&self, out: &mut String, player: PlayerId) -> Result<(), ScriptError> {
+        let view = ReportsView::new(&self.records);
         let reports = view.count_of(player);
         match view.stats(player) {
             Some(stats) => {

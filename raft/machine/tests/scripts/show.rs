@@ -5,14 +5,14 @@ use std::fmt::Write as _;
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{BansView, Checkpoint, Records, ReportId, ReportsView, RoomId, Seat, Value};
 
-use crate::world::{Failure, World, positional};
+use crate::world::{ScriptError, World, positional};
 
 impl World {
-    pub(crate) fn show(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String, Failure> {
+    pub(crate) fn show(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String, ScriptError> {
         let mut out = String::new();
         match positional(args)? {
             what @ ("wait" | "party" | "ratings" | "unkept" | "board") => {
-                out = self.show_company(what, args)?;
+                out = self.show_matchmaking(what, args)?;
             }
             "counts" => {
                 let counts = self.machine.counts();
@@ -49,8 +49,12 @@ impl World {
             "session" => {
                 let key = self.session(positional(args)?)?;
                 match self.machine.session(&key) {
-                    Some(view) if view.older > 0 => {
-                        writeln!(out, "{} at {}, older {}", view.socket, view.node, view.older)?;
+                    Some(view) if view.older_sockets > 0 => {
+                        writeln!(
+                            out,
+                            "{} at {}, older {}",
+                            view.socket, view.node, view.older_sockets
+                        )?;
                     }
                     Some(view) => writeln!(out, "{} at {}", view.socket, view.node)?,
                     None => writeln!(out, "not connected")?,
@@ -83,33 +87,33 @@ impl World {
             "reports" => self.show_reports(&mut out)?,
             "fault" => {
                 let room = self.room(positional(args)?)?;
-                match ReportsView::of(&self.records).fault(ReportId::of(room)) {
-                    Some(why) => writeln!(out, "{why:?}")?,
+                match ReportsView::new(&self.records).failure(ReportId::for_room(room)) {
+                    Some(message) => writeln!(out, "{message:?}")?,
                     None => writeln!(out, "none")?,
                 }
             }
             "details" => {
-                let id = ReportId::of(self.room(positional(args)?)?);
-                let details = ReportsView::of(&self.records).details(id);
+                let id = ReportId::for_room(self.room(positional(args)?)?);
+                let details = ReportsView::new(&self.records).details(id);
                 let rule_set = details.rule_set.as_ref().map(|id| id.as_str());
                 let (disconnected, reason) = (details.disconnected, &details.reason);
                 writeln!(out, "rule set {rule_set:?} disconnected={disconnected} {reason:?}")?;
             }
-            "checkpoint" => match Checkpoint::of(&self.records, self.room(positional(args)?)?) {
+            "checkpoint" => match Checkpoint::load(&self.records, self.room(positional(args)?)?) {
                 Some(it) => writeln!(out, "after={} bytes={}", it.after, it.bytes.len())?,
                 None => writeln!(out, "none")?,
             },
             "bans" => {
-                let view = BansView::of(&self.records);
-                for (whom, ban) in view.after(None, 9, self.wall()) {
-                    writeln!(out, "{whom} {:?} by {}", ban.reason, ban.by)?;
+                let view = BansView::new(&self.records);
+                for (target, ban) in view.after(None, 9, self.wall()) {
+                    writeln!(out, "{target} {:?} by {}", ban.reason, ban.by)?;
                 }
                 writeln!(out, "{} kept", view.count())?;
             }
             "records" => {
-                let whose = self.player(positional(args)?);
+                let player = self.player(positional(args)?);
                 let has = |(key, value): (Vec<u8>, Value)| {
-                    let text = whose.as_str().as_bytes();
+                    let text = player.as_str().as_bytes();
                     let has = |bytes: &[u8]| bytes.windows(text.len()).any(|part| part == text);
                     (has(&key) || has(&value)).then(|| char::from(key[0]))
                 };
@@ -130,7 +134,7 @@ impl World {
         Ok(out)
     }
 
-    fn show_room(&self, out: &mut String, id: RoomId) -> Result<(), Failure> {
+    fn show_room(&self, out: &mut String, id: RoomId) -> Result<(), ScriptError> {
         let Some(room) = self.machine.room(id) else {
             writeln!(out, "no such room")?;
             return Ok(());
@@ -142,7 +146,7 @@ impl World {
                 None => format!("aborted, removed at {}", end.remove_at),
             },
         };
-        writeln!(out, "{id} home={} turn={}s {state}", room.home, room.setup.clocks.turn_s)?;
+        writeln!(out, "{id} home={} turn={}s {state}", room.coordinator, room.setup.clocks.turn_s)?;
         for (name, seat) in Seat::BOTH.into_iter().zip(room.seats) {
             let bound = if seat.bound { " bound" } else { "" };
             let gone = if seat.gone { " gone" } else { "" };

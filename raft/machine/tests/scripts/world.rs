@@ -5,12 +5,12 @@ use std::error::Error;
 
 use goldenscript::{ArgumentConsumer, Context, Runner};
 use serverv2_machine::{
-    Effect, Entry, Floor, InParty, Incarnation, Issued, KeyScope, LATEST_LEVEL, LogTime, Machine,
-    MemoryRecords, NanoId, NodeId, PartyCode, PlayerId, Position, Proposal, Records, Reply,
-    RequestId, RoomId, ScopedKey, SessionKey, Snapshot, TokenId, WallTime,
+    DedupFloor, Effect, Entry, InPrivateRoom, Incarnation, Issued, KeyScope, LATEST_LEVEL, LogTime,
+    Machine, MemoryRecords, NanoId, NodeId, PlayerId, Position, PrivateRoomCode, Proposal, Records,
+    Reply, RequestId, RoomId, ScopedKey, SessionKey, Snapshot, TokenId, WallTime,
 };
 
-pub(crate) type Failure = Box<dyn Error>;
+pub(crate) type ScriptError = Box<dyn Error>;
 
 /// A state machine, its records, and short names for the ids in it.
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(crate) struct World {
     players: BTreeMap<String, PlayerId>,
     rooms: Vec<RoomId>,
     tokens: Vec<TokenId>,
-    pub(crate) parties: Vec<PartyCode>,
+    pub(crate) private_rooms: Vec<PrivateRoomCode>,
 }
 
 impl Runner for World {
@@ -34,7 +34,7 @@ impl Runner for World {
         &mut self,
         command: &goldenscript::Command,
         context: &Context,
-    ) -> Result<String, Failure> {
+    ) -> Result<String, ScriptError> {
         let mut args = command.consume_args();
         let node = match &context.prefix {
             Some(name) => node_id(name)?,
@@ -69,7 +69,7 @@ impl Runner for World {
             }
         };
         args.reject_next()?;
-        Ok(self.short(&output))
+        Ok(self.shorten(&output))
     }
 }
 
@@ -78,7 +78,7 @@ impl World {
         WallTime(1_700_000_000_000 + self.now)
     }
 
-    fn propose(&mut self, proposal: &Proposal) -> Result<String, Failure> {
+    fn propose(&mut self, proposal: &Proposal) -> Result<String, ScriptError> {
         self.index += 1;
         let position = Position { index: self.index, offset: 0 };
         let applied = self.machine.apply(&mut self.records, position, proposal);
@@ -94,10 +94,10 @@ impl World {
                 }
             }
         }
-        if let Ok(Reply::InParty(InParty { code, .. })) = &applied.outcome
-            && !self.parties.contains(code)
+        if let Ok(Reply::InPrivateRoom(InPrivateRoom { code, .. })) = &applied.outcome
+            && !self.private_rooms.contains(code)
         {
-            self.parties.push(code.clone());
+            self.private_rooms.push(code.clone());
         }
         self.restore_and_compare()?;
         let line = applied.to_string();
@@ -105,17 +105,17 @@ impl World {
         Ok(format!("{request} {}ms {} {rest}\n", proposal.at.0, proposal.command))
     }
 
-    fn restore_and_compare(&self) -> Result<(), Failure> {
+    fn restore_and_compare(&self) -> Result<(), ScriptError> {
         if self.machine.level() > LATEST_LEVEL {
             return Ok(()); // The script simulated a future build, whose snapshot this build cannot restore.
         }
         let bytes = Snapshot::take(&self.machine, &self.records).encode();
-        let (restored, kept) = Snapshot::decode(&bytes)?.restore();
+        let (restored, snapshot_records) = Snapshot::decode(&bytes)?.restore();
         if restored != self.machine {
             return Err("the restored state differs".into());
         }
         let mut records = MemoryRecords::default();
-        for (key, value) in kept {
+        for (key, value) in snapshot_records {
             records.set(key, Some(value));
         }
         if restored.digest(&records) != self.machine.digest(&self.records) {
@@ -124,9 +124,9 @@ impl World {
         Ok(())
     }
 
-    fn start(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String, Failure> {
+    fn start(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String, ScriptError> {
         let mut output = String::new();
-        let mut run = |world: &mut Self, line: String| -> Result<(), Failure> {
+        let mut run = |world: &mut Self, line: String| -> Result<(), ScriptError> {
             let script = goldenscript::generate(world, &format!("{line}\n---\n"))?;
             output.push_str(&script);
             Ok(())
@@ -146,10 +146,14 @@ impl World {
         Ok(output)
     }
 
-    fn floor(&mut self, node: NodeId, args: &mut ArgumentConsumer<'_>) -> Result<String, Failure> {
+    fn floor(
+        &mut self,
+        node: NodeId,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<String, ScriptError> {
         let incarnation = self.incarnation(node, args)?;
         let lowest_open = number(positional(args)?)?;
-        let floors = vec![Floor { node, incarnation, lowest_open }];
+        let floors = vec![DedupFloor { node, incarnation, lowest_open }];
         let entry = Entry { floors, proposals: Vec::new() };
         self.index += 1;
         self.machine.apply_entry(&mut self.records, self.index, &entry);
@@ -161,7 +165,7 @@ impl World {
         node: NodeId,
         name: &str,
         args: &mut ArgumentConsumer<'_>,
-    ) -> Result<RequestId, Failure> {
+    ) -> Result<RequestId, ScriptError> {
         if name == "up" {
             *self.incarnations.entry(node).or_default() += 1;
             self.sequences.insert(node, 0);
@@ -182,7 +186,7 @@ impl World {
         &self,
         node: NodeId,
         args: &mut ArgumentConsumer<'_>,
-    ) -> Result<Incarnation, Failure> {
+    ) -> Result<Incarnation, ScriptError> {
         Ok(Incarnation(match args.take_key("incarnation") {
             Some(text) => number(text)?,
             None => self.incarnations.get(&node).copied().unwrap_or(1),
@@ -192,7 +196,7 @@ impl World {
     fn client_key(
         &mut self,
         args: &mut ArgumentConsumer<'_>,
-    ) -> Result<Option<ScopedKey>, Failure> {
+    ) -> Result<Option<ScopedKey>, ScriptError> {
         let Some(key) = args.take_key("key") else { return Ok(None) };
         let scope = match (args.take_key("of"), args.take_key("at-address")) {
             (Some(player), None) => KeyScope::Player(self.player(player)),
@@ -208,12 +212,12 @@ impl World {
         id
     }
 
-    pub(crate) fn session(&mut self, text: &str) -> Result<SessionKey, Failure> {
+    pub(crate) fn session(&mut self, text: &str) -> Result<SessionKey, ScriptError> {
         let (player, session) = text.split_once('/').ok_or("expected PLAYER/SESSION")?;
         Ok(SessionKey { player: self.player(player), session: session.parse()? })
     }
 
-    pub(crate) fn room(&self, name: &str) -> Result<RoomId, Failure> {
+    pub(crate) fn room(&self, name: &str) -> Result<RoomId, ScriptError> {
         let number: usize = number(name.strip_prefix('r').ok_or("expected rN")?)?;
         match self.rooms.get(number - 1) {
             Some(room) => Ok(*room),
@@ -221,7 +225,7 @@ impl World {
         }
     }
 
-    pub(crate) fn token(&self, name: &str) -> Result<TokenId, Failure> {
+    pub(crate) fn token(&self, name: &str) -> Result<TokenId, ScriptError> {
         if name.starts_with("old-") {
             return Ok(format!("{name:-<21}").parse()?);
         }
@@ -230,7 +234,7 @@ impl World {
     }
 
     /// Replaces the ids in a text with their short names.
-    pub(crate) fn short(&self, text: &str) -> String {
+    pub(crate) fn shorten(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for (name, id) in &self.players {
             text = text.replace(&format!("{id}:"), &format!("{name}/"));
@@ -242,8 +246,8 @@ impl World {
         for (number, token) in (1..).zip(&self.tokens) {
             text = text.replace(token.as_str(), &format!("t{number}"));
         }
-        for (number, party) in (1..).zip(&self.parties) {
-            text = text.replace(party.as_str(), &format!("p{number}"));
+        for (number, private_room) in (1..).zip(&self.private_rooms) {
+            text = text.replace(private_room.as_str(), &format!("p{number}"));
         }
         for length in [1025, 1024, 65] {
             text = text.replace(&"x".repeat(length), &format!("[{length} bytes]"));
@@ -252,17 +256,17 @@ impl World {
     }
 }
 
-pub(crate) fn positional<'a>(args: &mut ArgumentConsumer<'a>) -> Result<&'a str, Failure> {
+pub(crate) fn positional<'a>(args: &mut ArgumentConsumer<'a>) -> Result<&'a str, ScriptError> {
     args.next_pos().ok_or_else(|| "an argument is missing".into())
 }
 
-pub(crate) fn number<T: std::str::FromStr>(text: &str) -> Result<T, Failure>
+pub(crate) fn number<T: std::str::FromStr>(text: &str) -> Result<T, ScriptError>
 where
     T::Err: Error + 'static,
 {
     Ok(text.parse::<T>()?)
 }
 
-pub(crate) fn node_id(text: &str) -> Result<NodeId, Failure> {
+pub(crate) fn node_id(text: &str) -> Result<NodeId, ScriptError> {
     Ok(NodeId(number(text.strip_prefix('n').ok_or("expected nN")?)?))
 }

@@ -10,12 +10,16 @@ use serverv2_machine::{
 
 use super::*;
 
-fn pending(requests: &Arc<Requests>, command: Command, deadline: Instant) -> (Pending, Ticket) {
-    Pending::new(requests.claim(requests.next()), command, None, deadline).unwrap()
+fn pending(
+    requests: &Arc<RequestTracker>,
+    command: Command,
+    deadline: Instant,
+) -> (PendingProposal, ProposalHandle) {
+    PendingProposal::new(requests.claim(requests.next()), command, None, deadline).unwrap()
 }
 
-fn requests() -> Arc<Requests> {
-    Arc::new(Requests::new(NodeId(1), Incarnation(1)))
+fn requests() -> Arc<RequestTracker> {
+    Arc::new(RequestTracker::new(NodeId(1), Incarnation(1)))
 }
 
 fn later() -> Instant {
@@ -36,19 +40,19 @@ fn join(team_bytes: usize) -> Command {
 }
 
 #[tokio::test]
-async fn an_entry_takes_what_waits_within_its_bounds_and_loses_nothing() {
+async fn batches_respect_entry_limits_and_lose_no_proposal() {
     let requests = requests();
     let (sender, queue) = mpsc::channel(4096);
-    let mut tickets = Vec::new();
+    let mut handles = Vec::new();
     for number in 0..3000 {
         let command = if number % 50 == 0 { join(16_000) } else { Tick.into() };
-        let (pending, ticket) = pending(&requests, command, later());
+        let (pending, handle) = pending(&requests, command, later());
         sender.try_send(pending).ok().unwrap();
-        tickets.push(ticket);
+        handles.push(handle);
     }
     let mut seen = HashSet::new();
     drop(sender);
-    let mut waiting = Waiting::new(queue);
+    let mut waiting = ProposalQueue::new(queue);
     while let Some(batch) = waiting.next().await {
         assert!(batch.len() <= ENTRY_PROPOSALS_MAX);
         let proposals = batch.iter().map(|pending| pending.proposal.clone());
@@ -60,38 +64,42 @@ async fn an_entry_takes_what_waits_within_its_bounds_and_loses_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_storm_of_sessions_goes_with_the_next_command_or_after_a_moment() {
+async fn session_burst_is_sent_with_next_command_or_after_delay() {
     let requests = requests();
     let (sender, queue) = mpsc::channel(ENTRY_PROPOSALS_MAX);
-    let mut waiting = Waiting::new(queue);
+    let mut waiting = ProposalQueue::new(queue);
     let send = |command| {
         let (pending, _) = pending(&requests, command, later());
         let request = pending.proposal.request;
         sender.try_send(pending).ok().unwrap();
         request
     };
-    let goodbye = || {
+    let close_session = || {
         send(CloseSession { session: session(), socket: "k".parse().unwrap(), grace_ms: 0 }.into())
     };
-    let at_once = |waiting: &mut Waiting| {
+    let poll_batch = |waiting: &mut ProposalQueue| {
         let batch = tokio::task::unconstrained(waiting.next()).now_or_never().flatten();
         Vec::from_iter(batch.iter().flatten().map(|it| it.proposal.request))
     };
-    for _ in 0..convoy::ALONE_MAX {
-        assert_eq!(vec![goodbye()], at_once(&mut waiting), "the first few are sent immediately");
+    for _ in 0..throttle::BURST_MAX {
+        assert_eq!(
+            vec![close_session()],
+            poll_batch(&mut waiting),
+            "the first few are sent immediately"
+        );
     }
-    let mut sent = vec![goodbye(), goodbye()];
-    assert_eq!(at_once(&mut waiting), []);
+    let mut sent = vec![close_session(), close_session()];
+    assert_eq!(poll_batch(&mut waiting), []);
     sent.push(send(Tick.into()));
-    assert_eq!(at_once(&mut waiting), sent, "another command flushes the batch, in order");
+    assert_eq!(poll_batch(&mut waiting), sent, "another command flushes the batch, in order");
 
-    let full = Vec::from_iter((0..ENTRY_PROPOSALS_MAX).map(|_| goodbye()));
-    assert_eq!(at_once(&mut waiting), full);
+    let full = Vec::from_iter((0..ENTRY_PROPOSALS_MAX).map(|_| close_session()));
+    assert_eq!(poll_batch(&mut waiting), full);
 
-    let (_, began) = (goodbye(), Instant::now());
-    assert_eq!((waiting.next().await.unwrap().len(), began.elapsed()), (1, convoy::PERIOD));
-    tokio::time::sleep(convoy::PERIOD).await;
-    assert_eq!(vec![goodbye()], at_once(&mut waiting), "the burst is over");
+    let (_, started) = (close_session(), Instant::now());
+    assert_eq!((waiting.next().await.unwrap().len(), started.elapsed()), (1, throttle::PERIOD));
+    tokio::time::sleep(throttle::PERIOD).await;
+    assert_eq!(vec![close_session()], poll_batch(&mut waiting), "the burst is over");
 }
 
 fn report(bytes: usize) -> Command {
@@ -100,19 +108,19 @@ fn report(bytes: usize) -> Command {
 }
 
 #[tokio::test]
-async fn a_report_may_be_large_and_shares_its_entry_with_nobody_then() {
+async fn large_report_gets_its_own_entry() {
     let requests = requests();
     let (sender, queue) = mpsc::channel(16);
-    let mut tickets = Vec::new();
+    let mut handles = Vec::new();
     let large = report(REPORT_BYTES_MAX);
     for command in [Tick.into(), Tick.into(), large, report(1), Tick.into(), Tick.into()] {
-        let (pending, ticket) = pending(&requests, command, later());
+        let (pending, handle) = pending(&requests, command, later());
         sender.try_send(pending).ok().unwrap();
-        tickets.push(ticket);
+        handles.push(handle);
     }
     let mut sizes = Vec::new();
     drop(sender);
-    let mut waiting = Waiting::new(queue);
+    let mut waiting = ProposalQueue::new(queue);
     while let Some(batch) = waiting.next().await {
         let proposals = batch.iter().map(|pending| pending.proposal.clone());
         let entry = Entry { floors: vec![requests.floor()], proposals: proposals.collect() };
@@ -121,33 +129,33 @@ async fn a_report_may_be_large_and_shares_its_entry_with_nobody_then() {
     }
     assert_eq!(sizes, [2, 1, 3]);
     let hold = requests.claim(requests.next());
-    let refused = Pending::new(hold, report(ENTRY_BYTES_MAX), None, later()).err();
-    assert_eq!(refused, Some(ProposeError::TooLarge));
+    let rejected = PendingProposal::new(hold, report(ENTRY_BYTES_MAX), None, later()).err();
+    assert_eq!(rejected, Some(ProposeError::TooLarge));
 }
 
 #[tokio::test]
-async fn a_proposal_that_is_too_large_is_refused() {
+async fn oversized_proposal_is_rejected() {
     let requests = requests();
     let hold = requests.claim(requests.next());
-    let refused = Pending::new(hold, join(PROPOSAL_BYTES_MAX), None, later()).err();
-    assert_eq!(refused, Some(ProposeError::TooLarge));
-    assert_eq!(requests.open(), 0);
+    let rejected = PendingProposal::new(hold, join(PROPOSAL_BYTES_MAX), None, later()).err();
+    assert_eq!(rejected, Some(ProposeError::TooLarge));
+    assert_eq!(requests.open_count(), 0);
 }
 
 #[tokio::test]
-async fn only_a_proposal_that_never_left_is_called_busy() {
+async fn only_unsent_proposal_fails_with_busy() {
     let requests = requests();
     let late = Instant::now();
-    let (waited, ticket_of_waited) = pending(&requests, Tick.into(), late);
-    let (left, ticket_of_left) = pending(&requests, Tick.into(), late);
-    let (wanted, ticket_of_wanted) = pending(&requests, Tick.into(), later());
-    assert!(left.phase.leave());
-    let kept = still_wanted(vec![waited, left, wanted]);
+    let (waited, waited_handle) = pending(&requests, Tick.into(), late);
+    let (sent, sent_handle) = pending(&requests, Tick.into(), late);
+    let (wanted, wanted_handle) = pending(&requests, Tick.into(), later());
+    assert!(sent.phase.mark_sent());
+    let kept = retain_live(vec![waited, sent, wanted]);
     assert_eq!(kept.len(), 1);
-    assert_eq!(ticket_of_waited.refused.await, Ok(ProposeError::Busy));
-    assert_eq!(ticket_of_left.refused.await, Ok(ProposeError::Unknown));
-    assert!(!ticket_of_wanted.phase.cancel(), "the proposal may have been sent");
-    kept[0].phase.come_back();
-    assert!(ticket_of_wanted.phase.cancel());
-    assert!(still_wanted(kept).is_empty(), "a cancelled proposal is not sent");
+    assert_eq!(waited_handle.rejected.await, Ok(ProposeError::Busy));
+    assert_eq!(sent_handle.rejected.await, Ok(ProposeError::Unknown));
+    assert!(!wanted_handle.phase.cancel(), "the proposal may have been sent");
+    kept[0].phase.mark_unsent();
+    assert!(wanted_handle.phase.cancel());
+    assert!(retain_live(kept).is_empty(), "a cancelled proposal is not sent");
 }

@@ -17,7 +17,7 @@ use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
 /// A defect injected into all disks for the whole simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Planted {
+pub enum PlantedDefect {
     /// Entries are reported as durable before they are synced.
     AppendUnsynced,
     /// Votes are reported as durable before they are synced.
@@ -25,26 +25,26 @@ pub enum Planted {
 }
 
 thread_local! {
-    static PLANTED: Cell<Option<Planted>> = const { Cell::new(None) };
+    static PLANTED: Cell<Option<PlantedDefect>> = const { Cell::new(None) };
 }
 
 /// Injects a defect into the nodes on this thread.
-pub fn plant(defect: Planted) {
+pub fn plant(defect: PlantedDefect) {
     PLANTED.set(Some(defect));
 }
 
-fn is_planted(defect: Planted) -> bool {
+fn is_planted(defect: PlantedDefect) -> bool {
     PLANTED.get() == Some(defect)
 }
 
 /// The Raft log of one disk. Clones share it.
 #[derive(Clone)]
-pub(crate) struct Log(Disk, Replica);
+pub(crate) struct SimulatedLog(Disk, Replica);
 
 impl Disk {
     /// Returns this disk's Raft log. `replica` is the state to which its entries are applied.
-    pub(crate) fn log(&self, replica: Replica) -> Log {
-        Log(self.clone(), replica)
+    pub(crate) fn log(&self, replica: Replica) -> SimulatedLog {
+        SimulatedLog(self.clone(), replica)
     }
 }
 
@@ -52,7 +52,7 @@ fn decode(bytes: &[u8]) -> io::Result<LogEntry> {
     LogRecord::decode(bytes).map(|record| record.0).map_err(io::Error::other)
 }
 
-impl RaftLogReader<TypeConfig> for Log {
+impl RaftLogReader<TypeConfig> for SimulatedLog {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -70,7 +70,7 @@ impl RaftLogReader<TypeConfig> for Log {
     }
 }
 
-impl RaftLogStorage<TypeConfig> for Log {
+impl RaftLogStorage<TypeConfig> for SimulatedLog {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
@@ -85,7 +85,7 @@ impl RaftLogStorage<TypeConfig> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        if is_planted(Planted::VoteUnsynced) {
+        if is_planted(PlantedDefect::VoteUnsynced) {
             self.0.write(Write::Vote(*vote), None);
             return Ok(());
         }
@@ -118,7 +118,7 @@ impl RaftLogStorage<TypeConfig> for Log {
             Ok((record.index(), bytes.into()))
         };
         let entries = entries.into_iter().map(encode).collect::<Result<_, io::Error>>()?;
-        if is_planted(Planted::AppendUnsynced) {
+        if is_planted(PlantedDefect::AppendUnsynced) {
             self.0.write(Write::Entries(entries), None);
             callback.io_completed(Ok(()));
         } else {

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 
 use crate::delta::Delta;
 use crate::engine::{Sink, Target, Viewer, Visible};
-use crate::message::{Event, Message, What};
+use crate::message::{AnyEvent, Event, Message};
 use crate::patch::patch;
 use crate::view::{BattleView, Category, Element, Multihit, PetView, SkillView};
 
@@ -21,24 +21,24 @@ pub(super) const VIEWERS: [Viewer; 3] =
 
 /// How thoroughly the clients check each message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Care {
+pub(super) enum CheckLevel {
     /// Apply the delta and compare the whole state after every message.
     Patch,
     /// Serialise each message as it would be sent, for the digest.
     Write,
     /// Only check the views for leaks of hidden information.
-    Look,
+    ViewsOnly,
 }
 
 pub(super) struct Clients {
-    care: Care,
+    check_level: CheckLevel,
     copies: [Client; 3],
     next_sequence: u64,
     digest: Sha256,
     /// Messages since the last [`Clients::take`], each with its three deltas.
-    told: Vec<(Message, [Option<Value>; 3])>,
+    received: Vec<(Message, [Option<Value>; 3])>,
     /// Ids of the pets and skills that the messages have revealed.
-    seen: BTreeSet<NanoId>,
+    revealed: BTreeSet<NanoId>,
     /// Seat, id and name of each pet whose name is a unique marker, for detecting leaks.
     secrets: Vec<(Seat, NanoId, String)>,
     pub(super) messages: u64,
@@ -55,16 +55,16 @@ struct Client {
 impl Client {
     /// Converts a view to the expected JSON, reusing the previous result for unchanged pets.
     fn read(&mut self, view: &BattleView) {
-        let mut former = std::mem::take(&mut self.read);
+        let mut previous = std::mem::take(&mut self.read);
         let mut rest = view.clone();
         let teams = rest.players.each_mut().map(|player| std::mem::take(&mut player.team));
-        let mut read = as_read(&rest);
+        let mut read = json_round_trip(&rest);
         read.as_object_mut().unwrap().remove("sequenceId");
         for (seat, team) in teams.iter().enumerate() {
             let last = self.last.as_ref().map_or(&[][..], |last| &last.players[seat].team);
             let pets = team.iter().enumerate().map(|(place, pet)| match last.get(place) {
-                Some(same) if same == pet => former["players"][seat]["team"][place].take(),
-                _ => as_read(pet),
+                Some(same) if same == pet => previous["players"][seat]["team"][place].take(),
+                _ => json_round_trip(pet),
             });
             read["players"][seat]["team"] = pets.collect();
         }
@@ -73,20 +73,20 @@ impl Client {
 }
 
 /// Round-trips through JSON text, as the deltas do, because parsing a float may lose its last bit.
-fn as_read(value: &impl serde::Serialize) -> Value {
+fn json_round_trip(value: &impl serde::Serialize) -> Value {
     serde_json::from_str(&serde_json::to_string(value).unwrap()).unwrap()
 }
 
 impl Clients {
-    pub(super) fn new(care: Care) -> Self {
+    pub(super) fn new(check_level: CheckLevel) -> Self {
         let client = || Client { last: None, copy: json!({}), read: Value::Null };
         Self {
-            care,
+            check_level,
             copies: [client(), client(), client()],
             next_sequence: 0,
             digest: Sha256::new(),
-            told: Vec::new(),
-            seen: BTreeSet::new(),
+            received: Vec::new(),
+            revealed: BTreeSet::new(),
             secrets: Vec::new(),
             messages: 0,
         }
@@ -94,7 +94,7 @@ impl Clients {
 
     /// Takes the messages since the last call, with the deltas for A, B and the observer.
     pub(super) fn take(&mut self) -> Vec<(Message, [Option<Value>; 3])> {
-        std::mem::take(&mut self.told)
+        std::mem::take(&mut self.received)
     }
 
     /// Returns the digest of all messages sent to any viewer.
@@ -103,24 +103,24 @@ impl Clients {
     }
 
     /// Checks the initial state and records what is visible from the start: both active pets.
-    pub(super) fn look_before_start(&mut self, state: &dyn Visible) {
-        let view = state.look(Viewer::Observer).into_pets().unwrap();
+    pub(super) fn check_initial_state(&mut self, state: &dyn Visible) {
+        let view = state.view(Viewer::Observer).into_pets().unwrap();
         assert_eq!(view.sequence_id, None);
-        self.seen.extend(view.players.iter().map(|player| player.active_pet));
+        self.revealed.extend(view.players.iter().map(|player| player.active_pet));
         for (seat, player) in Seat::BOTH.into_iter().zip(&view.players) {
             let secret = player.team.iter().filter(|pet| pet.name.starts_with("secret"));
             let secret = secret.map(|pet| (seat, pet.id, pet.name.to_string()));
             self.secrets.extend(secret);
         }
         for viewer in VIEWERS {
-            self.check_hidden(viewer, &state.look(viewer).into_pets().unwrap());
+            self.check_hidden(viewer, &state.view(viewer).into_pets().unwrap());
         }
     }
 
     /// Asserts that a message to a player does not name an opposing pet that has not appeared yet.
     fn check_text(&self, viewer: Viewer, sent: &str) {
         for (seat, id, name) in &self.secrets {
-            let hidden = viewer == Viewer::Player(seat.opponent()) && !self.seen.contains(id);
+            let hidden = viewer == Viewer::Player(seat.opponent()) && !self.revealed.contains(id);
             assert!(!hidden || !sent.contains(name.as_str()), "{sent}");
         }
     }
@@ -130,7 +130,7 @@ impl Clients {
             let own = viewer == Viewer::Observer || viewer == Viewer::Player(seat);
             assert_eq!(player.modifier_state.is_some(), own);
             for pet in &player.team {
-                let may_see = own || self.seen.contains(&pet.id);
+                let may_see = own || self.revealed.contains(&pet.id);
                 self.check_pet(pet, own, may_see);
             }
         }
@@ -145,7 +145,7 @@ impl Clients {
             assert_eq!((pet.level, pet.current_hp, pet.max_hp), (0, 0, 0));
         }
         for skill in pet.skills.iter().flat_map(|skills| skills.iter()) {
-            let may_see = own || self.seen.contains(&skill.id);
+            let may_see = own || self.revealed.contains(&skill.id);
             assert_eq!((skill.is_unknown, skill.modifier_state.is_some()), (!may_see, own));
             if !may_see {
                 check_placeholder(skill);
@@ -180,16 +180,16 @@ impl Sink for Clients {
         self.next_sequence += 1;
         self.messages += 1;
         match &message.event {
-            What::Pets(Event::PetSwitch { to_pet, .. }) => self.seen.insert(*to_pet),
-            What::Pets(Event::SkillUse { skill, .. }) => self.seen.insert(*skill),
+            AnyEvent::Pets(Event::PetSwitch { to_pet, .. }) => self.revealed.insert(*to_pet),
+            AnyEvent::Pets(Event::SkillUse { skill, .. }) => self.revealed.insert(*skill),
             _ => false,
         };
         let mut deltas = [None, None, None];
         for (index, viewer) in VIEWERS.into_iter().enumerate() {
-            let view = state.look(viewer).into_pets().unwrap();
+            let view = state.view(viewer).into_pets().unwrap();
             assert_eq!(view.sequence_id, Some(message.sequence_id));
             self.check_hidden(viewer, &view);
-            if self.care == Care::Look {
+            if self.check_level == CheckLevel::ViewsOnly {
                 continue;
             }
             let delta = Delta::between(self.copies[index].last.as_ref(), &view);
@@ -197,7 +197,7 @@ impl Sink for Clients {
             self.check_text(viewer, &sent);
             self.digest.update(&sent);
             let client = &mut self.copies[index];
-            if self.care == Care::Patch {
+            if self.check_level == CheckLevel::Patch {
                 let mut sent: Value = serde_json::from_str(&sent).unwrap();
                 if let Some(delta) = sent.get_mut("stateDelta").map(Value::take) {
                     patch(&mut client.copy, &delta);
@@ -208,8 +208,8 @@ impl Sink for Clients {
             }
             client.last = Some(view);
         }
-        if self.care == Care::Patch {
-            self.told.push((message, deltas));
+        if self.check_level == CheckLevel::Patch {
+            self.received.push((message, deltas));
         }
     }
 }

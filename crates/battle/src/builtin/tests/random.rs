@@ -7,7 +7,7 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 use serde_json::{Value, json};
 use serverv2_machine::{Clocks, LeaveReason, LogTime, Outcome, Seat, WallTime};
 
-use super::client::{Care, Clients};
+use super::client::{CheckLevel, Clients};
 use super::{CLOCKS, ENGINE, PACK, animation, call, player, setup};
 use crate::engine::{
     AnimationStart, Battle, BattleEngine, Progress, Selection, Target, TimerPhase, Verdict, Viewer,
@@ -19,19 +19,19 @@ const BATTLES: u64 = 200;
 /// Maximum number of inputs in a battle of this test. The clocks end every battle before that.
 const INPUTS_MAX: u32 = 4_000;
 
-struct Chance(ChaCha8Rng);
+struct BattleRng(ChaCha8Rng);
 
-impl Chance {
+impl BattleRng {
     fn below(&mut self, bound: usize) -> usize {
         self.0.next_u32() as usize % bound
     }
 
-    fn one_in(&mut self, of: usize) -> bool {
-        self.below(of) == 0
+    fn one_in(&mut self, odds: usize) -> bool {
+        self.below(odds) == 0
     }
 
-    fn pick<'a, T>(&mut self, of: &'a [T]) -> &'a T {
-        &of[self.below(of.len())]
+    fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
+        &items[self.below(items.len())]
     }
 
     fn seat(&mut self) -> Seat {
@@ -79,7 +79,7 @@ impl Chance {
                 picked => picked,
             };
         }
-        let view = battle.look(Viewer::Observer).into_pets().unwrap();
+        let view = battle.view(Viewer::Observer).into_pets().unwrap();
         let pets: Vec<_> = view.players.iter().flat_map(|side| &side.team).collect();
         let pet = self.below(pets.len());
         let skills = pets[pet].skills.as_deref().unwrap_or_default();
@@ -99,7 +99,7 @@ impl Chance {
 
 /// Summary of a finished battle.
 #[derive(Debug, PartialEq)]
-struct Played {
+struct BattleSummary {
     outcome: Outcome,
     digest: [u8; 32],
     inputs: u32,
@@ -107,17 +107,17 @@ struct Played {
     messages: u64,
 }
 
-fn play(seed: u64, care: Care) -> Played {
-    let mut chance = Chance(ChaCha8Rng::seed_from_u64(seed));
-    let teams = Seat::BOTH.map(|seat| chance.team(seat));
+fn play(seed: u64, check_level: CheckLevel) -> BattleSummary {
+    let mut rng = BattleRng(ChaCha8Rng::seed_from_u64(seed));
+    let teams = Seat::BOTH.map(|seat| rng.team(seat));
     let clocks = Clocks {
-        turn_s: 1 + chance.below(30) as u32,
-        total_s: 20 + chance.below(400) as u32,
-        animation_max_ms: chance.below(20_000) as u32,
+        turn_s: 1 + rng.below(30) as u32,
+        total_s: 20 + rng.below(400) as u32,
+        animation_max_ms: rng.below(20_000) as u32,
     };
     let mut battle = ENGINE.init(&setup(&ENGINE, &teams, seed, clocks)).unwrap();
-    let mut clients = Clients::new(care);
-    clients.look_before_start(&*battle);
+    let mut clients = Clients::new(check_level);
+    clients.check_initial_state(&*battle);
     let mut animations = Vec::new();
     let mut now_ms = 0;
     let mut progress = Progress::default();
@@ -125,17 +125,17 @@ fn play(seed: u64, care: Care) -> Played {
     while progress.result.is_none() {
         input += 1;
         assert!(input < INPUTS_MAX, "the battle does not end");
-        now_ms += chance.below(700) as u64;
-        if chance.one_in(30) {
+        now_ms += rng.below(700) as u64;
+        if rng.one_in(30) {
             now_ms = progress.wake_at.map_or(now_ms, |at| at.0.max(now_ms));
         }
         let call = call(now_ms, input);
-        let seat = chance.seat();
-        progress = match chance.below(100) {
+        let seat = rng.seat();
+        progress = match rng.below(100) {
             0..75 => {
-                let selection = chance.selection(&*battle, seat);
+                let selection = rng.selection(&*battle, seat);
                 let expected = battle.check(seat, &selection);
-                let listed = lists(&*battle, seat, &selection);
+                let listed = is_listed(&*battle, seat, &selection);
                 assert_eq!(expected == Verdict::Accepted, listed, "{selection:?}");
                 let (verdict, progress) = battle.submit(seat, &selection, call, &mut clients);
                 assert_eq!(verdict, expected);
@@ -148,8 +148,8 @@ fn play(seed: u64, care: Care) -> Played {
                 progress
             }
             82..90 => {
-                let expected_ms = 1 + chance.below(30_000) as u32;
-                let animation = animation(seat, chance.seat(), expected_ms);
+                let expected_ms = 1 + rng.below(30_000) as u32;
+                let animation = animation(seat, rng.seat(), expected_ms);
                 let (start, progress) = battle.start_animation(&animation, call, &mut clients);
                 if let AnimationStart::Started { id } = start {
                     animations.push(id);
@@ -157,10 +157,10 @@ fn play(seed: u64, care: Care) -> Played {
                 progress
             }
             90..96 if !animations.is_empty() => {
-                let id = animations.swap_remove(chance.below(animations.len()));
+                let id = animations.swap_remove(rng.below(animations.len()));
                 battle.end_animation(&id, call, &mut clients)
             }
-            96 if chance.one_in(20) => {
+            96 if rng.one_in(20) => {
                 battle.leave(seat, LeaveReason::GraceExpired, call, &mut clients)
             }
             _ => battle.start(call, &mut clients),
@@ -168,17 +168,17 @@ fn play(seed: u64, care: Care) -> Played {
         check_between_calls(&*battle, &progress, now_ms);
     }
     check_after_the_end(&mut *battle, &mut clients, input, now_ms);
-    Played {
+    BattleSummary {
         outcome: progress.result.expect("the loop ended"),
         inputs: input,
-        turns: battle.look(Viewer::Observer).into_pets().unwrap().current_turn,
+        turns: battle.view(Viewer::Observer).into_pets().unwrap().current_turn,
         messages: clients.messages,
         digest: clients.digest(),
     }
 }
 
 /// Whether `available` lists the selection, ignoring the target.
-fn lists(battle: &dyn Battle, seat: Seat, selection: &Selection) -> bool {
+fn is_listed(battle: &dyn Battle, seat: Seat, selection: &Selection) -> bool {
     battle.available(seat).iter().any(|listed| match (listed, selection) {
         (Selection::UseSkill { skill: a, .. }, Selection::UseSkill { skill: b, .. }) => a == b,
         (listed, selection) => listed == selection,
@@ -187,8 +187,12 @@ fn lists(battle: &dyn Battle, seat: Seat, selection: &Selection) -> bool {
 
 fn check_between_calls(battle: &dyn Battle, progress: &Progress, now_ms: u64) {
     assert_eq!(battle.progress(), *progress);
-    let status = battle.look(Viewer::Observer).into_pets().unwrap().status;
-    assert_eq!(status == Status::On, !progress.pending.is_empty(), "a running battle waits for a player");
+    let status = battle.view(Viewer::Observer).into_pets().unwrap().status;
+    assert_eq!(
+        status == Status::On,
+        !progress.pending.is_empty(),
+        "a running battle waits for a player"
+    );
     assert_eq!(status == Status::On, progress.wake_at.is_some(), "a running battle has a deadline");
     assert_eq!(status == Status::Ended, progress.result.is_some());
     for seat in Seat::BOTH {
@@ -223,9 +227,9 @@ fn check_after_the_end(battle: &mut dyn Battle, clients: &mut Clients, input: u3
 }
 
 /// Prints the seed on a panic, so that the failing battle can be replayed on its own.
-struct Named(u64);
+struct SeedGuard(u64);
 
-impl Drop for Named {
+impl Drop for SeedGuard {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("in the battle with seed {}", self.0);
@@ -234,7 +238,7 @@ impl Drop for Named {
 }
 
 #[test]
-fn what_must_hold_holds_in_hundreds_of_battles() {
+fn invariants_hold_in_random_battles() {
     let mut reasons = BTreeMap::<String, u32>::new();
     // Patching JSON for every message is slow, so the battles are split across threads.
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -252,14 +256,14 @@ fn what_must_hold_holds_in_hundreds_of_battles() {
 }
 
 fn play_twice(seed: u64) -> Outcome {
-    let _named = Named(seed);
-    let played = play(seed, Care::Patch);
-    assert_eq!(play(seed, Care::Write), played, "equal inputs give equal messages");
+    let _guard = SeedGuard(seed);
+    let played = play(seed, CheckLevel::Patch);
+    assert_eq!(play(seed, CheckLevel::Write), played, "equal inputs give equal messages");
     played.outcome
 }
 
 #[test]
-fn sample_teams_fight_neither_too_short_nor_too_long() {
+fn sample_team_battles_last_5_to_40_turns() {
     let mut turns: Vec<u32> = (0..200).map(sensible_battle).collect();
     turns.sort_unstable();
     println!("turns: median {}, {turns:?}", turns[100]);
@@ -270,28 +274,28 @@ fn sample_teams_fight_neither_too_short_nor_too_long() {
 /// Plays a battle in which the players use a random affordable skill and occasionally switch. Returns the number of
 /// turns.
 fn sensible_battle(seed: u64) -> u32 {
-    let mut chance = Chance(ChaCha8Rng::seed_from_u64(seed));
+    let mut rng = BattleRng(ChaCha8Rng::seed_from_u64(seed));
     let teams =
-        Seat::BOTH.map(|seat| sample_team_from(&PACK, player(seat), "sample", chance.below(16), 3));
+        Seat::BOTH.map(|seat| sample_team_from(&PACK, player(seat), "sample", rng.below(16), 3));
     let mut battle = ENGINE.init(&setup(&ENGINE, &teams, seed, CLOCKS)).unwrap();
-    let mut clients = Clients::new(Care::Look);
-    clients.look_before_start(&*battle);
+    let mut clients = Clients::new(CheckLevel::ViewsOnly);
+    clients.check_initial_state(&*battle);
     let mut input = 1;
     let mut progress = battle.start(call(0, input), &mut clients);
     while progress.result.is_none() {
         let seat = progress.pending[0];
         let available = battle.available(seat);
-        let choice = match chance.below(10) {
+        let choice = match rng.below(10) {
             0 => available.len() - 1 - usize::from(available.len() > 1),
             _ => {
                 let skills = available.iter();
                 let is_skill = |choice: &&Selection| matches!(choice, Selection::UseSkill { .. });
                 let skills = skills.take_while(is_skill).count();
-                if skills == 0 { 0 } else { chance.below(skills) }
+                if skills == 0 { 0 } else { rng.below(skills) }
             }
         };
         input += 1;
         (_, progress) = battle.submit(seat, &available[choice], call(0, input), &mut clients);
     }
-    battle.look(Viewer::Observer).into_pets().unwrap().current_turn
+    battle.view(Viewer::Observer).into_pets().unwrap().current_turn
 }

@@ -18,18 +18,18 @@ use goldenscript::{Command, Context, Runner};
 use serde_json::{Value, json};
 use serverv2_machine::{Clocks, LeaveReason, LogTime, Seat, WallTime};
 
-use super::client::{Care, Clients, VIEWERS};
+use super::client::{CheckLevel, Clients, VIEWERS};
 use super::{CLOCKS, ENGINE, PACK, animation, call, player, setup};
 use crate::engine::{
-    AnimationStart, Battle, BattleEngine, Call, Progress, Selection, Target, Viewer,
+    AnimationStart, Battle, BattleEngine, CallContext, Progress, Selection, Target, Viewer,
 };
 
 #[derive(Default)]
 struct Script {
-    fight: Option<Fight>,
+    fight: Option<ScriptBattle>,
 }
 
-struct Fight {
+struct ScriptBattle {
     battle: Box<dyn Battle>,
     clients: Clients,
     now_ms: u64,
@@ -47,7 +47,7 @@ impl Runner for Script {
 
     fn run(&mut self, command: &Command, _context: &Context) -> Outcome<String> {
         if command.name == "battle" {
-            let (fight, output) = Fight::new(command)?;
+            let (fight, output) = ScriptBattle::new(command)?;
             self.fight = Some(fight);
             return Ok(output);
         }
@@ -59,7 +59,7 @@ impl Runner for Script {
     }
 }
 
-impl Fight {
+impl ScriptBattle {
     fn new(command: &Command) -> Outcome<(Self, String)> {
         let mut args = command.consume_args();
         let mut clocks = CLOCKS;
@@ -82,8 +82,8 @@ impl Fight {
         let [a, b] = <[Value; 2]>::try_from(teams).expect("two seats");
         let setup = setup(&ENGINE, &[a, b], seed.into(), clocks);
         let battle = ENGINE.init(&setup)?;
-        let mut clients = Clients::new(Care::Patch);
-        clients.look_before_start(&*battle);
+        let mut clients = Clients::new(CheckLevel::Patch);
+        clients.check_initial_state(&*battle);
         let mut fight = Self {
             battle,
             clients,
@@ -93,18 +93,18 @@ impl Fight {
             animations: Vec::new(),
             shown: None,
         };
-        let output = fight.name_everything();
+        let output = fight.assign_short_names();
         Ok((fight, output))
     }
 
     /// Assigns short names to players, pets and skills, and returns a legend.
-    fn name_everything(&mut self) -> String {
-        let view = self.battle.look(Viewer::Observer).into_pets().unwrap();
+    fn assign_short_names(&mut self) -> String {
+        let view = self.battle.view(Viewer::Observer).into_pets().unwrap();
         let mut output = String::new();
         for (seat, side) in Seat::BOTH.into_iter().zip(&view.players) {
             self.names.insert(side.id.to_string(), seat.to_string());
-            for (place, pet) in side.team.iter().enumerate() {
-                let name = format!("{seat}{}", place + 1);
+            for (index, pet) in side.team.iter().enumerate() {
+                let name = format!("{seat}{}", index + 1);
                 self.names.insert(pet.id.to_string(), name.clone());
                 let mut skills = Vec::new();
                 for skill in pet.skills.iter().flat_map(|skills| skills.iter()) {
@@ -133,7 +133,7 @@ impl Fight {
     fn selection(&self, seat: Seat, words: &[&str]) -> Outcome<Selection> {
         Ok(match words {
             ["use", skill] => {
-                let view = self.battle.look(Viewer::Observer).into_pets().unwrap();
+                let view = self.battle.view(Viewer::Observer).into_pets().unwrap();
                 let active = self.short(view.players[seat.index()].active_pet.as_str());
                 let skill = if skill.contains('.') {
                     (*skill).to_owned()
@@ -152,7 +152,7 @@ impl Fight {
         })
     }
 
-    fn next_call(&mut self) -> Call {
+    fn next_call(&mut self) -> CallContext {
         self.input += 1;
         call(self.now_ms, self.input)
     }
@@ -168,10 +168,10 @@ impl Fight {
                 let call = self.next_call();
                 self.battle.tick(call, &mut self.clients)
             }
-            ("leave", [who]) => {
+            ("leave", [seat_name]) => {
                 let call = self.next_call();
                 let reason = LeaveReason::Disconnected;
-                self.battle.leave(seat(who)?, reason, call, &mut self.clients)
+                self.battle.leave(seat(seat_name)?, reason, call, &mut self.clients)
             }
             ("A" | "B", choice) => {
                 let seat = seat(name)?;
@@ -210,16 +210,17 @@ impl Fight {
                 self.now_ms += ms.parse::<u64>()?;
                 return Ok(String::new());
             }
-            ("show", [whose]) => {
-                self.shown = ["A", "B", "observer"].iter().position(|name| name == whose);
+            ("show", [viewer_name]) => {
+                self.shown = ["A", "B", "observer"].iter().position(|name| name == viewer_name);
                 return Ok(String::new());
             }
             ("available", []) => return Ok(self.available()),
             ("timers", []) => return self.timers(),
-            ("view", [whose]) => {
-                let viewer = VIEWERS[["A", "B"].iter().position(|name| name == whose).unwrap_or(2)];
+            ("view", [viewer_name]) => {
+                let viewer =
+                    VIEWERS[["A", "B"].iter().position(|name| name == viewer_name).unwrap_or(2)];
                 let view =
-                    serde_json::to_string_pretty(&self.battle.look(viewer).into_pets().unwrap())?;
+                    serde_json::to_string_pretty(&self.battle.view(viewer).into_pets().unwrap())?;
                 return Ok(self.short(&view));
             }
             other => return Err(format!("no command: {other:?}").into()),
@@ -262,7 +263,9 @@ impl Fight {
                     Selection::SwitchPet { pet } => format!("switch {}", self.short(pet)),
                     Selection::DoNothing => "pass".to_owned(),
                     Selection::Surrender => "surrender".to_owned(),
-                    Selection::Own(_) => unreachable!("the built-in rules never offer scripted choices"),
+                    Selection::Own(_) => {
+                        unreachable!("the built-in rules never offer scripted choices")
+                    }
                 })
                 .collect();
             format!("{seat}: {}\n", choices.join(", "))
@@ -309,12 +312,12 @@ fn pet(text: &str) -> Outcome<Value> {
 }
 
 #[test]
-fn scripts_play_as_written() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/builtin/testscripts");
+fn golden_scripts_pass() {
+    let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/src/builtin/testscripts");
     let mut paths: Vec<_> =
-        std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+        std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();
-    assert!(paths.len() > 8, "{folder} should contain the scripts");
+    assert!(paths.len() > 8, "{dir} should contain the scripts");
     for path in paths {
         goldenscript::run(&mut Script::default(), &path).unwrap();
     }

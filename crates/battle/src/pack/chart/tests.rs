@@ -56,7 +56,7 @@ fn chart(text: &str) -> ElementChart {
 }
 
 #[test]
-fn the_starters_chart_is_the_one_that_clients_have_built_in() {
+fn starter_chart_matches_the_one_built_into_clients() {
     let chart = chart(STARTER);
     assert_eq!(ORDINARY.len() + HIGH.len(), Element::ALL.len());
     for (skill, double, half, none) in ORDINARY {
@@ -81,8 +81,8 @@ fn the_starters_chart_is_the_one_that_clients_have_built_in() {
 }
 
 #[test]
-fn all_six_factors_are_taken_and_no_other() {
-    for (factor, taken) in [
+fn only_the_six_allowed_factors_are_accepted() {
+    for (factor, expected) in [
         ("0", 0.0),
         ("-0.0", 0.0),
         ("0.5", 0.5),
@@ -92,7 +92,7 @@ fn all_six_factors_are_taken_and_no_other() {
         ("2.0", 2.0),
     ] {
         let read = chart(&format!("Fire: {{Ice: {factor}}}")).factor(Fire, Ice);
-        assert_eq!((read, read.is_sign_positive()), (taken, true), "{factor}");
+        assert_eq!((read, read.is_sign_positive()), (expected, true), "{factor}");
     }
     for factor in ["3", "-1", "0.4999", ".inf", ".nan"] {
         let text = format!("Water:\n  Ice: {factor}");

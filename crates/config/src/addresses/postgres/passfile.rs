@@ -16,10 +16,11 @@ pub(super) fn password(
     [user, database]: [Option<&str>; 2],
     warnings: &mut Vec<String>,
 ) -> Option<String> {
-    let home = || std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".pgpass"));
-    let file = file.map(PathBuf::from).or_else(home)?;
-    let about = std::fs::metadata(&file).ok().filter(std::fs::Metadata::is_file)?;
-    if about.permissions().mode() & 0o077 != 0 {
+    let default_file =
+        || std::env::var_os("HOME").map(|default_file| PathBuf::from(default_file).join(".pgpass"));
+    let file = file.map(PathBuf::from).or_else(default_file)?;
+    let metadata = std::fs::metadata(&file).ok().filter(std::fs::Metadata::is_file)?;
+    if metadata.permissions().mode() & 0o077 != 0 {
         let file = file.display();
         warnings
             .push(format!("{file} is accessible to other users: its passwords are ignored until you run chmod 600 on it"));
@@ -27,9 +28,8 @@ pub(super) fn password(
     }
     let text = match text::file::read(&file, BYTES_MAX) {
         Ok(text) => text,
-        Err(why) => {
-            warnings
-                .push(format!("cannot read the password file {}: {why}", file.display()));
+        Err(error) => {
+            warnings.push(format!("cannot read the password file {}: {error}", file.display()));
             return None;
         }
     };
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_counts_for_whom_it_fits() {
+    fn line_yields_password_only_if_all_fields_match() {
         let wanted = ["db.example", "5432", "game", "ann"];
         for (line, password) in [
             ("db.example:5432:game:ann:secret", Some("secret")),

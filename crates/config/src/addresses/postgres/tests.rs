@@ -2,26 +2,29 @@
 
 use super::*;
 
-fn of(text: &str) -> Target {
-    read(text, &|_| None).unwrap_or_else(|problem| panic!("{text}: {problem}"))
+fn parse(text: &str) -> PostgresTarget {
+    parse_with_env(text, &|_| None).unwrap_or_else(|problem| panic!("{text}: {problem}"))
 }
 
-fn host(name: &str, port: u16) -> Host {
-    Host { name: name.into(), address: None, port, password: None }
+fn host(name: &str, port: u16) -> PostgresHost {
+    PostgresHost { name: name.into(), address: None, port, password: None }
 }
 
 #[test]
-fn a_connection_string_says_where_and_how() {
-    let target = of("postgresql://ann:p%40ss@db.example:6432/game?sslmode=verify-full");
-    assert_eq!(target.hosts, [Host { password: Some("p@ss".into()), ..host("db.example", 6432) }]);
+fn parses_host_credentials_database_and_sslmode() {
+    let target = parse("postgresql://ann:p%40ss@db.example:6432/game?sslmode=verify-full");
+    assert_eq!(
+        target.hosts,
+        [PostgresHost { password: Some("p@ss".into()), ..host("db.example", 6432) }]
+    );
     assert_eq!(target.user.as_deref(), Some("ann"));
     assert_eq!(target.database.as_deref(), Some("game"));
-    assert_eq!(target.tls.mode, Mode::VerifyFull);
+    assert_eq!(target.tls.mode, SslMode::VerifyFull);
     assert_eq!(target.warnings, <[String; 0]>::default());
 }
 
 #[test]
-fn a_password_may_be_written_as_it_is() {
+fn password_need_not_be_percent_encoded() {
     for (written, password) in [
         ("secret", "secret"),
         ("p@ss", "p@ss"),
@@ -34,32 +37,33 @@ fn a_password_may_be_written_as_it_is() {
         ("ä", "ä"),
         ("a+b", "a+b"),
     ] {
-        let target = of(&format!("postgres://ann:{written}@db.example:5433/game?sslmode=disable"));
-        let expected = Host { password: Some(password.into()), ..host("db.example", 5433) };
+        let target =
+            parse(&format!("postgres://ann:{written}@db.example:5433/game?sslmode=disable"));
+        let expected = PostgresHost { password: Some(password.into()), ..host("db.example", 5433) };
         assert_eq!(target.hosts, [expected], "{written}");
         assert_eq!(target.user.as_deref(), Some("ann"), "{written}");
     }
 }
 
 #[test]
-fn several_servers_and_sockets_may_be_named() {
+fn parses_multiple_hosts_and_unix_sockets() {
     let two = [host("one", 5432), host("two", 5433)];
-    assert_eq!(of("postgres://ann@one,two:5433/game").hosts, two);
-    assert_eq!(of("postgres:///game?host=one,two&port=5432,5433").hosts, two);
-    assert_eq!(of("postgres://ann@[::1]:5433/game").hosts, [host("::1", 5433)]);
+    assert_eq!(parse("postgres://ann@one,two:5433/game").hosts, two);
+    assert_eq!(parse("postgres:///game?host=one,two&port=5432,5433").hosts, two);
+    assert_eq!(parse("postgres://ann@[::1]:5433/game").hosts, [host("::1", 5433)]);
     let socket = [host("/run/postgresql", 5432)];
-    assert_eq!(of("postgres://%2Frun%2Fpostgresql/game").hosts, socket);
-    assert_eq!(of("postgres:///game?host=/run/postgresql&user=ann@home").hosts, socket);
-    let named = of("postgres://db.example/game?hostaddr=10.0.0.1");
+    assert_eq!(parse("postgres://%2Frun%2Fpostgresql/game").hosts, socket);
+    assert_eq!(parse("postgres:///game?host=/run/postgresql&user=ann@home").hosts, socket);
+    let named = parse("postgres://db.example/game?hostaddr=10.0.0.1");
     assert_eq!(
         named.hosts,
-        [Host { address: "10.0.0.1".parse().ok(), ..host("db.example", 5432) }]
+        [PostgresHost { address: "10.0.0.1".parse().ok(), ..host("db.example", 5432) }]
     );
-    assert!(of("postgres://one,two/game?target_session_attrs=primary").must_write);
+    assert!(parse("postgres://one,two/game?target_session_attrs=primary").must_write);
 }
 
 #[test]
-fn variables_say_what_the_string_leaves_open() {
+fn environment_variables_fill_in_missing_parameters() {
     let variable = |name: &str| {
         let value = match name {
             "PGHOST" => "elsewhere",
@@ -71,36 +75,36 @@ fn variables_say_what_the_string_leaves_open() {
         };
         Some(value.to_owned())
     };
-    let target = read("postgres://ann@db.example/game", &variable).unwrap();
+    let target = parse_with_env("postgres://ann@db.example/game", &variable).unwrap();
     assert_eq!(
         target.hosts,
-        [Host { password: Some("secret".into()), ..host("db.example", 5432) }]
+        [PostgresHost { password: Some("secret".into()), ..host("db.example", 5432) }]
     );
-    assert_eq!((target.user.as_deref(), target.tls.mode), (Some("ann"), Mode::Require));
-    let target = read("postgres:///game", &variable).unwrap();
+    assert_eq!((target.user.as_deref(), target.tls.mode), (Some("ann"), SslMode::Require));
+    let target = parse_with_env("postgres:///game", &variable).unwrap();
     assert_eq!((&*target.hosts[0].name, target.user.as_deref()), ("elsewhere", Some("bob")));
 }
 
 #[test]
-fn parameters_of_others_are_left_out_and_unknown_ones_named() {
+fn other_clients_parameters_are_ignored_and_unknown_ones_warn() {
     let target =
-        of("postgres://ann@db.example/game?pgbouncer=true&connection_limit=1&schema=public");
+        parse("postgres://ann@db.example/game?pgbouncer=true&connection_limit=1&schema=public");
     assert!(target.warnings.is_empty(), "{:?}", target.warnings);
-    let target = of("postgres://ann@db.example/game?sslcrl=secret&schema=other&sslmode=require");
+    let target = parse("postgres://ann@db.example/game?sslcrl=secret&schema=other&sslmode=require");
     assert_eq!(target.warnings, ["ignoring unsupported parameters: schema, sslcrl"]);
-    assert_eq!(of("postgres://ann@db.example/game?ssl=true").tls.mode, Mode::Require);
+    assert_eq!(parse("postgres://ann@db.example/game?ssl=true").tls.mode, SslMode::Require);
 }
 
 #[test]
-fn the_system_vouches_for_names_alone() {
-    let target = of("postgres://ann@db.example/game?sslrootcert=system");
-    assert_eq!(target.tls.mode, Mode::VerifyFull);
+fn system_root_certificates_require_verify_full() {
+    let target = parse("postgres://ann@db.example/game?sslrootcert=system");
+    assert_eq!(target.tls.mode, SslMode::VerifyFull);
     let weak = "postgres://ann@db.example/game?sslrootcert=system&sslmode=require";
-    assert!(read(weak, &|_| None).unwrap_err().contains("verify-full"));
+    assert!(parse_with_env(weak, &|_| None).unwrap_err().contains("verify-full"));
 }
 
 #[test]
-fn what_is_no_connection_string_is_refused_with_what_to_do() {
+fn invalid_connection_string_is_rejected_with_advice() {
     for (text, advice) in [
         ("", "postgres://USER"),
         ("https://project.supabase.co", "postgres://USER"),
@@ -114,7 +118,7 @@ fn what_is_no_connection_string_is_refused_with_what_to_do() {
         ("postgres://ann@a,b/game?target_session_attrs=standby", "read-write"),
         ("postgres://ann@db.example/game?sslcert=a.pem", "sslkey"),
     ] {
-        let problem = read(text, &|_| None).unwrap_err();
+        let problem = parse_with_env(text, &|_| None).unwrap_err();
         assert!(problem.contains(advice), "{text}: {problem}");
     }
 }

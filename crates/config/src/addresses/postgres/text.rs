@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 const SCHEMES: [&str; 2] = ["postgres://", "postgresql://"];
-const FORM: &str = "expected the format postgres://USER:PASSWORD@HOST:PORT/DATABASE";
+const FORMAT_ERROR: &str = "expected the format postgres://USER:PASSWORD@HOST:PORT/DATABASE";
 
 /// Splits a connection URL into parameters. Errors never quote the input.
 pub(super) fn parts(text: &str) -> Result<BTreeMap<String, String>, String> {
-    let rest = SCHEMES.iter().find_map(|scheme| text.strip_prefix(scheme)).ok_or(FORM)?;
+    let rest = SCHEMES.iter().find_map(|scheme| text.strip_prefix(scheme)).ok_or(FORMAT_ERROR)?;
     // A password may contain any character, including `@` and `/`, while the syntax of an address is restricted. The
     // credentials therefore end at the first `@` that is followed by a valid address.
-    let ends = rest.match_indices('@').map(|(at, _)| (Some(&rest[..at]), &rest[at + 1..]));
-    let mut ways = std::iter::once((None, rest)).chain(ends);
-    let found = ways.find_map(|(account, address)| Some((account, address_parts(address)?)));
-    let (account, mut parts) = found.ok_or(FORM)?;
+    let splits = rest.match_indices('@').map(|(at, _)| (Some(&rest[..at]), &rest[at + 1..]));
+    let mut candidates = std::iter::once((None, rest)).chain(splits);
+    let found = candidates.find_map(|(account, address)| Some((account, address_parts(address)?)));
+    let (account, mut parts) = found.ok_or(FORMAT_ERROR)?;
     if let Some(account) = account {
         let (user, password) = match account.split_once(':') {
             Some((user, password)) => (user, Some(password)),
@@ -31,8 +31,8 @@ pub(super) fn parts(text: &str) -> Result<BTreeMap<String, String>, String> {
 
 /// Parses `HOST:PORT,HOST:PORT/DATABASE?NAME=VALUE&NAME=VALUE`. Every part is optional.
 fn address_parts(text: &str) -> Option<BTreeMap<String, String>> {
-    let (place, query) = text.split_once('?').unwrap_or((text, ""));
-    let (servers, database) = place.split_once('/').unwrap_or((place, ""));
+    let (location, query) = text.split_once('?').unwrap_or((text, ""));
+    let (servers, database) = location.split_once('/').unwrap_or((location, ""));
     if database.contains('@') {
         return None;
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 /// Value of `sslmode`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
+pub enum SslMode {
     /// Never use TLS.
     Disable,
     /// Use TLS only if the server requires it.
@@ -19,7 +19,7 @@ pub enum Mode {
     VerifyFull,
 }
 
-impl Mode {
+impl SslMode {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         Some(match text {
             "disable" => Self::Disable,
@@ -45,19 +45,19 @@ impl Mode {
 
 /// Source of the CA certificates used to verify the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Authorities {
+pub enum RootCertificates {
     /// The system trust store.
     System,
     /// A certificate file.
     File(PathBuf),
     /// Inline PEM certificates, for example from an environment variable.
-    Given(String),
+    Inline(String),
 }
 
-impl Authorities {
-    pub(crate) fn given(text: String) -> Self {
+impl RootCertificates {
+    pub(crate) fn from_pem_or_path(text: String) -> Self {
         if text.trim_start().starts_with("-----BEGIN") {
-            Self::Given(text)
+            Self::Inline(text)
         } else {
             Self::File(text.into())
         }
@@ -66,11 +66,11 @@ impl Authorities {
 
 /// TLS options requested by a connection string.
 #[derive(Clone, Debug)]
-pub struct Wish {
+pub struct PostgresTlsOptions {
     /// Value of `sslmode`.
-    pub mode: Mode,
+    pub mode: SslMode,
     /// Trusted CAs, from `sslrootcert`.
-    pub authorities: Option<Authorities>,
+    pub authorities: Option<RootCertificates>,
     /// Paths of the client certificate and its key.
     pub client: Option<(String, String)>,
     /// Whether to start the TLS handshake directly, without negotiating it first.

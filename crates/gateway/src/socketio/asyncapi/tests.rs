@@ -12,7 +12,7 @@ use super::document;
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
 const PET: &str = "pQ7rS8tU9vW0xY1zA2bC3";
 
-fn described(event: &str) -> Validator {
+fn payload_validator(event: &str) -> Validator {
     let document = document();
     let payload = &document["channels"]["events"]["messages"][event]["payload"];
     let schema = json!({"components": document["components"], "allOf": [payload]});
@@ -20,17 +20,17 @@ fn described(event: &str) -> Validator {
 }
 
 /// Collects the JSON pointers of a value and all its descendants.
-fn places(value: &Value, path: &str, found: &mut Vec<String>) {
+fn collect_pointers(value: &Value, path: &str, found: &mut Vec<String>) {
     found.push(path.to_owned());
     match value {
         Value::Object(object) => {
             for (key, value) in object {
-                places(value, &format!("{path}/{key}"), found);
+                collect_pointers(value, &format!("{path}/{key}"), found);
             }
         }
         Value::Array(values) => {
             for (at, value) in values.iter().enumerate() {
-                places(value, &format!("{path}/{at}"), found);
+                collect_pointers(value, &format!("{path}/{at}"), found);
             }
         }
         _ => {}
@@ -38,7 +38,7 @@ fn places(value: &Value, path: &str, found: &mut Vec<String>) {
 }
 
 /// Generates values at and beyond the limits of the schemas.
-fn strange() -> impl Strategy<Value = Value> {
+fn edge_values() -> impl Strategy<Value = Value> {
     let numbers = [-1.0_f64, 0.0, 0.5, 1.0, 31.0, 32.0, 100.0, 101.0, 255.0, 256.0, 1e9, 1e12];
     let texts = ["", "x", ANN, PET, "pet_x", "Hardy", "Male", "self", "opponent", "use-skill"];
     prop_oneof![
@@ -56,11 +56,11 @@ fn strange() -> impl Strategy<Value = Value> {
 }
 
 /// Replaces or removes values at some positions in a payload.
-fn changed(form: &Value, changes: &[(prop::sample::Index, Option<Value>)]) -> Value {
+fn mutate(form: &Value, mutations: &[(prop::sample::Index, Option<Value>)]) -> Value {
     let mut form = form.clone();
-    for (place, value) in changes {
+    for (place, value) in mutations {
         let mut all = Vec::new();
-        places(&form, "", &mut all);
+        collect_pointers(&form, "", &mut all);
         let path = place.get(&all).clone();
         match (value, path.rsplit_once('/')) {
             (Some(value), _) => {
@@ -79,15 +79,15 @@ fn changed(form: &Value, changes: &[(prop::sample::Index, Option<Value>)]) -> Va
     form
 }
 
-fn changes() -> impl Strategy<Value = Vec<(prop::sample::Index, Option<Value>)>> {
+fn mutations() -> impl Strategy<Value = Vec<(prop::sample::Index, Option<Value>)>> {
     prop::collection::vec(
-        (any::<prop::sample::Index>(), prop::option::weighted(0.7, strange())),
+        (any::<prop::sample::Index>(), prop::option::weighted(0.7, edge_values())),
         0..3,
     )
 }
 
 /// Checks the limit on the sum of effort values, the only rule that the schema cannot express.
-fn has_too_much_effort(team: &Value) -> bool {
+fn exceeds_ev_limit(team: &Value) -> bool {
     let pets = team["team"].as_array().into_iter().flatten();
     let sum = |pet: &Value| -> f64 {
         let evs = pet["evs"].as_object().into_iter().flat_map(|evs| evs.values());
@@ -97,43 +97,46 @@ fn has_too_much_effort(team: &Value) -> bool {
 }
 
 #[test]
-fn a_team_without_its_player_is_neither_taken_nor_as_described() {
+fn team_without_player_id_fails_both_parser_and_schema() {
     let mut team: Value = serde_json::from_str(&sample_setup().players[0].team).unwrap();
     let player = team["id"].as_str().unwrap().parse().unwrap();
-    let taken = |team: &Value| {
+    let accepted = |team: &Value| {
         team::normalize(Some(team), player, &mut || NanoId::from_entropy(&[7; 32])).is_ok()
     };
-    for there in [true, false] {
-        assert_eq!((taken(&team), described("joinMatchmaking").is_valid(&team)), (there, there));
+    for has_id in [true, false] {
+        assert_eq!(
+            (accepted(&team), payload_validator("joinMatchmaking").is_valid(&team)),
+            (has_id, has_id)
+        );
         team.as_object_mut().unwrap().remove("id");
     }
 }
 
 proptest! {
     #[test]
-    fn a_team_is_taken_if_it_is_as_described(changes in changes()) {
+    fn team_parser_agrees_with_schema(changes in mutations()) {
         let sample: Value = serde_json::from_str(&sample_setup().players[0].team).unwrap();
-        let form = changed(&sample, &changes);
-        prop_assume!(!has_too_much_effort(&form));
+        let form = mutate(&sample, &changes);
+        prop_assume!(!exceeds_ev_limit(&form));
         let player = sample["id"].as_str().unwrap().parse().unwrap();
-        let somebody_else = form["id"].as_str().and_then(|id| id.parse().ok());
-        prop_assume!(somebody_else.is_none_or(|id: PlayerId| id == player));
+        let payload_id = form["id"].as_str().and_then(|id| id.parse().ok());
+        prop_assume!(payload_id.is_none_or(|id: PlayerId| id == player));
         let mut fresh = || NanoId::from_entropy(&[7; 32]);
-        let taken = team::normalize(Some(&form), player, &mut fresh).is_ok();
-        prop_assert_eq!(taken, described("joinMatchmaking").is_valid(&form), "{:#}", form);
+        let accepted = team::normalize(Some(&form), player, &mut fresh).is_ok();
+        prop_assert_eq!(accepted, payload_validator("joinMatchmaking").is_valid(&form), "{:#}", form);
     }
 
     #[test]
-    fn a_choice_is_taken_if_it_is_as_described(kind in 0_usize..4, changes in changes()) {
+    fn selection_parser_agrees_with_schema(kind in 0_usize..4, changes in mutations()) {
         let sample = match kind {
             0 => json!({"type": "use-skill", "player": ANN, "skill": PET, "target": "self"}),
             1 => json!({"type": "switch-pet", "player": ANN, "pet": PET}),
             2 => json!({"type": "do-nothing", "player": ANN}),
             _ => json!({"type": "surrender", "player": ANN, "more": 1}),
         };
-        let form = changed(&sample, &changes);
+        let form = mutate(&sample, &changes);
         prop_assume!(form["player"] != PET, "another player's choice");
-        let taken = selection::parse(&form, ANN.parse().unwrap()).is_ok();
-        prop_assert_eq!(taken, described("submitPlayerSelection").is_valid(&form), "{:#}", form);
+        let accepted = selection::parse(&form, ANN.parse().unwrap()).is_ok();
+        prop_assert_eq!(accepted, payload_validator("submitPlayerSelection").is_valid(&form), "{:#}", form);
     }
 }

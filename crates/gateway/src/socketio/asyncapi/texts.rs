@@ -2,10 +2,10 @@
 
 use serverv2_base::events::{Event, Push};
 
-use super::About;
+use super::EventText;
 
 /// Description of the whole API.
-pub(super) const ALL: &str = "Namespace `/` of Socket.IO 4, over WebSocket or polling. Guests pass their `playerId` in the query. Registered \
+pub(super) const OVERVIEW: &str = "Namespace `/` of Socket.IO 4, over WebSocket or polling. Guests pass their `playerId` in the query. Registered \
  players also send their access token, as `token` in `auth`.\n\nThe arguments of an event are, in order: its \
  payload, if it has one; optionally `{\"requestId\": \"1 to 64 of A-Za-z0-9_-\"}`, which makes retries idempotent; \
  and optionally the acknowledgement callback.\n\nAny event can be rejected with the details `RATE_LIMIT_EXCEEDED` \
@@ -13,17 +13,17 @@ pub(super) const ALL: &str = "Namespace `/` of Socket.IO 4, over WebSocket or po
  nodes is unreachable. Retry in that case.";
 
 /// Text for the client's reply to a heartbeat.
-pub(super) const PONG: About =
+pub(super) const PONG: EventText =
     ("Reply to a heartbeat.", "Send one for each `ping`, without arguments or callback.");
 
 /// Text for a failed handshake.
-pub(super) const REFUSED: About = (
+pub(super) const CONNECT_ERROR: EventText = (
     "The connection was refused.",
     "Sent instead of `connect`. The client library does not retry automatically.",
 );
 
 /// Returns the text for a client event.
-pub(super) fn of_event(event: Event) -> About {
+pub(super) fn for_event(event: Event) -> EventText {
     match event {
         Event::GetServerState => (
             "Get cluster-wide counts of players, queue entries and rooms.",
@@ -60,7 +60,9 @@ pub(super) fn of_event(event: Event) -> About {
             "List the choices that are currently legal.",
             "The list is empty if this player is not prompted for a choice, and outside a battle.",
         ),
-        Event::IsTimerEnabled => ("Get whether the clocks are enabled.", "Returns false outside a battle."),
+        Event::IsTimerEnabled => {
+            ("Get whether the clocks are enabled.", "Returns false outside a battle.")
+        }
         Event::GetPlayerTimerState => (
             "Get one player's clocks.",
             "Returns null outside a battle, and for a player who is not in the battle.",
@@ -87,7 +89,7 @@ pub(super) fn of_event(event: Event) -> About {
 }
 
 /// Returns the text for an event that the server pushes.
-pub(super) fn of_push(push: Push) -> About {
+pub(super) fn for_push(push: Push) -> EventText {
     match push {
         Push::Ping => (
             "Heartbeat. Reply with `pong`.",

@@ -9,9 +9,9 @@ use crate::socketio::recheck;
 use crate::sockets::wire::RoomClosed;
 
 impl Dispatcher {
-    pub(super) fn tell_refused(&self, session: &SessionKey, reason: &str) {
+    pub(super) fn notify_ticket_rejected(&self, session: &SessionKey, reason: &str) {
         let Some(local) = self.sessions.current(session) else { return };
-        recheck::tell_refused(&local, reason);
+        recheck::notify_rejected(&local, reason);
         // The legacy web client ignores the error, and only stops searching on `roomClosed`. Skip that during a battle:
         // the client would take it as the end of the battle, whose own `roomClosed` stops the search anyway.
         if self.cluster.read(|machine, _| machine.live_seat_of(session).is_none()).value {

@@ -21,19 +21,19 @@ pub(super) enum Charset {
 
 impl Charset {
     /// Returns the body's charset and the length of its byte order mark.
-    pub(super) fn of(headers: &HeaderMap, bytes: &[u8]) -> Result<(Self, usize), ApiError> {
-        let named = if bytes.is_empty() { UTF_8 } else { named(headers)? };
+    pub(super) fn detect(headers: &HeaderMap, bytes: &[u8]) -> Result<(Self, usize), ApiError> {
+        let charset_named = if bytes.is_empty() { UTF_8 } else { charset_named(headers)? };
         Ok(match bytes {
             [0xff, 0xfe, 0, 0, ..] => (Self::Utf32(u32::from_le_bytes), 4),
             [0, 0, 0xfe, 0xff, ..] => (Self::Utf32(u32::from_be_bytes), 4),
-            _ if let Some((encoding, mark)) = Encoding::for_bom(bytes) => {
-                (Self::Known(encoding), mark)
+            _ if let Some((encoding, bom)) = Encoding::for_bom(bytes) => {
+                (Self::Known(encoding), bom)
             }
             [first, 0, 0, 0, ..] if *first != 0 => (Self::Utf32(u32::from_le_bytes), 0),
             [0, 0, 0, first, ..] if *first != 0 => (Self::Utf32(u32::from_be_bytes), 0),
             [first, 0, ..] if *first != 0 => (Self::Known(UTF_16LE), 0),
             [0, first, ..] if *first != 0 => (Self::Known(UTF_16BE), 0),
-            _ => (Self::Known(named), 0),
+            _ => (Self::Known(charset_named), 0),
         })
     }
 
@@ -43,7 +43,7 @@ impl Charset {
     }
 
     /// Returns the encoding if it is ASCII-compatible, so that a form can be split before it is decoded.
-    pub(super) fn holds_ascii(self) -> Option<&'static Encoding> {
+    pub(super) fn ascii_compatible(self) -> Option<&'static Encoding> {
         match self {
             Self::Known(encoding) if encoding != UTF_16LE && encoding != UTF_16BE => Some(encoding),
             _ => None,
@@ -59,8 +59,8 @@ impl Charset {
             Self::Utf32(number) => {
                 let (characters, rest) = bytes.as_chunks::<4>();
                 let characters = characters.iter().map(|four| char::from_u32(number(*four)));
-                let cut = (!rest.is_empty()).then_some(None);
-                let characters = characters.chain(cut);
+                let truncated = (!rest.is_empty()).then_some(None);
+                let characters = characters.chain(truncated);
                 characters.map(|it| it.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
             }
         }
@@ -68,7 +68,7 @@ impl Charset {
 }
 
 /// Returns the charset declared in the `Content-Type` header.
-fn named(headers: &HeaderMap) -> Result<&'static Encoding, ApiError> {
+fn charset_named(headers: &HeaderMap) -> Result<&'static Encoding, ApiError> {
     let kind = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let parameters = kind.split(';').skip(1).filter_map(|parameter| parameter.split_once('='));
     let mut charsets = parameters.filter(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));
@@ -94,8 +94,8 @@ mod tests {
     fn read(kind: &'static str, bytes: &[u8]) -> Option<String> {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, kind.parse().unwrap());
-        let (charset, mark) = Charset::of(&headers, bytes).ok()?;
-        Some(charset.decode(bytes[mark..].to_vec()))
+        let (charset, bom) = Charset::detect(&headers, bytes).ok()?;
+        Some(charset.decode(bytes[bom..].to_vec()))
     }
 
     fn utf_16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
@@ -107,10 +107,10 @@ mod tests {
     }
 
     #[test]
-    fn a_body_is_the_same_text_in_whichever_encoding_and_with_and_without_a_mark() {
+    fn body_decodes_in_every_utf_with_or_without_bom() {
         let text = r#"{"name":"游 🐠"}"#;
-        for mark in ["", "\u{feff}"] {
-            let marked = format!("{mark}{text}");
+        for bom in ["", "\u{feff}"] {
+            let marked = format!("{bom}{text}");
             for bytes in [
                 marked.as_bytes().to_vec(),
                 utf_16(&marked, u16::to_le_bytes),
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_browsers_know_counts_and_another_is_refused() {
+    fn browser_charsets_are_accepted_and_others_rejected() {
         assert_eq!(read("x/y; charset=latin1", b"\"\xe9\"").unwrap(), "\"é\"");
         assert_eq!(read("x/y; a=b; charset = GBK ", b"\"\xd3\xce\"").unwrap(), "\"游\"");
         assert_eq!(read("x/y; charset=", b"{}").unwrap(), "{}");
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_replaced() {
+    fn invalid_bytes_are_replaced() {
         assert_eq!(read("x/y", b"\"a\xff\"").unwrap(), "\"a\u{fffd}\"");
         assert_eq!(read("x/y", &utf_16("\"a\"", u16::to_le_bytes)[..5]).unwrap(), "\"a\u{fffd}");
         assert_eq!(read("x/y", b"a\0\0\0\0\xd8\0\0b").unwrap(), "a\u{fffd}\u{fffd}");

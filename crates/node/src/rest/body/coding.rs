@@ -12,7 +12,7 @@ use super::ApiError;
 
 /// The compression of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Coding {
+pub(super) enum ContentCoding {
     Gzip,
     Deflate,
     Brotli,
@@ -21,9 +21,9 @@ pub(super) enum Coding {
 /// Number of bytes decompressed per read.
 const STEP_BYTES: usize = 16 * 1024;
 
-impl Coding {
+impl ContentCoding {
     /// Parses the `Content-Encoding` headers. Returns `None` for an uncompressed body.
-    pub(super) fn of(headers: &HeaderMap) -> Result<Option<Self>, ApiError> {
+    pub(super) fn from_headers(headers: &HeaderMap) -> Result<Option<Self>, ApiError> {
         let lines = headers.get_all(CONTENT_ENCODING).iter();
         let mut codings = lines
             .flat_map(|line| line.to_str().unwrap_or("?").split(','))
@@ -39,30 +39,30 @@ impl Coding {
         if codings.next().is_some() { Err(unsupported()) } else { Ok(Some(coding)) }
     }
 
-    /// Decompresses at most `max` bytes. Calls `pay` to reserve memory before using it.
-    pub(super) fn unpack(
+    /// Decompresses at most `max` bytes. Calls `reserve` to reserve memory before using it.
+    pub(super) fn decompress(
         self,
         packed: &[u8],
         max: usize,
-        mut pay: impl FnMut(usize) -> Result<(), ApiError>,
+        mut reserve: impl FnMut(usize) -> Result<(), ApiError>,
     ) -> Result<Vec<u8>, ApiError> {
         let mut reader: Box<dyn Read + '_> = match self {
             Self::Gzip => Box::new(MultiGzDecoder::new(packed)),
             Self::Deflate => Box::new(Inflater::new(packed)),
-            Self::Brotli if has_large_window(packed) => return Err(damaged(self)),
+            Self::Brotli if has_large_window(packed) => return Err(corrupt(self)),
             Self::Brotli => Box::new(Brotli::new(packed, STEP_BYTES)),
         };
         let mut bytes = Vec::new();
         let mut step = vec![0; STEP_BYTES];
         loop {
-            let read = reader.read(&mut step).map_err(|_| damaged(self))?;
+            let read = reader.read(&mut step).map_err(|_| corrupt(self))?;
             if read == 0 {
                 return Ok(bytes);
             }
             if bytes.len() + read > max {
                 return Err(ApiError::too_large());
             }
-            pay(bytes.len() + read)?;
+            reserve(bytes.len() + read)?;
             bytes.extend_from_slice(&step[..read]);
         }
     }
@@ -96,16 +96,16 @@ impl Read for Inflater<'_> {
         if self.ended || out.is_empty() {
             return Ok(0);
         }
-        let (taken, given) = (self.decoder.total_in(), self.decoder.total_out());
+        let (consumed, produced) = (self.decoder.total_in(), self.decoder.total_out());
         let status = self.decoder.decompress(self.packed, out, FlushDecompress::None)?;
-        let taken = usize::try_from(self.decoder.total_in() - taken).unwrap_or(usize::MAX);
-        let given = usize::try_from(self.decoder.total_out() - given).unwrap_or(usize::MAX);
-        self.packed = self.packed.get(taken..).unwrap_or_default();
+        let consumed = usize::try_from(self.decoder.total_in() - consumed).unwrap_or(usize::MAX);
+        let produced = usize::try_from(self.decoder.total_out() - produced).unwrap_or(usize::MAX);
+        self.packed = self.packed.get(consumed..).unwrap_or_default();
         self.ended = status == Status::StreamEnd;
-        if !self.ended && given == 0 {
+        if !self.ended && produced == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        Ok(given)
+        Ok(produced)
     }
 }
 
@@ -117,11 +117,11 @@ fn unsupported() -> ApiError {
     )
 }
 
-fn damaged(coding: Coding) -> ApiError {
+fn corrupt(coding: ContentCoding) -> ApiError {
     let name = match coding {
-        Coding::Gzip => "gzip",
-        Coding::Deflate => "deflate",
-        Coding::Brotli => "br",
+        ContentCoding::Gzip => "gzip",
+        ContentCoding::Deflate => "deflate",
+        ContentCoding::Brotli => "br",
     };
     let text = format!("请求体不是有效的 {name} 数据");
     ApiError::new(StatusCode::BAD_REQUEST, text, "MALFORMED_BODY")
@@ -146,29 +146,29 @@ mod tests {
         0x22, 0x7d, 0x03,
     ];
 
-    fn packed(coding: Coding, text: &[u8]) -> Vec<u8> {
+    fn packed(coding: ContentCoding, text: &[u8]) -> Vec<u8> {
         match coding {
-            Coding::Gzip => {
+            ContentCoding::Gzip => {
                 let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
                 encoder.write_all(text).unwrap();
                 encoder.finish().unwrap()
             }
-            Coding::Deflate => {
+            ContentCoding::Deflate => {
                 let mut encoder = ZlibEncoder::new(Vec::new(), Compression::best());
                 encoder.write_all(text).unwrap();
                 encoder.finish().unwrap()
             }
-            Coding::Brotli => BROTLI.to_vec(),
+            ContentCoding::Brotli => BROTLI.to_vec(),
         }
     }
 
-    fn unpacked(coding: Coding, packed: &[u8]) -> Option<Vec<u8>> {
-        coding.unpack(packed, 1_000, |_| Ok(())).ok()
+    fn unpacked(coding: ContentCoding, packed: &[u8]) -> Option<Vec<u8>> {
+        coding.decompress(packed, 1_000, |_| Ok(())).ok()
     }
 
     #[test]
-    fn what_is_whole_is_unpacked_and_what_is_cut_is_damaged() {
-        for coding in [Coding::Gzip, Coding::Deflate, Coding::Brotli] {
+    fn complete_stream_decompresses_and_truncated_one_fails() {
+        for coding in [ContentCoding::Gzip, ContentCoding::Deflate, ContentCoding::Brotli] {
             let packed = packed(coding, TEXT);
             assert_eq!(unpacked(coding, &packed).as_deref(), Some(TEXT), "{coding:?}");
             for end in 0..packed.len() {
@@ -179,46 +179,49 @@ mod tests {
     }
 
     #[test]
-    fn a_bare_stream_and_one_of_several_parts_are_read_too() {
+    fn raw_deflate_and_multi_member_gzip_are_accepted() {
         let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(TEXT).unwrap();
         let bare = encoder.finish().unwrap();
-        assert_eq!(unpacked(Coding::Deflate, &bare).as_deref(), Some(TEXT));
-        let parts = [packed(Coding::Gzip, &TEXT[..9]), packed(Coding::Gzip, &TEXT[9..])].concat();
-        assert_eq!(unpacked(Coding::Gzip, &parts).as_deref(), Some(TEXT));
+        assert_eq!(unpacked(ContentCoding::Deflate, &bare).as_deref(), Some(TEXT));
+        let parts =
+            [packed(ContentCoding::Gzip, &TEXT[..9]), packed(ContentCoding::Gzip, &TEXT[9..])]
+                .concat();
+        assert_eq!(unpacked(ContentCoding::Gzip, &parts).as_deref(), Some(TEXT));
     }
 
     #[test]
-    fn a_small_body_becomes_no_huge_one() {
+    fn decompression_bomb_stops_at_limit() {
         let zeros = vec![0; 5_000_000];
-        for coding in [Coding::Gzip, Coding::Deflate] {
+        for coding in [ContentCoding::Gzip, ContentCoding::Deflate] {
             let packed = packed(coding, &zeros);
             assert!(packed.len() < 10_000);
-            let mut most = 0;
-            let unpacked = coding.unpack(&packed, 100_000, |bytes| {
-                most = bytes;
+            let mut peak = 0;
+            let unpacked = coding.decompress(&packed, 100_000, |bytes| {
+                peak = bytes;
                 Ok(())
             });
             assert_eq!(unpacked, Err(ApiError::too_large()));
-            assert!(most <= 100_000, "{most}");
-            let poor = coding.unpack(&packed, 5_000_000, |_| Err(ApiError::unavailable()));
-            assert_eq!(poor, Err(ApiError::unavailable()));
+            assert!(peak <= 100_000, "{peak}");
+            let over_budget =
+                coding.decompress(&packed, 5_000_000, |_| Err(ApiError::unavailable()));
+            assert_eq!(over_budget, Err(ApiError::unavailable()));
         }
     }
 
     #[test]
-    fn nobody_gets_a_gigabyte_of_window_by_asking_for_it() {
+    fn large_brotli_window_is_rejected() {
         // A 30-bit window, followed by the end of the stream.
         let packed = [0x11, 0xde];
         let read = Brotli::new(&packed[..], STEP_BYTES).read_to_end(&mut Vec::new());
         assert!(read.is_ok(), "the library accepts this stream");
-        assert_eq!(unpacked(Coding::Brotli, &packed), None);
+        assert_eq!(unpacked(ContentCoding::Brotli, &packed), None);
     }
 
     proptest! {
         #[test]
-        fn a_damaged_packing_is_refused_or_stays_small(
-            coding in prop::sample::select(vec![Coding::Gzip, Coding::Deflate, Coding::Brotli]),
+        fn corrupt_stream_is_rejected_or_within_limit(
+            coding in prop::sample::select(vec![ContentCoding::Gzip, ContentCoding::Deflate, ContentCoding::Brotli]),
             damage in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 1..12),
         ) {
             let mut packed = packed(coding, TEXT);
@@ -230,20 +233,20 @@ mod tests {
     }
 
     #[test]
-    fn codings_are_known_in_any_case_and_one_at_a_time() {
+    fn content_encoding_is_case_insensitive_and_not_stackable() {
         let of = |lines: &[&'static str]| {
             let mut headers = HeaderMap::new();
             for line in lines {
                 headers.append(CONTENT_ENCODING, HeaderValue::from_static(line));
             }
-            Coding::of(&headers).map_err(|_| ())
+            ContentCoding::from_headers(&headers).map_err(|_| ())
         };
         assert_eq!(of(&[]), Ok(None));
         assert_eq!(of(&["identity"]), Ok(None));
-        assert_eq!(of(&["GZip"]), Ok(Some(Coding::Gzip)));
-        assert_eq!(of(&["identity, x-gzip"]), Ok(Some(Coding::Gzip)));
-        assert_eq!(of(&["deflate"]), Ok(Some(Coding::Deflate)));
-        assert_eq!(of(&["br", ""]), Ok(Some(Coding::Brotli)));
+        assert_eq!(of(&["GZip"]), Ok(Some(ContentCoding::Gzip)));
+        assert_eq!(of(&["identity, x-gzip"]), Ok(Some(ContentCoding::Gzip)));
+        assert_eq!(of(&["deflate"]), Ok(Some(ContentCoding::Deflate)));
+        assert_eq!(of(&["br", ""]), Ok(Some(ContentCoding::Brotli)));
         for other in [&["zstd"][..], &["gzip, gzip"], &["gzip", "br"], &["x"]] {
             assert_eq!(of(other), Err(()), "{other:?}");
         }

@@ -2,40 +2,41 @@
 
 use serverv2_machine::{Email, Purpose};
 
-use super::refusal::Refusal;
-use crate::rest::body::{Fields, Given};
+use super::error::EmailRouteError;
+use crate::rest::body::{BodyFields, FieldValue};
 
 /// Error message for an invalid email address.
-pub(super) const EMAIL_BAD: &str = "邮箱格式不正确";
+pub(super) const EMAIL_INVALID: &str = "邮箱格式不正确";
 const CODE_DIGITS: usize = 6;
 /// Maximum number of characters of an invalid value that the error repeats.
 const SHOWN_CHARS_MAX: usize = 64;
 
 /// Validates `email`.
-pub(super) fn email(body: &Fields) -> Result<Email, Refusal> {
-    well_formed(text(body, "email", "string")?).ok_or_else(|| Refusal::validation(EMAIL_BAD))
+pub(super) fn email(body: &BodyFields) -> Result<Email, EmailRouteError> {
+    parse_email(text(body, "email", "string")?)
+        .ok_or_else(|| EmailRouteError::validation(EMAIL_INVALID))
 }
 
 /// Validates `code`: first that it is 6 UTF-16 code units long, then that all are digits.
-pub(super) fn code(body: &Fields) -> Result<&str, Refusal> {
+pub(super) fn code(body: &BodyFields) -> Result<&str, EmailRouteError> {
     let code = text(body, "code", "string")?;
     if code.encode_utf16().count() != CODE_DIGITS {
-        return Err(Refusal::validation("验证码必须是6位数字"));
+        return Err(EmailRouteError::validation("验证码必须是6位数字"));
     }
     if !code.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(Refusal::validation("验证码只能包含数字"));
+        return Err(EmailRouteError::validation("验证码只能包含数字"));
     }
     Ok(code)
 }
 
 /// Validates `purpose`.
-pub(super) fn purpose(body: &Fields) -> Result<Purpose, Refusal> {
+pub(super) fn purpose(body: &BodyFields) -> Result<Purpose, EmailRouteError> {
     match text(body, "purpose", "'bind' | 'recover'")? {
         "bind" => Ok(Purpose::Bind),
         "recover" => Ok(Purpose::Recover),
         other => {
             let shown: String = other.chars().take(SHOWN_CHARS_MAX).collect();
-            Err(Refusal::validation(format!(
+            Err(EmailRouteError::validation(format!(
                 "Invalid enum value. Expected 'bind' | 'recover', received '{shown}'"
             )))
         }
@@ -44,43 +45,43 @@ pub(super) fn purpose(body: &Fields) -> Result<Purpose, Refusal> {
 
 /// Validates the body's `playerId`. The guard has already looked the player up, but may have taken the ID from
 /// elsewhere in the request.
-pub(super) fn player_id(body: &Fields) -> Result<(), Refusal> {
+pub(super) fn player_id(body: &BodyFields) -> Result<(), EmailRouteError> {
     if text(body, "playerId", "string")?.is_empty() {
-        return Err(Refusal::validation("String must contain at least 1 character(s)"));
+        return Err(EmailRouteError::validation("String must contain at least 1 character(s)"));
     }
     Ok(())
 }
 
 /// Validates `playerId` if it is present, and returns whether it is.
-pub(super) fn optional_player_id(body: &Fields) -> Result<bool, Refusal> {
+pub(super) fn optional_player_id(body: &BodyFields) -> Result<bool, EmailRouteError> {
     match body.get("playerId") {
-        Given::Absent => Ok(false),
-        Given::Text(_) | Given::Other(..) => player_id(body).map(|()| true),
+        FieldValue::Absent => Ok(false),
+        FieldValue::Text(_) | FieldValue::Other(..) => player_id(body).map(|()| true),
     }
 }
 
-fn text<'a>(body: &'a Fields, field: &str, expected: &str) -> Result<&'a str, Refusal> {
+fn text<'a>(body: &'a BodyFields, field: &str, expected: &str) -> Result<&'a str, EmailRouteError> {
     match body.get(field) {
-        Given::Absent => Err(Refusal::validation("Required")),
-        Given::Other(found, _) => {
-            Err(Refusal::validation(format!("Expected {expected}, received {found}")))
+        FieldValue::Absent => Err(EmailRouteError::validation("Required")),
+        FieldValue::Other(found, _) => {
+            Err(EmailRouteError::validation(format!("Expected {expected}, received {found}")))
         }
-        Given::Text(text) => Ok(text),
+        FieldValue::Text(text) => Ok(text),
     }
 }
 
 /// Parses an email address in the format that the database accepts (contract 1.7, *later*, and 6.2).
-pub(super) fn well_formed(text: &str) -> Option<Email> {
+pub(super) fn parse_email(text: &str) -> Option<Email> {
     let (local, domain) = text.split_once('@')?;
-    let (host, top) = domain.rsplit_once('.')?;
-    let among = |text: &str, others: &[u8]| {
+    let (host, tld) = domain.rsplit_once('.')?;
+    let consists_of = |text: &str, others: &[u8]| {
         !text.is_empty()
             && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
     };
-    let top_fine = top.len() >= 2 && top.bytes().all(|byte| byte.is_ascii_alphabetic());
+    let is_tld_valid = tld.len() >= 2 && tld.bytes().all(|byte| byte.is_ascii_alphabetic());
     // Parsing into `Email` checks the length.
-    let fine = among(local, b"._%+-") && among(host, b".-") && top_fine;
-    fine.then(|| text.parse().ok()).flatten()
+    let is_valid = consists_of(local, b"._%+-") && consists_of(host, b".-") && is_tld_valid;
+    is_valid.then(|| text.parse().ok()).flatten()
 }
 
 #[cfg(test)]
@@ -88,10 +89,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_is_what_the_database_takes() {
+    fn email_validation_matches_database_constraint() {
         let longest = format!("{}@x.co", "l".repeat(249));
         for good in ["a@b.co", "A.b_c%d+e-f@a-b.c.museum", "1@2.ab", "a..b@x..co", &longest] {
-            assert_eq!(well_formed(good).unwrap().as_str(), good);
+            assert_eq!(parse_email(good).unwrap().as_str(), good);
         }
         let too_long = format!("{}@x.co", "l".repeat(250));
         for bad in [
@@ -116,7 +117,7 @@ mod tests {
             "<a@b.co>",
             &too_long,
         ] {
-            assert_eq!(well_formed(bad), None, "{bad:?}");
+            assert_eq!(parse_email(bad), None, "{bad:?}");
         }
     }
 }

@@ -9,25 +9,30 @@ use serde_json::{Value, json};
 use serverv2_machine::{CodeLimits, CreateCode, Purpose, Rejection};
 use serverv2_raft::ProposeError;
 
-use super::logging_in;
-use crate::rest::tests::{Answer, Node};
+use super::login_error;
+use crate::rest::tests::{RestTestNode, TestResponse};
 
 const SEND: &str = "/api/v1/email/send-verification-code";
 const VERIFY: &str = "/api/v1/email/verify-code";
 const BIND: &str = "/api/v1/email/bind";
 const RECOVER: &str = "/api/v1/email/recover";
 const UNBIND: &str = "/api/v1/email/unbind";
-const NOBODY: &str = "AAAAAAAAAAAAAAAAAAAAA";
+const UNKNOWN_PLAYER: &str = "AAAAAAAAAAAAAAAAAAAAA";
 const CODE: &str = "123456";
 const WRONG: &str = "654321";
 
-const CODE_BAD: &str = "验证码无效或已过期";
+const CODE_INVALID: &str = "验证码无效或已过期";
 
-async fn post(node: &Node, path: &str, body: &Value) -> Answer {
+async fn post(node: &RestTestNode, path: &str, body: &Value) -> TestResponse {
     post_with(node, path, body, None).await
 }
 
-async fn post_with(node: &Node, path: &str, body: &Value, token: Option<&str>) -> Answer {
+async fn post_with(
+    node: &RestTestNode,
+    path: &str,
+    body: &Value,
+    token: Option<&str>,
+) -> TestResponse {
     let mut request = Request::post(path).header("content-type", "application/json");
     if let Some(token) = token {
         request = request.header("authorization", format!("Bearer {token}"));
@@ -37,13 +42,13 @@ async fn post_with(node: &Node, path: &str, body: &Value, token: Option<&str>) -
 
 /// Asserts that the response is an error with this message and no code.
 #[track_caller]
-fn is_plain(answer: &Answer, status: u16, message: &str) {
+fn assert_plain_error(answer: &TestResponse, status: u16, message: &str) {
     assert_eq!(answer.json(), json!({"success": false, "message": message}));
     assert_eq!(answer.status, status);
 }
 
 /// Stores [`CODE`] as the code for an email address.
-async fn plant(node: &Node, email: &str, purpose: Purpose, player: &str) {
+async fn insert_code(node: &RestTestNode, email: &str, purpose: Purpose, player: &str) {
     let email = email.parse().unwrap();
     let create = CreateCode {
         hash: node.app().codes.hash(&email, purpose, CODE),
@@ -57,9 +62,9 @@ async fn plant(node: &Node, email: &str, purpose: Purpose, player: &str) {
 }
 
 /// Creates a guest and binds this email address to them. Returns their ID and the response body.
-async fn registered(node: &Node, email: &str) -> (String, Value) {
+async fn registered(node: &RestTestNode, email: &str) -> (String, Value) {
     let id = node.guest().await;
-    plant(node, email, Purpose::Bind, &id).await;
+    insert_code(node, email, Purpose::Bind, &id).await;
     let bound =
         post(node, BIND, &json!({"email": email, "code": CODE, "playerId": id})).await.json();
     assert_eq!(bound["message"], "邮箱绑定成功");
@@ -71,8 +76,8 @@ fn access(answer: &Value) -> &str {
 }
 
 #[tokio::test]
-async fn a_body_is_checked_field_by_field() {
-    let node = Node::start().await;
+async fn body_is_validated_field_by_field() {
+    let node = RestTestNode::start().await;
     let id = node.guest().await;
     let number = "Expected string, received number";
     let good = json!({"email": "a@x.co", "code": CODE, "playerId": id, "purpose": "bind"});
@@ -112,43 +117,51 @@ async fn a_body_is_checked_field_by_field() {
     ];
     for (paths, body, message) in rows {
         for path in *paths {
-            is_plain(&post(&node, path, body).await, 400, message);
+            assert_plain_error(&post(&node, path, body).await, 400, message);
         }
     }
     // The first invalid field determines the error.
-    is_plain(&post(&node, SEND, &json!({"purpose": "q", "playerId": ""})).await, 400, "Required");
+    assert_plain_error(
+        &post(&node, SEND, &json!({"purpose": "q", "playerId": ""})).await,
+        400,
+        "Required",
+    );
     let both = json!({"email": "x", "code": "x", "playerId": id});
-    is_plain(&post(&node, BIND, &both).await, 400, "邮箱格式不正确");
+    assert_plain_error(&post(&node, BIND, &both).await, 400, "邮箱格式不正确");
     // An ID in the query satisfies the guard, but the body must still be complete.
     let bind = json!({"email": "a@x.co", "code": CODE});
     let answer = post(&node, &format!("{BIND}?playerId={id}"), &bind).await;
-    is_plain(&answer, 400, "Required");
+    assert_plain_error(&answer, 400, "Required");
 }
 
 #[tokio::test]
-async fn the_guard_comes_before_all_else_where_there_is_one() {
-    let node = Node::start().await;
+async fn guard_runs_before_validation_on_guarded_routes() {
+    let node = RestTestNode::start().await;
     let (registered, _) = registered(&node, "ann@x.co").await;
     for path in [VERIFY, BIND, UNBIND] {
-        post(&node, path, &json!({})).await.is(400, "缺少玩家ID", "PLAYER_ID_MISSING");
-        let unknown = json!({"playerId": NOBODY});
-        post(&node, path, &unknown).await.is(404, "玩家不存在", "PLAYER_NOT_FOUND");
+        post(&node, path, &json!({})).await.assert_error(400, "缺少玩家ID", "PLAYER_ID_MISSING");
+        let unknown = json!({"playerId": UNKNOWN_PLAYER});
+        post(&node, path, &unknown).await.assert_error(404, "玩家不存在", "PLAYER_NOT_FOUND");
         let code = "TOKEN_REQUIRED_FOR_REGISTERED_USER";
         let body = json!({"playerId": registered});
-        post(&node, path, &body).await.is(401, "注册用户需要提供访问令牌", code);
+        post(&node, path, &body).await.assert_error(401, "注册用户需要提供访问令牌", code);
     }
     // Sending a code validates the body first, and recovery has no guard.
     let bind = |player: &str| json!({"email": "b@x.co", "playerId": player, "purpose": "bind"});
-    post(&node, SEND, &bind(NOBODY)).await.is(404, "玩家不存在", "PLAYER_NOT_FOUND");
+    post(&node, SEND, &bind(UNKNOWN_PLAYER)).await.assert_error(
+        404,
+        "玩家不存在",
+        "PLAYER_NOT_FOUND",
+    );
     let code = "TOKEN_REQUIRED_FOR_REGISTERED_USER";
-    post(&node, SEND, &bind(&registered)).await.is(401, "注册用户需要提供访问令牌", code);
+    post(&node, SEND, &bind(&registered)).await.assert_error(401, "注册用户需要提供访问令牌", code);
     let answer = post(&node, SEND, &json!({"email": "ann@x.co", "purpose": "recover"})).await;
     assert_eq!(answer.status, StatusCode::OK);
 }
 
 #[tokio::test]
-async fn a_code_is_sent_once_a_minute_for_an_address_and_purpose() {
-    let node = Node::start().await;
+async fn code_is_sent_once_per_minute_per_email_and_purpose() {
+    let node = RestTestNode::start().await;
     let id = node.guest().await;
     let bind = json!({"email": "a@x.co", "playerId": id, "purpose": "bind"});
     let answer = post(&node, SEND, &bind).await;
@@ -157,20 +170,20 @@ async fn a_code_is_sent_once_a_minute_for_an_address_and_purpose() {
 
     let again = post(&node, SEND, &bind).await;
     let message = "发送过于频繁，请稍后再试";
-    let wanted = json!({"success": false, "message": message, "rateLimitSeconds": 60});
-    assert_eq!((again.status, again.json()), (StatusCode::TOO_MANY_REQUESTS, wanted));
+    let expected = json!({"success": false, "message": message, "rateLimitSeconds": 60});
+    assert_eq!((again.status, again.json()), (StatusCode::TOO_MANY_REQUESTS, expected));
 
     let recover = json!({"email": "a@x.co", "purpose": "recover"});
-    is_plain(&post(&node, SEND, &recover).await, 404, "该邮箱未绑定任何玩家账户");
+    assert_plain_error(&post(&node, SEND, &recover).await, 404, "该邮箱未绑定任何玩家账户");
     registered(&node, "b@x.co").await;
     let taken = json!({"email": "b@x.co", "playerId": id, "purpose": "bind"});
-    is_plain(&post(&node, SEND, &taken).await, 400, "该邮箱已被其他玩家绑定");
+    assert_plain_error(&post(&node, SEND, &taken).await, 400, "该邮箱已被其他玩家绑定");
 }
 
 #[tokio::test]
-async fn addresses_and_sources_get_only_so_many_codes() {
+async fn codes_are_limited_per_email_and_per_ip() {
     let flags = [("EMAIL_CODES_PER_IP", "3"), ("EMAIL_CODES_PER_ADDRESS", "1")];
-    let node = Node::with(&flags).await;
+    let node = RestTestNode::with(&flags).await;
     let id = node.guest().await;
     let send = async |email: &str| {
         let body = json!({"email": email, "playerId": id, "purpose": "bind"});
@@ -187,28 +200,28 @@ async fn addresses_and_sources_get_only_so_many_codes() {
 }
 
 #[tokio::test]
-async fn a_mail_that_is_not_sent_is_a_failure_and_its_code_counts() {
+async fn failed_email_returns_500_and_counts_towards_limit() {
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let port = closed.to_string();
     let flags = [("EMAIL_PROVIDER", "smtp"), ("SMTP_HOST", "127.0.0.1"), ("SMTP_PORT", &port)];
-    let node = Node::with(&flags).await;
+    let node = RestTestNode::with(&flags).await;
     let id = node.guest().await;
     let bind = json!({"email": "a@x.co", "playerId": id, "purpose": "bind"});
-    is_plain(&post(&node, SEND, &bind).await, 500, "验证码发送失败，请稍后重试");
+    assert_plain_error(&post(&node, SEND, &bind).await, 500, "验证码发送失败，请稍后重试");
     assert_eq!(post(&node, SEND, &bind).await.status, StatusCode::TOO_MANY_REQUESTS);
 }
 
 #[tokio::test]
-async fn verifying_a_code_does_not_use_it_up_and_five_wrong_ones_do() {
-    let node = Node::start().await;
+async fn verify_keeps_code_and_five_wrong_attempts_invalidate_it() {
+    let node = RestTestNode::start().await;
     let id = node.guest().await;
-    plant(&node, "a@x.co", Purpose::Bind, &id).await;
+    insert_code(&node, "a@x.co", Purpose::Bind, &id).await;
     let verify = async |code: &str, purpose: &str| {
         let body = json!({"email": "a@x.co", "code": code, "playerId": id, "purpose": purpose});
         post(&node, VERIFY, &body).await
     };
     let valid = json!({"success": true, "message": "验证码验证成功", "valid": true});
-    let invalid = json!({"success": false, "message": CODE_BAD, "valid": false});
+    let invalid = json!({"success": false, "message": CODE_INVALID, "valid": false});
     for _ in 0..2 {
         let answer = verify(CODE, "bind").await;
         assert_eq!((answer.status, answer.json()), (StatusCode::OK, valid.clone()));
@@ -219,18 +232,18 @@ async fn verifying_a_code_does_not_use_it_up_and_five_wrong_ones_do() {
         assert_eq!((answer.status, answer.json()), (StatusCode::BAD_REQUEST, invalid.clone()));
     }
     let bind = |code: &str| json!({"email": "a@x.co", "code": code, "playerId": id});
-    is_plain(&post(&node, BIND, &bind(WRONG)).await, 400, CODE_BAD);
+    assert_plain_error(&post(&node, BIND, &bind(WRONG)).await, 400, CODE_INVALID);
     assert_eq!(verify(CODE, "bind").await.status, StatusCode::OK);
-    is_plain(&post(&node, BIND, &bind(WRONG)).await, 400, CODE_BAD);
-    is_plain(&post(&node, BIND, &bind(CODE)).await, 400, CODE_BAD);
+    assert_plain_error(&post(&node, BIND, &bind(WRONG)).await, 400, CODE_INVALID);
+    assert_plain_error(&post(&node, BIND, &bind(CODE)).await, 400, CODE_INVALID);
     assert_eq!(verify(CODE, "bind").await.json(), invalid);
 }
 
 #[tokio::test]
-async fn binding_answers_with_the_players_row_and_tokens_and_uses_the_code_up() {
-    let node = Node::start().await;
+async fn bind_returns_player_and_tokens_and_consumes_code() {
+    let node = RestTestNode::start().await;
     let (id, other) = (node.guest().await, node.guest().await);
-    plant(&node, "a@x.co", Purpose::Bind, &id).await;
+    insert_code(&node, "a@x.co", Purpose::Bind, &id).await;
     let bind = |player: &str| json!({"email": "a@x.co", "code": CODE, "playerId": player});
     let answer = post(&node, BIND, &bind(&id)).await;
     assert_eq!(answer.status, StatusCode::OK, "{}", answer.json());
@@ -241,7 +254,7 @@ async fn binding_answers_with_the_players_row_and_tokens_and_uses_the_code_up() 
         assert!(text.starts_with("20") && text.ends_with("+00:00"), "{text}");
     }
     assert!(player["name"].as_str().unwrap().starts_with("游客-"));
-    let wanted = json!({
+    let expected = json!({
         "success": true,
         "message": "邮箱绑定成功",
         "player": {
@@ -256,11 +269,11 @@ async fn binding_answers_with_the_players_row_and_tokens_and_uses_the_code_up() 
             "player": {"id": id, "isRegistered": true, "email": "a@x.co"},
         },
     });
-    assert_eq!(answer, wanted);
+    assert_eq!(answer, expected);
     let claims = node.app().tokens.access(access(&answer), 0).unwrap();
     assert_eq!((claims.player.as_str(), claims.email.as_deref()), (&*id, Some("a@x.co")));
 
-    is_plain(&post(&node, BIND, &bind(&other)).await, 400, CODE_BAD);
+    assert_plain_error(&post(&node, BIND, &bind(&other)).await, 400, CODE_INVALID);
     let checked = node.get(&format!("/api/v1/auth/check-player/{id}")).await.json();
     assert_eq!(checked["data"]["requiresAuth"], true);
     assert_eq!(checked["data"]["email"], "a@x.co");
@@ -268,9 +281,9 @@ async fn binding_answers_with_the_players_row_and_tokens_and_uses_the_code_up() 
 
 /// Covers rejections by the state machine after the guard has accepted the caller.
 #[tokio::test]
-async fn what_changed_since_the_guard_looked_is_refused_in_the_same_words() {
+async fn rejections_after_guard_map_to_same_errors() {
     for (rejection, status, body) in [
-        (Rejection::CodeInvalid, 400, json!({"success": false, "message": CODE_BAD})),
+        (Rejection::CodeInvalid, 400, json!({"success": false, "message": CODE_INVALID})),
         (Rejection::PlayerUnknown, 404, json!({"success": false, "message": "玩家不存在"})),
         (
             Rejection::EmailTaken,
@@ -296,7 +309,7 @@ async fn what_changed_since_the_guard_looked_is_refused_in_the_same_words() {
                 "code": "CLUSTER_UNAVAILABLE"}),
         ),
     ] {
-        let response = logging_in(ProposeError::Rejected(rejection)).into_response();
+        let response = login_error(ProposeError::Rejected(rejection)).into_response();
         assert_eq!(response.status(), status, "{body}");
         let bytes = response.into_body().collect().await.unwrap().to_bytes();
         assert_eq!(serde_json::from_slice::<Value>(&bytes).unwrap(), body);
@@ -304,25 +317,25 @@ async fn what_changed_since_the_guard_looked_is_refused_in_the_same_words() {
 }
 
 #[tokio::test]
-async fn an_address_that_was_let_go_recovers_nobody() {
-    let node = Node::start().await;
+async fn unbound_email_cannot_be_used_for_recovery() {
+    let node = RestTestNode::start().await;
     let (id, bound) = registered(&node, "a@x.co").await;
-    plant(&node, "a@x.co", Purpose::Recover, "").await;
+    insert_code(&node, "a@x.co", Purpose::Recover, "").await;
     let token = Some(access(&bound));
     let answer = post_with(&node, UNBIND, &json!({"playerId": id}), token).await;
     assert_eq!(answer.status, StatusCode::OK);
     let recover = json!({"email": "a@x.co", "code": CODE});
-    is_plain(&post(&node, RECOVER, &recover).await, 404, "该邮箱未绑定任何玩家账户");
+    assert_plain_error(&post(&node, RECOVER, &recover).await, 404, "该邮箱未绑定任何玩家账户");
 }
 
 #[tokio::test]
-async fn a_player_is_recovered_by_the_address_alone() {
-    let node = Node::start().await;
+async fn player_is_recovered_without_player_id() {
+    let node = RestTestNode::start().await;
     let (id, _) = registered(&node, "a@x.co").await;
     let recover = |code: &str| json!({"email": "a@x.co", "code": code});
-    is_plain(&post(&node, RECOVER, &recover(CODE)).await, 400, CODE_BAD);
-    plant(&node, "a@x.co", Purpose::Recover, "").await;
-    is_plain(&post(&node, RECOVER, &recover(WRONG)).await, 400, CODE_BAD);
+    assert_plain_error(&post(&node, RECOVER, &recover(CODE)).await, 400, CODE_INVALID);
+    insert_code(&node, "a@x.co", Purpose::Recover, "").await;
+    assert_plain_error(&post(&node, RECOVER, &recover(WRONG)).await, 400, CODE_INVALID);
     let answer = post(&node, RECOVER, &recover(CODE)).await;
     assert_eq!(answer.status, StatusCode::OK);
     let answer = answer.json();
@@ -332,32 +345,32 @@ async fn a_player_is_recovered_by_the_address_alone() {
         (&json!(id), &json!(id))
     );
     assert_eq!(node.app().tokens.access(access(&answer), 0).unwrap().player.as_str(), id);
-    is_plain(&post(&node, RECOVER, &recover(CODE)).await, 400, CODE_BAD);
+    assert_plain_error(&post(&node, RECOVER, &recover(CODE)).await, 400, CODE_INVALID);
 }
 
 #[tokio::test]
-async fn anybody_may_ask_whose_an_address_is() {
-    let node = Node::start().await;
+async fn check_binding_needs_no_authentication() {
+    let node = RestTestNode::start().await;
     let (id, bound) = registered(&node, "a+b@x.co").await;
     let check = async |query: &str| node.get(&format!("/api/v1/email/check-binding{query}")).await;
     let answer = check("?email=a%2Bb%40x.co").await;
-    let wanted = json!({"bound": true, "playerId": id, "playerName": bound["player"]["name"]});
-    assert_eq!((answer.status, answer.json()), (StatusCode::OK, wanted));
+    let expected = json!({"bound": true, "playerId": id, "playerName": bound["player"]["name"]});
+    assert_eq!((answer.status, answer.json()), (StatusCode::OK, expected));
     for free in ["?email=A%2Bb@x.co", "?email=b@x.co"] {
         let answer = check(free).await;
         assert_eq!((answer.status, answer.json()), (StatusCode::OK, json!({"bound": false})));
     }
     for bad in ["", "?email=", "?email=nobody", "?mail=a@x.co", "?email=%ff"] {
-        is_plain(&check(bad).await, 400, "邮箱格式不正确");
+        assert_plain_error(&check(bad).await, 400, "邮箱格式不正确");
     }
 }
 
 #[tokio::test]
-async fn a_registered_player_becomes_a_guest_again() {
-    let node = Node::start().await;
+async fn unbind_turns_registered_player_into_guest() {
+    let node = RestTestNode::start().await;
     let guest = node.guest().await;
     let answer = post(&node, UNBIND, &json!({"playerId": guest})).await;
-    answer.is(403, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED");
+    answer.assert_error(403, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED");
 
     let (id, bound) = registered(&node, "a@x.co").await;
     let (token, body) = (access(&bound), json!({"playerId": id}));
@@ -366,19 +379,19 @@ async fn a_registered_player_becomes_a_guest_again() {
     assert_eq!(answer.status, StatusCode::OK);
     // A guest needs no token, and the email address is free again.
     let answer = post(&node, UNBIND, &body).await;
-    answer.is(403, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED");
+    answer.assert_error(403, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED");
     let send = json!({"email": "a@x.co", "purpose": "recover"});
-    is_plain(&post(&node, SEND, &send).await, 404, "该邮箱未绑定任何玩家账户");
+    assert_plain_error(&post(&node, SEND, &send).await, 404, "该邮箱未绑定任何玩家账户");
 }
 
 #[tokio::test]
-async fn a_registered_player_may_take_another_address_with_his_token() {
-    let node = Node::start().await;
+async fn registered_player_can_rebind_with_token() {
+    let node = RestTestNode::start().await;
     let (id, bound) = registered(&node, "a@x.co").await;
     let token = Some(access(&bound));
     let send = json!({"email": "b@x.co", "playerId": id, "purpose": "bind"});
     assert_eq!(post_with(&node, SEND, &send, token).await.status, StatusCode::OK);
-    plant(&node, "c@x.co", Purpose::Bind, &id).await;
+    insert_code(&node, "c@x.co", Purpose::Bind, &id).await;
     let bind = json!({"email": "c@x.co", "code": CODE, "playerId": id});
     let answer = post_with(&node, BIND, &bind, token).await;
     assert_eq!(answer.json()["player"]["email"], "c@x.co");

@@ -25,7 +25,7 @@ pub(super) struct Odds {
 impl Odds {
     pub(super) fn between(a: u32, b: u32) -> Self {
         let difference = i64::from(a) - i64::from(b);
-        let probability = expected(difference);
+        let probability = expected_score(difference);
         Self {
             player_a_win_probability: probability,
             player_b_win_probability: 1.0 - probability,
@@ -46,12 +46,12 @@ pub(super) struct WinRate {
 }
 
 impl WinRate {
-    pub(super) fn of(difference: i64) -> Self {
-        Self { elo_difference: difference, win_rate: expected(difference) }
+    pub(super) fn for_difference(difference: i64) -> Self {
+        Self { elo_difference: difference, win_rate: expected_score(difference) }
     }
 }
 
-fn expected(ahead: i64) -> f64 {
+fn expected_score(ahead: i64) -> f64 {
     1.0 / (1.0 + 10_f64.powf(-(ahead as f64) / SCALE))
 }
 
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equals_win_as_often_and_who_is_400_ahead_ten_times_as_often() {
+    fn equal_ratings_give_even_odds_and_400_points_ten_to_one() {
         let even = Odds::between(1200, 1200);
         assert_eq!((even.player_a_win_probability, even.player_b_win_probability), (0.5, 0.5));
         let ahead = Odds::between(1600, 1200);
@@ -104,8 +104,8 @@ mod tests {
     }
 
     #[test]
-    fn no_difference_is_too_large() {
-        assert_eq!(WinRate::of(i64::MAX).win_rate, 1.0);
-        assert_eq!(WinRate::of(-i64::MAX).win_rate, 0.0);
+    fn extreme_differences_do_not_overflow() {
+        assert_eq!(WinRate::for_difference(i64::MAX).win_rate, 1.0);
+        assert_eq!(WinRate::for_difference(-i64::MAX).win_rate, 0.0);
     }
 }

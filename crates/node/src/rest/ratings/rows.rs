@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde::Serialize;
 use serverv2_base::text::time;
 use serverv2_machine::{PlayerId, RatedGame, Rating, ReportId, Score};
-use serverv2_stores::reports::{Placed, Rated, RatingStatistics};
+use serverv2_stores::reports::{LeaderboardRow, RankedRating, RatingStatistics};
 use utoipa::ToSchema;
 
-use crate::rest::reports::rows::two_digits;
+use crate::rest::reports::rows::round_two_decimals;
 
 /// A player's rating in one rule set.
 #[derive(Serialize, ToSchema)]
@@ -30,7 +30,10 @@ pub(super) struct RatingRow {
 }
 
 impl RatingRow {
-    pub(super) fn of(player: PlayerId, Rated { rule_set, rating, rank }: Rated) -> Self {
+    pub(super) fn new(
+        player: PlayerId,
+        RankedRating { rule_set, rating, rank }: RankedRating,
+    ) -> Self {
         Self {
             player_id: player.to_string(),
             rule_set_id: rule_set.to_string(),
@@ -64,7 +67,7 @@ pub(super) struct BoardRow {
 }
 
 impl BoardRow {
-    pub(super) fn of(Placed { player, name, rating }: Placed) -> Self {
+    pub(super) fn new(LeaderboardRow { player, name, rating }: LeaderboardRow) -> Self {
         Self {
             player_id: player,
             player_name: name,
@@ -80,7 +83,7 @@ impl BoardRow {
 }
 
 fn win_rate(rating: &Rating) -> f64 {
-    two_digits(100.0 * f64::from(rating.wins) / f64::from(rating.games().max(1)))
+    round_two_decimals(100.0 * f64::from(rating.wins) / f64::from(rating.games().max(1)))
 }
 
 /// Statistics over all ratings of one rule set.
@@ -96,10 +99,10 @@ pub(super) struct StatisticsRow {
 }
 
 impl StatisticsRow {
-    pub(super) fn of(statistics: &RatingStatistics) -> Self {
+    pub(super) fn new(statistics: &RatingStatistics) -> Self {
         Self {
             total_players: statistics.players,
-            average_elo: two_digits(statistics.average),
+            average_elo: round_two_decimals(statistics.average),
             highest_elo: statistics.highest,
             lowest_elo: statistics.lowest,
             total_games: statistics.games,
@@ -133,9 +136,9 @@ enum GameResult {
 }
 
 impl GameRow {
-    pub(super) fn of(opponent: Option<&Arc<str>>, game: &RatedGame) -> Self {
+    pub(super) fn new(opponent: Option<&Arc<str>>, game: &RatedGame) -> Self {
         Self {
-            battle_id: ReportId::of(game.room).to_string(),
+            battle_id: ReportId::for_room(game.room).to_string(),
             opponent_id: game.opponent.to_string(),
             opponent_name: opponent.cloned(),
             result: match game.score {
@@ -157,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_win_rate_is_a_number_with_two_digits_and_0_before_the_first_battle() {
+    fn win_rate_has_two_decimals_and_is_zero_without_battles() {
         let rated = |wins, losses| Rating { wins, losses, ..Rating::new(WallTime(0)) };
         for (rating, percent) in
             [(rated(0, 0), 0.0), (rated(1, 0), 100.0), (rated(1, 2), 33.33), (rated(2, 1), 66.67)]

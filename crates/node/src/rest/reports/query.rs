@@ -3,28 +3,28 @@
 
 use axum::http::{StatusCode, Uri};
 
-use super::{Refused, refused};
+use super::{ReportRouteError, route_error};
 
 const PAGE_DEFAULT: usize = 20;
 /// Maximum `limit` for a page of results.
 pub const PAGE_MAX: usize = 100;
 /// Maximum `limit` for a player search.
-pub const FOUND_MAX: usize = 50;
+pub const SEARCH_RESULTS_MAX: usize = 50;
 /// Maximum length of a search term. It exceeds any name in any letter case, so truncation does not change the result.
 pub const TERM_BYTES_MAX: usize = 1_024;
 
 /// A request's query parameters. If a name is repeated, the first value is used.
-pub(in crate::rest) struct Query(Vec<(String, String)>);
+pub(in crate::rest) struct QueryParams(Vec<(String, String)>);
 
 /// The limit and offset of a page.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Limits {
+pub(super) struct Pagination {
     pub(super) limit: usize,
     pub(super) offset: u64,
 }
 
-impl Query {
-    pub(in crate::rest) fn of(uri: &Uri) -> Self {
+impl QueryParams {
+    pub(in crate::rest) fn from_uri(uri: &Uri) -> Self {
         let read = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(uri);
         Self(read.map(|axum::extract::Query(pairs)| pairs).unwrap_or_default())
     }
@@ -40,36 +40,36 @@ impl Query {
     }
 
     /// Validates `limit` and `offset`.
-    pub(super) fn page(&self) -> Result<Limits, Refused> {
+    pub(super) fn page(&self) -> Result<Pagination, ReportRouteError> {
         let limit = self.limit(PAGE_MAX)?;
         let offset = self.number("offset").unwrap_or(0);
         let offset = u64::try_from(offset).map_err(|_| {
-            refused(StatusCode::BAD_REQUEST, "Invalid offset", "Offset must be non-negative")
+            route_error(StatusCode::BAD_REQUEST, "Invalid offset", "Offset must be non-negative")
         })?;
-        Ok(Limits { limit, offset })
+        Ok(Pagination { limit, offset })
     }
 
     /// Validates the `limit` of a search.
-    pub(super) fn search_limit(&self) -> Result<usize, Refused> {
-        self.limit(FOUND_MAX)
+    pub(super) fn search_limit(&self) -> Result<usize, ReportRouteError> {
+        self.limit(SEARCH_RESULTS_MAX)
     }
 
     /// Validates `search`.
-    pub(super) fn search(&self) -> Result<&str, Refused> {
+    pub(super) fn search(&self) -> Result<&str, ReportRouteError> {
         let term = self.get("search").filter(|term| !term.is_empty());
         let term = term.ok_or_else(|| {
             let text = "Search query is required";
-            refused(StatusCode::BAD_REQUEST, "Missing search parameter", text)
+            route_error(StatusCode::BAD_REQUEST, "Missing search parameter", text)
         })?;
         Ok(&term[..term.floor_char_boundary(TERM_BYTES_MAX)])
     }
 
-    fn limit(&self, max: usize) -> Result<usize, Refused> {
+    fn limit(&self, max: usize) -> Result<usize, ReportRouteError> {
         let limit = self.number("limit").filter(|limit| *limit != 0);
         let limit = limit.map_or(Some(PAGE_DEFAULT), |limit| usize::try_from(limit).ok());
         limit.filter(|limit| (1..=max).contains(limit)).ok_or_else(|| {
             let text = format!("Limit must be between 1 and {max}");
-            refused(StatusCode::BAD_REQUEST, "Invalid limit", text)
+            route_error(StatusCode::BAD_REQUEST, "Invalid limit", text)
         })
     }
 }
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_is_what_a_text_begins_with() {
+    fn leading_number_ignores_trailing_text() {
         for (text, number) in [
             ("12", Some(12)),
             ("12abc", Some(12)),
@@ -114,12 +114,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_counts_as_absent_and_what_is_out_of_range_is_refused() {
+    fn non_numeric_is_ignored_and_out_of_range_is_rejected() {
         let page = |query: &str| {
             let uri: Uri = format!("/x?{query}").parse().unwrap();
-            Query::of(&uri).page().map_err(|refused| refused.status)
+            QueryParams::from_uri(&uri).page().map_err(|error| error.status)
         };
-        let limits = |limit, offset| Ok(Limits { limit, offset });
+        let limits = |limit, offset| Ok(Pagination { limit, offset });
         assert_eq!(page(""), limits(20, 0));
         assert_eq!(page("limit=0&offset=x"), limits(20, 0));
         assert_eq!(page("limit=100&offset=5b"), limits(100, 5));

@@ -4,7 +4,7 @@ use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use serverv2_base::text::time;
 use serverv2_machine::{PlayerStats, ReportStatistics};
-use serverv2_stores::reports::{FoundPlayer, Metadata, PlayerReport, Report, ReportBody};
+use serverv2_stores::reports::{FoundPlayer, PlayerReport, Report, ReportBody, ReportMetadata};
 use utoipa::ToSchema;
 
 /// One page of a list.
@@ -26,7 +26,7 @@ impl<T> Paged<T> {
     }
 
     /// Returns the JSON that follows the data array, for responses that stream the array.
-    pub(super) fn end(total: u64, limit: usize, offset: u64) -> String {
+    pub(super) fn json_suffix(total: u64, limit: usize, offset: u64) -> String {
         let has_more = Self::new(Vec::new(), total, limit, offset).has_more;
         format!(r#"],"total":{total},"limit":{limit},"offset":{offset},"has_more":{has_more}}}"#)
     }
@@ -52,10 +52,10 @@ pub(super) struct BattleRecord<'a> {
     end_reason: &'a str,
     /// All messages in order, with nothing hidden. `/asyncapi.json` describes them as `battleEvent`.
     #[schema(value_type = Vec<utoipa::openapi::Object>)]
-    battle_messages: Raw<'a>,
+    battle_messages: RawOrEmpty<'a>,
     /// The final state, with nothing hidden. Empty until the battle ends.
     #[schema(value_type = utoipa::openapi::Object)]
-    final_state: Raw<'a>,
+    final_state: RawOrEmpty<'a>,
     /// `battleId` is the room's ID. If there are no messages, `battleMessages` gives the reason.
     #[schema(value_type = utoipa::openapi::Object)]
     metadata: MetadataRow<'a>,
@@ -78,26 +78,26 @@ enum MetadataRow<'a> {
 }
 
 impl<'a> MetadataRow<'a> {
-    fn of(metadata: &'a Metadata, has_body: bool) -> Self {
+    fn new(metadata: &'a ReportMetadata, has_body: bool) -> Self {
         match metadata {
-            Metadata::Ours { room, true_reason, without_messages } => Self::Ours {
+            ReportMetadata::Embedded { room, true_reason, without_messages } => Self::Ours {
                 end_reason: true_reason.as_deref(),
                 battle_id: room,
                 battle_messages: without_messages.as_deref().filter(|_| !has_body),
             },
-            Metadata::Stored(raw) => Self::Stored(raw),
+            ReportMetadata::Stored(raw) => Self::Stored(raw),
         }
     }
 }
 
 /// Stored JSON, or an empty default.
-enum Raw<'a> {
+enum RawOrEmpty<'a> {
     Stored(&'a RawValue),
     NoMessages,
     NoState,
 }
 
-impl Serialize for Raw<'_> {
+impl Serialize for RawOrEmpty<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         #[derive(Serialize)]
         struct Empty {}
@@ -110,7 +110,7 @@ impl Serialize for Raw<'_> {
 }
 
 impl<'a> BattleRecord<'a> {
-    pub(super) fn of(report: &'a Report, body: Option<&'a ReportBody>) -> Self {
+    pub(super) fn new(report: &'a Report, body: Option<&'a ReportBody>) -> Self {
         let [a, b] = &report.sides;
         Self {
             id: &report.id,
@@ -119,14 +119,16 @@ impl<'a> BattleRecord<'a> {
             player_b_id: &b.player,
             player_b_name: &b.name,
             started_at: time::as_stored(report.started),
-            ended_at: report.end.as_ref().map(|end| time::as_stored(end.at)),
-            duration_seconds: report.end.as_ref().map(|end| end.seconds),
+            ended_at: report.end.as_ref().map(|json_suffix| time::as_stored(json_suffix.at)),
+            duration_seconds: report.end.as_ref().map(|json_suffix| json_suffix.seconds),
             winner_id: report.winner.map(|side| &*report.sides[side].player),
             battle_result: &report.result,
             end_reason: &report.reason,
-            battle_messages: body.map_or(Raw::NoMessages, |body| Raw::Stored(&body.messages)),
-            final_state: body.map_or(Raw::NoState, |body| Raw::Stored(&body.final_state)),
-            metadata: MetadataRow::of(&report.metadata, body.is_some()),
+            battle_messages: body
+                .map_or(RawOrEmpty::NoMessages, |body| RawOrEmpty::Stored(&body.messages)),
+            final_state: body
+                .map_or(RawOrEmpty::NoState, |body| RawOrEmpty::Stored(&body.final_state)),
+            metadata: MetadataRow::new(&report.metadata, body.is_some()),
             created_at: time::as_stored(report.created),
         }
     }
@@ -151,17 +153,17 @@ pub(super) struct PlayerBattle<'a> {
 }
 
 impl<'a> PlayerBattle<'a> {
-    pub(super) fn of(PlayerReport { report, own }: &'a PlayerReport) -> Self {
-        let opponent = &report.sides[1 - own];
+    pub(super) fn new(PlayerReport { report, own_side }: &'a PlayerReport) -> Self {
+        let opponent = &report.sides[1 - own_side];
         Self {
             id: &report.id,
             opponent_id: &opponent.player,
             opponent_name: &opponent.name,
-            is_winner: report.winner.map(|winner| winner == *own),
+            is_winner: report.winner.map(|winner| winner == *own_side),
             battle_result: &report.result,
             started_at: time::as_stored(report.started),
-            ended_at: report.end.as_ref().map(|end| time::as_stored(end.at)),
-            duration_seconds: report.end.as_ref().map(|end| end.seconds),
+            ended_at: report.end.as_ref().map(|json_suffix| time::as_stored(json_suffix.at)),
+            duration_seconds: report.end.as_ref().map(|json_suffix| json_suffix.seconds),
         }
     }
 }
@@ -180,7 +182,7 @@ pub(super) struct StatsRow<'a> {
 }
 
 impl<'a> StatsRow<'a> {
-    pub(super) fn of(player_id: &'a str, stats: &PlayerStats) -> Self {
+    pub(super) fn new(player_id: &'a str, stats: &PlayerStats) -> Self {
         Self {
             player_id,
             total_battles: stats.battles(),
@@ -205,10 +207,10 @@ pub(super) struct FoundRow<'a> {
 }
 
 impl<'a> FoundRow<'a> {
-    pub(super) fn of(FoundPlayer { id, name, stats }: &'a FoundPlayer) -> Self {
+    pub(super) fn new(FoundPlayer { id, name, stats }: &'a FoundPlayer) -> Self {
         let (wins, battles) = (stats.wins, stats.battles());
         let win_rate = 100.0 * wins as f64 / battles.max(1) as f64;
-        Self { id, name, total_battles: battles, wins, win_rate: two_digits(win_rate) }
+        Self { id, name, total_battles: battles, wins, win_rate: round_two_decimals(win_rate) }
     }
 }
 
@@ -225,19 +227,19 @@ pub(super) struct StatisticsRow {
 }
 
 impl StatisticsRow {
-    pub(super) fn of(statistics: &ReportStatistics) -> Self {
+    pub(super) fn new(statistics: &ReportStatistics) -> Self {
         let average = statistics.seconds as f64 / statistics.battles.max(1) as f64;
         Self {
             total_battles: statistics.battles,
             total_players: statistics.players,
             battles_today: statistics.since_day,
             battles_this_week: statistics.since_week,
-            avg_battle_duration: two_digits(average),
+            avg_battle_duration: round_two_decimals(average),
         }
     }
 }
 
 /// Rounds to two decimal places.
-pub(in crate::rest) fn two_digits(number: f64) -> f64 {
+pub(in crate::rest) fn round_two_decimals(number: f64) -> f64 {
     (number * 100.0).round() / 100.0
 }

@@ -5,37 +5,46 @@ use axum::http::StatusCode;
 use serde_json::{Value, json};
 use serverv2_machine::{BindEmail, CodeLimits, CreateCode, Email, Purpose};
 
-use crate::rest::tests::Node;
+use crate::rest::tests::RestTestNode;
 
-async fn refused(node: &Node, path: &str) -> (u16, Value) {
+async fn status_and_body(node: &RestTestNode, path: &str) -> (u16, Value) {
     let answer = node.get(path).await;
     (answer.status.as_u16(), answer.json())
 }
 
 #[tokio::test]
-async fn what_is_out_of_range_is_refused_in_the_contracts_words() {
-    let node = Node::start().await;
+async fn out_of_range_parameters_get_contract_errors() {
+    let node = RestTestNode::start().await;
     let limit = json!({"error": "Invalid limit", "message": "Limit must be between 1 and 100"});
     let offset = json!({"error": "Invalid offset", "message": "Offset must be non-negative"});
     for list in ["/api/v1/battles", "/api/v1/players/somebody/battles"] {
-        assert_eq!(refused(&node, &format!("{list}?limit=101")).await, (400, limit.clone()));
-        assert_eq!(refused(&node, &format!("{list}?offset=-1")).await, (400, offset.clone()));
+        assert_eq!(
+            status_and_body(&node, &format!("{list}?limit=101")).await,
+            (400, limit.clone())
+        );
+        assert_eq!(
+            status_and_body(&node, &format!("{list}?offset=-1")).await,
+            (400, offset.clone())
+        );
         let empty = json!({"data": [], "total": 0, "limit": 7, "offset": 3, "has_more": false});
-        assert_eq!(refused(&node, &format!("{list}?limit=7x&offset=3")).await, (200, empty));
+        assert_eq!(
+            status_and_body(&node, &format!("{list}?limit=7x&offset=3")).await,
+            (200, empty)
+        );
     }
     let search = "/api/v1/players";
     let limit = json!({"error": "Invalid limit", "message": "Limit must be between 1 and 50"});
-    assert_eq!(refused(&node, &format!("{search}?search=a&limit=51")).await, (400, limit));
+    assert_eq!(status_and_body(&node, &format!("{search}?search=a&limit=51")).await, (400, limit));
     let missing =
         json!({"error": "Missing search parameter", "message": "Search query is required"});
     for path in [search.to_owned(), format!("{search}?search=")] {
-        assert_eq!(refused(&node, &path).await, (400, missing.clone()));
+        assert_eq!(status_and_body(&node, &path).await, (400, missing.clone()));
     }
 }
 
 #[tokio::test]
-async fn what_does_not_exist_is_said_in_the_contracts_words() {
-    let node = Node::start().await;
+async fn missing_resources_get_contract_errors() {
+    let node = RestTestNode::start().await;
     for id in ["nobody", "AAAAAAAAAAAAAAAAAAAAA", "2f1c9d3e-0000-4000-8000-000000000001"] {
         for (path, error, message) in [
             (
@@ -55,19 +64,19 @@ async fn what_does_not_exist_is_said_in_the_contracts_words() {
             ),
         ] {
             let body = json!({"error": error, "message": message});
-            assert_eq!(refused(&node, &path).await, (404, body));
+            assert_eq!(status_and_body(&node, &path).await, (404, body));
         }
     }
-    let nothing = json!({
+    let zeros = json!({
         "total_battles": 0, "total_players": 0, "battles_today": 0, "battles_this_week": 0,
         "avg_battle_duration": 0.0,
     });
-    assert_eq!(refused(&node, "/api/v1/statistics").await, (200, nothing));
+    assert_eq!(status_and_body(&node, "/api/v1/statistics").await, (200, zeros));
 }
 
 #[tokio::test]
-async fn a_player_is_found_by_any_part_of_his_name_as_soon_as_he_has_it() {
-    let node = Node::start().await;
+async fn search_finds_player_by_substring_right_after_rename() {
+    let node = RestTestNode::start().await;
     let (ann, bob) = (node.guest().await, node.guest().await);
     let found = async |term: &str| {
         let path = format!("/api/v1/players?search={term}");
@@ -87,14 +96,14 @@ async fn a_player_is_found_by_any_part_of_his_name_as_soon_as_he_has_it() {
     assert_eq!(found("%25").await, [""; 0], "no character is a wildcard");
     assert_eq!(found(&"x".repeat(5_000)).await, [""; 0]);
     let one = node.get("/api/v1/players?search=the%20fire").await.json()["data"][0].clone();
-    let right = json!({
+    let expected = json!({
         "id": ann, "name": "The Firefox", "total_battles": 0, "wins": 0, "win_rate": 0.0
     });
-    assert_eq!(one, right);
+    assert_eq!(one, expected);
 }
 
 /// Creates a guest and binds this email address to them.
-async fn registered(node: &Node, email: &str) -> String {
+async fn registered(node: &RestTestNode, email: &str) -> String {
     let id = node.guest().await;
     let (email, purpose, player) = (email.parse().unwrap(), Purpose::Bind, id.parse().unwrap());
     let hash = node.app().codes.hash(&email, purpose, "123456");
@@ -109,8 +118,8 @@ async fn registered(node: &Node, email: &str) -> String {
 }
 
 #[tokio::test]
-async fn nobody_else_is_told_a_players_address() {
-    let node = Node::start().await;
+async fn public_routes_omit_email_address() {
+    let node = RestTestNode::start().await;
     let id = registered(&node, "secret-address@example.com").await;
     let answer = node.get(&format!("/api/v1/players/{id}")).await;
     let row = answer.json();
@@ -124,8 +133,8 @@ async fn nobody_else_is_told_a_players_address() {
 }
 
 #[tokio::test]
-async fn without_reports_there_are_no_such_routes() {
-    let node = Node::with(&[("ENABLE_BATTLE_REPORTS", "false")]).await;
+async fn routes_do_not_exist_when_reports_are_disabled() {
+    let node = RestTestNode::with(&[("ENABLE_BATTLE_REPORTS", "false")]).await;
     for path in ["/api/v1/battles", "/api/v1/players?search=a", "/api/v1/statistics"] {
         let answer = node.get(path).await;
         let known = path.split('?').next().unwrap();

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::rest::tests::Node;
+use crate::rest::tests::RestTestNode;
 
-async fn data(node: &Node, path: &str) -> Value {
+async fn data(node: &RestTestNode, path: &str) -> Value {
     let answer = node.get(&format!("/api/v1/rulesets{path}")).await;
     assert_eq!(answer.status.as_u16(), 200, "{}", answer.text());
     assert_eq!(answer.json()["success"], true);
@@ -12,8 +12,8 @@ async fn data(node: &Node, path: &str) -> Value {
 }
 
 #[tokio::test]
-async fn rule_sets_are_listed_as_clients_read_them() {
-    let node = Node::start().await;
+async fn rule_sets_are_listed_in_client_format() {
+    let node = RestTestNode::start().await;
     let window = json!({"initialRange": 100, "rangeExpansionPerSecond": 15,
         "maxEloDifference": 400, "maxWaitTime": 180});
     let mut competitive = json!({
@@ -38,13 +38,13 @@ async fn rule_sets_are_listed_as_clients_read_them() {
     assert_eq!((&one, one["rules"].as_array().unwrap().len()), (&competitive, 8));
     for unknown in ["nothing", "standard", "%E8%B5%9B", "..%2F"] {
         let answer = node.get(&format!("/api/v1/rulesets/{unknown}")).await;
-        let said = (answer.status.as_u16(), answer.json());
-        assert_eq!(said, (404, json!({"error": "Rule set not found"})), "{unknown}");
+        let actual = (answer.status.as_u16(), answer.json());
+        assert_eq!(actual, (404, json!({"error": "Rule set not found"})), "{unknown}");
     }
 }
 
 #[tokio::test]
-async fn a_pack_without_ratings_has_an_empty_list_of_rated_rule_sets() {
+async fn pack_without_ratings_lists_no_rated_rule_sets() {
     let pack = tempfile::tempdir().unwrap();
     for (file, text) in [
         ("pack.json", include_str!("../../../../battle/src/packs/starter/pack.json")),
@@ -57,7 +57,7 @@ async fn a_pack_without_ratings_has_an_empty_list_of_rated_rule_sets() {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, text).unwrap();
     }
-    let node = Node::with(&[("PACKS_DIR", pack.path().to_str().unwrap())]).await;
+    let node = RestTestNode::with(&[("PACKS_DIR", pack.path().to_str().unwrap())]).await;
     assert_eq!(data(&node, "/elo-enabled").await, json!([]));
     assert_eq!(data(&node, "/competitive_ruleset").await["name"], "competitive_ruleset");
 }

@@ -12,33 +12,33 @@ use serverv2_gateway::net::Connection;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 /// Base timeout for a body. It is slightly longer than the routes' own, so that they can send their own error first.
-const PATIENCE: Duration = Duration::from_secs(35);
+const BODY_BASE_TIMEOUT: Duration = Duration::from_secs(35);
 /// Minimum transfer rate. Each time this many bytes arrive, the timeout is extended by one second.
 const BYTES_PER_SECOND: u64 = 8 * 1024;
 
 /// A request body that closes its connection on timeout, because the missing bytes would block any further request on
 /// it.
-pub(super) struct Arriving {
+pub(super) struct TimedBody {
     body: Incoming,
     connection: Connection,
-    began: Instant,
+    started: Instant,
     bytes: u64,
-    late: Pin<Box<Sleep>>,
+    timer: Pin<Box<Sleep>>,
 }
 
-impl Arriving {
+impl TimedBody {
     /// Wraps the body of a request received on this connection.
     pub(super) fn body(body: Incoming, connection: Connection) -> Body {
         if body.is_end_stream() {
             return Body::empty();
         }
-        let began = Instant::now();
-        let late = Box::pin(sleep_until(began + PATIENCE));
-        Body::new(Self { body, connection, began, bytes: 0, late })
+        let started = Instant::now();
+        let timer = Box::pin(sleep_until(started + BODY_BASE_TIMEOUT));
+        Body::new(Self { body, connection, started, bytes: 0, timer })
     }
 }
 
-impl HttpBody for Arriving {
+impl HttpBody for TimedBody {
     type Data = Bytes;
     type Error = BoxError;
 
@@ -51,14 +51,15 @@ impl HttpBody for Arriving {
             self.bytes += bytes.map_or(0, |bytes| bytes.len() as u64);
             return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
         }
-        let until = self.began + PATIENCE + Duration::from_secs(self.bytes / BYTES_PER_SECOND);
-        if self.late.deadline() != until {
-            self.late.as_mut().reset(until);
+        let until =
+            self.started + BODY_BASE_TIMEOUT + Duration::from_secs(self.bytes / BYTES_PER_SECOND);
+        if self.timer.deadline() != until {
+            self.timer.as_mut().reset(until);
         }
-        ready!(self.late.as_mut().poll(context));
+        ready!(self.timer.as_mut().poll(context));
         self.connection.close();
-        let late = io::Error::new(io::ErrorKind::TimedOut, "the body did not arrive in time");
-        Poll::Ready(Some(Err(late.into())))
+        let error = io::Error::new(io::ErrorKind::TimedOut, "the body did not arrive in time");
+        Poll::Ready(Some(Err(error.into())))
     }
 
     fn is_end_stream(&self) -> bool {

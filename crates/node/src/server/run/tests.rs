@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serverv2_gateway::health::State;
+use serverv2_gateway::health::ReadinessState;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
@@ -20,7 +20,7 @@ async fn listener() -> (TcpListener, SocketAddr) {
 }
 
 /// Sends one request and reads until the server closes the connection.
-async fn ask(address: SocketAddr, path: &str) -> String {
+async fn get(address: SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
@@ -30,17 +30,17 @@ async fn ask(address: SocketAddr, path: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_starting_node_says_so_and_then_serves_on_the_same_port() {
-    let node = testing::Node::start(&[]).await;
+async fn starting_node_reports_status_then_serves_on_same_port() {
+    let node = testing::TestNode::start(&[]).await;
     let (listener, address) = listener().await;
     let readiness = Arc::<LocalReadiness>::default();
     let (go, wait) = oneshot::channel::<()>();
-    let asking = tokio::spawn(async move {
+    let client = tokio::spawn(async move {
         let answers = [
-            ask(address, "/ready").await,
-            ask(address, "/health").await,
-            ask(address, "/api/v1/auth/check-player/x").await,
-            ask(address, "/metrics").await,
+            get(address, "/ready").await,
+            get(address, "/health").await,
+            get(address, "/api/v1/auth/check-player/x").await,
+            get(address, "/metrics").await,
         ];
         go.send(()).unwrap();
         answers
@@ -48,7 +48,7 @@ async fn a_starting_node_says_so_and_then_serves_on_the_same_port() {
     let app = &node.app;
     let started = while_starting(&listener, &app.connections, &readiness, &app.settings, wait);
     timeout(DEADLINE, started).await.unwrap().unwrap();
-    let [ready, health, other, metrics] = asking.await.unwrap();
+    let [ready, health, other, metrics] = client.await.unwrap();
     assert!(ready.starts_with("HTTP/1.1 503") && ready.contains("retry-after: 3"), "{ready}");
     assert!(ready.contains("\"state\":\"starting\""), "{ready}");
     assert!(health.starts_with("HTTP/1.1 200"), "{health}");
@@ -62,18 +62,18 @@ async fn a_starting_node_says_so_and_then_serves_on_the_same_port() {
         let (app, stop) = (app.clone(), stop.clone());
         async move { run(listener, app, stop.cancelled()).await }
     });
-    timeout(DEADLINE, app.readiness.reached(State::Ready)).await.unwrap();
-    let ready = ask(address, "/ready").await;
+    timeout(DEADLINE, app.readiness.reached(ReadinessState::Ready)).await.unwrap();
+    let ready = get(address, "/ready").await;
     assert!(ready.starts_with("HTTP/1.1 200"), "{ready}");
     stop.cancel();
     timeout(DEADLINE, serving).await.unwrap().unwrap();
     assert!(TcpStream::connect(address).await.is_err());
-    assert_eq!(app.readiness.now().0, State::Draining);
+    assert_eq!(app.readiness.now().0, ReadinessState::Draining);
 }
 
 #[tokio::test]
-async fn stopping_closes_connections_that_say_nothing() {
-    let node = testing::Node::start(&[]).await;
+async fn stopping_closes_idle_connections() {
+    let node = testing::TestNode::start(&[]).await;
     let (listener, address) = listener().await;
     let stop = CancellationToken::new();
     let serving = tokio::spawn({
@@ -82,7 +82,7 @@ async fn stopping_closes_connections_that_say_nothing() {
     });
     let mut idle = TcpStream::connect(address).await.unwrap();
     // Once a later connection has been served, the idle one has been accepted.
-    ask(address, "/health").await;
+    get(address, "/health").await;
     stop.cancel();
     timeout(DEADLINE, serving).await.unwrap().unwrap();
     let closed = timeout(DEADLINE, idle.read(&mut [0; 1])).await.unwrap();
@@ -91,8 +91,8 @@ async fn stopping_closes_connections_that_say_nothing() {
 }
 
 #[tokio::test]
-async fn a_connection_above_the_bound_is_closed_at_once() {
-    let node = testing::Node::start(&[("CONNECTIONS_MAX", "1")]).await;
+async fn connection_over_limit_is_closed_immediately() {
+    let node = testing::TestNode::start(&[("CONNECTIONS_MAX", "1")]).await;
     let (listener, address) = listener().await;
     let app = node.app.clone();
     let serving = tokio::spawn(run(listener, app, std::future::pending()));
@@ -119,7 +119,7 @@ async fn silent_after(pieces: &[&str], idle: Option<u64>) -> (String, u64) {
     let (near, mut far) = tokio::io::duplex(64 * 1024);
     let stream = connections.admit(near, "127.0.0.1:4000".parse().unwrap()).unwrap();
     let handle = stream.connection().clone();
-    let serving = tokio::spawn(answer(stream, handle, routes, CancellationToken::new()));
+    let serving = tokio::spawn(serve_http(stream, handle, routes, CancellationToken::new()));
     for (at, piece) in pieces.iter().enumerate() {
         if at > 0 {
             sleep(Duration::from_secs(10)).await;
@@ -127,50 +127,51 @@ async fn silent_after(pieces: &[&str], idle: Option<u64>) -> (String, u64) {
         far.write_all(piece.as_bytes()).await.unwrap();
     }
     let silent = Instant::now();
-    let mut heard = String::new();
-    far.read_to_string(&mut heard).await.unwrap();
+    let mut received = String::new();
+    far.read_to_string(&mut received).await.unwrap();
     serving.await.unwrap();
     assert_eq!(connections.count(), 0);
     // Timers fire up to a few milliseconds late.
-    (heard, silent.elapsed().as_secs_f64().round() as u64)
+    (received, silent.elapsed().as_secs_f64().round() as u64)
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_silence_of_a_client_has_its_end() {
-    const ASKED: &str = "GET / HTTP/1.1\r\nhost: x\r\n\r\n";
-    const BY_PROXY: &str = "GET / HTTP/1.1\r\nhost: x\r\nvia: 1.1 google\r\n\r\n";
-    const POSTED: &str = "POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n";
+async fn silent_clients_time_out_in_every_state() {
+    const GET_REQUEST: &str = "GET / HTTP/1.1\r\nhost: x\r\n\r\n";
+    const PROXIED_REQUEST: &str = "GET / HTTP/1.1\r\nhost: x\r\nvia: 1.1 google\r\n\r\n";
+    const POST_HEAD: &str = "POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n";
     for (pieces, idle, answers, seconds) in [
         (&[][..], None, 0, 75),
-        (&[ASKED], None, 1, 75),
-        (&[ASKED, ASKED, ASKED], None, 3, 75),
+        (&[GET_REQUEST], None, 1, 75),
+        (&[GET_REQUEST, GET_REQUEST, GET_REQUEST], None, 3, 75),
         // A connection that has once identified itself as a proxy stays one.
-        (&[BY_PROXY, ASKED], None, 2, 920),
-        (&[ASKED], Some(5), 1, 5),
-        (&[BY_PROXY], Some(5), 1, 5),
-        (&[ASKED], Some(3_600), 1, 3_600),
+        (&[PROXIED_REQUEST, GET_REQUEST], None, 2, 920),
+        (&[GET_REQUEST], Some(5), 1, 5),
+        (&[PROXIED_REQUEST], Some(5), 1, 5),
+        (&[GET_REQUEST], Some(3_600), 1, 3_600),
         // The timeout for incomplete headers starts at their first byte.
         (&["G"], None, 0, 30),
         (&["GET / HT", "TP/1.1\r\n", "a: b\r\n"], None, 0, 10),
-        (&[ASKED, "GET", " "], Some(3_600), 1, 20),
+        (&[GET_REQUEST, "GET", " "], Some(3_600), 1, 20),
         // The timeout for a body likewise runs from its start.
-        (&[POSTED], None, 0, 35),
-        (&[POSTED, "a", "b", "c"], Some(3_600), 0, 5),
-        (&[POSTED, "123456789"], None, 1, 75),
+        (&[POST_HEAD], None, 0, 35),
+        (&[POST_HEAD, "a", "b", "c"], Some(3_600), 0, 5),
+        (&[POST_HEAD, "123456789"], None, 1, 75),
     ] {
-        let (heard, silent) = silent_after(pieces, idle).await;
-        assert_eq!((heard.matches("200 OK").count(), silent), (answers, seconds), "{pieces:?}");
+        let (received, silent) = silent_after(pieces, idle).await;
+        assert_eq!((received.matches("200 OK").count(), silent), (answers, seconds), "{pieces:?}");
     }
 }
 
 #[tokio::test]
-async fn the_kernel_is_told_to_look_for_machines_that_vanished() {
+async fn tcp_keepalive_detects_vanished_hosts() {
     let (listener, address) = listener().await;
     let _client = TcpStream::connect(address).await.unwrap();
     let (stream, _) = listener.accept().await.unwrap();
-    net::watch(&stream).unwrap();
+    net::enable_keepalive(&stream).unwrap();
     let socket = socket2::SockRef::from(&stream);
     assert!(socket.keepalive().unwrap());
-    let asked = socket.tcp_keepalive_interval().unwrap() * socket.tcp_keepalive_retries().unwrap();
-    assert!(socket.tcp_keepalive_time().unwrap() + asked < Duration::from_secs(130));
+    let probing =
+        socket.tcp_keepalive_interval().unwrap() * socket.tcp_keepalive_retries().unwrap();
+    assert!(socket.tcp_keepalive_time().unwrap() + probing < Duration::from_secs(130));
 }

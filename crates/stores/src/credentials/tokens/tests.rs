@@ -84,7 +84,7 @@ fn issued(email: Option<&str>) -> Issued {
 }
 
 #[test]
-fn what_is_signed_reads_back_and_has_exactly_the_claims_of_the_contract() {
+fn signed_tokens_round_trip_with_exactly_the_contract_claims() {
     let keys = keys("secret");
     for email in [Some("a@b.co"), None] {
         let issued = issued(email);
@@ -109,19 +109,19 @@ fn what_is_signed_reads_back_and_has_exactly_the_claims_of_the_contract() {
 }
 
 #[test]
-fn a_token_of_the_existing_server_is_accepted_until_it_expires() {
+fn node_server_token_is_accepted_until_it_expires() {
     let keys = keys("secret");
     let text = token("secret", &hs256(), &access());
     let read = keys.access(&text, NOW_MS).unwrap();
     assert_eq!(read.token.as_str(), "Uakgb_J5m9g-0JDMbcJqL");
     assert!(keys.access(&text, NOW_MS + 59_999).is_ok());
-    assert_eq!(keys.access(&text, NOW_MS + 60_000), Err(BadToken));
+    assert_eq!(keys.access(&text, NOW_MS + 60_000), Err(InvalidToken));
     let refresh = token("secret", &hs256(), &changed("type", json!("refresh")));
     assert!(keys.refresh(&refresh, NOW_MS).is_ok());
 }
 
 #[test]
-fn no_other_algorithm_and_no_other_secret_is_accepted() {
+fn other_algorithms_and_secrets_are_rejected() {
     let keys = keys("secret");
     for alg in [
         json!("none"),
@@ -136,20 +136,20 @@ fn no_other_algorithm_and_no_other_secret_is_accepted() {
         json!(5),
     ] {
         let text = token("secret", &json!({"alg": alg, "typ": "JWT"}), &access());
-        assert_eq!(keys.access(&text, NOW_MS), Err(BadToken), "{alg}");
+        assert_eq!(keys.access(&text, NOW_MS), Err(InvalidToken), "{alg}");
         // The token is also rejected without its signature.
         let (message, _) = text.rsplit_once('.').unwrap();
-        assert_eq!(keys.access(&format!("{message}."), NOW_MS), Err(BadToken), "{alg}");
+        assert_eq!(keys.access(&format!("{message}."), NOW_MS), Err(InvalidToken), "{alg}");
     }
-    assert_eq!(keys.access(&token("secret", &json!({}), &access()), NOW_MS), Err(BadToken));
+    assert_eq!(keys.access(&token("secret", &json!({}), &access()), NOW_MS), Err(InvalidToken));
     for secret in ["", "Secret", "secret ", "default-secret-key"] {
         let text = token(secret, &hs256(), &access());
-        assert_eq!(keys.access(&text, NOW_MS), Err(BadToken), "{secret}");
+        assert_eq!(keys.access(&text, NOW_MS), Err(InvalidToken), "{secret}");
     }
 }
 
 #[test]
-fn a_token_that_says_too_little_or_the_wrong_thing_is_refused() {
+fn token_with_missing_or_invalid_claims_is_rejected() {
     let keys = keys("secret");
     for claims in [
         without("playerId"),
@@ -167,12 +167,12 @@ fn a_token_that_says_too_little_or_the_wrong_thing_is_refused() {
         json!("text"),
     ] {
         let text = token("secret", &hs256(), &claims);
-        assert_eq!(keys.access(&text, NOW_MS), Err(BadToken), "{claims}");
+        assert_eq!(keys.access(&text, NOW_MS), Err(InvalidToken), "{claims}");
     }
     // The unmodified access token is valid, but not as a refresh token.
     let text = token("secret", &hs256(), &access());
     assert!(keys.access(&text, NOW_MS).is_ok());
-    assert_eq!(keys.refresh(&text, NOW_MS), Err(BadToken));
+    assert_eq!(keys.refresh(&text, NOW_MS), Err(InvalidToken));
     // Extra claims, missing optional claims and the maximum expiry are accepted.
     for claims in [
         changed("aud", json!("others")),
@@ -187,7 +187,7 @@ fn a_token_that_says_too_little_or_the_wrong_thing_is_refused() {
 }
 
 #[test]
-fn a_token_without_an_id_of_ours_is_known_by_its_text() {
+fn token_without_valid_jti_is_identified_by_its_hash() {
     let keys = keys("secret");
     let mut ids = std::collections::BTreeSet::new();
     for claims in [without("jti"), changed("jti", json!("7")), changed("jti", json!("é"))] {
@@ -200,29 +200,29 @@ fn a_token_without_an_id_of_ours_is_known_by_its_text() {
 }
 
 #[test]
-fn the_secret_before_is_accepted_and_no_longer_signed_with() {
+fn previous_secret_verifies_but_does_not_sign() {
     let (old, new) = (Secret::new("old"), Secret::new("new"));
-    let turning = TokenKeys::new(&new, Some(&old));
+    let rotating = TokenKeys::new(&new, Some(&old));
     let before = keys("old").sign(&issued(None));
-    assert!(turning.access(&before.access, NOW_MS).is_ok());
-    assert!(turning.refresh(&before.refresh, NOW_MS).is_ok());
-    let after = turning.sign(&issued(None));
+    assert!(rotating.access(&before.access, NOW_MS).is_ok());
+    assert!(rotating.refresh(&before.refresh, NOW_MS).is_ok());
+    let after = rotating.sign(&issued(None));
     assert!(keys("new").access(&after.access, NOW_MS).is_ok());
-    assert_eq!(keys("old").access(&after.access, NOW_MS), Err(BadToken));
-    assert_eq!(keys("new").access(&before.access, NOW_MS), Err(BadToken));
+    assert_eq!(keys("old").access(&after.access, NOW_MS), Err(InvalidToken));
+    assert_eq!(keys("new").access(&before.access, NOW_MS), Err(InvalidToken));
 }
 
 #[test]
-fn a_huge_token_is_not_looked_at() {
+fn oversized_token_is_rejected() {
     let keys = keys("secret");
     let huge = changed("email", json!("x".repeat(TOKEN_LEN_MAX)));
-    assert_eq!(keys.access(&token("secret", &hs256(), &huge), NOW_MS), Err(BadToken));
+    assert_eq!(keys.access(&token("secret", &hs256(), &huge), NOW_MS), Err(InvalidToken));
 }
 
 proptest! {
     /// Changing any byte invalidates a token. This includes the unused bits in the last character of the signature.
     #[test]
-    fn a_token_that_was_tampered_with_is_refused(place in any::<usize>(), byte in 1..=127u8) {
+    fn tampered_token_is_rejected(place in any::<usize>(), byte in 1..=127u8) {
         let keys = keys("secret");
         let text = keys.sign(&issued(Some("a@b.co"))).access;
         let mut bytes = text.clone().into_bytes();
@@ -233,7 +233,7 @@ proptest! {
     }
 
     #[test]
-    fn noise_is_no_token(text in "(.|[a-zA-Z0-9_.-]){0,300}") {
-        prop_assert_eq!(keys("secret").access(&text, NOW_MS), Err(BadToken));
+    fn random_text_is_rejected(text in "(.|[a-zA-Z0-9_.-]){0,300}") {
+        prop_assert_eq!(keys("secret").access(&text, NOW_MS), Err(InvalidToken));
     }
 }

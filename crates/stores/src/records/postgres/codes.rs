@@ -5,38 +5,38 @@
 //! rate limit counters have no column there and are stored in separate tables. A plain-text code written by the Node
 //! server stays valid until it expires. All operations on the code of one email address are serialised.
 //!
-//! `again` means that the response to an earlier attempt was lost: the operation may have committed and must not take
+//! `maybe_committed` means that the response to an earlier attempt was lost: the operation may have committed and must not take
 //! effect twice.
 
 use std::sync::Arc;
 
-use serverv2_machine::limits::{CODE_LIFE_MS, CODE_RESEND_MS, CODE_TRIES_MAX, CODE_WINDOW_MS};
+use serverv2_machine::limits::{CODE_RESEND_MS, CODE_TRIES_MAX, CODE_TTL_MS, CODE_WINDOW_MS};
 use serverv2_machine::{Email, Player, Purpose, Rejection};
 
-use super::players::{self, player_columns, player_of};
-use super::pool::{Pool, Work};
-use super::trouble::{Trouble, is_taken};
-use super::value::Value;
+use super::error::{QueryError, is_unique_violation};
+use super::players::{self, player_columns, player_from_row};
+use super::pool::{PgPool, PgTransaction};
+use super::value::SqlValue;
 use crate::credentials::CodeKey;
-use crate::records::{Binding, GivenCode, NewCode};
+use crate::records::{EmailBinding, NewCode, SubmittedCode};
 
 /// Maximum time in seconds between a first attempt and its retry.
-const AGAIN_SECONDS: f64 = 10.0;
+const RETRY_WINDOW_SECONDS: f64 = 10.0;
 
 /// Stores a code if the limits allow it. Returns the player to greet in the email.
 pub(super) async fn create(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     key: &CodeKey,
     new: &NewCode,
-    again: bool,
-) -> Result<Option<Player>, Trouble> {
-    let mut work = pool.begin().await?;
-    take_turn(&mut work, &new.email, new.purpose).await?;
-    let owner = players::by_email(&mut work, &new.email).await?;
+    maybe_committed: bool,
+) -> Result<Option<Player>, QueryError> {
+    let mut tx = pool.begin().await?;
+    lock_code(&mut tx, &new.email, new.purpose).await?;
+    let owner = players::find_by_email(&mut tx, &new.email).await?;
     let player = match new.purpose {
         Purpose::Bind => {
             let id = new.player.ok_or(Rejection::PlayerUnknown)?;
-            let player = players::find(&mut work, id).await?.ok_or(Rejection::PlayerUnknown)?;
+            let player = players::find(&mut tx, id).await?.ok_or(Rejection::PlayerUnknown)?;
             if owner.is_some_and(|owner| owner.id != player.id) {
                 return Err(Rejection::EmailTaken.into());
             }
@@ -44,77 +44,77 @@ pub(super) async fn create(
         }
         Purpose::Recover => owner.ok_or(Rejection::EmailUnbound)?,
     };
-    forget_old(&mut work).await?;
+    delete_expired(&mut tx).await?;
     let hash = key.short_hash(&new.email, new.purpose, &new.code);
-    let of: [Value<'_>; 2] = [new.email.as_str().into(), new.purpose.to_string().into()];
+    let code_key: [SqlValue<'_>; 2] = [new.email.as_str().into(), new.purpose.to_string().into()];
     let sql = "select coalesce(created_at > now() - $3 * interval '1 millisecond', false), code \
                from email_verification_codes where email = $1 and purpose = $2";
-    let [email, purpose] = &of;
-    let before =
-        work.row(sql, &[email.clone(), purpose.clone(), ms(CODE_RESEND_MS).into()]).await?;
-    if let Some(row) = before
+    let [email, purpose] = &code_key;
+    let previous =
+        tx.row(sql, &[email.clone(), purpose.clone(), ms(CODE_RESEND_MS).into()]).await?;
+    if let Some(row) = previous
         && row.try_get(0)?
     {
-        let is_this = again && row.try_get::<_, String>(1)? == hash;
-        return if is_this { Ok(Some(player)) } else { Err(Rejection::CodeTooSoon.into()) };
+        let is_own_attempt = maybe_committed && row.try_get::<_, String>(1)? == hash;
+        return if is_own_attempt { Ok(Some(player)) } else { Err(Rejection::CodeTooSoon.into()) };
     }
     // Most email providers ignore case. To avoid deadlocks, every transaction locks the email address row before the
     // source row.
     let address = format!("address {}", new.email.as_str().to_ascii_lowercase());
-    count(&mut work, &address, new.limits.per_address).await?;
-    count(&mut work, &format!("source {}", new.source), new.limits.per_source).await?;
+    count_code(&mut tx, &address, new.limits.per_address).await?;
+    count_code(&mut tx, &format!("source {}", new.source), new.limits.per_source).await?;
 
     let sql = "delete from email_verification_codes where email = $1 and purpose = $2";
-    work.run(sql, &of).await?;
+    tx.run(sql, &code_key).await?;
     let sql = "insert into email_verification_codes (email, code, player_id, purpose, created_at, expires_at) \
                values ($1, $2, $3, $4, now(), now() + $5 * interval '1 millisecond')";
     // A recovery code has no known player (contract 9).
-    let asking = new.player.filter(|_| new.purpose == Purpose::Bind);
-    let asking = asking.map(|player| player.to_string()).unwrap_or_default();
-    let [email, purpose] = of;
-    let values = [email, hash.into(), asking.into(), purpose, ms(CODE_LIFE_MS).into()];
-    work.run(sql, &values).await.map_err(|trouble| match is_taken(&trouble) {
+    let requester = new.player.filter(|_| new.purpose == Purpose::Bind);
+    let requester = requester.map(|player| player.to_string()).unwrap_or_default();
+    let [email, purpose] = code_key;
+    let values = [email, hash.into(), requester.into(), purpose, ms(CODE_TTL_MS).into()];
+    tx.run(sql, &values).await.map_err(|error| match is_unique_violation(&error) {
         // Another program inserted a code concurrently.
-        true => Trouble::Refused(Rejection::CodeTooSoon),
-        false => trouble,
+        true => QueryError::Rejected(Rejection::CodeTooSoon),
+        false => error,
     })?;
-    work.commit().await?;
+    tx.commit().await?;
     Ok(Some(player))
 }
 
 /// Checks a submitted code.
 pub(super) async fn check(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     key: &CodeKey,
-    given: &GivenCode,
-    again: bool,
-) -> Result<(), Trouble> {
-    let mut work = pool.begin().await?;
-    let checked = checked(&mut work, key, given, again).await?;
-    work.commit().await?;
-    checked.map(|_| ()).map_err(Trouble::Refused)
+    submitted: &SubmittedCode,
+    maybe_committed: bool,
+) -> Result<(), QueryError> {
+    let mut tx = pool.begin().await?;
+    let verify = verify(&mut tx, key, submitted, maybe_committed).await?;
+    tx.commit().await?;
+    verify.map(|_| ()).map_err(QueryError::Rejected)
 }
 
 /// Binds the email address to the player and consumes the code.
 pub(super) async fn bind(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     key: &CodeKey,
-    binding: &Binding,
-    again: bool,
-) -> Result<Player, Trouble> {
-    let mut work = pool.begin().await?;
-    let code = match checked(&mut work, key, &binding.code, again).await? {
+    binding: &EmailBinding,
+    maybe_committed: bool,
+) -> Result<Player, QueryError> {
+    let mut tx = pool.begin().await?;
+    let code = match verify(&mut tx, key, &binding.code, maybe_committed).await? {
         Ok(code) => code,
-        Err(refused) => return finish(work, refused).await,
+        Err(rejection) => return commit_and_reject(tx, rejection).await,
     };
     let sql = concat!("select ", player_columns!(), " from players where id = $1 for update");
-    let row = work.row(sql, &[binding.player.to_string().into()]).await?;
-    let player = player_of(&row.ok_or(Rejection::PlayerUnknown)?)?;
-    let is_done = again && player.email.as_deref() == Some(binding.code.email.as_str());
+    let row = tx.row(sql, &[binding.player.to_string().into()]).await?;
+    let player = player_from_row(&row.ok_or(Rejection::PlayerUnknown)?)?;
+    let is_done = maybe_committed && player.email.as_deref() == Some(binding.code.email.as_str());
     if player.is_registered() && !binding.authenticated && !is_done {
         return Err(Rejection::TokenRequired.into());
     }
-    use_up(&mut work, &code).await?;
+    consume(&mut tx, &code).await?;
     #[cfg(feature = "failpoints")]
     fail::fail_point!("code-used");
     let sql = concat!(
@@ -123,93 +123,98 @@ pub(super) async fn bind(
         player_columns!()
     );
     let values = [player.id.to_string().into(), binding.code.email.as_str().into()];
-    let row = work.row(sql, &values).await.map_err(|trouble| match is_taken(&trouble) {
-        true => Trouble::Refused(Rejection::EmailTaken),
-        false => trouble,
+    let row = tx.row(sql, &values).await.map_err(|error| match is_unique_violation(&error) {
+        true => QueryError::Rejected(Rejection::EmailTaken),
+        false => error,
     })?;
-    let player = player_of(&row.ok_or(Rejection::PlayerUnknown)?)?;
-    work.commit().await?;
+    let player = player_from_row(&row.ok_or(Rejection::PlayerUnknown)?)?;
+    tx.commit().await?;
     Ok(player)
 }
 
 /// Returns the owner of the email address and consumes the code.
 pub(super) async fn recover(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     key: &CodeKey,
-    given: &GivenCode,
-    again: bool,
-) -> Result<Player, Trouble> {
-    let mut work = pool.begin().await?;
-    let code = match checked(&mut work, key, given, again).await? {
+    submitted: &SubmittedCode,
+    maybe_committed: bool,
+) -> Result<Player, QueryError> {
+    let mut tx = pool.begin().await?;
+    let code = match verify(&mut tx, key, submitted, maybe_committed).await? {
         Ok(code) => code,
-        Err(refused) => return finish(work, refused).await,
+        Err(rejection) => return commit_and_reject(tx, rejection).await,
     };
-    let player = players::by_email(&mut work, &given.email).await?;
+    let player = players::find_by_email(&mut tx, &submitted.email).await?;
     let player = player.ok_or(Rejection::EmailUnbound)?;
-    use_up(&mut work, &code).await?;
-    work.commit().await?;
+    consume(&mut tx, &code).await?;
+    tx.commit().await?;
     Ok(player)
 }
 
 /// Commits, so that the failed attempt is counted, and returns the rejection.
-async fn finish<T>(work: Work, refused: Rejection) -> Result<T, Trouble> {
-    work.commit().await?;
-    Err(refused.into())
+async fn commit_and_reject<T>(tx: PgTransaction, rejection: Rejection) -> Result<T, QueryError> {
+    tx.commit().await?;
+    Err(rejection.into())
 }
 
 /// Locks the code of this email address and purpose until the transaction ends.
-async fn take_turn(work: &mut Work, email: &Email, purpose: Purpose) -> Result<(), Trouble> {
+async fn lock_code(
+    tx: &mut PgTransaction,
+    email: &Email,
+    purpose: Purpose,
+) -> Result<(), QueryError> {
     let sql =
         "select pg_advisory_xact_lock(hashtextextended('serverv2 code ' || $1 || ' ' || $2, 0))";
-    work.run(sql, &[purpose.to_string().into(), email.as_str().into()]).await?;
+    tx.run(sql, &[purpose.to_string().into(), email.as_str().into()]).await?;
     Ok(())
 }
 
 /// Returns the code's row ID if the submitted code is correct. Otherwise counts a failed attempt, which the caller must
 /// commit.
 ///
-/// With `again`, accepts a code that the first attempt may have consumed.
-async fn checked(
-    work: &mut Work,
+/// With `maybe_committed`, accepts a code that the first attempt may have consumed.
+async fn verify(
+    tx: &mut PgTransaction,
     key: &CodeKey,
-    given: &GivenCode,
-    again: bool,
-) -> Result<Result<String, Rejection>, Trouble> {
-    take_turn(work, &given.email, given.purpose).await?;
+    submitted: &SubmittedCode,
+    maybe_committed: bool,
+) -> Result<Result<String, Rejection>, QueryError> {
+    lock_code(tx, &submitted.email, submitted.purpose).await?;
     let sql = "select id::text, code, coalesce((select wrong from serverv2.code_tries where code_id = id), 0) \
                from email_verification_codes \
                where email = $1 and purpose = $2 and expires_at > now() \
                and (used_at is null or used_at > now() - $3 * interval '1 second') for update";
-    let used_since = if again { AGAIN_SECONDS } else { 0.0 };
-    let values = [given.email.as_str().into(), given.purpose.to_string().into(), used_since.into()];
-    let Some(row) = work.row(sql, &values).await? else { return Ok(Err(Rejection::CodeInvalid)) };
+    let used_since = if maybe_committed { RETRY_WINDOW_SECONDS } else { 0.0 };
+    let values =
+        [submitted.email.as_str().into(), submitted.purpose.to_string().into(), used_since.into()];
+    let Some(row) = tx.row(sql, &values).await? else { return Ok(Err(Rejection::CodeInvalid)) };
     let (id, code, wrong): (String, String, i32) =
         (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
     if wrong >= i32::from(CODE_TRIES_MAX) {
         return Ok(Err(Rejection::CodeInvalid));
     }
-    let hash = |code: &str| key.short_hash(&given.email, given.purpose, code);
+    let hash = |code: &str| key.short_hash(&submitted.email, submitted.purpose, code);
     let is_plain = code.bytes().all(|byte| byte.is_ascii_digit());
     // Comparing hashes keeps the timing from revealing anything about the code.
-    if (if is_plain { hash(&code) } else { code }) == hash(&given.code) {
+    if (if is_plain { hash(&code) } else { code }) == hash(&submitted.code) {
         return Ok(Ok(id));
     }
     let sql = "insert into serverv2.code_tries (code_id, wrong) values ($1::uuid, 1) \
                on conflict (code_id) do update set wrong = code_tries.wrong + 1";
-    if !again {
-        work.run(sql, &[id.into()]).await?;
+    if !maybe_committed {
+        tx.run(sql, &[id.into()]).await?;
     }
     Ok(Err(Rejection::CodeInvalid))
 }
 
-async fn use_up(work: &mut Work, code: &str) -> Result<(), Trouble> {
+async fn consume(tx: &mut PgTransaction, code: &str) -> Result<(), QueryError> {
     let sql = "update email_verification_codes set used_at = now() where id = $1::uuid";
-    work.run(sql, &[code.into()]).await?;
+    tx.run(sql, &[code.into()]).await?;
     Ok(())
 }
 
 /// Counts one more code, or rejects it if that exceeds `max`. A `max` of 0 means unlimited.
-async fn count(work: &mut Work, counted: &str, max: u32) -> Result<(), Trouble> {
+async fn count_code(tx: &mut PgTransaction, counter: &str, max: u32) -> Result<(), QueryError> {
     let sql = "insert into serverv2.code_windows as w (counted, opened, codes) values ($1, now(), 1) \
                on conflict (counted) do update set \
                    codes = case when w.opened > now() - $2 * interval '1 millisecond' \
@@ -217,7 +222,7 @@ async fn count(work: &mut Work, counted: &str, max: u32) -> Result<(), Trouble> 
                    opened = case when w.opened > now() - $2 * interval '1 millisecond' \
                        then w.opened else now() end \
                returning codes";
-    let row = work.row(sql, &[counted.into(), ms(CODE_WINDOW_MS).into()]).await?;
+    let row = tx.row(sql, &[counter.into(), ms(CODE_WINDOW_MS).into()]).await?;
     let codes: i32 = row.map(|row| row.try_get(0)).transpose()?.unwrap_or_default();
     if max > 0 && i64::from(codes) > i64::from(max) {
         // The rollback undoes the increment.
@@ -228,19 +233,19 @@ async fn count(work: &mut Work, counted: &str, max: u32) -> Result<(), Trouble> 
 
 /// Deletes expired rate limit windows, codes that expired over an hour ago (contract 9), and the attempt counters of
 /// deleted codes. Runs whenever a code is created; locked rows are left for the next run.
-async fn forget_old(work: &mut Work) -> Result<(), Trouble> {
+async fn delete_expired(tx: &mut PgTransaction) -> Result<(), QueryError> {
     let sql = "delete from serverv2.code_windows where counted in \
                (select counted from serverv2.code_windows \
                 where opened < now() - $1 * interval '1 millisecond' for update skip locked)";
-    work.run(sql, &[ms(CODE_WINDOW_MS).into()]).await?;
+    tx.run(sql, &[ms(CODE_WINDOW_MS).into()]).await?;
     let sql = "delete from email_verification_codes where id in \
                (select id from email_verification_codes \
                 where expires_at < now() - interval '1 hour' for update skip locked)";
-    work.run(sql, &[]).await?;
+    tx.run(sql, &[]).await?;
     let sql = "delete from serverv2.code_tries where code_id in \
                (select code_id from serverv2.code_tries t where not exists \
                 (select from email_verification_codes c where c.id = t.code_id) for update skip locked)";
-    work.run(sql, &[]).await?;
+    tx.run(sql, &[]).await?;
     Ok(())
 }
 

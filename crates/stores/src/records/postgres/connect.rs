@@ -3,120 +3,129 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use serverv2_config::addresses::postgres::{Host, Mode, Target};
+use serverv2_config::addresses::postgres::{PostgresHost, PostgresTarget, SslMode};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
-use tokio_postgres::config::{SslMode, SslNegotiation, TargetSessionAttrs};
+use tokio_postgres::config::{SslMode as DriverSslMode, SslNegotiation, TargetSessionAttrs};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Config};
 
-use super::tls::TlsProblem;
-use super::trouble::{Trouble, is_read_only};
+use super::error::{QueryError, is_read_only};
+use super::tls::PgTlsError;
 
 /// The `application_name` that identifies our connections in the database's system views.
-const APPLICATION: &str = "serverv2";
+const APPLICATION_NAME: &str = "serverv2";
 /// Timeout for connecting to one of several servers.
-const HOST_PATIENCE: Duration = Duration::from_secs(1);
+const HOST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for connecting to one of a server's IP addresses. Allows for the OS retransmitting the SYN after one second.
-const ADDRESS_PATIENCE: Duration = Duration::from_millis(1_200);
+const ADDRESS_TIMEOUT: Duration = Duration::from_millis(1_200);
 /// TCP keep-alive: the idle time before the first probe, the interval between probes, and the number of probes.
-const ALIVE_AFTER: Duration = Duration::from_secs(30);
-const ALIVE_PAUSE: Duration = Duration::from_secs(10);
-const ALIVE_TRIES: u32 = 3;
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
+const KEEPALIVE_RETRIES: u32 = 3;
 /// TCP user timeout: how long sent data may remain unacknowledged.
-const RECEIPT_PATIENCE: Duration = Duration::from_secs(10);
+const TCP_USER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for closing a dropped connection gracefully.
-const GOODBYE: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A database connection. Closed on drop.
-pub(super) struct Link {
+pub(super) struct PgConnection {
     pub(super) client: Client,
     /// The time at which connecting started.
-    pub(super) made: Instant,
-    _needed: oneshot::Sender<()>,
+    pub(super) created: Instant,
+    _close_on_drop: oneshot::Sender<()>,
 }
 
 /// Opens connections to the configured servers.
-pub(super) struct Connector {
-    target: Target,
+pub(super) struct PgConnector {
+    target: PostgresTarget,
     /// Index of the server that was last used successfully.
-    last: AtomicUsize,
+    last_host: AtomicUsize,
 }
 
-impl Connector {
-    pub(super) fn new(target: Target) -> Self {
-        Self { target, last: AtomicUsize::new(0) }
+impl PgConnector {
+    pub(super) fn new(target: PostgresTarget) -> Self {
+        Self { target, last_host: AtomicUsize::new(0) }
     }
 
     /// Opens a connection. Host names are resolved again each time, because their addresses may have changed.
-    pub(super) async fn connect(&self) -> Result<Link, Trouble> {
+    pub(super) async fn connect(&self) -> Result<PgConnection, QueryError> {
         let count = self.target.hosts.len();
         if count == 1 {
             return self.connect_to(&self.target.hosts[0], self.target.must_write).await;
         }
-        let (first, mut reader, mut problem) = (self.last.load(Ordering::Relaxed), None, None);
-        for at in (first..first + count).map(|at| at % count) {
-            let connecting = self.connect_to(&self.target.hosts[at], true);
-            match timeout(HOST_PATIENCE, connecting).await.unwrap_or(Err(Trouble::Late)) {
+        let (first, mut read_only_host, mut problem) =
+            (self.last_host.load(Ordering::Relaxed), None, None);
+        for index in (first..first + count).map(|index| index % count) {
+            let connecting = self.connect_to(&self.target.hosts[index], true);
+            match timeout(HOST_TIMEOUT, connecting).await.unwrap_or(Err(QueryError::Timeout)) {
                 Ok(link) => {
-                    self.last.store(at, Ordering::Relaxed);
+                    self.last_host.store(index, Ordering::Relaxed);
                     return Ok(link);
                 }
-                Err(Trouble::Connect(error)) if is_read_only(&error) => {
-                    reader.get_or_insert(at);
-                    problem = Some(Trouble::Connect(error));
+                Err(QueryError::Connect(error)) if is_read_only(&error) => {
+                    read_only_host.get_or_insert(index);
+                    problem = Some(QueryError::Connect(error));
                 }
                 Err(other) => {
                     problem.get_or_insert(other);
                 }
             }
         }
-        match reader {
+        match read_only_host {
             // Fall back to a read-only server, so that reads still work.
-            Some(at) if !self.target.must_write => {
-                self.connect_to(&self.target.hosts[at], false).await
+            Some(index) if !self.target.must_write => {
+                self.connect_to(&self.target.hosts[index], false).await
             }
-            _ => Err(problem.unwrap_or(Trouble::Late)),
+            _ => Err(problem.unwrap_or(QueryError::Timeout)),
         }
     }
 
-    async fn connect_to(&self, host: &Host, must_write: bool) -> Result<Link, Trouble> {
-        let mode = if host.name.starts_with('/') { Mode::Disable } else { self.target.tls.mode };
+    async fn connect_to(
+        &self,
+        host: &PostgresHost,
+        must_write: bool,
+    ) -> Result<PgConnection, QueryError> {
+        let mode = if host.name.starts_with('/') { SslMode::Disable } else { self.target.tls.mode };
         let (first, second) = match mode {
-            Mode::Disable => (SslMode::Disable, None),
-            Mode::Allow => (SslMode::Disable, Some(SslMode::Require)),
-            Mode::Prefer => (SslMode::Prefer, Some(SslMode::Disable)),
-            Mode::Require | Mode::VerifyCa | Mode::VerifyFull => (SslMode::Require, None),
+            SslMode::Disable => (DriverSslMode::Disable, None),
+            SslMode::Allow => (DriverSslMode::Disable, Some(DriverSslMode::Require)),
+            SslMode::Prefer => (DriverSslMode::Prefer, Some(DriverSslMode::Disable)),
+            SslMode::Require | SslMode::VerifyCa | SslMode::VerifyFull => {
+                (DriverSslMode::Require, None)
+            }
         };
-        match (self.connect_by(host, first, must_write).await, second) {
-            (Err(Trouble::Connect(error)), Some(second)) if wants_other_way(&error) => {
+        match (self.connect_with_mode(host, first, must_write).await, second) {
+            (Err(QueryError::Connect(error)), Some(second))
+                if should_try_other_tls_mode(&error) =>
+            {
                 // If the fallback fails too, the first error is more informative.
-                let again = self.connect_by(host, second, must_write).await;
-                again.map_err(|_| Trouble::Connect(error))
+                let fallback = self.connect_with_mode(host, second, must_write).await;
+                fallback.map_err(|_| QueryError::Connect(error))
             }
             (outcome, _) => outcome,
         }
     }
 
-    async fn connect_by(
+    async fn connect_with_mode(
         &self,
-        host: &Host,
-        mode: SslMode,
+        host: &PostgresHost,
+        mode: DriverSslMode,
         must_write: bool,
-    ) -> Result<Link, Trouble> {
+    ) -> Result<PgConnection, QueryError> {
         let target = &self.target;
         let mut config = Config::new();
         config
             .host(&host.name)
             .port(host.port)
-            .application_name(APPLICATION)
+            .application_name(APPLICATION_NAME)
             .ssl_mode(mode)
             .channel_binding(target.binding)
-            .connect_timeout(ADDRESS_PATIENCE)
-            .keepalives_idle(ALIVE_AFTER)
-            .keepalives_interval(ALIVE_PAUSE)
-            .keepalives_retries(ALIVE_TRIES)
-            .tcp_user_timeout(RECEIPT_PATIENCE);
+            .connect_timeout(ADDRESS_TIMEOUT)
+            .keepalives_idle(KEEPALIVE_IDLE)
+            .keepalives_interval(KEEPALIVE_INTERVAL)
+            .keepalives_retries(KEEPALIVE_RETRIES)
+            .tcp_user_timeout(TCP_USER_TIMEOUT);
         if target.tls.is_direct {
             config.ssl_negotiation(SslNegotiation::Direct);
         }
@@ -138,25 +147,25 @@ impl Connector {
         if let Some(options) = &target.options {
             config.options(options);
         }
-        let made = Instant::now();
-        let connector = super::tls::connector(&target.tls).map_err(Trouble::Tls)?;
-        let connected = config.connect(connector).await.map_err(Trouble::Connect)?;
+        let created = Instant::now();
+        let connector = super::tls::connector(&target.tls).map_err(QueryError::Tls)?;
+        let connected = config.connect(connector).await.map_err(QueryError::Connect)?;
         let (client, mut connection) = connected;
-        let (needed, unneeded) = oneshot::channel::<()>();
+        let (close_on_drop, dropped) = oneshot::channel::<()>();
         tokio::spawn(async move {
             tokio::select! {
                 // The client reports the cause to its user.
                 _ = &mut connection => return,
-                _ = unneeded => {}
+                _ = dropped => {}
             }
-            let _ = timeout(GOODBYE, connection).await;
+            let _ = timeout(CLOSE_TIMEOUT, connection).await;
         });
-        Ok(Link { client, made, _needed: needed })
+        Ok(PgConnection { client, created, _close_on_drop: close_on_drop })
     }
 }
 
 /// Returns whether to retry with TLS after a failure without it, or the reverse.
-fn wants_other_way(error: &tokio_postgres::Error) -> bool {
-    let is_tls = std::error::Error::source(error).is_some_and(|source| source.is::<TlsProblem>());
+fn should_try_other_tls_mode(error: &tokio_postgres::Error) -> bool {
+    let is_tls = std::error::Error::source(error).is_some_and(|source| source.is::<PgTlsError>());
     is_tls || error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION)
 }

@@ -7,20 +7,20 @@ use std::sync::Arc;
 
 use serverv2_machine::{ERASED_NAME, PlayerId, Seat};
 
-use super::pool::{Pool, Work};
-use super::trouble::Trouble;
+use super::error::QueryError;
+use super::pool::{PgPool, PgTransaction};
 
 /// SQL that sets the statement timeout for an erasure.
-const STATEMENT: &str = "set local statement_timeout = '15s'";
+const SET_STATEMENT_TIMEOUT: &str = "set local statement_timeout = '15s'";
 
 /// Erases a player and returns the number of their battles.
-pub(super) async fn player(pool: &Arc<Pool>, player: PlayerId) -> Result<u64, Trouble> {
+pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, QueryError> {
     let id = player.to_string();
-    let mut work = pool.begin().await?;
-    work.run(STATEMENT, &[]).await?;
+    let mut tx = pool.begin().await?;
+    tx.run(SET_STATEMENT_TIMEOUT, &[]).await?;
     let mut battles = 0;
     for seat in Seat::BOTH {
-        battles += nameless(&mut work, &id, seat).await?;
+        battles += anonymise_battles(&mut tx, &id, seat).await?;
     }
     for sql in [
         "delete from email_verification_codes where player_id = $1 \
@@ -32,24 +32,28 @@ pub(super) async fn player(pool: &Arc<Pool>, player: PlayerId) -> Result<u64, Tr
         "delete from player_elo_ratings where player_id = $1",
         "delete from players where id = $1",
     ] {
-        work.run(sql, &[(&id).into()]).await?;
+        tx.run(sql, &[(&id).into()]).await?;
     }
-    work.commit().await?;
+    tx.commit().await?;
     Ok(battles)
 }
 
-async fn nameless(work: &mut Work, id: &str, seat: Seat) -> Result<u64, Trouble> {
-    let nobody = PlayerId::erased(seat).to_string();
+async fn anonymise_battles(
+    tx: &mut PgTransaction,
+    id: &str,
+    seat: Seat,
+) -> Result<u64, QueryError> {
+    let placeholder = PlayerId::erased(seat).to_string();
     let side = match seat {
         Seat::A => "player_a",
         Seat::B => "player_b",
     };
     let sql = format!("select 1 from battle_records where {side}_id = $1 limit 1");
-    if work.row(&sql, &[id.into()]).await?.is_none() {
+    if tx.row(&sql, &[id.into()]).await?.is_none() {
         return Ok(0);
     }
     let sql = "insert into players (id, name) values ($1, $2) on conflict (id) do nothing";
-    work.run(sql, &[(&nobody).into(), ERASED_NAME.into()]).await?;
+    tx.run(sql, &[(&placeholder).into(), ERASED_NAME.into()]).await?;
     let sql = format!(
         "update battle_records set {side}_id = $2, {side}_name = $3, \
          winner_id = case when winner_id = $1 then $2 else winner_id end, \
@@ -57,5 +61,5 @@ async fn nameless(work: &mut Work, id: &str, seat: Seat) -> Result<u64, Trouble>
          metadata = coalesce(metadata, '{{}}') || '{{\"battleMessages\": \"missing: a player was erased\"}}' \
          where {side}_id = $1"
     );
-    work.run(&sql, &[id.into(), (&nobody).into(), ERASED_NAME.into()]).await
+    tx.run(&sql, &[id.into(), (&placeholder).into(), ERASED_NAME.into()]).await
 }

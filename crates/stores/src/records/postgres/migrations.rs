@@ -8,21 +8,21 @@ use sha2::{Digest, Sha384};
 use tokio::time::timeout;
 use tokio_postgres::Client;
 
-use super::connect::Connector;
-use super::trouble::Trouble;
-use super::value::Value;
+use super::connect::PgConnector;
+use super::error::QueryError;
+use super::value::SqlValue;
 
 /// The migrations. Their SQL must never change.
-const STEPS: [(i64, &str, &str); 3] = [
+const MIGRATIONS: [(i64, &str, &str); 3] = [
     (1, "tables", include_str!("migrations/0001_tables.sql")),
     (2, "functions", include_str!("migrations/0002_functions.sql")),
     (3, "ratings", include_str!("migrations/0003_ratings.sql")),
 ];
 /// Number of the newest step.
-pub const SCHEMA_VERSION: u32 = STEPS.len() as u32;
+pub const SCHEMA_VERSION: u32 = MIGRATIONS.len() as u32;
 /// SQL that creates the table of applied migrations. It is in our own schema, because an adopted database has its own
 /// migrations table.
-const VERSIONS: &str = "create schema if not exists serverv2; \
+const CREATE_MIGRATIONS_TABLE: &str = "create schema if not exists serverv2; \
     create table if not exists serverv2.migrations ( \
         version bigint primary key, \
         description text not null, \
@@ -32,11 +32,11 @@ const VERSIONS: &str = "create schema if not exists serverv2; \
         execution_time bigint not null \
     )";
 /// Timeout for connecting.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for waiting for another node's migration and then running this node's.
-const MIGRATE_PATIENCE: Duration = Duration::from_secs(120);
+const MIGRATE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Multiplied by the checksum of the database's name, this gives the advisory lock key. Older nodes use the same key.
-const LOCK: i64 = 0x3d32_ad9e;
+const LOCK_KEY_FACTOR: i64 = 0x3d32_ad9e;
 
 /// Error that prevents the database from being used.
 #[derive(Debug, thiserror::Error)]
@@ -51,7 +51,7 @@ pub enum DatabaseError {
     },
     /// This is not the database that stores this cluster's players.
     #[error("{}", crate::records::OTHER_DATABASE)]
-    Other,
+    WrongDatabase,
     /// The tables cannot be created or adopted.
     #[error("cannot create the tables in the database: {what}{}", advised(.advice))]
     Tables {
@@ -62,8 +62,8 @@ pub enum DatabaseError {
     },
 }
 
-const ADVICE: &str = "check DATABASE_URL and the privileges of its user";
-const MAY_NOT_MAKE: &str = "run the first start as a user who may create schemas and tables; after that, read and write privileges are enough";
+const DEFAULT_ADVICE: &str = "check DATABASE_URL and the privileges of its user";
+const CREATE_PRIVILEGE_ADVICE: &str = "run the first start as a user who may create schemas and tables; after that, read and write privileges are enough";
 
 fn advised(advice: &Option<&'static str>) -> String {
     advice.map(|advice| format!(" ({advice})")).unwrap_or_default()
@@ -71,137 +71,144 @@ fn advised(advice: &Option<&'static str>) -> String {
 
 impl DatabaseError {
     /// Returns whether a later retry may succeed.
-    pub fn may_pass(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
-            Self::Other => false,
+            Self::WrongDatabase => false,
             Self::Connect { advice, .. } | Self::Tables { advice, .. } => advice.is_none(),
         }
     }
 
-    fn connect(trouble: &Trouble) -> Self {
-        Self::Connect { what: trouble.told(), advice: Self::advice(trouble) }
+    fn connect(error: &QueryError) -> Self {
+        Self::Connect { what: error.describe(), advice: Self::advice(error) }
     }
 
-    fn tables(trouble: &Trouble) -> Self {
-        Self::Tables { what: trouble.told(), advice: Self::advice(trouble) }
+    fn tables(error: &QueryError) -> Self {
+        Self::Tables { what: error.describe(), advice: Self::advice(error) }
     }
 
-    fn advice(trouble: &Trouble) -> Option<&'static str> {
-        (!trouble.is_passing()).then(|| trouble.advice().unwrap_or(ADVICE))
+    fn advice(error: &QueryError) -> Option<&'static str> {
+        (!error.is_transient()).then(|| error.advice().unwrap_or(DEFAULT_ADVICE))
     }
 
-    fn final_tables(what: impl Into<String>) -> Self {
-        Self::Tables { what: what.into(), advice: Some(ADVICE) }
+    fn permanent_tables_error(what: impl Into<String>) -> Self {
+        Self::Tables { what: what.into(), advice: Some(DEFAULT_ADVICE) }
     }
 }
 
 /// Runs pending migrations and returns the database's ID. If `expected` is set, a database with a different ID or with
 /// none is left untouched.
 pub(super) async fn prepare(
-    connector: &Connector,
+    connector: &PgConnector,
     expected: Option<[u8; 16]>,
 ) -> Result<[u8; 16], DatabaseError> {
-    let connected = timeout(CONNECT_PATIENCE, connector.connect()).await;
-    let link = connected.unwrap_or(Err(Trouble::Late)).map_err(|it| DatabaseError::connect(&it))?;
+    let connected = timeout(CONNECT_TIMEOUT, connector.connect()).await;
+    let link =
+        connected.unwrap_or(Err(QueryError::Timeout)).map_err(|it| DatabaseError::connect(&it))?;
     let work = async {
         let client = &link.client;
-        let tables = |error| DatabaseError::tables(&Trouble::Sql(error));
+        let tables = |error| DatabaseError::tables(&QueryError::Sql(error));
         // After waiting for another node, this transaction must see that node's changes, whatever the default isolation
         // level is.
         let begin = "begin isolation level read committed";
         client.batch_execute(begin).await.map_err(tables)?;
-        if expected.is_some() && named(client).await? != expected {
-            return Err(DatabaseError::Other);
+        if expected.is_some() && database_id(client).await? != expected {
+            return Err(DatabaseError::WrongDatabase);
         }
-        if !missing(client).await?.is_empty() {
-            make(client).await?;
+        if !pending_migrations(client).await?.is_empty() {
+            migrate(client).await?;
         }
-        let id = named(client).await?;
+        let id = database_id(client).await?;
         client.batch_execute("commit").await.map_err(tables)?;
         Ok(id)
     };
-    let id = timeout(MIGRATE_PATIENCE, work).await.unwrap_or_else(|_| {
+    let id = timeout(MIGRATE_TIMEOUT, work).await.unwrap_or_else(|_| {
         Err(DatabaseError::Tables { what: "timed out".into(), advice: None })
     })?;
-    id.ok_or_else(|| DatabaseError::final_tables("serverv2.identity contains no ID"))
+    id.ok_or_else(|| DatabaseError::permanent_tables_error("serverv2.identity contains no ID"))
 }
 
 async fn scalar<T: for<'a> tokio_postgres::types::FromSql<'a>>(
     client: &Client,
     sql: &str,
-    values: &[Value<'_>],
+    values: &[SqlValue<'_>],
 ) -> Result<Option<T>, DatabaseError> {
-    let values: Vec<_> = values.iter().map(Value::typed).collect();
+    let values: Vec<_> = values.iter().map(SqlValue::typed).collect();
     let row = client.query_typed_opt(sql, &values).await;
     let value = row.and_then(|row| row.map(|row| row.try_get(0)).transpose());
-    value.map_err(|error| DatabaseError::tables(&Trouble::Sql(error)))
+    value.map_err(|error| DatabaseError::tables(&QueryError::Sql(error)))
 }
 
 /// Returns the migrations that have not been applied yet.
-async fn missing(client: &Client) -> Result<Vec<(i64, &'static str, &'static str)>, DatabaseError> {
+async fn pending_migrations(
+    client: &Client,
+) -> Result<Vec<(i64, &'static str, &'static str)>, DatabaseError> {
     // Query the catalogue, because looking up a table by name requires privileges on its schema.
     let sql = "select exists (select from pg_class c join pg_namespace n on n.oid = c.relnamespace \
                where n.nspname = 'serverv2' and c.relname = 'migrations')";
     if scalar(client, sql, &[]).await? != Some(true) {
-        return Ok(STEPS.to_vec());
+        return Ok(MIGRATIONS.to_vec());
     }
     let sql = "select max(version) from serverv2.migrations";
     let newest: Option<i64> = scalar::<Option<i64>>(client, sql, &[]).await?.flatten();
-    if newest > STEPS.last().map(|(version, ..)| *version) {
-        return Err(DatabaseError::final_tables(
+    if newest > MIGRATIONS.last().map(|(version, ..)| *version) {
+        return Err(DatabaseError::permanent_tables_error(
             "they were migrated by a newer version of this program",
         ));
     }
-    let mut missing = Vec::new();
-    for step in STEPS {
+    let mut pending_migrations = Vec::new();
+    for step in MIGRATIONS {
         let sql = "select checksum from serverv2.migrations where version = $1 and success";
         match scalar::<Vec<u8>>(client, sql, &[step.0.into()]).await? {
-            None => missing.push(step),
+            None => pending_migrations.push(step),
             Some(sum) if sum == Sha384::digest(step.2).as_slice() => {}
             Some(_) => {
-                return Err(DatabaseError::final_tables(
+                return Err(DatabaseError::permanent_tables_error(
                     "they were created by another program with different migrations",
                 ));
             }
         }
     }
-    Ok(missing)
+    Ok(pending_migrations)
 }
 
 /// Applies the pending migrations, unless another node does so first.
-async fn make(client: &Client) -> Result<(), DatabaseError> {
+async fn migrate(client: &Client) -> Result<(), DatabaseError> {
     let tables = |error| {
-        let trouble = Trouble::Sql(error);
-        match DatabaseError::tables(&trouble) {
-            DatabaseError::Tables { what, .. } if trouble.is_of_rights() => {
-                DatabaseError::Tables { what, advice: Some(MAY_NOT_MAKE) }
+        let error = QueryError::Sql(error);
+        match DatabaseError::tables(&error) {
+            DatabaseError::Tables { what, .. } if error.is_permission_denied() => {
+                DatabaseError::Tables { what, advice: Some(CREATE_PRIVILEGE_ADVICE) }
             }
             other => other,
         }
     };
     let name: Option<String> = scalar(client, "select current_database()::text", &[]).await?;
-    let lock = LOCK * i64::from(crc32fast::hash(name.unwrap_or_default().as_bytes()));
+    let lock = LOCK_KEY_FACTOR * i64::from(crc32fast::hash(name.unwrap_or_default().as_bytes()));
     let sql = "select pg_advisory_xact_lock($1) is null";
     scalar::<bool>(client, sql, &[lock.into()]).await?;
-    let there = "select to_regnamespace('serverv2') is not null";
-    let there = scalar(client, there, &[]).await? == Some(true);
+    let schema_exists = "select to_regnamespace('serverv2') is not null";
+    let schema_exists = scalar(client, schema_exists, &[]).await? == Some(true);
     // `create schema if not exists` requires the privilege even if the schema exists.
-    let from = if there { VERSIONS.find("create table").unwrap_or_default() } else { 0 };
-    client.batch_execute(&VERSIONS[from..]).await.map_err(tables)?;
-    for (version, description, sql) in missing(client).await? {
+    let from = if schema_exists {
+        CREATE_MIGRATIONS_TABLE.find("create table").unwrap_or_default()
+    } else {
+        0
+    };
+    client.batch_execute(&CREATE_MIGRATIONS_TABLE[from..]).await.map_err(tables)?;
+    for (version, description, sql) in pending_migrations(client).await? {
         client.batch_execute(sql).await.map_err(tables)?;
         let done = "insert into serverv2.migrations (version, description, success, checksum, execution_time) \
                     values ($1, $2, true, $3, -1)";
         let sum = Sha384::digest(sql).to_vec();
         let values = [version.into(), description.into(), sum.into()];
-        let values: Vec<_> = values.iter().map(Value::typed).collect();
+        let values: Vec<_> = values.iter().map(SqlValue::typed).collect();
         client.execute_typed(done, &values).await.map_err(tables)?;
     }
     Ok(())
 }
 
 /// Returns the database's ID if its tables have already been created or adopted.
-async fn named(client: &Client) -> Result<Option<[u8; 16]>, DatabaseError> {
+async fn database_id(client: &Client) -> Result<Option<[u8; 16]>, DatabaseError> {
     let sql = "select exists (select from pg_class c join pg_namespace n on n.oid = c.relnamespace \
                where n.nspname = 'serverv2' and c.relname = 'identity')";
     if scalar(client, sql, &[]).await? != Some(true) {
@@ -218,9 +225,9 @@ mod tests {
 
     /// A database stores the checksums of its applied migrations, and a build with different ones refuses to use it.
     #[test]
-    fn a_step_that_was_released_never_changes() {
+    fn released_migrations_never_change() {
         let hex = |sql| Sha384::digest(sql).iter().map(|byte| format!("{byte:02x}")).collect();
-        let sums: [(i64, String); 3] = STEPS.map(|(version, _, sql)| (version, hex(sql)));
+        let sums: [(i64, String); 3] = MIGRATIONS.map(|(version, _, sql)| (version, hex(sql)));
         let released = [
             (
                 1,

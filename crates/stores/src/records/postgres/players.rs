@@ -1,6 +1,6 @@
 //! Accounts, stored in the `players` table.
 //!
-//! `again` means that the response to an earlier attempt was lost: the operation may have committed and must not take
+//! `maybe_committed` means that the response to an earlier attempt was lost: the operation may have committed and must not take
 //! effect twice.
 
 use std::collections::HashMap;
@@ -13,10 +13,10 @@ use serverv2_machine::{
 };
 use tokio_postgres::Row;
 
-use super::pool::{Pool, Work};
-use super::trouble::{Trouble, is_taken};
+use super::error::{QueryError, is_unique_violation};
+use super::pool::{PgPool, PgTransaction};
 
-/// The columns that [`player_of`] reads. Times are in milliseconds since the Unix epoch.
+/// The columns that [`player_from_row`] reads. Times are in milliseconds since the Unix epoch.
 macro_rules! player_columns {
     () => {
         "id, name, floor(extract(epoch from created_at) * 1000)::bigint, \
@@ -27,9 +27,9 @@ macro_rules! player_columns {
 pub(super) use player_columns;
 
 /// Converts a row to an account.
-pub(super) fn player_of(row: &Row) -> Result<Player, Trouble> {
+pub(super) fn player_from_row(row: &Row) -> Result<Player, QueryError> {
     let wall = |ms: i64| WallTime(u64::try_from(ms).unwrap_or_default());
-    let time = |column| Ok::<_, Trouble>(row.try_get::<_, Option<i64>>(column)?.map(wall));
+    let time = |column| Ok::<_, QueryError>(row.try_get::<_, Option<i64>>(column)?.map(wall));
     let (id, name): (String, String) = (row.try_get(0)?, row.try_get(1)?);
     Ok(Player {
         // Only a lookup by email address can return a malformed ID, and no player can log in with one.
@@ -43,49 +43,58 @@ pub(super) fn player_of(row: &Row) -> Result<Player, Trouble> {
 }
 
 /// Runs a query with one parameter and returns the account, if any.
-async fn only(
-    work: &mut Work,
+async fn query_player(
+    tx: &mut PgTransaction,
     sql: &str,
-    by: impl Into<super::value::Value<'_>>,
-) -> Result<Option<Player>, Trouble> {
-    work.row(sql, &[by.into()]).await?.as_ref().map(player_of).transpose()
+    parameter: impl Into<super::value::SqlValue<'_>>,
+) -> Result<Option<Player>, QueryError> {
+    tx.row(sql, &[parameter.into()]).await?.as_ref().map(player_from_row).transpose()
 }
 
-pub(super) async fn find(work: &mut Work, id: PlayerId) -> Result<Option<Player>, Trouble> {
+pub(super) async fn find(
+    tx: &mut PgTransaction,
+    id: PlayerId,
+) -> Result<Option<Player>, QueryError> {
     let sql = concat!("select ", player_columns!(), " from players where id = $1");
-    only(work, sql, id.to_string()).await
+    query_player(tx, sql, id.to_string()).await
 }
 
-pub(super) async fn by_email(work: &mut Work, email: &Email) -> Result<Option<Player>, Trouble> {
+pub(super) async fn find_by_email(
+    tx: &mut PgTransaction,
+    email: &Email,
+) -> Result<Option<Player>, QueryError> {
     let sql = concat!("select ", player_columns!(), " from players where email = $1");
-    only(work, sql, email.as_str()).await
+    query_player(tx, sql, email.as_str()).await
 }
 
 /// Runs [`find`] in its own transaction.
-pub(super) async fn by_id(pool: &Arc<Pool>, id: PlayerId) -> Result<Option<Player>, Trouble> {
-    let mut work = pool.begin().await?;
-    let found = find(&mut work, id).await?;
-    work.was_looking();
+pub(super) async fn by_id(pool: &Arc<PgPool>, id: PlayerId) -> Result<Option<Player>, QueryError> {
+    let mut tx = pool.begin().await?;
+    let found = find(&mut tx, id).await?;
+    tx.end_read_only();
     Ok(found)
 }
 
-/// Runs [`by_email`] in its own transaction.
-pub(super) async fn by_address(pool: &Arc<Pool>, email: &Email) -> Result<Option<Player>, Trouble> {
-    let mut work = pool.begin().await?;
-    let found = by_email(&mut work, email).await?;
-    work.was_looking();
+/// Runs [`find_by_email`] in its own transaction.
+pub(super) async fn by_email_address(
+    pool: &Arc<PgPool>,
+    email: &Email,
+) -> Result<Option<Player>, QueryError> {
+    let mut tx = pool.begin().await?;
+    let found = find_by_email(&mut tx, email).await?;
+    tx.end_read_only();
     Ok(found)
 }
 
 /// Returns the names of these players.
-pub(super) async fn called(
-    pool: &Arc<Pool>,
+pub(super) async fn names_by_id(
+    pool: &Arc<PgPool>,
     players: &[PlayerId],
-) -> Result<HashMap<PlayerId, Arc<str>>, Trouble> {
+) -> Result<HashMap<PlayerId, Arc<str>>, QueryError> {
     let ids: Vec<String> = players.iter().map(PlayerId::to_string).collect();
-    let mut work = pool.begin().await?;
-    let rows = work.rows("select id, name from players where id = any($1)", &[ids.into()]).await?;
-    work.was_looking();
+    let mut tx = pool.begin().await?;
+    let rows = tx.rows("select id, name from players where id = any($1)", &[ids.into()]).await?;
+    tx.end_read_only();
     let named = |row: &Row| {
         let (id, name): (String, String) = (row.try_get(0)?, row.try_get(1)?);
         Ok(id.parse().ok().map(|id| (id, name.into())))
@@ -94,75 +103,79 @@ pub(super) async fn called(
 }
 
 pub(super) async fn metadata(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     id: PlayerId,
-) -> Result<Option<Box<RawValue>>, Trouble> {
-    let mut work = pool.begin().await?;
+) -> Result<Option<Box<RawValue>>, QueryError> {
+    let mut tx = pool.begin().await?;
     let sql = "select metadata::text from players where id = $1";
-    let row = work.row(sql, &[id.to_string().into()]).await?;
-    work.was_looking();
+    let row = tx.row(sql, &[id.to_string().into()]).await?;
+    tx.end_read_only();
     let Some(row) = row else { return Ok(None) };
     let text: Option<String> = row.try_get(0)?;
     Ok(text.and_then(|text| RawValue::from_string(text).ok()))
 }
 
 pub(super) async fn create(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     guest: &CreatePlayer,
     key: Option<&ScopedKey>,
-    again: bool,
-) -> Result<Player, Trouble> {
+    maybe_committed: bool,
+) -> Result<Player, QueryError> {
     check_name(&guest.name)?;
-    let mut work = pool.begin().await?;
-    if let Some(player) = answered(&mut work, key, "create-guest").await? {
+    let mut tx = pool.begin().await?;
+    if let Some(player) = stored_response(&mut tx, key, "create-guest").await? {
         return Ok(player);
     }
     // The ID was generated for this guest, so an existing row is from the earlier attempt.
-    if again && let Some(player) = find(&mut work, guest.player).await? {
+    if maybe_committed && let Some(player) = find(&mut tx, guest.player).await? {
         return Ok(player);
     }
     let sql =
         concat!("insert into players (id, name) values ($1, $2) returning ", player_columns!());
-    let made = work.row(sql, &[guest.player.to_string().into(), (&*guest.name).into()]).await;
-    let row = made.map_err(|trouble| match is_taken(&trouble) {
-        true => Trouble::Refused(Rejection::PlayerExists),
-        false => trouble,
+    let inserted = tx.row(sql, &[guest.player.to_string().into(), (&*guest.name).into()]).await;
+    let row = inserted.map_err(|error| match is_unique_violation(&error) {
+        true => QueryError::Rejected(Rejection::PlayerExists),
+        false => error,
     })?;
-    let player = player_of(&row.ok_or(Rejection::PlayerUnknown)?)?;
-    remember(&mut work, key, "create-guest", &player).await?;
-    work.commit().await?;
+    let player = player_from_row(&row.ok_or(Rejection::PlayerUnknown)?)?;
+    store_response(&mut tx, key, "create-guest", &player).await?;
+    tx.commit().await?;
     Ok(player)
 }
 
 pub(super) async fn rename(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     rename: &RenamePlayer,
     key: Option<&ScopedKey>,
-) -> Result<Player, Trouble> {
+) -> Result<Player, QueryError> {
     check_name(&rename.name)?;
-    let mut work = pool.begin().await?;
-    if let Some(player) = answered(&mut work, key, "rename").await? {
+    let mut tx = pool.begin().await?;
+    if let Some(player) = stored_response(&mut tx, key, "rename").await? {
         return Ok(player);
     }
     let sql = concat!("update players set name = $2 where id = $1 returning ", player_columns!());
-    let row = work.row(sql, &[rename.player.to_string().into(), (&*rename.name).into()]).await?;
-    let player = player_of(&row.ok_or(Rejection::PlayerUnknown)?)?;
-    remember(&mut work, key, "rename", &player).await?;
-    work.commit().await?;
+    let row = tx.row(sql, &[rename.player.to_string().into(), (&*rename.name).into()]).await?;
+    let player = player_from_row(&row.ok_or(Rejection::PlayerUnknown)?)?;
+    store_response(&mut tx, key, "rename", &player).await?;
+    tx.commit().await?;
     Ok(player)
 }
 
-pub(super) async fn unbind(pool: &Arc<Pool>, id: PlayerId, again: bool) -> Result<(), Trouble> {
-    let mut work = pool.begin().await?;
+pub(super) async fn unbind(
+    pool: &Arc<PgPool>,
+    id: PlayerId,
+    maybe_committed: bool,
+) -> Result<(), QueryError> {
+    let mut tx = pool.begin().await?;
     let sql = "select email from players where id = $1 for update";
-    let row = work.row(sql, &[id.to_string().into()]).await?.ok_or(Rejection::PlayerUnknown)?;
+    let row = tx.row(sql, &[id.to_string().into()]).await?.ok_or(Rejection::PlayerUnknown)?;
     if row.try_get::<_, Option<String>>(0)?.is_none() {
-        return if again { Ok(()) } else { Err(Rejection::EmailUnbound.into()) };
+        return if maybe_committed { Ok(()) } else { Err(Rejection::EmailUnbound.into()) };
     }
     let sql = "update players set email = null, email_verified = false, email_bound_at = null, \
                is_registered = false where id = $1";
-    work.run(sql, &[id.to_string().into()]).await?;
-    work.commit().await
+    tx.run(sql, &[id.to_string().into()]).await?;
+    tx.commit().await
 }
 
 fn check_name(name: &str) -> Result<(), Rejection> {
@@ -171,26 +184,26 @@ fn check_name(name: &str) -> Result<(), Rejection> {
 }
 
 /// Returns the stored response for this idempotency key, and locks the key until the transaction ends.
-async fn answered(
-    work: &mut Work,
+async fn stored_response(
+    tx: &mut PgTransaction,
     key: Option<&ScopedKey>,
     kind: &str,
-) -> Result<Option<Player>, Trouble> {
-    let Some((scope, key)) = key.map(names) else { return Ok(None) };
+) -> Result<Option<Player>, QueryError> {
+    let Some((scope, key)) = key.map(scope_and_key) else { return Ok(None) };
     let sql =
         "select pg_advisory_xact_lock(hashtextextended('serverv2 request ' || $1 || ' ' || $2, 0))";
-    work.run(sql, &[(&scope).into(), (&key).into()]).await?;
+    tx.run(sql, &[(&scope).into(), (&key).into()]).await?;
     let sql = "delete from serverv2.requests where (scope, key) in \
                (select scope, key from serverv2.requests \
                 where at < now() - interval '10 minutes' for update skip locked)";
-    work.run(sql, &[]).await?;
+    tx.run(sql, &[]).await?;
     let sql = "select kind, player from serverv2.requests \
                where scope = $1 and key = $2 and at > now() - interval '10 minutes'";
-    let Some(row) = work.row(sql, &[(&scope).into(), (&key).into()]).await? else {
+    let Some(row) = tx.row(sql, &[(&scope).into(), (&key).into()]).await? else {
         return Ok(None);
     };
-    let (before, player): (String, Vec<u8>) = (row.try_get(0)?, row.try_get(1)?);
-    if before != kind {
+    let (stored_kind, player): (String, Vec<u8>) = (row.try_get(0)?, row.try_get(1)?);
+    if stored_kind != kind {
         return Err(Rejection::KeyReused.into());
     }
     // Only this program writes here. If a response from another version cannot be decoded, the request runs again.
@@ -198,31 +211,34 @@ async fn answered(
 }
 
 /// Returns whether a response is stored for this idempotency key.
-pub(super) async fn has_answered(pool: &Arc<Pool>, key: &ScopedKey) -> Result<bool, Trouble> {
-    let (scope, key) = names(key);
-    let mut work = pool.begin().await?;
+pub(super) async fn has_stored_response(
+    pool: &Arc<PgPool>,
+    key: &ScopedKey,
+) -> Result<bool, QueryError> {
+    let (scope, key) = scope_and_key(key);
+    let mut tx = pool.begin().await?;
     let sql = "select 1 from serverv2.requests \
                where scope = $1 and key = $2 and at > now() - interval '10 minutes'";
-    let found = work.row(sql, &[scope.into(), key.into()]).await?;
-    work.was_looking();
+    let found = tx.row(sql, &[scope.into(), key.into()]).await?;
+    tx.end_read_only();
     Ok(found.is_some())
 }
 
-async fn remember(
-    work: &mut Work,
+async fn store_response(
+    tx: &mut PgTransaction,
     key: Option<&ScopedKey>,
     kind: &str,
     player: &Player,
-) -> Result<(), Trouble> {
-    let Some((scope, key)) = key.map(names) else { return Ok(()) };
+) -> Result<(), QueryError> {
+    let Some((scope, key)) = key.map(scope_and_key) else { return Ok(()) };
     let sql = "insert into serverv2.requests (scope, key, kind, player) values ($1, $2, $3, $4) \
                on conflict (scope, key) do update set kind = $3, player = $4, at = now()";
-    work.run(sql, &[scope.into(), key.into(), kind.into(), player.encode().into()]).await?;
+    tx.run(sql, &[scope.into(), key.into(), kind.into(), player.encode().into()]).await?;
     Ok(())
 }
 
 /// Returns the scope and the key as strings. Distinct scopes have distinct strings.
-fn names(key: &ScopedKey) -> (String, String) {
+fn scope_and_key(key: &ScopedKey) -> (String, String) {
     let scope = match &key.scope {
         KeyScope::Player(player) => format!("player {player}"),
         KeyScope::Address(address) => format!("address {address}"),

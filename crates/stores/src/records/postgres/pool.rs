@@ -18,24 +18,24 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_postgres::Row;
 
-use super::connect::{Connector, Link};
-use super::trouble::Trouble;
-use super::value::Value;
+use super::connect::{PgConnection, PgConnector};
+use super::error::QueryError;
+use super::value::SqlValue;
 
 /// Timeout for acquiring a connection.
-pub(crate) const CONNECTION_PATIENCE: Duration = Duration::from_millis(2_500);
+pub(crate) const CONNECTION_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// How long an idle connection may take to respond to its first statement.
-const LIFE_SIGN: Duration = Duration::from_millis(800);
+const LIVENESS_TIMEOUT: Duration = Duration::from_millis(800);
 /// How long a caller waits for a new connection before it also accepts a returned one.
-const NEW_BEFORE_OLD: Duration = Duration::from_millis(100);
+const PREFER_NEW_FOR: Duration = Duration::from_millis(100);
 /// Delay between attempts to open a connection.
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Maximum idle time of a connection. Other nodes may be waiting for its slot at a pooler.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 /// Maximum age of a connection, because DNS records change and its memory use on the server grows.
 const AGE_MAX: Duration = Duration::from_secs(1_800);
 /// Interval between sweeps for idle connections.
-const SWEEP_PAUSE: Duration = Duration::from_secs(5);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Starts a transaction. The server-side timeouts are longer than any of our statements takes and shorter than a caller
 /// waits. The isolation level is explicit because a statement must see what others committed while it waited for a
 /// lock.
@@ -43,176 +43,190 @@ const BEGIN: &str = "begin isolation level read committed; set local statement_t
     set local idle_in_transaction_session_timeout = '5s'; set local time zone 'UTC'";
 
 /// A pool of PostgreSQL connections.
-pub(crate) struct Pool {
-    connector: Connector,
-    places: Arc<Semaphore>,
-    idle: Mutex<Idle>,
+pub(crate) struct PgPool {
+    connector: PgConnector,
+    permits: Arc<Semaphore>,
+    idle: Mutex<IdleConnections>,
     /// Notified when a connection is returned.
     returned: Notify,
 }
 
-struct Idle {
+struct IdleConnections {
     /// Idle connections, with the most recently used last.
-    kept: Vec<Kept>,
+    connections: Vec<IdleConnection>,
     /// Connections created before this time are not reused.
-    trusted_from: Instant,
+    valid_from: Instant,
 }
 
-struct Kept {
-    link: Link,
+struct IdleConnection {
+    connection: PgConnection,
     since: Instant,
 }
 
-impl Pool {
-    pub(super) fn new(connector: Connector, connections_max: u32) -> Arc<Self> {
+impl PgPool {
+    pub(super) fn new(connector: PgConnector, connections_max: u32) -> Arc<Self> {
         let pool = Arc::new(Self {
             connector,
-            places: Arc::new(Semaphore::new(connections_max as usize)),
-            idle: Mutex::new(Idle { kept: Vec::new(), trusted_from: Instant::now() }),
+            permits: Arc::new(Semaphore::new(connections_max as usize)),
+            idle: Mutex::new(IdleConnections {
+                connections: Vec::new(),
+                valid_from: Instant::now(),
+            }),
             returned: Notify::new(),
         });
         let weak = Arc::downgrade(&pool);
         tokio::spawn(async move {
             loop {
-                sleep(SWEEP_PAUSE).await;
+                sleep(SWEEP_INTERVAL).await;
                 let Some(pool) = weak.upgrade() else { return };
-                pool.idle.lock().kept.retain(|kept| kept.since.elapsed() < IDLE_MAX);
+                pool.idle.lock().connections.retain(|idle| idle.since.elapsed() < IDLE_MAX);
             }
         });
         pool
     }
 
     /// Returns the connector, for opening connections outside the pool.
-    pub(super) fn connector(&self) -> &Connector {
+    pub(super) fn connector(&self) -> &PgConnector {
         &self.connector
     }
 
     /// Starts a transaction.
-    pub(crate) async fn begin(self: &Arc<Self>) -> Result<Work, Trouble> {
-        let late = Instant::now() + CONNECTION_PATIENCE;
-        let place = timeout_at(late, self.places.clone().acquire_owned()).await;
-        let place = place.ok().and_then(Result::ok).ok_or(Trouble::Late)?;
-        let link = match self.kept(late).await {
-            Some(link) => link,
-            None => self.new_or_returned(late).await?,
+    pub(crate) async fn begin(self: &Arc<Self>) -> Result<PgTransaction, QueryError> {
+        let deadline = Instant::now() + CONNECTION_TIMEOUT;
+        let permit = timeout_at(deadline, self.permits.clone().acquire_owned()).await;
+        let permit = permit.ok().and_then(Result::ok).ok_or(QueryError::Timeout)?;
+        let connection = match self.idle(deadline).await {
+            Some(connection) => connection,
+            None => self.new_or_returned(deadline).await?,
         };
-        let lent = Lent { link, pool: self.clone(), _place: place };
-        Ok(Work { lent: Some(lent), is_asking: false, is_broken: false, last_word: "rollback" })
+        let pooled = PooledConnection { connection, pool: self.clone(), _permit: permit };
+        Ok(PgTransaction {
+            pooled: Some(pooled),
+            is_in_flight: false,
+            is_broken: false,
+            end_statement: "rollback",
+        })
     }
 
     /// Starts a transaction on an idle connection, or on a new one if that responds sooner.
-    async fn kept(&self, late: Instant) -> Option<Link> {
+    async fn idle(&self, deadline: Instant) -> Option<PgConnection> {
         loop {
-            let kept = self.idle.lock().kept.pop()?;
-            if kept.link.client.is_closed() {
+            let idle = self.idle.lock().connections.pop()?;
+            if idle.connection.client.is_closed() {
                 continue;
             }
-            match self.wake(&kept.link, late).await {
-                Woken::Itself => return Some(kept.link),
-                Woken::Not => {}
-                Woken::Gone => self.distrust(),
-                Woken::Another(link) => {
-                    self.distrust();
-                    return Some(link);
+            match self.probe(&idle.connection, deadline).await {
+                ProbeOutcome::Alive => return Some(idle.connection),
+                ProbeOutcome::TimedOut => {}
+                ProbeOutcome::Dead => self.invalidate_connections(),
+                ProbeOutcome::Replaced(connection) => {
+                    self.invalidate_connections();
+                    return Some(connection);
                 }
             }
         }
     }
 
     /// Starts a transaction on the given idle connection.
-    async fn wake(&self, link: &Link, late: Instant) -> Woken {
-        let of = |begun: Result<(), _>| if begun.is_ok() { Woken::Itself } else { Woken::Gone };
-        let mut beginning = std::pin::pin!(link.client.batch_execute(BEGIN));
-        if let Ok(begun) = timeout(LIFE_SIGN, &mut beginning).await {
-            return of(begun);
+    async fn probe(&self, connection: &PgConnection, deadline: Instant) -> ProbeOutcome {
+        let to_outcome = |begun: Result<(), _>| {
+            if begun.is_ok() { ProbeOutcome::Alive } else { ProbeOutcome::Dead }
+        };
+        let mut beginning = std::pin::pin!(connection.client.batch_execute(BEGIN));
+        if let Ok(begun) = timeout(LIVENESS_TIMEOUT, &mut beginning).await {
+            return to_outcome(begun);
         }
         let another = async {
-            match self.new_one().await {
-                Ok(link) => link,
+            match self.begin_on_new().await {
+                Ok(connection) => connection,
                 Err(_) => std::future::pending().await,
             }
         };
         tokio::select! {
-            begun = beginning => of(begun),
-            link = another => Woken::Another(link),
-            () = sleep_until(late) => Woken::Not,
+            begun = beginning => to_outcome(begun),
+            connection = another => ProbeOutcome::Replaced(connection),
+            () = sleep_until(deadline) => ProbeOutcome::TimedOut,
         }
     }
 
-    async fn new_one(&self) -> Result<Link, Trouble> {
-        let link = self.connector.connect().await?;
-        link.client.batch_execute(BEGIN).await.map_err(Trouble::Connect)?;
-        Ok(link)
+    async fn begin_on_new(&self) -> Result<PgConnection, QueryError> {
+        let connection = self.connector.connect().await?;
+        connection.client.batch_execute(BEGIN).await.map_err(QueryError::Connect)?;
+        Ok(connection)
     }
 
     /// Starts a transaction on a new connection, or on one that is returned in the meantime.
-    async fn new_or_returned(&self, late: Instant) -> Result<Link, Trouble> {
-        let old_is_good = Instant::now() + NEW_BEFORE_OLD;
+    async fn new_or_returned(&self, deadline: Instant) -> Result<PgConnection, QueryError> {
+        let accept_returned_at = Instant::now() + PREFER_NEW_FOR;
         let connect = |pause| async move {
             sleep(pause).await;
-            self.new_one().await
+            self.begin_on_new().await
         };
         let mut connecting = Box::pin(connect(Duration::ZERO));
         let mut problem = None;
         loop {
             let returned = async {
-                sleep_until(old_is_good).await;
+                sleep_until(accept_returned_at).await;
                 self.returned.notified().await;
             };
             tokio::select! {
                 connected = &mut connecting => match connected {
-                    Ok(link) => return Ok(link),
-                    Err(error) if error.is_passing() => {
+                    Ok(connection) => return Ok(connection),
+                    Err(error) if error.is_transient() => {
                         problem = Some(error);
-                        if let Some(link) = self.kept(late).await {
-                            return Ok(link);
+                        if let Some(connection) = self.idle(deadline).await {
+                            return Ok(connection);
                         }
-                        connecting = Box::pin(connect(RETRY_PAUSE));
+                        connecting = Box::pin(connect(RETRY_DELAY));
                     }
                     Err(error) => return Err(error),
                 },
                 () = returned => {
-                    if let Some(link) = self.kept(late).await {
-                        return Ok(link);
+                    if let Some(connection) = self.idle(deadline).await {
+                        return Ok(connection);
                     }
                 }
-                () = sleep_until(late) => return Err(problem.unwrap_or(Trouble::Late)),
+                () = sleep_until(deadline) => return Err(problem.unwrap_or(QueryError::Timeout)),
             }
         }
     }
 
     /// Prevents all existing connections from being reused.
-    pub(crate) fn distrust(&self) {
+    pub(crate) fn invalidate_connections(&self) {
         let mut idle = self.idle.lock();
-        idle.trusted_from = Instant::now();
-        idle.kept.clear();
+        idle.valid_from = Instant::now();
+        idle.connections.clear();
     }
 }
 
 /// Outcome of the first statement on an idle connection.
-enum Woken {
-    Itself,
+enum ProbeOutcome {
+    Alive,
     /// The connection is dead.
-    Gone,
+    Dead,
     /// A new connection responded sooner.
-    Another(Link),
+    Replaced(PgConnection),
     /// No connection responded in time.
-    Not,
+    TimedOut,
 }
 
 /// A connection that is checked out of the pool.
-struct Lent {
-    link: Link,
-    pool: Arc<Pool>,
-    _place: OwnedSemaphorePermit,
+struct PooledConnection {
+    connection: PgConnection,
+    pool: Arc<PgPool>,
+    _permit: OwnedSemaphorePermit,
 }
 
-impl Lent {
-    fn give_back(self) {
-        let made = self.link.made;
+impl PooledConnection {
+    fn release(self) {
+        let created = self.connection.created;
         let mut idle = self.pool.idle.lock();
-        if made > idle.trusted_from && made.elapsed() < AGE_MAX && !self.link.client.is_closed() {
-            idle.kept.push(Kept { link: self.link, since: Instant::now() });
+        if created > idle.valid_from
+            && created.elapsed() < AGE_MAX
+            && !self.connection.client.is_closed()
+        {
+            idle.connections
+                .push(IdleConnection { connection: self.connection, since: Instant::now() });
             drop(idle);
             self.pool.returned.notify_one();
         }
@@ -220,88 +234,94 @@ impl Lent {
 }
 
 /// A transaction. It has no effect unless [`Self::commit`] is called.
-pub(crate) struct Work {
-    lent: Option<Lent>,
+pub(crate) struct PgTransaction {
+    pooled: Option<PooledConnection>,
     /// Whether a statement is in flight.
-    is_asking: bool,
+    is_in_flight: bool,
     /// Whether a statement has failed, so that the transaction cannot be committed.
     is_broken: bool,
     /// The statement that ends the transaction on drop.
-    last_word: &'static str,
+    end_statement: &'static str,
 }
 
-impl Work {
+impl PgTransaction {
     /// Runs a query and returns its rows.
     pub(crate) async fn rows(
         &mut self,
         sql: &str,
-        values: &[Value<'_>],
-    ) -> Result<Vec<Row>, Trouble> {
-        let lent = self.lent.as_ref().ok_or(Trouble::Late)?;
-        let values: Vec<_> = values.iter().map(Value::typed).collect();
-        self.is_asking = true;
-        let answer = lent.link.client.query_typed(sql, &values).await;
-        self.is_asking = false;
-        self.is_broken |= answer.is_err();
-        Ok(answer?)
+        values: &[SqlValue<'_>],
+    ) -> Result<Vec<Row>, QueryError> {
+        let pooled = self.pooled.as_ref().ok_or(QueryError::Timeout)?;
+        let values: Vec<_> = values.iter().map(SqlValue::typed).collect();
+        self.is_in_flight = true;
+        let result = pooled.connection.client.query_typed(sql, &values).await;
+        self.is_in_flight = false;
+        self.is_broken |= result.is_err();
+        Ok(result?)
     }
 
     /// Runs a query and returns its first row, if any.
     pub(crate) async fn row(
         &mut self,
         sql: &str,
-        values: &[Value<'_>],
-    ) -> Result<Option<Row>, Trouble> {
+        values: &[SqlValue<'_>],
+    ) -> Result<Option<Row>, QueryError> {
         Ok(self.rows(sql, values).await?.into_iter().next())
     }
 
     /// Executes a statement and returns the number of affected rows.
-    pub(crate) async fn run(&mut self, sql: &str, values: &[Value<'_>]) -> Result<u64, Trouble> {
-        let lent = self.lent.as_ref().ok_or(Trouble::Late)?;
-        let values: Vec<_> = values.iter().map(Value::typed).collect();
-        self.is_asking = true;
-        let answer = lent.link.client.execute_typed(sql, &values).await;
-        self.is_asking = false;
-        self.is_broken |= answer.is_err();
-        Ok(answer?)
+    pub(crate) async fn run(
+        &mut self,
+        sql: &str,
+        values: &[SqlValue<'_>],
+    ) -> Result<u64, QueryError> {
+        let pooled = self.pooled.as_ref().ok_or(QueryError::Timeout)?;
+        let values: Vec<_> = values.iter().map(SqlValue::typed).collect();
+        self.is_in_flight = true;
+        let result = pooled.connection.client.execute_typed(sql, &values).await;
+        self.is_in_flight = false;
+        self.is_broken |= result.is_err();
+        Ok(result?)
     }
 
     /// Ends a read-only transaction in the background, without waiting.
-    pub(crate) fn was_looking(mut self) {
-        self.last_word = "end";
+    pub(crate) fn end_read_only(mut self) {
+        self.end_statement = "end";
     }
 
     /// Commits the transaction. If the response is lost, it may still have committed.
-    pub(crate) async fn commit(mut self) -> Result<(), Trouble> {
-        let lent = self.lent.as_ref().filter(|_| !self.is_broken).ok_or(Trouble::Late)?;
-        self.is_asking = true;
-        let answer = lent.link.client.batch_execute("commit").await;
-        self.is_asking = false;
-        match (answer, self.lent.take()) {
-            (Ok(()), Some(lent)) => {
-                lent.give_back();
+    pub(crate) async fn commit(mut self) -> Result<(), QueryError> {
+        let pooled = self.pooled.as_ref().filter(|_| !self.is_broken).ok_or(QueryError::Timeout)?;
+        self.is_in_flight = true;
+        let result = pooled.connection.client.batch_execute("commit").await;
+        self.is_in_flight = false;
+        match (result, self.pooled.take()) {
+            (Ok(()), Some(pooled)) => {
+                pooled.release();
                 Ok(())
             }
             (Ok(()), None) => Ok(()),
-            (Err(error), _) => Err(Trouble::of_commit(error)),
+            (Err(error), _) => Err(QueryError::from_commit_error(error)),
         }
     }
 }
 
-impl Drop for Work {
+impl Drop for PgTransaction {
     fn drop(&mut self) {
-        let Some(lent) = self.lent.take() else { return };
+        let Some(pooled) = self.pooled.take() else { return };
         // The state of the connection is unknown, so discard it.
-        if self.is_asking || lent.link.client.is_closed() {
+        if self.is_in_flight || pooled.connection.client.is_closed() {
             return;
         }
-        let last_word = self.last_word;
+        let end_statement = self.end_statement;
         // The runtime may already be gone during shutdown.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move {
-            let ended = timeout(LIFE_SIGN, lent.link.client.batch_execute(last_word)).await;
+            let ended =
+                timeout(LIVENESS_TIMEOUT, pooled.connection.client.batch_execute(end_statement))
+                    .await;
             if matches!(ended, Ok(Ok(()))) {
-                lent.give_back();
+                pooled.release();
             }
         });
     }

@@ -7,11 +7,11 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
-use serverv2_base::certificates::cryptography;
+use serverv2_base::certificates::crypto_provider;
 use serverv2_base::certificates::fields;
-use serverv2_base::certificates::verifier::{Check, Verifier};
+use serverv2_base::certificates::verifier::{ServiceCertVerifier, VerifyMode};
 use serverv2_base::text;
-use serverv2_config::addresses::postgres::{Authorities, Mode, Wish};
+use serverv2_config::addresses::postgres::{PostgresTlsOptions, RootCertificates, SslMode};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
 use tokio_rustls::TlsConnector;
@@ -22,36 +22,36 @@ use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 /// Error in setting up TLS with a database server.
 #[derive(Debug, thiserror::Error)]
 #[error("{what}")]
-pub(crate) struct TlsProblem {
+pub(crate) struct PgTlsError {
     what: String,
     /// Whether the cause is the network rather than the certificates.
-    pub(super) is_passing: bool,
+    pub(super) is_transient: bool,
 }
 
-impl TlsProblem {
+impl PgTlsError {
     fn new(what: String) -> Self {
-        Self { what, is_passing: false }
+        Self { what, is_transient: false }
     }
 }
 
-impl From<io::Error> for TlsProblem {
+impl From<io::Error> for PgTlsError {
     fn from(error: io::Error) -> Self {
-        let is_passing = !error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>());
-        Self { what: error.to_string(), is_passing }
+        let is_transient = !error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>());
+        Self { what: error.to_string(), is_transient }
     }
 }
 
 /// Builds a connector. Reads the certificates each time, because they may have changed.
-pub(super) fn connector(wish: &Wish) -> Result<Connector, TlsProblem> {
+pub(super) fn connector(wish: &PostgresTlsOptions) -> Result<PgTlsConnector, PgTlsError> {
     let file = match &wish.authorities {
-        None | Some(Authorities::System) => None,
-        Some(Authorities::Given(text)) => Some(text.clone().into_bytes()),
-        Some(Authorities::File(path)) => match std::fs::read(path) {
+        None | Some(RootCertificates::System) => None,
+        Some(RootCertificates::Inline(text)) => Some(text.clone().into_bytes()),
+        Some(RootCertificates::File(path)) => match std::fs::read(path) {
             Ok(text) => Some(text),
             Err(error) if error.kind() == io::ErrorKind::NotFound && !wish.mode.must_verify() => {
                 None
             }
-            Err(error) => return Err(unread("sslrootcert", &error)),
+            Err(error) => return Err(read_error("sslrootcert", &error)),
         },
     };
     let own = match &file {
@@ -63,57 +63,60 @@ pub(super) fn connector(wish: &Wish) -> Result<Connector, TlsProblem> {
         // A certificate that is not a CA certificate may still be the server's own.
         roots.add_parsable_certificates(own.iter().cloned());
     } else {
-        roots = known(wish.authorities == Some(Authorities::System)).clone();
+        roots = default_roots(wish.authorities == Some(RootCertificates::System)).clone();
     }
     let check = match wish.mode {
-        Mode::VerifyFull => Check::Name,
-        _ if wish.mode.must_verify() || file.is_some() => Check::Authority,
-        _ => Check::Nothing,
+        SslMode::VerifyFull => VerifyMode::Name,
+        _ if wish.mode.must_verify() || file.is_some() => VerifyMode::Authority,
+        _ => VerifyMode::Skip,
     };
-    let provider = cryptography();
+    let provider = crypto_provider();
     let config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
-        .map_err(|error| TlsProblem::new(error.to_string()))?
+        .map_err(|error| PgTlsError::new(error.to_string()))?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Verifier::new(provider, roots, own, check)));
+        .with_custom_certificate_verifier(Arc::new(ServiceCertVerifier::new(
+            provider, roots, own, check,
+        )));
     let mut config = match &wish.client {
         None => config.with_no_client_auth(),
         Some((certificate, key)) => {
             let read = |name, path: &str| match path.trim_start().starts_with("-----BEGIN") {
                 true => Ok(path.as_bytes().to_vec()),
-                false => std::fs::read(path).map_err(|error| unread(name, &error)),
+                false => std::fs::read(path).map_err(|error| read_error(name, &error)),
             };
             let chain = certificates("sslcert", &read("sslcert", certificate)?)?;
             let key = PrivateKeyDer::from_pem_slice(&text::file::pem(&read("sslkey", key)?))
-                .map_err(|_| TlsProblem::new("sslkey contains no unencrypted private key".into()))?;
+                .map_err(|_| {
+                    PgTlsError::new("sslkey contains no unencrypted private key".into())
+                })?;
             config
                 .with_client_auth_cert(chain, key)
-                .map_err(|error| TlsProblem::new(format!("sslcert and sslkey: {error}")))?
+                .map_err(|error| PgTlsError::new(format!("sslcert and sslkey: {error}")))?
         }
     };
     if wish.is_direct {
         config.alpn_protocols = vec![b"postgresql".to_vec()];
     }
-    Ok(Connector { config: Arc::new(config), needs_name: check == Check::Name })
+    Ok(PgTlsConnector { config: Arc::new(config), needs_name: check == VerifyMode::Name })
 }
 
-fn unread(parameter: &str, error: &io::Error) -> TlsProblem {
-    TlsProblem::new(format!("cannot read the {parameter} file: {error}"))
+fn read_error(parameter: &str, error: &io::Error) -> PgTlsError {
+    PgTlsError::new(format!("cannot read the {parameter} file: {error}"))
 }
 
-fn certificates(parameter: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsProblem> {
+fn certificates(parameter: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, PgTlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text::file::pem(pem)).collect();
     let found = found.ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| {
-        TlsProblem::new(format!("the {parameter} file contains no PEM certificate"))
-    })
+    found
+        .ok_or_else(|| PgTlsError::new(format!("the {parameter} file contains no PEM certificate")))
 }
 
 /// Returns the system's trusted roots. Adds the bundled web PKI roots if the system has none, as in a minimal image, or
 /// if `only_system` is false.
-fn known(only_system: bool) -> &'static RootCertStore {
-    static KNOWN: [OnceLock<RootCertStore>; 2] = [OnceLock::new(), OnceLock::new()];
-    KNOWN[usize::from(only_system)].get_or_init(|| {
+fn default_roots(only_system: bool) -> &'static RootCertStore {
+    static ROOTS: [OnceLock<RootCertStore>; 2] = [OnceLock::new(), OnceLock::new()];
+    ROOTS[usize::from(only_system)].get_or_init(|| {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         if !only_system || roots.is_empty() {
@@ -125,66 +128,66 @@ fn known(only_system: bool) -> &'static RootCertStore {
 
 /// TLS connector for the PostgreSQL driver.
 #[derive(Clone)]
-pub(super) struct Connector {
+pub(super) struct PgTlsConnector {
     config: Arc<ClientConfig>,
     needs_name: bool,
 }
 
-impl<S> MakeTlsConnect<S> for Connector
+impl<S> MakeTlsConnect<S> for PgTlsConnector
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    type Stream = Encrypted<S>;
-    type TlsConnect = Handshake;
-    type Error = TlsProblem;
+    type Stream = PgTlsStream<S>;
+    type TlsConnect = PgTlsHandshake;
+    type Error = PgTlsError;
 
-    fn make_tls_connect(&mut self, host: &str) -> Result<Handshake, TlsProblem> {
+    fn make_tls_connect(&mut self, host: &str) -> Result<PgTlsHandshake, PgTlsError> {
         let name = match ServerName::try_from(host.to_owned()) {
             Ok(name) => name,
             // The name is not verified.
             Err(_) if !self.needs_name => ServerName::from(std::net::Ipv4Addr::LOCALHOST),
             Err(_) => {
-                return Err(TlsProblem::new("the host name is not valid for a certificate".into()));
+                return Err(PgTlsError::new("the host name is not valid for a certificate".into()));
             }
         };
-        Ok(Handshake { connector: self.config.clone().into(), name })
+        Ok(PgTlsHandshake { connector: self.config.clone().into(), name })
     }
 }
 
-/// A pending TLS handshake, created by [`Connector`].
-pub(super) struct Handshake {
+/// A pending TLS handshake, created by [`PgTlsConnector`].
+pub(super) struct PgTlsHandshake {
     connector: TlsConnector,
     name: ServerName<'static>,
 }
 
-impl<S> TlsConnect<S> for Handshake
+impl<S> TlsConnect<S> for PgTlsHandshake
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    type Stream = Encrypted<S>;
-    type Error = TlsProblem;
-    type Future = BoxFuture<'static, Result<Encrypted<S>, TlsProblem>>;
+    type Stream = PgTlsStream<S>;
+    type Error = PgTlsError;
+    type Future = BoxFuture<'static, Result<PgTlsStream<S>, PgTlsError>>;
 
     fn connect(self, stream: S) -> Self::Future {
-        Box::pin(async move { Ok(Encrypted(self.connector.connect(self.name, stream).await?)) })
+        Box::pin(async move { Ok(PgTlsStream(self.connector.connect(self.name, stream).await?)) })
     }
 }
 
 /// A TLS stream to the database.
-pub(super) struct Encrypted<S>(tokio_rustls::client::TlsStream<S>);
+pub(super) struct PgTlsStream<S>(tokio_rustls::client::TlsStream<S>);
 
-impl<S: AsyncRead + AsyncWrite + Unpin> TlsStream for Encrypted<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> TlsStream for PgTlsStream<S> {
     fn channel_binding(&self) -> ChannelBinding {
         let (_, session) = self.0.get_ref();
         let certificate = session.peer_certificates().and_then(<[_]>::first);
-        match certificate.and_then(|certificate| fields::end_point(certificate)) {
+        match certificate.and_then(|certificate| fields::server_end_point_hash(certificate)) {
             Some(end_point) => ChannelBinding::tls_server_end_point(end_point),
             None => ChannelBinding::none(),
         }
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Encrypted<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for PgTlsStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -194,7 +197,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Encrypted<S> {
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Encrypted<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for PgTlsStream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

@@ -6,7 +6,7 @@ use tokio_postgres::types::{ToSql, Type};
 
 /// A statement parameter with its SQL type.
 #[derive(Clone, Debug)]
-pub enum Value<'a> {
+pub enum SqlValue<'a> {
     /// A `text`, or null.
     Text(Option<Cow<'a, str>>),
     /// A `text[]`.
@@ -25,7 +25,7 @@ pub enum Value<'a> {
     Float(f64),
 }
 
-impl Value<'_> {
+impl SqlValue<'_> {
     /// Returns the value and its type in the form that the driver expects.
     pub(crate) fn typed(&self) -> (&(dyn ToSql + Sync), Type) {
         match self {
@@ -43,7 +43,7 @@ impl Value<'_> {
 
 macro_rules! from {
     ($($from:ty, $given:ident => $value:expr;)*) => {$(
-        impl<'a> From<$from> for Value<'a> {
+        impl<'a> From<$from> for SqlValue<'a> {
             fn from($given: $from) -> Self {
                 $value
             }

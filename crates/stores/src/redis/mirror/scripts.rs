@@ -10,15 +10,15 @@ use std::sync::LazyLock;
 use redis::Script;
 
 /// Time to live of a removed key's fence, in milliseconds.
-pub(super) const FENCE_MS: u64 = 3_600_000;
+pub(super) const FENCE_TTL_MS: u64 = 3_600_000;
 
 /// A Lua script and its source.
-pub(super) struct Lua {
+pub(super) struct LuaScript {
     pub(super) text: String,
     pub(super) script: Script,
 }
 
-impl Lua {
+impl LuaScript {
     fn new(text: String) -> Self {
         Self { script: Script::new(&text), text }
     }
@@ -26,38 +26,38 @@ impl Lua {
 
 /// Result of a write script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum ScriptOutcome {
     /// The key was written.
     Written,
     /// The key was removed.
     Removed,
     /// Redis holds a newer state.
-    Older,
+    Stale,
     /// `mirror:applied` is missing or belongs to another writer, so earlier writes may have been lost.
-    Lost,
+    OutOfSync,
     /// Another node is the leader.
     Deposed,
     /// The key belongs to another cluster.
     Foreign,
 }
 
-impl Verdict {
+impl ScriptOutcome {
     /// Converts a script's return code.
-    pub(super) fn read(code: i64) -> Self {
+    pub(super) fn from_code(code: i64) -> Self {
         match code {
             1 => Self::Written,
             5 => Self::Removed,
-            0 => Self::Older,
+            0 => Self::Stale,
             3 => Self::Deposed,
             4 => Self::Foreign,
-            _ => Self::Lost,
+            _ => Self::OutOfSync,
         }
     }
 }
 
 /// Prelude of the fenced scripts. Their first arguments are the cluster ID, the term, the index, and 1 to take over
 /// other clusters' keys. The Lua function `leads` checks `mirror:applied`, and `passes` checks a key's fence.
-const FENCED: &str = r"
+const FENCE_PRELUDE: &str = r"
 local function leads(key)
   if not key then return 1 end
   local told = redis.call('HMGET', key, 'cluster', 'term')
@@ -81,9 +81,9 @@ local fence = ARGV[1] .. ':' .. ARGV[3]
 
 /// Writes a hash. Keys: the hash and, on a standalone server, `mirror:applied`. Further arguments: the time to live in
 /// milliseconds (0 for none), then fields and values.
-pub(super) static PUT: LazyLock<Lua> = LazyLock::new(|| {
-    Lua::new(format!(
-        "{FENCED}{}",
+pub(super) static PUT: LazyLock<LuaScript> = LazyLock::new(|| {
+    LuaScript::new(format!(
+        "{FENCE_PRELUDE}{}",
         r"
 local may = leads(KEYS[2])
 if may == 1 then may = passes(KEYS[1]) end
@@ -98,9 +98,9 @@ return 1
 /// Writes a login. Keys: as for [`PUT`]. Further arguments: the time to live in milliseconds, the login's ID, its
 /// creation time (used only if the login is new), then fields and values. Previously stored tokens are deleted unless
 /// the fields include them.
-pub(super) static PUT_LOGIN: LazyLock<Lua> = LazyLock::new(|| {
-    Lua::new(format!(
-        "{FENCED}{}",
+pub(super) static PUT_LOGIN: LazyLock<LuaScript> = LazyLock::new(|| {
+    LuaScript::new(format!(
+        "{FENCE_PRELUDE}{}",
         r"
 local may = leads(KEYS[2])
 if may == 1 then may = passes(KEYS[1]) end
@@ -116,9 +116,9 @@ return 1
 });
 
 /// Removes a key, leaving its fence. Keys: as for [`PUT`]. Further argument: the fence's time to live in milliseconds.
-pub(super) static REMOVE: LazyLock<Lua> = LazyLock::new(|| {
-    Lua::new(format!(
-        "{FENCED}{}",
+pub(super) static REMOVE: LazyLock<LuaScript> = LazyLock::new(|| {
+    LuaScript::new(format!(
+        "{FENCE_PRELUDE}{}",
         r"
 local may = leads(KEYS[2])
 if may == 1 then may = passes(KEYS[1]) end
@@ -137,9 +137,9 @@ return there == 1 and 5 or 1
 
 /// Updates a set. Keys: the set, its fence and, on a standalone server, `mirror:applied`. Further arguments: the number
 /// of members to add, those members, then the members to remove.
-pub(super) static MEMBERS: LazyLock<Lua> = LazyLock::new(|| {
-    Lua::new(format!(
-        "{FENCED}{}",
+pub(super) static MEMBERS: LazyLock<LuaScript> = LazyLock::new(|| {
+    LuaScript::new(format!(
+        "{FENCE_PRELUDE}{}",
         r"
 local may = leads(KEYS[3])
 if may == 1 then may = passes(KEYS[2]) end
@@ -157,8 +157,8 @@ return 1
 
 /// Makes this leader the writer. Key: `mirror:applied`. Arguments: the cluster ID, the term, 1 for a takeover, the
 /// projection ID, the wall-clock time. No index is written until the projection is complete.
-pub(super) static CLAIM: LazyLock<Lua> = LazyLock::new(|| {
-    Lua::new(r"
+pub(super) static CLAIM: LazyLock<LuaScript> = LazyLock::new(|| {
+    LuaScript::new(r"
 local told = redis.call('HMGET', KEYS[1], 'cluster', 'term')
 if told[1] and told[1] ~= ARGV[1] then
   if ARGV[3] ~= '1' then return 4 end
@@ -171,8 +171,8 @@ return 1
 
 /// Records that the mirror reflects at least this index. The stored index never decreases. Key: `mirror:applied`.
 /// Arguments: the cluster ID, the term, the index, the projection ID, the wall-clock time.
-pub(super) static ADVANCE: LazyLock<Lua> = LazyLock::new(|| {
-    Lua::new(
+pub(super) static ADVANCE: LazyLock<LuaScript> = LazyLock::new(|| {
+    LuaScript::new(
         r"
 local told = redis.call('HMGET', KEYS[1], 'cluster', 'term', 'projection', 'index')
 if told[1] ~= ARGV[1] then return 2 end
@@ -188,8 +188,8 @@ return 1
 
 /// Writes a battle's state if its room exists. Key: the room. Arguments: the cluster ID, the number of the battle's
 /// last input, the state. The input number is the fence; the room's other fields have their own.
-pub(super) static BATTLE: LazyLock<Lua> = LazyLock::new(|| {
-    Lua::new(
+pub(super) static BATTLE: LazyLock<LuaScript> = LazyLock::new(|| {
+    LuaScript::new(
         r"
 if redis.call('TYPE', KEYS[1]).ok ~= 'hash' then return 2 end
 local told = redis.call('HMGET', KEYS[1], 'id', 'fence', 'battleInput')

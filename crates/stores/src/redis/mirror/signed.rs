@@ -12,36 +12,36 @@ use futures::future::join_all;
 use serverv2_machine::{Issued, Player, PlayerId};
 use tracing::debug;
 
-use super::project::Wanted;
+use super::project::MirrorWrite;
 use crate::credentials::{SignedPair, TokenKeys};
 use crate::records::Records;
 
 /// Number of players looked up concurrently.
-const AT_ONCE: usize = 32;
+const LOOKUP_CONCURRENCY: usize = 32;
 
 /// Signs the tokens of mirrored logins.
-pub struct Signer {
+pub struct MirrorTokenSigner {
     /// The signing keys.
     pub keys: Arc<TokenKeys>,
     /// Account storage, for looking up the players.
     pub records: Arc<dyn Records>,
 }
 
-impl Signer {
+impl MirrorTokenSigner {
     /// Adds the signed tokens to the logins among these writes.
-    pub(super) async fn sign(&self, wanted: &mut [Wanted]) {
-        let whose = wanted.iter().filter_map(|wanted| match wanted {
-            Wanted::Login(login) => Some((login.player, None)),
+    pub(super) async fn sign(&self, wanted: &mut [MirrorWrite]) {
+        let owners = wanted.iter().filter_map(|wanted| match wanted {
+            MirrorWrite::Login(login) => Some((login.player, None)),
             _ => None,
         });
-        let mut players: BTreeMap<PlayerId, Option<Player>> = whose.collect();
+        let mut players: BTreeMap<PlayerId, Option<Player>> = owners.collect();
         let ids: Vec<PlayerId> = players.keys().copied().collect();
-        for some in ids.chunks(AT_ONCE) {
-            let looking = some.iter().map(|id| async move { (*id, self.player(*id).await) });
-            players.extend(join_all(looking).await);
+        for chunk in ids.chunks(LOOKUP_CONCURRENCY) {
+            let lookups = chunk.iter().map(|id| async move { (*id, self.player(*id).await) });
+            players.extend(join_all(lookups).await);
         }
         for wanted in wanted {
-            if let Wanted::Login(login) = wanted
+            if let MirrorWrite::Login(login) = wanted
                 && let Some(Some(player)) = players.get(&login.player)
             {
                 let issued = Issued { player: player.clone(), pair: login.pair };

@@ -8,10 +8,10 @@ use futures::future::try_join_all;
 use redis::{Cmd, Pipeline};
 use serverv2_machine::PlayerId;
 
-use super::Stop;
-use super::figures::Figures;
-use super::project::Wanted;
-use super::scripts::{self, Lua, Verdict};
+use super::MirrorStop;
+use super::metrics::MirrorMetrics;
+use super::project::MirrorWrite;
+use super::scripts::{self, LuaScript, ScriptOutcome};
 use crate::redis::{Operation, Redis, RedisError, keys};
 
 /// Maximum number of scripts per pipeline.
@@ -19,12 +19,12 @@ const BATCH: usize = 128;
 /// Maximum size of a pipeline in bytes, unless a single script call exceeds it.
 const BATCH_BYTES: usize = 256 * 1024;
 /// Number of concurrent script calls to a Redis Cluster.
-const AT_ONCE: usize = 32;
+const CLUSTER_CONCURRENCY: usize = 32;
 
 /// Writes the mirror on behalf of the leader of one term.
-pub(super) struct Writer<'a> {
+pub(super) struct MirrorWriter<'a> {
     pub(super) redis: &'a Redis,
-    pub(super) figures: &'a Figures,
+    pub(super) metrics: &'a MirrorMetrics,
     /// The cluster ID in hexadecimal.
     pub(super) cluster: &'a str,
     pub(super) term: u64,
@@ -34,15 +34,15 @@ pub(super) struct Writer<'a> {
 }
 
 /// One invocation of a script.
-struct Call {
-    script: &'static Lua,
+struct ScriptCall {
+    script: &'static LuaScript,
     keys: Vec<String>,
     arguments: Vec<String>,
 }
 
-impl Writer<'_> {
+impl MirrorWriter<'_> {
     /// Records this leader as the mirror's writer.
-    pub(super) async fn claim(&self) -> Result<(), Stop> {
+    pub(super) async fn claim(&self) -> Result<(), MirrorStop> {
         let arguments = vec![
             self.cluster.to_owned(),
             self.term.to_string(),
@@ -50,12 +50,13 @@ impl Writer<'_> {
             self.projection.clone(),
             wall_ms(),
         ];
-        let call = Call { script: &scripts::CLAIM, keys: vec![self.told()], arguments };
-        self.all(vec![call]).await
+        let call =
+            ScriptCall { script: &scripts::CLAIM, keys: vec![self.applied_key()], arguments };
+        self.execute(vec![call]).await
     }
 
     /// Advances the mirror's applied index.
-    pub(super) async fn advance(&self, index: u64) -> Result<(), Stop> {
+    pub(super) async fn advance(&self, index: u64) -> Result<(), MirrorStop> {
         let arguments = vec![
             self.cluster.to_owned(),
             self.term.to_string(),
@@ -63,56 +64,61 @@ impl Writer<'_> {
             self.projection.clone(),
             wall_ms(),
         ];
-        let call = Call { script: &scripts::ADVANCE, keys: vec![self.told()], arguments };
-        self.all(vec![call]).await?;
-        self.figures.applied.fetch_max(index, Ordering::Relaxed);
+        let call =
+            ScriptCall { script: &scripts::ADVANCE, keys: vec![self.applied_key()], arguments };
+        self.execute(vec![call]).await?;
+        self.metrics.applied.fetch_max(index, Ordering::Relaxed);
         Ok(())
     }
 
     /// Applies writes that were projected from the state at this index.
-    pub(super) async fn write(&self, index: u64, wanted: Vec<Wanted>) -> Result<(), Stop> {
-        let (mut calls, mut come, mut gone) = (Vec::new(), Vec::new(), Vec::new());
+    pub(super) async fn write(
+        &self,
+        index: u64,
+        wanted: Vec<MirrorWrite>,
+    ) -> Result<(), MirrorStop> {
+        let (mut calls, mut added, mut removed) = (Vec::new(), Vec::new(), Vec::new());
         for wanted in wanted {
             match wanted {
-                Wanted::Hash { key, fields, life_ms } => {
+                MirrorWrite::Hash { key, fields, ttl_ms } => {
                     let mut call = self.call(&scripts::PUT, vec![key], index);
-                    call.arguments.push(life_ms.unwrap_or_default().to_string());
+                    call.arguments.push(ttl_ms.unwrap_or_default().to_string());
                     for (name, value) in fields {
                         call.arguments.extend([name.to_owned(), value]);
                     }
                     calls.push(call);
                 }
-                Wanted::Login(login) => {
+                MirrorWrite::Login(login) => {
                     let mut call = self.call(&scripts::PUT_LOGIN, vec![login.key], index);
-                    let given =
-                        [login.life_ms.to_string(), login.session, login.given_ms.to_string()];
-                    call.arguments.extend(given);
+                    let arguments =
+                        [login.ttl_ms.to_string(), login.session, login.issued_ms.to_string()];
+                    call.arguments.extend(arguments);
                     for (name, value) in login.fields {
                         call.arguments.extend([name.to_owned(), value]);
                     }
                     calls.push(call);
                 }
-                Wanted::Nothing { key } => {
+                MirrorWrite::Delete { key } => {
                     let mut call = self.call(&scripts::REMOVE, vec![key], index);
-                    call.arguments.push(scripts::FENCE_MS.to_string());
+                    call.arguments.push(scripts::FENCE_TTL_MS.to_string());
                     calls.push(call);
                 }
-                Wanted::Queued { player, there: true } => come.push(player),
-                Wanted::Queued { player, there: false } => gone.push(player),
+                MirrorWrite::Queued { player, is_member: true } => added.push(player),
+                MirrorWrite::Queued { player, is_member: false } => removed.push(player),
             }
         }
-        if !come.is_empty() || !gone.is_empty() {
-            calls.push(self.members(index, &come, &gone));
+        if !added.is_empty() || !removed.is_empty() {
+            calls.push(self.members(index, &added, &removed));
         }
-        self.all(calls).await
+        self.execute(calls).await
     }
 
     /// Removes keys that are orphaned at this index. Returns how many of them held more than a fence.
-    pub(super) async fn remove(&self, index: u64, keys: Vec<String>) -> Result<u64, Stop> {
-        let before = self.figures.removed.load(Ordering::Relaxed);
-        let wanted = keys.into_iter().map(|key| Wanted::Nothing { key }).collect();
+    pub(super) async fn remove(&self, index: u64, keys: Vec<String>) -> Result<u64, MirrorStop> {
+        let before = self.metrics.removed.load(Ordering::Relaxed);
+        let wanted = keys.into_iter().map(|key| MirrorWrite::Delete { key }).collect();
         self.write(index, wanted).await?;
-        Ok(self.figures.removed.load(Ordering::Relaxed) - before)
+        Ok(self.metrics.removed.load(Ordering::Relaxed) - before)
     }
 
     /// Removes the members of the queue set for which `stays` returns `false`. `index` returns the current log index.
@@ -120,9 +126,9 @@ impl Writer<'_> {
         &self,
         index: impl Fn() -> u64,
         stays: impl Fn(PlayerId) -> bool,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), MirrorStop> {
         // Write the fence first, so that no earlier writer can add members from here on.
-        self.all(vec![self.members(index(), &[], &[])]).await?;
+        self.execute(vec![self.members(index(), &[], &[])]).await?;
         let set = keys::queue(self.redis.prefix());
         let mut cursor = 0;
         loop {
@@ -130,15 +136,15 @@ impl Writer<'_> {
             scan.arg(&set).arg(cursor).arg("COUNT").arg(BATCH);
             let found: Result<(u64, Vec<String>), _> =
                 self.redis.call(Operation::Mirror, &scan).await;
-            let (next, members) = found.map_err(Stop::Redis)?;
+            let (next, members) = found.map_err(MirrorStop::Redis)?;
             let at = index();
             let mut call = self.call_members(at);
             call.arguments.push("0".to_owned());
             let before = call.arguments.len();
-            let gone = |text: &String| text.parse().map_or(true, |player| !stays(player));
-            call.arguments.extend(members.into_iter().filter(gone));
+            let is_orphan = |text: &String| text.parse().map_or(true, |player| !stays(player));
+            call.arguments.extend(members.into_iter().filter(is_orphan));
             if call.arguments.len() > before {
-                self.all(vec![call]).await?;
+                self.execute(vec![call]).await?;
             }
             if next == 0 {
                 return Ok(());
@@ -147,60 +153,61 @@ impl Writer<'_> {
         }
     }
 
-    fn members(&self, index: u64, come: &[PlayerId], gone: &[PlayerId]) -> Call {
+    fn members(&self, index: u64, added: &[PlayerId], removed: &[PlayerId]) -> ScriptCall {
         let mut call = self.call_members(index);
-        call.arguments.push(come.len().to_string());
-        call.arguments.extend(come.iter().chain(gone).map(ToString::to_string));
+        call.arguments.push(added.len().to_string());
+        call.arguments.extend(added.iter().chain(removed).map(ToString::to_string));
         call
     }
 
-    fn call_members(&self, index: u64) -> Call {
+    fn call_members(&self, index: u64) -> ScriptCall {
         let prefix = self.redis.prefix();
         self.call(&scripts::MEMBERS, vec![keys::queue(prefix), keys::queue_fence(prefix)], index)
     }
 
-    fn call(&self, script: &'static Lua, mut keys: Vec<String>, index: u64) -> Call {
-        if !self.is_spread() {
-            keys.push(self.told());
+    fn call(&self, script: &'static LuaScript, mut keys: Vec<String>, index: u64) -> ScriptCall {
+        if !self.is_cluster() {
+            keys.push(self.applied_key());
         }
         let (cluster, term) = (self.cluster.to_owned(), self.term.to_string());
-        Call {
+        ScriptCall {
             script,
             keys,
             arguments: vec![cluster, term, index.to_string(), flag(self.takeover)],
         }
     }
 
-    fn told(&self) -> String {
+    fn applied_key(&self) -> String {
         keys::mirror(self.redis.prefix())
     }
 
-    fn is_spread(&self) -> bool {
+    fn is_cluster(&self) -> bool {
         self.redis.info().is_some_and(|info| info.cluster)
     }
 
-    async fn all(&self, calls: Vec<Call>) -> Result<(), Stop> {
-        let codes = run_all(self.redis, &calls, self.is_spread()).await.map_err(Stop::Redis)?;
+    async fn execute(&self, calls: Vec<ScriptCall>) -> Result<(), MirrorStop> {
+        let codes =
+            run_all(self.redis, &calls, self.is_cluster()).await.map_err(MirrorStop::Redis)?;
         let mut stop = Ok(());
         for (code, call) in codes.into_iter().zip(&calls) {
-            match Verdict::read(code) {
-                Verdict::Removed => {
-                    self.figures.removed.fetch_add(1, Ordering::Relaxed);
+            match ScriptOutcome::from_code(code) {
+                ScriptOutcome::Removed => {
+                    self.metrics.removed.fetch_add(1, Ordering::Relaxed);
                     continue;
                 }
-                Verdict::Written => {
-                    self.figures.written.fetch_add(1, Ordering::Relaxed);
+                ScriptOutcome::Written => {
+                    self.metrics.written.fetch_add(1, Ordering::Relaxed);
                     continue;
                 }
                 // Redis holds a newer state, so nothing is missing.
-                Verdict::Older => {}
-                Verdict::Lost => stop = Err(Stop::Lost),
-                Verdict::Deposed => stop = Err(Stop::Deposed),
-                Verdict::Foreign => {
-                    stop = Err(Stop::Foreign(call.keys.first().cloned().unwrap_or_default()));
+                ScriptOutcome::Stale => {}
+                ScriptOutcome::OutOfSync => stop = Err(MirrorStop::OutOfSync),
+                ScriptOutcome::Deposed => stop = Err(MirrorStop::Deposed),
+                ScriptOutcome::Foreign => {
+                    stop = Err(MirrorStop::Foreign(call.keys.first().cloned().unwrap_or_default()));
                 }
             }
-            self.figures.refused.fetch_add(1, Ordering::Relaxed);
+            self.metrics.rejected.fetch_add(1, Ordering::Relaxed);
         }
         stop
     }
@@ -213,18 +220,22 @@ pub(super) async fn write_battle(
     room: String,
     input: u32,
     state: String,
-) -> Result<Verdict, RedisError> {
+) -> Result<ScriptOutcome, RedisError> {
     let arguments = vec![cluster.to_owned(), input.to_string(), state];
-    let call = Call { script: &scripts::BATTLE, keys: vec![room], arguments };
+    let call = ScriptCall { script: &scripts::BATTLE, keys: vec![room], arguments };
     let codes = run_all(redis, &[call], true).await?;
-    Ok(Verdict::read(codes.first().copied().unwrap_or_default()))
+    Ok(ScriptOutcome::from_code(codes.first().copied().unwrap_or_default()))
 }
 
-async fn run_all(redis: &Redis, calls: &[Call], spread: bool) -> Result<Vec<i64>, RedisError> {
-    if spread {
+async fn run_all(
+    redis: &Redis,
+    calls: &[ScriptCall],
+    is_cluster: bool,
+) -> Result<Vec<i64>, RedisError> {
+    if is_cluster {
         let mut codes = Vec::new();
-        for some in calls.chunks(AT_ONCE) {
-            codes.extend(try_join_all(some.iter().map(|call| run(redis, call))).await?);
+        for chunk in calls.chunks(CLUSTER_CONCURRENCY) {
+            codes.extend(try_join_all(chunk.iter().map(|call| run(redis, call))).await?);
         }
         return Ok(codes);
     }
@@ -237,15 +248,15 @@ async fn run_all(redis: &Redis, calls: &[Call], spread: bool) -> Result<Vec<i64>
             bytes <= BATCH_BYTES
         });
         let (batch, later) = rest.split_at(fits.count().max(1));
-        let answers: Vec<i64> = redis.pipe(Operation::Mirror, &pipeline(batch)).await?;
-        codes.extend(answers);
+        let replies: Vec<i64> = redis.pipe(Operation::Mirror, &pipeline(batch)).await?;
+        codes.extend(replies);
         rest = later;
     }
     Ok(codes)
 }
 
-async fn run(redis: &Redis, call: &Call) -> Result<i64, RedisError> {
-    let Lua { text, script } = call.script;
+async fn run(redis: &Redis, call: &ScriptCall) -> Result<i64, RedisError> {
+    let LuaScript { text, script } = call.script;
     let arguments = |command: &mut Cmd| {
         command.arg(call.keys.len()).arg(&call.keys).arg(&call.arguments);
     };
@@ -253,7 +264,7 @@ async fn run(redis: &Redis, call: &Call) -> Result<i64, RedisError> {
 }
 
 /// Builds a pipeline that loads each script once, which avoids checking whether the server has it cached.
-fn pipeline(calls: &[Call]) -> Pipeline {
+fn pipeline(calls: &[ScriptCall]) -> Pipeline {
     let mut pipeline = redis::pipe();
     let mut sent: Vec<&str> = Vec::new();
     for call in calls {

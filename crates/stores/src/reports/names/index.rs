@@ -6,17 +6,17 @@ use std::collections::{BTreeMap, BinaryHeap};
 use memchr::memmem::Finder;
 use serverv2_machine::{PlayerId, PlayerStats};
 
-use super::Recent;
+use super::NameChange;
 
 /// Terminates each name. This byte never occurs in UTF-8.
 const SEPARATOR: u8 = 0xff;
 
 /// Sort key for results: more wins rank higher, and players without battles rank lowest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(in super::super) struct Rank(u32);
+pub(in super::super) struct SearchRank(u32);
 
-impl Rank {
-    pub(super) fn of(stats: Option<&PlayerStats>) -> Self {
+impl SearchRank {
+    pub(super) fn from_stats(stats: Option<&PlayerStats>) -> Self {
         let wins = |stats: &PlayerStats| u32::try_from(stats.wins).unwrap_or(u32::MAX - 1);
         Self(stats.map_or(0, |stats| wins(stats).saturating_add(1)))
     }
@@ -24,18 +24,18 @@ impl Rank {
 
 /// An index of player names for substring search.
 #[derive(Default)]
-pub(in super::super) struct Index {
+pub(in super::super) struct NameIndex {
     ids: Vec<PlayerId>,
-    ranks: Vec<Rank>,
+    ranks: Vec<SearchRank>,
     /// End offset of each name, including its separator.
     ends: Vec<u32>,
     text: Vec<u8>,
 }
 
 /// A search result. The best one sorts first.
-type Candidate<'a> = (Reverse<Rank>, &'a [u8], PlayerId);
+type Candidate<'a> = (Reverse<SearchRank>, &'a [u8], PlayerId);
 
-impl Index {
+impl NameIndex {
     /// Appends a player. Ignored unless the ID is greater than all previous ones.
     pub(super) fn push(&mut self, player: PlayerId, name: &str) {
         let Ok(end) = u32::try_from(self.text.len() + name.len() + 1) else { return };
@@ -45,24 +45,24 @@ impl Index {
         self.text.extend_from_slice(name.as_bytes());
         self.text.push(SEPARATOR);
         self.ids.push(player);
-        self.ranks.push(Rank::default());
+        self.ranks.push(SearchRank::default());
         self.ends.push(end);
     }
 
-    pub(super) fn set_rank(&mut self, player: PlayerId, rank: Rank) {
+    pub(super) fn set_rank(&mut self, player: PlayerId, rank: SearchRank) {
         if let Ok(at) = self.ids.binary_search(&player) {
             self.ranks[at] = rank;
         }
     }
 
     /// Returns a copy of the index with these changes merged in.
-    pub(super) fn with(&self, recent: &BTreeMap<PlayerId, Recent>) -> Self {
-        let mut made = Self::default();
+    pub(super) fn merged_with(&self, recent: &BTreeMap<PlayerId, NameChange>) -> Self {
+        let mut merged = Self::default();
         let mut changes = recent.iter().peekable();
-        let mut add = |player: PlayerId, name: &[u8], rank: Rank| {
+        let mut add = |player: PlayerId, name: &[u8], rank: SearchRank| {
             if let Ok(name) = std::str::from_utf8(name) {
-                made.push(player, name);
-                made.set_last_rank(rank);
+                merged.push(player, name);
+                merged.set_last_rank(rank);
             }
         };
         for (at, player) in self.ids.iter().enumerate() {
@@ -81,13 +81,13 @@ impl Index {
                 add(*new, name.as_bytes(), change.rank.unwrap_or_default());
             }
         }
-        made
+        merged
     }
 
     /// Returns the players whose name contains `term`, best first.
     pub(super) fn search(
         &self,
-        recent: &BTreeMap<PlayerId, Recent>,
+        recent: &BTreeMap<PlayerId, NameChange>,
         term: &str,
         limit: usize,
     ) -> Vec<PlayerId> {
@@ -102,8 +102,8 @@ impl Index {
         };
         let (mut at, mut from) = (0, 0);
         while let Some(found) = finder.find(&self.text[from..]) {
-            let place = from + found;
-            at += self.ends[at..].partition_point(|end| *end as usize <= place);
+            let offset = from + found;
+            at += self.ends[at..].partition_point(|end| *end as usize <= offset);
             let Some(end) = self.ends.get(at) else { break };
             from = *end as usize;
             let change = if recent.is_empty() { None } else { recent.get(&self.ids[at]) };
@@ -124,7 +124,7 @@ impl Index {
         best.into_sorted_vec().into_iter().map(|(_, _, player)| player).collect()
     }
 
-    fn set_last_rank(&mut self, rank: Rank) {
+    fn set_last_rank(&mut self, rank: SearchRank) {
         if let Some(last) = self.ranks.last_mut() {
             *last = rank;
         }
@@ -146,12 +146,12 @@ mod tests {
         format!("{name:_<21}").parse().unwrap()
     }
 
-    fn wins(wins: u64) -> Rank {
-        Rank::of(Some(&PlayerStats { wins, ..PlayerStats::default() }))
+    fn wins(wins: u64) -> SearchRank {
+        SearchRank::from_stats(Some(&PlayerStats { wins, ..PlayerStats::default() }))
     }
 
-    fn change(name: Option<&str>, rank: Option<Rank>) -> Recent {
-        Recent { name: name.map(Arc::from), rank, at: 1 }
+    fn change(name: Option<&str>, rank: Option<SearchRank>) -> NameChange {
+        NameChange { name: name.map(Arc::from), rank, sequence: 1 }
     }
 
     fn names(found: &[PlayerId]) -> Vec<&str> {
@@ -159,8 +159,8 @@ mod tests {
     }
 
     #[test]
-    fn winners_come_first_then_names_and_who_fought_none_last() {
-        let mut index = Index::default();
+    fn results_sort_by_wins_then_name_with_no_battles_last() {
+        let mut index = NameIndex::default();
         for (id, name) in [("a", "zoe fox"), ("b", "fox"), ("c", "firefox"), ("d", "wolf")] {
             index.push(player(id), name);
         }
@@ -174,8 +174,8 @@ mod tests {
     }
 
     #[test]
-    fn what_changed_counts_and_stays_when_the_index_is_made_anew() {
-        let mut index = Index::default();
+    fn changes_apply_before_and_after_rebuild() {
+        let mut index = NameIndex::default();
         for (id, name) in [("b", "fox"), ("d", "fox too"), ("f", "wolf")] {
             index.push(player(id), name);
         }
@@ -189,9 +189,9 @@ mod tests {
         ]);
         let found = index.search(&recent, "fox", 9);
         assert_eq!(names(&found), ["f", "d", "z", "a"]);
-        let made = index.with(&recent);
-        assert_eq!(made.search(&BTreeMap::new(), "fox", 9), found);
-        assert_eq!(names(&made.search(&BTreeMap::new(), "dog", 9)), ["b"]);
-        assert_eq!(made.ranks[1], wins(3), "a renamed player keeps their rank");
+        let merged = index.merged_with(&recent);
+        assert_eq!(merged.search(&BTreeMap::new(), "fox", 9), found);
+        assert_eq!(names(&merged.search(&BTreeMap::new(), "dog", 9)), ["b"]);
+        assert_eq!(merged.ranks[1], wins(3), "a renamed player keeps their rank");
     }
 }

@@ -1,7 +1,7 @@
 //! Ratings, stored in `player_elo_ratings`. They are read for all players, and written for those who have played on
 //! this cluster.
 //!
-//! The table is updated shortly after a battle ends. Callers therefore pass the ratings that it lacks ([`Newer`]), and
+//! The table is updated shortly after a battle ends. Callers therefore pass the ratings that it lacks ([`UnwrittenRatings`]), and
 //! each query overlays them on the stored rows.
 
 use std::sync::Arc;
@@ -11,11 +11,11 @@ use tokio_postgres::Row;
 
 use super::PostgresReports;
 use crate::records::RecordsError;
-use crate::records::postgres::pool::{Pool, Work};
-use crate::records::postgres::trouble::Trouble;
-use crate::records::postgres::value::Value;
+use crate::records::postgres::error::QueryError;
+use crate::records::postgres::pool::{PgPool, PgTransaction};
+use crate::records::postgres::value::SqlValue;
 use crate::reports::Page;
-use crate::reports::ratings::{Placed, Rated, RatingStatistics};
+use crate::reports::ratings::{LeaderboardRow, RankedRating, RatingStatistics};
 
 /// Maximum leaderboard offset, which exceeds the number of players.
 const OFFSET_MAX: u64 = u32::MAX as u64;
@@ -32,43 +32,43 @@ macro_rules! rating_columns {
 
 /// Ratings of one rule set that have not been written to the table yet.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Newer(Vec<(PlayerId, Rating)>);
+pub(crate) struct UnwrittenRatings(Vec<(PlayerId, Rating)>);
 
-impl FromIterator<(PlayerId, Rating)> for Newer {
+impl FromIterator<(PlayerId, Rating)> for UnwrittenRatings {
     fn from_iter<T: IntoIterator<Item = (PlayerId, Rating)>>(all: T) -> Self {
         Self(all.into_iter().collect())
     }
 }
 
-impl Newer {
-    fn ids(&self) -> Value<'static> {
+impl UnwrittenRatings {
+    fn ids(&self) -> SqlValue<'static> {
         self.0.iter().map(|(player, _)| player.to_string()).collect::<Vec<_>>().into()
     }
 
-    /// Returns the arrays that `laid_over!` expects after the IDs.
-    fn numbers(&self) -> [Value<'static>; 7] {
-        let of = |number: fn(&Rating) -> i64| {
+    /// Returns the arrays that `overlay_rows!` expects after the IDs.
+    fn numbers(&self) -> [SqlValue<'static>; 7] {
+        let column = |number: fn(&Rating) -> i64| {
             self.0.iter().map(|(_, rating)| number(rating)).collect::<Vec<_>>().into()
         };
         [
-            of(|rating| rating.value.into()),
-            of(|rating| rating.highest.into()),
-            of(|rating| rating.wins.into()),
-            of(|rating| rating.losses.into()),
-            of(|rating| rating.draws.into()),
-            of(|rating| time(rating.created)),
-            of(|rating| time(rating.updated)),
+            column(|rating| rating.value.into()),
+            column(|rating| rating.highest.into()),
+            column(|rating| rating.wins.into()),
+            column(|rating| rating.losses.into()),
+            column(|rating| rating.draws.into()),
+            column(|rating| to_millis(rating.created)),
+            column(|rating| to_millis(rating.updated)),
         ]
     }
 
     /// Counts the ratings that are higher than `rating`.
-    fn above(&self, rating: u32) -> u64 {
+    fn count_above(&self, rating: u32) -> u64 {
         self.0.iter().filter(|(_, other)| other.value > rating).count() as u64
     }
 }
 
-/// SQL that turns the arrays of a [`Newer`], from parameter 2 on, into table rows. Parameter 1 is the rule set.
-macro_rules! laid_over {
+/// SQL that turns the arrays of a [`UnwrittenRatings`], from parameter 2 on, into table rows. Parameter 1 is the rule set.
+macro_rules! overlay_rows {
     () => {
         "select id as player_id, elo::integer as elo_rating, (wins + losses + draws)::integer as games_played, \
          highest::integer as highest_elo, wins::integer as wins, losses::integer as losses, \
@@ -79,22 +79,23 @@ macro_rules! laid_over {
     };
 }
 
-/// The table columns that correspond to those of [`laid_over`].
+/// The table columns that correspond to those of [`overlay_rows`].
 macro_rules! columns {
     () => {
         "player_id, elo_rating, games_played, highest_elo, wins, losses, draws, created_at, updated_at"
     };
 }
 
-fn time(WallTime(ms): WallTime) -> i64 {
+fn to_millis(WallTime(ms): WallTime) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX)
 }
 
 /// Reads a rating from a row, starting at column `first`.
-fn rating_of(row: &Row, first: usize) -> Result<Rating, Trouble> {
-    let number = |column: usize| Ok::<i64, Trouble>(row.try_get(first + column)?);
-    let small = |column| Ok::<_, Trouble>(u32::try_from(number(column)?).unwrap_or_default());
-    let wall = |column| Ok::<_, Trouble>(WallTime(number(column)?.try_into().unwrap_or_default()));
+fn rating_of(row: &Row, first: usize) -> Result<Rating, QueryError> {
+    let number = |column: usize| Ok::<i64, QueryError>(row.try_get(first + column)?);
+    let small = |column| Ok::<_, QueryError>(u32::try_from(number(column)?).unwrap_or_default());
+    let wall =
+        |column| Ok::<_, QueryError>(WallTime(number(column)?.try_into().unwrap_or_default()));
     Ok(Rating {
         value: small(0)?,
         highest: small(1)?,
@@ -113,22 +114,23 @@ impl PostgresReports {
         &self,
         player: PlayerId,
         ours: &[(RuleSetId, Rating)],
-        newer: impl Fn(&RuleSetId) -> Newer,
-    ) -> Result<Vec<Rated>, RecordsError> {
+        unwritten: impl Fn(&RuleSetId) -> UnwrittenRatings,
+    ) -> Result<Vec<RankedRating>, RecordsError> {
         self.read(|_| async {
-            let mut work = self.database.pool.begin().await?;
+            let mut tx = self.database.pool.begin().await?;
             let mut known = ours.to_vec();
-            for (rule_set, rating) in rows_of(&mut work, player).await? {
+            for (rule_set, rating) in stored_ratings(&mut tx, player).await? {
                 if known.iter().all(|(ours, _)| *ours != rule_set) {
                     known.push((rule_set, rating));
                 }
             }
             let mut rated = Vec::with_capacity(known.len());
             for (rule_set, rating) in known {
-                let rank = 1 + above(&mut work, &rule_set, rating.value, &newer(&rule_set)).await?;
-                rated.push(Rated { rule_set, rating, rank });
+                let rank = 1 + count_above(&mut tx, &rule_set, rating.value, &unwritten(&rule_set))
+                    .await?;
+                rated.push(RankedRating { rule_set, rating, rank });
             }
-            work.was_looking();
+            tx.end_read_only();
             Ok(rated)
         })
         .await
@@ -138,20 +140,20 @@ impl PostgresReports {
     pub(crate) async fn rating_board(
         &self,
         rule_set: &RuleSetId,
-        newer: &Newer,
+        unwritten: &UnwrittenRatings,
         offset: u64,
         limit: usize,
-    ) -> Result<Page<Placed>, RecordsError> {
-        self.read(|_| board(&self.database.pool, rule_set, newer, offset, limit)).await
+    ) -> Result<Page<LeaderboardRow>, RecordsError> {
+        self.read(|_| leaderboard(&self.database.pool, rule_set, unwritten, offset, limit)).await
     }
 
     /// Returns statistics over all ratings of a rule set.
     pub(crate) async fn rating_statistics(
         &self,
         rule_set: &RuleSetId,
-        newer: &Newer,
+        unwritten: &UnwrittenRatings,
     ) -> Result<RatingStatistics, RecordsError> {
-        self.read(|_| statistics(&self.database.pool, rule_set, newer)).await
+        self.read(|_| statistics(&self.database.pool, rule_set, unwritten)).await
     }
 
     /// Returns the stored rating of a player who is about to play a rule set on this cluster for the first time.
@@ -159,36 +161,39 @@ impl PostgresReports {
         &self,
         player: PlayerId,
         rule_set: &RuleSetId,
-        patience: std::time::Duration,
+        time_limit: std::time::Duration,
     ) -> Result<Option<Rating>, RecordsError> {
-        let look = |_| async {
-            let mut work = self.database.pool.begin().await?;
-            let rows = rows_of(&mut work, player).await?;
-            work.was_looking();
+        let query = |_| async {
+            let mut tx = self.database.pool.begin().await?;
+            let rows = stored_ratings(&mut tx, player).await?;
+            tx.end_read_only();
             Ok(rows.into_iter().find(|(other, _)| other == rule_set).map(|(_, rating)| rating))
         };
-        self.database.ask_for(patience, look).await
+        self.database.query_with_timeout(time_limit, query).await
     }
 
     /// Writes the current ratings. A row that was updated later is left unchanged. So is a row that was created before
     /// the cluster's rating; those rows are returned, because the battles played here must first be applied on top of
     /// them.
-    pub(crate) async fn keep_ratings(
+    pub(crate) async fn write_ratings(
         &self,
         ratings: &[(PlayerId, RuleSetId, Rating)],
     ) -> Result<Vec<(PlayerId, RuleSetId, Rating)>, RecordsError> {
-        self.database.ask(|_| write(&self.database.pool, ratings)).await
+        self.database.query(|_| write(&self.database.pool, ratings)).await
     }
 }
 
 /// Returns a player's stored ratings. Skips other programs' rule sets whose names are not valid here.
-async fn rows_of(work: &mut Work, player: PlayerId) -> Result<Vec<(RuleSetId, Rating)>, Trouble> {
+async fn stored_ratings(
+    tx: &mut PgTransaction,
+    player: PlayerId,
+) -> Result<Vec<(RuleSetId, Rating)>, QueryError> {
     let sql = concat!(
         "select r.rule_set_id, ",
         rating_columns!(),
         " from player_elo_ratings r where r.player_id = $1"
     );
-    let rows = work.rows(sql, &[player.to_string().into()]).await?;
+    let rows = tx.rows(sql, &[player.to_string().into()]).await?;
     let read = |row: &Row| {
         let rule_set: String = row.try_get(0)?;
         Ok(rule_set.parse().ok().zip(Some(rating_of(row, 1)?)))
@@ -197,34 +202,34 @@ async fn rows_of(work: &mut Work, player: PlayerId) -> Result<Vec<(RuleSetId, Ra
 }
 
 /// Counts the players with a higher rating.
-async fn above(
-    work: &mut Work,
+async fn count_above(
+    tx: &mut PgTransaction,
     rule_set: &RuleSetId,
     rating: u32,
-    newer: &Newer,
-) -> Result<u64, Trouble> {
+    unwritten: &UnwrittenRatings,
+) -> Result<u64, QueryError> {
     // Subtracting the few overlaid rows is cheaper than comparing every row with them.
     let sql = "select (select count(*) from player_elo_ratings where rule_set_id = $1 and elo_rating > $2) \
                - (select count(*) from player_elo_ratings \
                    where rule_set_id = $1 and elo_rating > $2 and player_id = any($3))";
-    let values = [rule_set.as_str().into(), i64::from(rating).into(), newer.ids()];
-    let row = work.row(sql, &values).await?;
+    let values = [rule_set.as_str().into(), i64::from(rating).into(), unwritten.ids()];
+    let row = tx.row(sql, &values).await?;
     let others: i64 = row.map(|row| row.try_get(0)).transpose()?.unwrap_or_default();
-    Ok(others.try_into().unwrap_or(0) + newer.above(rating))
+    Ok(others.try_into().unwrap_or(0) + unwritten.count_above(rating))
 }
 
-async fn board(
-    pool: &Arc<Pool>,
+async fn leaderboard(
+    pool: &Arc<PgPool>,
     rule_set: &RuleSetId,
-    newer: &Newer,
+    unwritten: &UnwrittenRatings,
     offset: u64,
     limit: usize,
-) -> Result<Page<Placed>, Trouble> {
-    let mut work = pool.begin().await?;
+) -> Result<Page<LeaderboardRow>, QueryError> {
+    let mut tx = pool.begin().await?;
     let sql = "select (select count(*) from player_elo_ratings where rule_set_id = $1) \
                + (select count(*) from players p where p.id = any($2) and not exists \
                    (select from player_elo_ratings r where r.player_id = p.id and r.rule_set_id = $1))";
-    let total = work.row(sql, &[rule_set.as_str().into(), newer.ids()]).await?;
+    let total = tx.row(sql, &[rule_set.as_str().into(), unwritten.ids()]).await?;
     let total: i64 = total.map(|row| row.try_get(0)).transpose()?.unwrap_or_default();
     // The stored rows have their own `order by` and `limit`, so that the top of the leaderboard is read from the index
     // alone.
@@ -235,46 +240,51 @@ async fn board(
         columns!(),
         " from player_elo_ratings where rule_set_id = $1 and player_id <> all($2) \
          order by elo_rating desc, games_played desc, player_id limit $10 + $11) union all ",
-        laid_over!(),
+        overlay_rows!(),
         ") as a order by elo_rating desc, games_played desc, player_id limit $10 offset $11) as r \
          join players p on p.id = r.player_id \
          order by r.elo_rating desc, r.games_played desc, r.player_id"
     );
-    let mut values = vec![rule_set.as_str().into(), newer.ids()];
-    values.extend(newer.numbers());
+    let mut values = vec![rule_set.as_str().into(), unwritten.ids()];
+    values.extend(unwritten.numbers());
     let limit = i64::try_from(limit).unwrap_or(i64::MAX / 2);
     values.extend([limit.into(), (offset.min(OFFSET_MAX) as i64).into()]);
-    let rows = work.rows(sql, &values).await?;
-    work.was_looking();
+    let rows = tx.rows(sql, &values).await?;
+    tx.end_read_only();
     let placed = |row: &Row| {
-        Ok(Placed { player: row.try_get(0)?, name: row.try_get(1)?, rating: rating_of(row, 2)? })
+        Ok(LeaderboardRow {
+            player: row.try_get(0)?,
+            name: row.try_get(1)?,
+            rating: rating_of(row, 2)?,
+        })
     };
-    let rows = rows.iter().map(placed).collect::<Result<_, Trouble>>()?;
+    let rows = rows.iter().map(placed).collect::<Result<_, QueryError>>()?;
     Ok(Page { rows, total: total.try_into().unwrap_or_default() })
 }
 
 async fn statistics(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     rule_set: &RuleSetId,
-    newer: &Newer,
-) -> Result<RatingStatistics, Trouble> {
+    unwritten: &UnwrittenRatings,
+) -> Result<RatingStatistics, QueryError> {
     let sql = concat!(
         "select count(*), coalesce(avg(elo_rating), 0)::float8, coalesce(max(elo_rating), 0)::bigint, \
          coalesce(min(elo_rating), 0)::bigint, coalesce(sum(games_played), 0)::bigint from (select ",
         columns!(),
         " from player_elo_ratings r where rule_set_id = $1 \
          and not exists (select from unnest($2::text[]) as b (id) where b.id = r.player_id) union all ",
-        laid_over!(),
+        overlay_rows!(),
         ") as a"
     );
-    let mut values = vec![rule_set.as_str().into(), newer.ids()];
-    values.extend(newer.numbers());
-    let mut work = pool.begin().await?;
-    let row = work.row(sql, &values).await?;
-    work.was_looking();
+    let mut values = vec![rule_set.as_str().into(), unwritten.ids()];
+    values.extend(unwritten.numbers());
+    let mut tx = pool.begin().await?;
+    let row = tx.row(sql, &values).await?;
+    tx.end_read_only();
     let Some(row) = row else { return Ok(RatingStatistics::default()) };
-    let number = |column: usize| Ok::<u64, Trouble>(row.try_get::<_, i64>(column)?.unsigned_abs());
-    let rating = |column| Ok::<_, Trouble>(u32::try_from(number(column)?).unwrap_or(u32::MAX));
+    let number =
+        |column: usize| Ok::<u64, QueryError>(row.try_get::<_, i64>(column)?.unsigned_abs());
+    let rating = |column| Ok::<_, QueryError>(u32::try_from(number(column)?).unwrap_or(u32::MAX));
     Ok(RatingStatistics {
         players: number(0)?,
         average: row.try_get(1)?,
@@ -285,9 +295,9 @@ async fn statistics(
 }
 
 async fn write(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     ratings: &[(PlayerId, RuleSetId, Rating)],
-) -> Result<Vec<(PlayerId, RuleSetId, Rating)>, Trouble> {
+) -> Result<Vec<(PlayerId, RuleSetId, Rating)>, QueryError> {
     // Rows are written in a fixed order to avoid deadlocks between nodes. The join skips deleted players.
     let sql = "insert into player_elo_ratings as r (player_id, rule_set_id, elo_rating, highest_elo, games_played, \
                wins, losses, draws, created_at, updated_at) \
@@ -304,12 +314,13 @@ async fn write(
                where coalesce(r.created_at, to_timestamp(0)) >= excluded.created_at \
                and (r.updated_at is null or r.updated_at <= excluded.updated_at \
                    or r.games_played < excluded.games_played)";
-    let all: Newer = ratings.iter().map(|(player, _, rating)| (*player, rating.clone())).collect();
+    let all: UnwrittenRatings =
+        ratings.iter().map(|(player, _, rating)| (*player, rating.clone())).collect();
     let rule_sets = ratings.iter().map(|(_, rule_set, _)| rule_set.to_string()).collect::<Vec<_>>();
     let mut values = vec![all.ids(), rule_sets.clone().into()];
     values.extend(all.numbers());
-    let mut work = pool.begin().await?;
-    work.run(sql, &values).await?;
+    let mut tx = pool.begin().await?;
+    tx.run(sql, &values).await?;
     let sql = concat!(
         "select r.player_id, r.rule_set_id, ",
         rating_columns!(),
@@ -317,16 +328,17 @@ async fn write(
          on r.player_id = b.id and r.rule_set_id = b.rule_set \
          where coalesce(r.created_at, to_timestamp(0)) < to_timestamp(b.created / 1000.0)"
     );
-    let created = ratings.iter().map(|(_, _, rating)| time(rating.created)).collect::<Vec<_>>();
-    let older = work.rows(sql, &[all.ids(), rule_sets.into(), created.into()]).await?;
+    let created =
+        ratings.iter().map(|(_, _, rating)| to_millis(rating.created)).collect::<Vec<_>>();
+    let older = tx.rows(sql, &[all.ids(), rule_sets.into(), created.into()]).await?;
     let read = |row: &Row| {
         let [player, rule_set]: [String; 2] = [row.try_get(0)?, row.try_get(1)?];
-        let whose = player.parse().ok().zip(rule_set.parse().ok());
+        let key = player.parse().ok().zip(rule_set.parse().ok());
         let rating = rating_of(row, 2)?;
-        Ok(whose.map(|(player, rule_set)| (player, rule_set, rating)))
+        Ok(key.map(|(player, rule_set)| (player, rule_set, rating)))
     };
     let older =
-        older.iter().filter_map(|row| read(row).transpose()).collect::<Result<_, Trouble>>()?;
-    work.commit().await?;
+        older.iter().filter_map(|row| read(row).transpose()).collect::<Result<_, QueryError>>()?;
+    tx.commit().await?;
     Ok(older)
 }

@@ -4,13 +4,13 @@
 use crate::records::{Database, RecordsError};
 
 /// Maximum number of rows that one statement updates or deletes.
-const ROWS: i64 = 500;
+const BATCH_ROWS: i64 = 500;
 
 /// Closes rows that have been open for longer than `open_ms`.
-pub(super) async fn abandoned(
+pub(super) async fn close_abandoned(
     database: &Database,
     open_ms: u64,
-    ours: &[String],
+    unwritten: &[String],
 ) -> Result<u64, RecordsError> {
     let sql = "update battle_records set ended_at = now(), battle_result = 'abandoned', \
                end_reason = 'timeout', \
@@ -19,41 +19,41 @@ pub(super) async fn abandoned(
                where id in (select id from battle_records \
                    where ended_at is null and started_at < now() - $1 * interval '1 millisecond' \
                    and id <> all($2) limit $3 for update skip locked)";
-    repeat(database, sql, open_ms, ours).await
+    run_in_batches(database, sql, open_ms, unwritten).await
 }
 
 /// Deletes the rows of battles that started more than `reports_ms` ago.
-pub(super) async fn old(
+pub(super) async fn delete_old(
     database: &Database,
     reports_ms: u64,
-    ours: &[String],
+    unwritten: &[String],
 ) -> Result<u64, RecordsError> {
     let sql = "delete from battle_records where id in (select id from battle_records \
                    where started_at < now() - $1 * interval '1 millisecond' \
                    and id <> all($2) limit $3 for update skip locked)";
-    repeat(database, sql, reports_ms, ours).await
+    run_in_batches(database, sql, reports_ms, unwritten).await
 }
 
-async fn repeat(
+async fn run_in_batches(
     database: &Database,
     sql: &'static str,
     age_ms: u64,
-    ours: &[String],
+    unwritten: &[String],
 ) -> Result<u64, RecordsError> {
-    let mut all = 0;
+    let mut total = 0;
     loop {
-        let swept = database.ask(|_| async {
-            let mut work = database.pool.begin().await?;
-            let values = [(age_ms as f64).into(), ours.to_vec().into(), ROWS.into()];
-            let swept = work.run(sql, &values).await?;
-            work.commit().await?;
+        let swept = database.query(|_| async {
+            let mut tx = database.pool.begin().await?;
+            let values = [(age_ms as f64).into(), unwritten.to_vec().into(), BATCH_ROWS.into()];
+            let swept = tx.run(sql, &values).await?;
+            tx.commit().await?;
             Ok(swept)
         });
         let swept = swept.await?;
-        all += swept;
-        if swept < ROWS.unsigned_abs() {
-            return Ok(all);
+        total += swept;
+        if swept < BATCH_ROWS.unsigned_abs() {
+            return Ok(total);
         }
-        tokio::time::sleep(crate::reports::SWEEP_PACE).await;
+        tokio::time::sleep(crate::reports::SWEEP_STEP_DELAY).await;
     }
 }

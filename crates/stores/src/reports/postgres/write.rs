@@ -5,33 +5,33 @@ use std::time::Duration;
 
 use serde_json::json;
 use serverv2_machine::{
-    PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Seat, WhyMissing,
+    MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Seat,
 };
 
-use crate::records::postgres::pool::{Pool, Work};
-use crate::records::postgres::trouble::Trouble;
-use crate::reports::{Metadata, Report, ReportBody, rules_failed};
+use crate::records::postgres::error::QueryError;
+use crate::records::postgres::pool::{PgPool, PgTransaction};
+use crate::reports::{Report, ReportBody, ReportMetadata, rules_failed};
 
 /// Timeout for writing a battle's outcome, which may be several megabytes.
-pub(crate) const CLOSE_PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// SQL that sets the statement timeout for that write.
-const STATEMENT: &str = "set local statement_timeout = '15s'";
+const SET_STATEMENT_TIMEOUT: &str = "set local statement_timeout = '15s'";
 
 /// Result of writing a battle's outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Written {
+pub(crate) enum ReportWrite {
     /// This call wrote the outcome and counted the battle.
-    Now,
+    Written,
     /// The outcome had already been written.
-    Before,
+    AlreadyWritten,
 }
 
 /// Inserts the rows of the battle's players if they were deleted in the meantime (contract 6.1).
 async fn ensure_players(
-    work: &mut Work,
+    tx: &mut PgTransaction,
     row: &ReportRow,
     and_then: &'static str,
-) -> Result<(), Trouble> {
+) -> Result<(), QueryError> {
     let sql = format!(
         "insert into players (id, name) \
          select id, name from unnest($1::text[], $2::text[]) as p (id, name) order by id \
@@ -39,7 +39,7 @@ async fn ensure_players(
     );
     let players = row.players.map(|player| player.to_string()).to_vec();
     let names = row.names.each_ref().map(|name| name.to_string()).to_vec();
-    work.run(&sql, &[players.into(), names.into()]).await?;
+    tx.run(&sql, &[players.into(), names.into()]).await?;
     Ok(())
 }
 
@@ -47,12 +47,12 @@ fn seconds(ms: u64) -> f64 {
     ms as f64 / 1_000.0
 }
 
-pub(super) async fn open(pool: &Arc<Pool>, row: &ReportRow) -> Result<(), Trouble> {
-    let mut work = pool.begin().await?;
-    ensure_players(&mut work, row, "update set last_login_at = now()").await?;
+pub(super) async fn open(pool: &Arc<PgPool>, row: &ReportRow) -> Result<(), QueryError> {
+    let mut tx = pool.begin().await?;
+    ensure_players(&mut tx, row, "update set last_login_at = now()").await?;
     let mut opened = row.clone();
     opened.end = None;
-    let report = Report::of(&opened, &ReportDetails::default());
+    let report = Report::from_row(&opened, &ReportDetails::default());
     let [a, b] = &report.sides;
     let sql = "insert into battle_records (id, player_a_id, player_a_name, player_b_id, player_b_name, \
                started_at, battle_result, end_reason, metadata) \
@@ -69,30 +69,30 @@ pub(super) async fn open(pool: &Arc<Pool>, row: &ReportRow) -> Result<(), Troubl
         report.reason_in_column().into(),
         metadata(&report, None, None).into(),
     ];
-    work.run(sql, &values).await?;
-    work.commit().await?;
+    tx.run(sql, &values).await?;
+    tx.commit().await?;
     Ok(())
 }
 
 pub(super) async fn close(
-    pool: &Arc<Pool>,
+    pool: &Arc<PgPool>,
     (row, details): (&ReportRow, &ReportDetails),
-    body: Result<Option<&ReportBody>, WhyMissing>,
+    body: Result<Option<&ReportBody>, MissingReason>,
     fault: Option<&str>,
-) -> Result<Written, Trouble> {
+) -> Result<ReportWrite, QueryError> {
     // The caller has checked that the battle has ended.
-    let Some(end) = row.end else { return Ok(Written::Before) };
-    let report = Report::of(row, details);
+    let Some(end) = row.end else { return Ok(ReportWrite::AlreadyWritten) };
+    let report = Report::from_row(row, details);
     let [a, b] = &report.sides;
     let winner = report.winner.map(|side| &*report.sides[side].player);
     let why = body.as_ref().err().copied();
     let (messages, state) = match body {
-        Ok(Some(body)) => (storable(body.messages.get()), storable(body.final_state.get())),
+        Ok(Some(body)) => (replace_nul(body.messages.get()), replace_nul(body.final_state.get())),
         Ok(None) | Err(_) => ("[]".to_owned(), "{}".to_owned()),
     };
-    let mut work = pool.begin().await?;
-    work.run(STATEMENT, &[]).await?;
-    ensure_players(&mut work, row, "nothing").await?;
+    let mut tx = pool.begin().await?;
+    tx.run(SET_STATEMENT_TIMEOUT, &[]).await?;
+    ensure_players(&mut tx, row, "nothing").await?;
     let sql = "insert into battle_records as r (id, player_a_id, player_a_name, player_b_id, player_b_name, \
                started_at, battle_result, end_reason, metadata, ended_at, duration_seconds, winner_id, \
                battle_messages, final_state) \
@@ -119,22 +119,26 @@ pub(super) async fn close(
         messages.into(),
         state.into(),
     ];
-    let written = match work.run(sql, &values).await? {
-        0 => Written::Before,
-        _ => Written::Now,
+    let written = match tx.run(sql, &values).await? {
+        0 => ReportWrite::AlreadyWritten,
+        _ => ReportWrite::Written,
     };
-    if written == Written::Now {
-        count(&mut work, row.players, end).await?;
+    if written == ReportWrite::Written {
+        update_stats(&mut tx, row.players, end).await?;
     }
-    work.commit().await?;
+    tx.commit().await?;
     Ok(written)
 }
 
 /// Adds a battle that was played to its end to both players' statistics.
-async fn count(work: &mut Work, players: [PlayerId; 2], end: ReportEnd) -> Result<(), Trouble> {
+async fn update_stats(
+    tx: &mut PgTransaction,
+    players: [PlayerId; 2],
+    end: ReportEnd,
+) -> Result<(), QueryError> {
     let ReportResult::Played(outcome) = end.result else { return Ok(()) };
-    let of = |wanted: fn(Option<Seat>, Seat) -> bool| {
-        Seat::BOTH.map(|seat| i32::from(wanted(outcome.winner, seat))).to_vec()
+    let column = |predicate: fn(Option<Seat>, Seat) -> bool| {
+        Seat::BOTH.map(|seat| i32::from(predicate(outcome.winner, seat))).to_vec()
     };
     // Rows are locked in ID order, regardless of seat, so that two battles cannot deadlock.
     let sql = "insert into player_stats as s (player_id, total_battles, wins, losses, draws, updated_at) \
@@ -149,20 +153,20 @@ async fn count(work: &mut Work, players: [PlayerId; 2], end: ReportEnd) -> Resul
                updated_at = greatest(s.updated_at, excluded.updated_at)";
     let values = [
         players.map(|player| player.to_string()).to_vec().into(),
-        of(|winner, seat| winner == Some(seat)).into(),
-        of(|winner, seat| winner == Some(seat.opponent())).into(),
-        of(|winner, _| winner.is_none()).into(),
+        column(|winner, seat| winner == Some(seat)).into(),
+        column(|winner, seat| winner == Some(seat.opponent())).into(),
+        column(|winner, _| winner.is_none()).into(),
         seconds(end.at.0).into(),
     ];
-    work.run(sql, &values).await?;
+    tx.run(sql, &values).await?;
     Ok(())
 }
 
 /// Builds the metadata JSON in the form that the routes return for an embedded report.
-fn metadata(report: &Report, why: Option<WhyMissing>, fault: Option<&str>) -> String {
+fn metadata(report: &Report, why: Option<MissingReason>, fault: Option<&str>) -> String {
     let (room, true_reason) = match &report.metadata {
-        Metadata::Ours { room, true_reason, .. } => (room, true_reason),
-        Metadata::Stored(stored) => return stored.get().to_owned(),
+        ReportMetadata::Embedded { room, true_reason, .. } => (room, true_reason),
+        ReportMetadata::Stored(stored) => return stored.get().to_owned(),
     };
     let mut metadata = json!({"battleId": room});
     if let Some(why) = fault.map(rules_failed).or_else(|| why.map(|why| format!("missing: {why}")))
@@ -178,28 +182,28 @@ fn metadata(report: &Report, why: Option<WhyMissing>, fault: Option<&str>) -> St
 
 /// Replaces each `\u0000` in JSON generated by this server with U+FFFD. Names in a team may contain NUL, which `jsonb`
 /// cannot store.
-fn storable(json: &str) -> String {
-    const ZERO: &str = "\\u0000";
-    if !json.contains(ZERO) {
+fn replace_nul(json: &str) -> String {
+    const NUL_ESCAPE: &str = "\\u0000";
+    if !json.contains(NUL_ESCAPE) {
         return json.to_owned();
     }
-    let mut storable = String::with_capacity(json.len());
+    let mut replace_nul = String::with_capacity(json.len());
     let mut rest = json;
     while let Some(at) = rest.find('\\') {
         let (before, escape) = rest.split_at(at);
-        storable.push_str(before);
-        rest = if let Some(after) = escape.strip_prefix(ZERO) {
-            storable.push_str("\\ufffd");
+        replace_nul.push_str(before);
+        rest = if let Some(after) = escape.strip_prefix(NUL_ESCAPE) {
+            replace_nul.push_str("\\ufffd");
             after
         } else {
             // Copy both characters of the escape, because the second may be a backslash.
             let mut characters = escape.chars();
-            storable.extend(characters.by_ref().take(2));
+            replace_nul.extend(characters.by_ref().take(2));
             characters.as_str()
         };
     }
-    storable.push_str(rest);
-    storable
+    replace_nul.push_str(rest);
+    replace_nul
 }
 
 #[cfg(test)]
@@ -207,14 +211,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_character_that_no_database_takes_is_replaced() {
+    fn nul_is_replaced_in_json() {
         for (json, expected) in [
             (r#"["a"]"#, r#"["a"]"#),
             (r#"["a\u0000b\u0000"]"#, r#"["a\ufffdb\ufffd"]"#),
             (r#"["\\u0000","\\\u0000"]"#, r#"["\\u0000","\\\ufffd"]"#),
             (r#"["é\n\"\u0001\u0000é"]"#, r#"["é\n\"\u0001\ufffdé"]"#),
         ] {
-            assert_eq!(storable(json), expected);
+            assert_eq!(replace_nul(json), expected);
         }
     }
 }

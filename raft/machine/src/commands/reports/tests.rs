@@ -9,12 +9,12 @@ use crate::limits::REPORTS_WAITING_MAX;
 use crate::records::{MemoryRecords, Records, counter_key, number};
 use crate::reports::ReportsView;
 use crate::state::Position;
-use crate::state::accounts::RecordsHome;
+use crate::state::accounts::RecordsLocation;
 
 const DAY_MS: u64 = 86_400_000;
 
-fn turn(records: &mut MemoryRecords, now: u64) -> Turn<'_> {
-    Turn {
+fn ctx(records: &mut MemoryRecords, now: u64) -> ApplyContext<'_> {
+    ApplyContext {
         records,
         request: RequestId { node: NodeId(1), incarnation: Incarnation(1), sequence: 1 },
         client_key: None,
@@ -22,16 +22,16 @@ fn turn(records: &mut MemoryRecords, now: u64) -> Turn<'_> {
         wall: WallTime(now),
         seed: [0; 16],
         position: Position { index: 1, offset: 0 },
-        pairs: 0,
+        rooms_opened: 0,
         effects: Vec::new(),
     }
 }
 
 /// Inserts an open report without a room, as a bug could leave it.
-fn leave_open(records: &mut MemoryRecords, number: usize, opened: u64) {
+fn insert_orphaned_report(records: &mut MemoryRecords, number: usize, opened: u64) {
     let room = format!("{:-<21}", format!("room{number}")).parse().unwrap();
     let players = ["ann", "bob"].map(|name| format!("{name:_<21}").parse().unwrap());
-    Writer(records).insert(ReportRow {
+    ReportsWriter(records).insert(ReportRow {
         room,
         players,
         names: ["Ann".into(), "Bob".into()],
@@ -44,61 +44,65 @@ fn leave_open(records: &mut MemoryRecords, number: usize, opened: u64) {
 }
 
 #[test]
-fn a_report_whose_battle_is_gone_is_closed_as_abandoned_once_it_is_old() {
+fn old_orphaned_report_is_closed_as_abandoned() {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     for (number, opened) in [0, 10, DAY_MS].into_iter().enumerate() {
-        leave_open(&mut records, number, opened);
+        insert_orphaned_report(&mut records, number, opened);
     }
     let sweep = CloseStaleReports { older_than_ms: DAY_MS, from: 0 };
-    let swept = sweep.apply(&mut machine, &mut turn(&mut records, DAY_MS + 9)).unwrap();
+    let swept = sweep.apply(&mut machine, &mut ctx(&mut records, DAY_MS + 9)).unwrap();
     assert_eq!(swept, Swept { reports: 1, next: None });
-    let view = ReportsView::of(&records);
+    let view = ReportsView::new(&records);
     let oldest = view.newest(2, 1).remove(0);
     let end = oldest.end.unwrap();
     assert_eq!(end.result, ReportResult::Abandoned { timeout: true });
     assert_eq!((end.at, end.seconds), (WallTime(DAY_MS + 9), 86_400));
     assert_eq!(view.open_count(10), 2);
-    assert_eq!(view.stats(oldest.players[0]), None, "an abandoned battle does not count in the statistics");
+    assert_eq!(
+        view.stats(oldest.players[0]),
+        None,
+        "an abandoned battle does not count in the statistics"
+    );
 }
 
 #[test]
-fn a_sweep_goes_on_where_it_stopped() {
+fn sweep_resumes_where_it_stopped() {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     let all = 2 * REPORTS_SWEPT_MAX + 1;
-    (0..all as usize).for_each(|number| leave_open(&mut records, number, 0));
+    (0..all as usize).for_each(|number| insert_orphaned_report(&mut records, number, 0));
     let (mut from, mut closed) = (Some(0), 0);
     while let Some(start) = from {
         let sweep = CloseStaleReports { older_than_ms: 1, from: start };
-        let swept = sweep.apply(&mut machine, &mut turn(&mut records, DAY_MS)).unwrap();
+        let swept = sweep.apply(&mut machine, &mut ctx(&mut records, DAY_MS)).unwrap();
         assert!(swept.reports <= REPORTS_SWEPT_MAX);
         (from, closed) = (swept.next, closed + swept.reports);
     }
     assert_eq!(closed, all);
-    assert_eq!(ReportsView::of(&records).open_count(10), 0);
+    assert_eq!(ReportsView::new(&records).open_count(10), 0);
 }
 
 #[test]
-fn a_report_is_not_before_its_battle_whatever_the_clocks_say() {
+fn report_never_ends_before_its_start_despite_clock_skew() {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
-    leave_open(&mut records, 0, 5_000);
-    let mut turn = turn(&mut records, 5_100);
-    turn.wall = WallTime(1);
+    insert_orphaned_report(&mut records, 0, 5_000);
+    let mut ctx = ctx(&mut records, 5_100);
+    ctx.wall = WallTime(1);
     let sweep = CloseStaleReports { older_than_ms: 0, from: 0 };
-    sweep.apply(&mut machine, &mut turn).unwrap();
-    let row = ReportsView::of(&records).newest(0, 1).remove(0);
+    sweep.apply(&mut machine, &mut ctx).unwrap();
+    let row = ReportsView::new(&records).newest(0, 1).remove(0);
     assert_eq!(row.end.map(|end| (end.at, end.seconds)), Some((WallTime(5_000), 1)));
 }
 
 #[test]
-fn nothing_is_left_of_deleted_reports_but_statistics_and_the_place_to_go_on() {
+fn expiring_all_reports_leaves_only_counters() {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
-    (0..5).for_each(|number| leave_open(&mut records, number, 0));
+    (0..5).for_each(|number| insert_orphaned_report(&mut records, number, 0));
     let sweep = CloseStaleReports { older_than_ms: 0, from: 0 };
-    sweep.apply(&mut machine, &mut turn(&mut records, 1)).unwrap();
+    sweep.apply(&mut machine, &mut ctx(&mut records, 1)).unwrap();
     let expire = ExpireReports { before: WallTime(1), older_than_ms: 9, at_most: 3 };
-    let swept = expire.apply(&mut machine, &mut turn(&mut records, 1)).unwrap();
+    let swept = expire.apply(&mut machine, &mut ctx(&mut records, 1)).unwrap();
     assert_eq!(swept, Swept { reports: 3, next: Some(3) });
-    let swept = expire.apply(&mut machine, &mut turn(&mut records, 1)).unwrap();
+    let swept = expire.apply(&mut machine, &mut ctx(&mut records, 1)).unwrap();
     assert_eq!(swept, Swept { reports: 2, next: None });
     let left: Vec<_> = records.all().map(|(key, _)| key[0]).collect();
     assert_eq!(left, [b'c', b'c'], "only the two report counters remain");
@@ -122,38 +126,38 @@ fn setup() -> BattleSetup {
 }
 
 /// Returns a state machine that uses an external database, with `waiting` reports pending for it.
-fn outside(records: &mut MemoryRecords, waiting: u64) -> Machine {
+fn machine_with_database(records: &mut MemoryRecords, waiting: u64) -> Machine {
     let mut machine = Machine::new();
-    let home = RecordsHome::Database([1; 16]);
-    SetRecords { home }.apply(&mut machine, &mut turn(records, 0)).unwrap();
-    SetReports { enabled: true }.apply(&mut machine, &mut turn(records, 0)).unwrap();
+    let coordinator = RecordsLocation::Database([1; 16]);
+    SetRecords { coordinator }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
+    SetReports { enabled: true }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
     records.set(counter_key(Counter::PendingReports), Some(number(waiting)));
     machine
 }
 
 #[test]
-fn while_too_many_reports_wait_for_the_database_new_battles_get_none() {
+fn new_battles_get_no_report_while_database_backlog_is_full() {
     let room: RoomId = "room-________________".parse().unwrap();
     for (waiting, reports) in [(REPORTS_WAITING_MAX - 1, 1), (REPORTS_WAITING_MAX, 0)] {
         let mut records = MemoryRecords::default();
-        let machine = outside(&mut records, waiting);
-        machine.open_report(&mut turn(&mut records, 0), room, &setup());
-        assert_eq!(ReportsView::of(&records).open_count(2), reports, "{waiting}");
+        let machine = machine_with_database(&mut records, waiting);
+        machine.open_report(&mut ctx(&mut records, 0), room, &setup());
+        assert_eq!(ReportsView::new(&records).open_count(2), reports, "{waiting}");
     }
 }
 
 #[test]
-fn a_report_left_open_waits_for_the_database_once_it_is_abandoned() {
+fn abandoned_report_stays_pending_until_database_stores_it() {
     let mut records = MemoryRecords::default();
-    let mut machine = outside(&mut records, 0);
+    let mut machine = machine_with_database(&mut records, 0);
     let room: RoomId = "room-________________".parse().unwrap();
-    machine.open_report(&mut turn(&mut records, 0), room, &setup());
-    let before = ReportsView::of(&records).unwritten();
-    assert_eq!(before, [ReportId::of(room)]);
+    machine.open_report(&mut ctx(&mut records, 0), room, &setup());
+    let before = ReportsView::new(&records).unwritten();
+    assert_eq!(before, [ReportId::for_room(room)]);
     let sweep = CloseStaleReports { older_than_ms: DAY_MS, from: 0 };
-    let swept = sweep.apply(&mut machine, &mut turn(&mut records, DAY_MS)).unwrap();
+    let swept = sweep.apply(&mut machine, &mut ctx(&mut records, DAY_MS)).unwrap();
     assert_eq!(swept, Swept { reports: 1, next: None });
-    let view = ReportsView::of(&records);
+    let view = ReportsView::new(&records);
     assert_eq!((view.open_count(1), view.pending_count()), (0, (1, 0)));
     let (number, pending) = view.pending_from(0, 9).remove(0);
     assert_eq!((pending.room, view.unwritten()), (room, before));
@@ -161,7 +165,7 @@ fn a_report_left_open_waits_for_the_database_once_it_is_abandoned() {
     assert!(view.pending_from(number + 1, 9).is_empty());
 
     let stored = StoreReport { room, rendered: Rendered::Elsewhere };
-    stored.apply(&mut machine, &mut turn(&mut records, DAY_MS)).unwrap();
+    stored.apply(&mut machine, &mut ctx(&mut records, DAY_MS)).unwrap();
     let left: Vec<_> = records.all().map(|(key, _)| key[0]).collect();
     assert_eq!(left, [b'c', b'c'], "only the two report counters remain");
 }

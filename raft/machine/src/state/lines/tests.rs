@@ -11,7 +11,7 @@ use crate::state::Position;
 use crate::state::sessions::Session;
 
 /// Adds a connected player with a ticket at this position, alone in their own queue.
-fn stand(machine: &mut Machine, name: &str, place: u64, look_at: Option<LogTime>) {
+fn add_ticket(machine: &mut Machine, name: &str, position: u64, search_at: Option<LogTime>) {
     let player = format!("{name:_<21}").parse().unwrap();
     let session = SessionKey { player, session: "tab".parse().unwrap() };
     let connected = Session {
@@ -25,7 +25,7 @@ fn stand(machine: &mut Machine, name: &str, place: u64, look_at: Option<LogTime>
     };
     machine.sessions.open(&session, connected).unwrap();
     let ticket = Ticket {
-        place,
+        position,
         at: LogTime(0),
         wall: WallTime(0),
         team: "[]".into(),
@@ -34,25 +34,25 @@ fn stand(machine: &mut Machine, name: &str, place: u64, look_at: Option<LogTime>
         suspended: None,
     };
     machine.queue.put(&session, ticket);
-    let line = Line { rule_set: name.parse().unwrap(), ..Line::casual() };
-    machine.queue.lines.put(&session, line, RATING_START);
-    machine.queue.lines.stands.get_mut(&session).unwrap().look_at = look_at;
+    let config = QueueConfig { rule_set: name.parse().unwrap(), ..QueueConfig::casual() };
+    machine.queue.lines.put(&session, config, RATING_START);
+    machine.queue.lines.stands.get_mut(&session).unwrap().look_at = search_at;
 }
 
 #[test]
-fn two_tickets_with_one_place_are_not_looked_at_for_ever() {
+fn duplicate_ticket_positions_do_not_cause_endless_search() {
     let now = LogTime(7);
-    for looks in [[Some(now), None], [None, Some(now)], [Some(now), Some(now)]] {
+    for searches in [[Some(now), None], [None, Some(now)], [Some(now), Some(now)]] {
         let mut machine = Machine::new();
         machine.level = LATEST_LEVEL;
         machine.nodes.active_pack =
             Some(PackRef { engine: "builtin/1".into(), digest: Digest([1; 32]) });
-        for (name, look_at) in ["ann", "bob"].into_iter().zip(looks) {
-            stand(&mut machine, name, 1, look_at);
+        for (name, search_at) in ["ann", "bob"].into_iter().zip(searches) {
+            add_ticket(&mut machine, name, 1, search_at);
         }
         let (mut restored, _) = Snapshot::without_records(&machine).restore();
         assert!(restored.queue.lines.is_due(now));
-        let mut turn = Turn {
+        let mut ctx = ApplyContext {
             records: &mut MemoryRecords::default(),
             request: RequestId { node: NodeId(1), incarnation: Incarnation(1), sequence: 1 },
             client_key: None,
@@ -60,10 +60,10 @@ fn two_tickets_with_one_place_are_not_looked_at_for_ever() {
             wall: WallTime(0),
             seed: [0; 16],
             position: Position { index: 1, offset: 0 },
-            pairs: 0,
+            rooms_opened: 0,
             effects: Vec::new(),
         };
-        restored.pair_in_lines(&mut turn);
-        assert!(!restored.queue.lines.is_due(now) && turn.effects.is_empty());
+        restored.pair_by_rule_set(&mut ctx);
+        assert!(!restored.queue.lines.is_due(now) && ctx.effects.is_empty());
     }
 }

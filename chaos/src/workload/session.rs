@@ -1,0 +1,171 @@
+//! One session of a player: its current node and socket, reconnection, and recording of received events. The actor that
+//! owns the session decides what to do with it.
+
+use std::time::Duration;
+
+use rand::distr::{Alphanumeric, SampleString as _};
+use serde_json::Value;
+
+use super::private_room::parse_private_room;
+use super::test_client::{Guest, OpResult, TestClient};
+use crate::client::{ConnectOptions, SocketClient, SocketEvent};
+use crate::record::{Call, HistoryLine, OutcomeClass, PrivateRoomState, ServerEvent};
+
+const SESSION_CHARS: usize = 12;
+
+/// A player's session and its current connection.
+pub(crate) struct PlayerSession {
+    pub(super) client: TestClient,
+    pub(super) guest: Guest,
+    pub(super) session: String,
+    pub(super) node: usize,
+    pub(super) socket: Option<SocketClient>,
+    /// The latest known state of the session's private room.
+    pub(super) private_room: Option<PrivateRoomState>,
+}
+
+impl PlayerSession {
+    /// Creates a session on a random node, without connecting.
+    pub(super) fn new(mut client: TestClient, guest: Guest) -> Self {
+        let session = Alphanumeric.sample_string(&mut client.rng, SESSION_CHARS);
+        let node = client.random_node();
+        Self { client, guest, session, node, socket: None, private_room: None }
+    }
+
+    /// Disconnects and returns the client.
+    pub(super) async fn close(mut self) -> TestClient {
+        if let Some(socket) = self.socket.take()
+            && self.client.with_probability(0.5)
+        {
+            socket.leave().await;
+        }
+        self.client
+    }
+
+    /// Tries nodes in turn until a connection succeeds. Returns false if the run stops first.
+    pub(super) async fn reconnect(&mut self) -> bool {
+        while !self.connect().await {
+            if self.client.world.is_stopping() {
+                return false;
+            }
+            self.client.back_off().await;
+            self.node = self.client.other_node(self.node);
+        }
+        true
+    }
+
+    /// Makes one attempt to connect to the current node.
+    pub(super) async fn connect(&mut self) -> bool {
+        let options = ConnectOptions {
+            address: self.client.world.cluster.address(self.node),
+            from: self.client.from,
+            player: self.guest.player.clone(),
+            session: self.session.clone(),
+            token: Some(self.guest.access.clone()),
+            npm: self.client.npm.clone(),
+        };
+        let (player, session) = self.ids();
+        let on_rejected = |text: &str| OpResult {
+            class: OutcomeClass::Info,
+            code: text.to_owned(),
+            out: Value::Null,
+        };
+        let call = Call::Connect { player, session };
+        let (_, socket) = self.client.connect(self.node, call, &options, on_rejected).await;
+        self.socket = socket;
+        self.socket.is_some()
+    }
+
+    /// Drops the connection, so that the session reconnects through another node.
+    pub(super) fn switch_node(&mut self) {
+        self.record_event(ServerEvent::Gone {
+            dismissed: false,
+            why: "closed by the client".to_owned(),
+        });
+        self.socket = None;
+        self.node = self.client.other_node(self.node);
+    }
+
+    /// Returns the player id and the session id.
+    pub(super) fn ids(&self) -> (String, String) {
+        (self.guest.player.clone(), self.session.clone())
+    }
+
+    /// Emits an event on the session's socket. `read` converts the ack's data into the recorded output.
+    pub(super) async fn emit(
+        &self,
+        call: Call,
+        event: (&str, Option<&Value>),
+        read: impl Fn(&Value) -> Value,
+    ) -> OpResult {
+        let Some(socket) = &self.socket else { return OpResult::info("no connection") };
+        self.client.emit(socket, self.node, call, event, read).await
+    }
+
+    /// Receives the next event, or returns `None` on timeout.
+    pub(super) async fn next_event(&mut self, within: Duration) -> Option<SocketEvent> {
+        let Some(socket) = &mut self.socket else {
+            return Some(SocketEvent::Disconnected {
+                by_server: false,
+                reason: "no connection".to_owned(),
+            });
+        };
+        let event = socket.next(within).await;
+        self.track_event(event)
+    }
+
+    /// Returns the next queued event without waiting.
+    pub(super) fn try_next_event(&mut self) -> Option<SocketEvent> {
+        let event = self.socket.as_mut().and_then(SocketClient::try_next);
+        self.track_event(event)
+    }
+
+    /// Handles the events that concern the session itself: disconnects and private room events.
+    fn track_event(&mut self, event: Option<SocketEvent>) -> Option<SocketEvent> {
+        match &event {
+            Some(SocketEvent::Disconnected { by_server, reason }) => {
+                self.record_event(ServerEvent::Gone { dismissed: *by_server, why: reason.clone() });
+                self.socket = None;
+            }
+            Some(SocketEvent::Push(name, argument)) if name == "privateRoomEvent" => {
+                self.handle_private_room_event(argument);
+            }
+            _ => {}
+        }
+        event
+    }
+
+    fn handle_private_room_event(&mut self, argument: &Value) {
+        let kind = argument["type"].as_str().unwrap_or_default().to_owned();
+        let is_out = kind == "roomClosed"
+            || (kind == "playerKicked" && argument["data"]["playerId"] == *self.guest.player);
+        if kind == "roomUpdate"
+            && let Some(private_room) = parse_private_room(&argument["data"])
+        {
+            self.record_event(ServerEvent::Party(private_room.clone()));
+            self.private_room = Some(private_room);
+            return;
+        }
+        self.record_event(ServerEvent::PartyNews { kind });
+        if is_out {
+            self.private_room = None;
+        }
+    }
+
+    /// Records a received event in the history.
+    pub(super) fn record_event(&self, event: ServerEvent) {
+        let (player, session) = self.ids();
+        let socket = self.socket.as_ref().map(|socket| socket.id().to_owned());
+        let (actor, node) = (self.client.actor, self.node);
+        let socket = socket.unwrap_or_default();
+        self.client.world.history.write(|t| HistoryLine::Heard {
+            t,
+            actor,
+            node,
+            player,
+            session,
+            socket,
+            heard: event,
+        });
+    }
+}

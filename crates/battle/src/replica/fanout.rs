@@ -1,0 +1,345 @@
+//! Fans a replica's messages out to its local viewers, and tracks what each has received. This is the sink that the
+//! engine calls.
+//!
+//! Clients count their clocks down locally, so a player is only sent their clocks when these deviate from that
+//! countdown. Some web clients do not recover from a lost connection, and process no messages until they are reloaded.
+//! A player who has reconnected and not sent `ready` since is therefore sent the full state whenever a player is
+//! prompted to choose. They see no animations, but can keep playing.
+
+use std::collections::VecDeque;
+use std::slice;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serverv2_machine::{Digest, Input, LogTime, NanoId, NumberedInput, RoomId, Seat, SocketId};
+use sha2::digest::common::hazmat::SerializableState as _;
+use sha2::{Digest as _, Sha256};
+
+use super::{BattleSubscriber, OnMessage, for_seat};
+use crate::delta::Delta;
+use crate::engine::{ActualEnd, ClockSnapshot, Sink, TimerPhase, Viewer, Visible};
+use crate::message::{self, AnyEvent, Message};
+use crate::view::View;
+
+/// Minimum interval between two full states for one client, in milliseconds. The client ignores a state until 1 s after
+/// it has handled the previous one, which takes three round trips.
+const RESEND_STATE_MS: u64 = 1_500;
+/// Maximum number of stored skill end messages, one per pet. The oldest is evicted first.
+const SKILL_ENDS_MAX: usize = 12;
+
+struct Observer {
+    viewer: Viewer,
+    on_message: OnMessage,
+    /// The last view sent, or `None` before the battle's first message.
+    last_view: Option<View>,
+}
+
+struct SeatSubscription {
+    audience: Arc<dyn BattleSubscriber>,
+    /// The view that the client has, or `None` before the battle's first message.
+    last_view: Option<View>,
+    /// Number of the battle's messages that this view reflects.
+    messages_sent: u64,
+    /// Number of the last input that has been fully sent to the client.
+    last_input: u32,
+    /// The player's clocks as last sent.
+    clock: Option<ClockSnapshot>,
+    /// Set from a reconnect until the client sends `ready`.
+    frozen: Option<Frozen>,
+}
+
+/// State of a client that may not be processing messages.
+struct Frozen {
+    /// Time at which the full state was last sent.
+    state_sent_at: LogTime,
+    /// Whether a player has been prompted since then.
+    needs_state: bool,
+}
+
+/// Sink that digests a replica's messages and sends them to the attached sockets and the observer.
+#[derive(Default)]
+pub(super) struct Fanout {
+    subscriptions: [Option<SeatSubscription>; 2],
+    observer: Option<Observer>,
+    events: Sha256,
+    messages: u64,
+    /// The last skill end message of each pet, oldest first. At most [`SKILL_ENDS_MAX`].
+    skill_ends: VecDeque<Message>,
+    /// The actual end reason, set when the server ends the battle.
+    actual_end: Option<ActualEnd>,
+}
+
+/// The part of the fan-out state that is stored in a checkpoint.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SavedFanout {
+    events: Vec<u8>,
+    messages: u64,
+    /// Sequence id, battle id, data and recipients of each skill end message.
+    skill_ends: Vec<(u64, NanoId, Arc<str>, message::Recipients)>,
+}
+
+impl SeatSubscription {
+    /// Sends the player their clocks, unless their client's countdown already matches.
+    fn send_clock(&mut self, clock: ClockSnapshot) {
+        let is_predicted = match &self.clock {
+            // The clocks are not running before the battle starts.
+            None => clock.state == TimerPhase::Stopped,
+            Some(sent) => sent.predicts(&clock),
+        };
+        if !is_predicted {
+            self.audience.clocks(slice::from_ref(&clock));
+            self.clock = Some(clock);
+        }
+    }
+}
+
+impl Fanout {
+    /// Returns the digest of all messages so far.
+    pub(super) fn digest(&self) -> Digest {
+        Digest(self.events.clone().finalize().into())
+    }
+
+    pub(super) fn observe(&mut self, viewer: Viewer, on_message: OnMessage, state: &dyn Visible) {
+        let last_view = (self.messages > 0).then(|| state.view(viewer));
+        self.observer = Some(Observer { viewer, on_message, last_view });
+    }
+
+    pub(super) fn stop_observing(&mut self) {
+        self.observer = None;
+    }
+
+    /// Returns the state for a checkpoint. Only scripted battles have checkpoints.
+    pub(super) fn save(&self) -> SavedFanout {
+        let saved = |end: &Message| match &end.event {
+            AnyEvent::Scripted { data, .. } => {
+                Some((end.sequence_id, end.battle_id, data.clone(), end.audience))
+            }
+            AnyEvent::Pets(_) => None,
+        };
+        let skill_ends = self.skill_ends.iter().filter_map(saved).collect();
+        SavedFanout {
+            events: self.events.serialize().to_vec(),
+            messages: self.messages,
+            skill_ends,
+        }
+    }
+
+    pub(super) fn load(&mut self, saved: SavedFanout) -> Result<(), String> {
+        let events = saved.events[..].try_into().ok().and_then(|it| Sha256::deserialize(it).ok());
+        self.events = events.ok_or("cannot decode the digest state")?;
+        self.messages = saved.messages;
+        let end = |(sequence_id, battle_id, data, audience)| {
+            let event = AnyEvent::Scripted { kind: "SKILL_USE_END".into(), data };
+            Message { sequence_id, battle_id, event, audience, end_reason: None }
+        };
+        self.skill_ends = saved.skill_ends.into_iter().map(end).collect();
+        Ok(())
+    }
+
+    pub(super) fn is_watched(&self) -> bool {
+        self.subscriptions.iter().any(Option::is_some)
+    }
+
+    pub(super) fn is_watched_by(&self, seat: Seat, socket: &SocketId) -> bool {
+        let subscription = self.subscriptions[seat.index()].as_ref();
+        subscription.is_some_and(|subscription| subscription.audience.id() == socket)
+    }
+
+    /// Attaches a socket to a seat, starting after input number `heard`. For a reconnect, `returned` holds its time and
+    /// both players' clocks.
+    pub(super) fn attach(
+        &mut self,
+        (room, seat): (RoomId, Seat),
+        audience: Arc<dyn BattleSubscriber>,
+        state: &dyn Visible,
+        last_input: u32,
+        returned: Option<(LogTime, [ClockSnapshot; 2])>,
+    ) {
+        let view = || state.view(Viewer::Player(seat));
+        if let Some((_, clocks)) = &returned {
+            // A client buffers messages from a skill's use until its end, and that end may have been lost.
+            for end in self.skill_ends.iter().filter_map(|end| end.for_seat(seat, None)) {
+                audience.battle_event(&end);
+            }
+            audience.rejoined(room, &view(), clocks);
+        }
+        let (frozen, clock) = match returned {
+            Some((state_sent_at, clocks)) => {
+                (Some(Frozen { state_sent_at, needs_state: false }), Some(for_seat(clocks, seat)))
+            }
+            None => (None, None),
+        };
+        let last_view = (self.messages > 0).then(view);
+        let messages_sent = self.messages;
+        self.subscriptions[seat.index()] = Some(SeatSubscription {
+            audience,
+            last_view,
+            messages_sent,
+            last_input,
+            clock,
+            frozen,
+        });
+    }
+
+    pub(super) fn detach(&mut self, seat: Seat, socket: &SocketId) {
+        if self.is_watched_by(seat, socket) {
+            self.subscriptions[seat.index()] = None;
+        }
+    }
+
+    /// Takes over the other instance's sockets, along with what they have received.
+    pub(super) fn take_over_from(&mut self, other: &mut Self) {
+        self.subscriptions = std::mem::take(&mut other.subscriptions);
+    }
+
+    /// Called after all messages of an input have been sent, with the resulting clocks.
+    pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: [ClockSnapshot; 2]) {
+        for ((seat, subscription), clock) in
+            Seat::BOTH.into_iter().zip(&mut self.subscriptions).zip(clocks)
+        {
+            // Skip sockets that already got this input from the replica that this one replaces.
+            let Some(subscription) =
+                subscription.as_mut().filter(|it| it.last_input < input.number)
+            else {
+                continue;
+            };
+            subscription.last_input = input.number;
+            if input.input == Input::Ready(seat) {
+                subscription.frozen = None;
+            }
+            subscription.send_clock(clock);
+        }
+    }
+
+    /// Records that this socket's client has loaded the battle. `clock` is its player's clock if the battle is running.
+    pub(super) fn loaded(
+        &mut self,
+        seat: Seat,
+        client: &dyn BattleSubscriber,
+        clock: Option<ClockSnapshot>,
+    ) {
+        if let Some(clock) = &clock {
+            client.clocks(slice::from_ref(clock));
+        }
+        let subscription = self.subscriptions[seat.index()].as_mut();
+        if let Some(subscription) = subscription.filter(|it| it.audience.id() == client.id()) {
+            subscription.frozen = None;
+            subscription.clock = clock.or_else(|| subscription.clock.take());
+        }
+    }
+
+    /// Resends the state to clients that may be frozen, if a player has been prompted and the minimum interval has
+    /// passed.
+    pub(super) fn resend_state(&mut self, room: RoomId, state: &dyn Visible, now: LogTime) {
+        for (seat, subscription) in Seat::BOTH.into_iter().zip(&mut self.subscriptions) {
+            let Some(subscription) = subscription else { continue };
+            let is_due = |it: &&mut Frozen| {
+                it.needs_state && now.ms_since(it.state_sent_at) >= RESEND_STATE_MS
+            };
+            if let Some(frozen) = subscription.frozen.as_mut().filter(is_due) {
+                *frozen = Frozen { state_sent_at: now, needs_state: false };
+                let view = state.view(Viewer::Player(seat));
+                subscription.audience.state(room, &view);
+                subscription.last_view = Some(view);
+            }
+        }
+    }
+
+    /// Returns the clients that may be frozen.
+    pub(super) fn frozen(&self) -> impl Iterator<Item = (Seat, &Arc<dyn BattleSubscriber>)> {
+        let subscriptions = Seat::BOTH.into_iter().zip(&self.subscriptions);
+        subscriptions.filter_map(|(seat, subscription)| {
+            let subscription = subscription.as_ref().filter(|it| it.frozen.is_some())?;
+            Some((seat, &subscription.audience))
+        })
+    }
+
+    /// Notifies all sockets that the room is closed, and returns their ids.
+    pub(super) fn close(&mut self, room: RoomId) -> Vec<SocketId> {
+        let subscriptions = self.subscriptions.iter_mut().filter_map(Option::take);
+        let notified = subscriptions.map(|subscription| {
+            subscription.audience.room_closed(room);
+            subscription.audience.id().clone()
+        });
+        notified.collect()
+    }
+
+    /// Makes all further digests diverge, for tests.
+    #[cfg(feature = "failpoints")]
+    pub(super) fn corrupt_digest(&mut self) {
+        self.events.update(b"false");
+    }
+
+    fn remember_end(&mut self, end: Message) {
+        // The event only identifies the pet, so this removes that pet's previous message.
+        self.skill_ends.retain(|known| known.event != end.event);
+        if self.skill_ends.len() == SKILL_ENDS_MAX {
+            self.skill_ends.pop_front();
+        }
+        self.skill_ends.push_back(end);
+    }
+}
+
+impl Sink for Fanout {
+    fn ending(&mut self, end: ActualEnd) {
+        self.actual_end = Some(end);
+    }
+
+    fn message(&mut self, mut message: Message, state: &dyn Visible) {
+        self.messages += 1;
+        let encoded = serde_json::to_vec(&message.on_wire(None))
+            .expect("messages contain only strings and numbers");
+        self.events.update(encoded);
+        // Applied after digesting, because the digest must match that of older builds.
+        if let Some(end) = self.actual_end {
+            message.set_actual_end_reason(end);
+        }
+        for seat in Seat::BOTH {
+            let Some(subscription) = &mut self.subscriptions[seat.index()] else { continue };
+            if subscription.messages_sent >= self.messages {
+                // Already sent by the replica that this one replaces.
+                continue;
+            }
+            if message.for_seat(seat, None).is_none() {
+                subscription.messages_sent = self.messages;
+                continue;
+            }
+            let view = state.view(Viewer::Player(seat));
+            let change = Delta::between_views(subscription.last_view.as_ref(), &view);
+            if let Some(message) = message.for_seat(seat, change.as_ref()) {
+                subscription.audience.battle_event(&message);
+            }
+            subscription.last_view = Some(view);
+            subscription.messages_sent = self.messages;
+            if let Some(frozen) = &mut subscription.frozen {
+                frozen.needs_state |= message.event.is_prompt();
+            }
+            // Simulates an engine failure in the middle of an input, when one player has received more than the other.
+            #[cfg(feature = "failpoints")]
+            fail::fail_point!("told");
+        }
+        if let Some(observer) = &mut self.observer
+            && message.for_viewer(observer.viewer, None).is_some()
+        {
+            let view = state.view(observer.viewer);
+            let change = Delta::between_views(observer.last_view.as_ref(), &view);
+            if let Some(message) = message.for_viewer(observer.viewer, change.as_ref()) {
+                (observer.on_message)(&message);
+            }
+            observer.last_view = Some(view);
+        }
+        if message.event.ends_skill() {
+            self.remember_end(message);
+        }
+    }
+
+    fn viewers(&self) -> Vec<Viewer> {
+        let needs_message =
+            |subscription: &SeatSubscription| subscription.messages_sent <= self.messages;
+        let seats = Seat::BOTH
+            .into_iter()
+            .filter(|seat| self.subscriptions[seat.index()].as_ref().is_some_and(needs_message));
+        let seats = seats.map(Viewer::Player);
+        seats.chain(self.observer.as_ref().map(|observer| observer.viewer)).collect()
+    }
+}

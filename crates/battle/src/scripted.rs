@@ -1,0 +1,152 @@
+//! Battles with scripted rules: JavaScript supplied by a pack (docs/rules).
+//!
+//! The `rules` crate runs the scripts in separate processes. This module wraps them in an engine like the built-in one,
+//! which runs the clocks, offers the choices, and sends the messages that clients of any game need (`battle.rs`).
+//! `pack.rs` loads scripted rules from directories and encodes them for the Raft log, through which they reach nodes
+//! that lack them.
+
+mod battle;
+mod call_log;
+pub mod pack;
+
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+
+use serde_json::Value as Json;
+use serde_json::value::to_raw_value;
+use serverv2_machine::{BattleSetup, Digest, PackRef};
+use serverv2_rules::{
+    Bundle, ENGINE, Launch, Limits, Pool, RulesCommand, RulesContext, RulesError,
+};
+
+use self::battle::ScriptedBattle;
+use super::engine::{Battle, BattleEngine, SetupError};
+use super::rulesets::{RuleSet, RuleSets};
+use super::team::admission::{SampleFormat, TeamFormat};
+
+/// Command-line argument that runs this program as a rules interpreter.
+pub const RUNNER: &str = "rules-runner";
+
+static LAUNCH: OnceLock<Launch> = OnceLock::new();
+
+/// Runs rules in child processes. Only call this in a program that handles [`RUNNER`]. By default, rules run in
+/// threads.
+pub fn run_in_processes() {
+    // This path refers to the running executable, even if its file has been replaced.
+    let program = PathBuf::from("/proc/self/exe");
+    LAUNCH.get_or_init(|| Launch::Process(program, vec![RUNNER.to_owned()]));
+}
+
+/// Returns how interpreters are started in this process.
+pub fn launch() -> Launch {
+    LAUNCH.get().cloned().unwrap_or(Launch::Thread)
+}
+
+/// Engine that creates battles for one bundle of scripted rules.
+pub struct ScriptedEngine {
+    pool: Arc<Pool>,
+    reference: PackRef,
+    rule_sets: RuleSets,
+    samples: SampleFormat,
+}
+
+impl ScriptedEngine {
+    /// Creates an engine and loads the rules into its first interpreter.
+    pub fn new(bundle: Arc<Bundle>) -> Result<Self, RulesError> {
+        let reference = reference(&bundle);
+        let rule_sets = RuleSets::from_files(&bundle.rule_sets).unwrap_or_else(|error| {
+            // The node that stored the rule sets was able to parse them.
+            tracing::warn!(%reference, %error, "cannot parse the rule sets; using the built-in ones");
+            RuleSets::default()
+        });
+        let pool = Pool::new(launch(), bundle, Limits::default())?;
+        for warning in &pool.info().warnings {
+            tracing::warn!(%reference, warning, "the rules probably contain a mistake");
+        }
+        let samples = SampleFormat::classify(&pool.info().teams);
+        Ok(Self { pool, reference, rule_sets, samples })
+    }
+
+    /// Returns the pack reference to which this engine's battles are pinned.
+    pub fn reference(&self) -> &PackRef {
+        &self.reference
+    }
+
+    /// Returns the rules bundle.
+    pub fn bundle(&self) -> &Arc<Bundle> {
+        self.pool.bundle()
+    }
+
+    /// Whether no battle is using this engine.
+    pub fn is_idle(&self) -> bool {
+        Arc::strong_count(&self.pool) == 1
+    }
+}
+
+/// Returns the pack reference to which battles with these rules are pinned.
+pub fn reference(bundle: &Bundle) -> PackRef {
+    PackRef { engine: ENGINE.into(), digest: Digest(bundle.digest()) }
+}
+
+/// Returns a bundle's rule sets in the form passed to its rules, the default one first.
+pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
+    let all = RuleSets::from_files(&bundle.rule_sets).unwrap_or_default();
+    let default = all.get_or_default(None);
+    let others = all.iter().filter(|other| other.id() != default.id());
+    std::iter::once(default).chain(others).map(RuleSet::for_rules).collect()
+}
+
+/// Formats a rules error with a stack trace that points into the author's source files.
+pub fn describe_error(fault: &RulesError, bundle: &Bundle) -> String {
+    let stack = match fault {
+        RulesError::Thrown { stack, .. } => stack.as_str(),
+        RulesError::TimedOut(hang) => hang.stack.as_str(),
+        RulesError::RunnerLost(_) => "",
+    };
+    let frames = bundle.trace().frames(stack);
+    let frames = frames.iter().map(|frame| format!("\n    at {frame}"));
+    std::iter::once(fault.to_string()).chain(frames).collect()
+}
+
+impl BattleEngine for ScriptedEngine {
+    fn team_format(&self) -> TeamFormat<'_> {
+        let has_battle_wire = self.pool.info().wire == "battle";
+        TeamFormat::Scripted { has_battle_wire, samples: self.samples }
+    }
+
+    fn check_scripted_team(&self, team: &Json, rule_set: &RuleSet) -> Result<(), String> {
+        let team = to_raw_value(team).map_err(|error| error.to_string())?;
+        let rule_set = to_raw_value(&rule_set.for_rules()).map_err(|error| error.to_string())?;
+        let (seed, now) = ("0".repeat(32), 0);
+        let moment =
+            RulesContext { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
+        match self
+            .pool
+            .battle_handle()
+            .execute(&RulesCommand::Team { team: &team, rule_set: &rule_set }, &moment)
+        {
+            Ok(reply) => reply.refused.map_or(Ok(()), Err),
+            Err(fault) => {
+                tracing::warn!(fault = describe_error(&fault, self.bundle()), "checkTeam failed");
+                Err("The rules can't read this team".to_owned())
+            }
+        }
+    }
+
+    fn rule_sets(&self) -> &RuleSets {
+        &self.rule_sets
+    }
+
+    fn init(&self, setup: &BattleSetup) -> Result<Box<dyn Battle>, SetupError> {
+        if setup.pack != self.reference {
+            return Err(SetupError(format!(
+                "the engine's pack is {}, but the battle needs {}",
+                self.reference, setup.pack
+            )));
+        }
+        Ok(Box::new(ScriptedBattle::new(&self.pool, setup)?))
+    }
+}
+
+#[cfg(test)]
+mod tests;

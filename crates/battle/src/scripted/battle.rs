@@ -1,0 +1,359 @@
+//! A battle with scripted rules.
+//!
+//! The rules define the available choices, the events, each viewer's view and the outcome. The server adds the messages
+//! that clients of any game need: `BATTLE_START`, `TURN_ACTION` whenever a player is prompted, and `BATTLE_END`. Rules
+//! whose `wire` is `battle` emit the first two themselves.
+//!
+//! If the rules fail, the error is stored ([`Battle::fault`]) and the battle stops advancing. The host then ends it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde_json::Value as Json;
+use serde_json::json;
+use serde_json::value::{RawValue, to_raw_value};
+use serverv2_machine::{
+    BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PlayerId, Seat, WallTime,
+};
+use serverv2_rules::{BattleHandle, Pool, RulesCommand};
+use sha2::{Digest as _, Sha256};
+
+mod calls;
+mod checkpoint;
+mod offers;
+mod views;
+
+use self::views::ViewCache;
+use super::call_log::CallLog;
+use super::describe_error;
+use crate::clocks::Clocks;
+use crate::engine::{
+    ActualEnd, AnimationRequest, AnimationStart, Battle, CallContext, ClockSnapshot, DISCONNECT,
+    Progress, Selection, SetupError, Sink, Verdict, reason_on_wire,
+};
+use crate::rulesets::RuleSet;
+
+/// Selection type for surrendering, in every game.
+const SURRENDER: &str = "surrender";
+
+/// Lifecycle state of a battle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Status {
+    Unstarted,
+    On,
+    Ended,
+}
+
+pub(super) struct ScriptedBattle {
+    pool: Arc<Pool>,
+    battle_handle: Mutex<BattleHandle>,
+    seed: [u8; 16],
+    battle_id: NanoId,
+    players: [PlayerId; 2],
+    /// The players, as JSON for the rules.
+    setup: Box<RawValue>,
+    /// The rule set's id and settings, as JSON for the rules.
+    rule_set: Box<RawValue>,
+    /// Multiplier for the CPU limit of a call.
+    cpu_factor: u32,
+    clocks: Clocks,
+    status: Status,
+    offers: [Vec<Arc<str>>; 2],
+    chosen: [u32; 2],
+    outcome: Option<Outcome>,
+    /// The actual end reason, from the rules or from the server.
+    end_reason: Option<String>,
+    fault: Option<String>,
+    next_sequence: u64,
+    hidden_counts: [u64; 2],
+    /// Input number and time of the last call that advanced the rules. Computing a view changes neither.
+    last: (u32, u64),
+    views: Mutex<ViewCache>,
+    /// The rules' total CPU time at the last checkpoint, and the time that the checkpoint itself took.
+    saved_at: Duration,
+    save_cost: Duration,
+    /// The calls so far, for replay by the rules' authors.
+    call_log: CallLog,
+    /// Log time and wall time at the start. The rules' clock follows log time, offset so that it shows real dates.
+    started_at: (LogTime, WallTime),
+}
+
+impl ScriptedBattle {
+    pub(super) fn new(pool: &Arc<Pool>, setup: &BattleSetup) -> Result<Self, SetupError> {
+        let invalid_team = |error: serde_json::Error| SetupError(format!("invalid team: {error}"));
+        let mut players = Vec::new();
+        for seat in &setup.players {
+            let team: Json = serde_json::from_str(&seat.team).map_err(invalid_team)?;
+            players.push(json!({"id": seat.player, "name": seat.name, "team": team}));
+        }
+        let players = to_raw_value(&players).map_err(invalid_team)?;
+        let hash = Sha256::new().chain_update(b"serverv2 studio battle").chain_update(setup.seed);
+        Ok(Self {
+            pool: pool.clone(),
+            battle_handle: Mutex::new(pool.battle_handle()),
+            seed: setup.seed,
+            battle_id: NanoId::from_entropy(&hash.finalize().into()),
+            players: setup.players.each_ref().map(|seat| seat.player),
+            setup: players,
+            rule_set: Box::default(),
+            cpu_factor: 1,
+            clocks: Clocks::new(setup.clocks, setup.at),
+            status: Status::Unstarted,
+            offers: Default::default(),
+            chosen: [0; 2],
+            outcome: None,
+            end_reason: None,
+            fault: None,
+            next_sequence: 0,
+            hidden_counts: [0; 2],
+            last: (0, 0),
+            views: Mutex::default(),
+            saved_at: Duration::ZERO,
+            save_cost: Duration::ZERO,
+            call_log: CallLog::default(),
+            started_at: (setup.at, setup.wall),
+        })
+    }
+
+    fn has_battle_wire(&self) -> bool {
+        self.pool.info().wire == "battle"
+    }
+
+    /// Returns the seats that have to choose.
+    fn pending(&self) -> impl Iterator<Item = Seat> {
+        let is_active = self.status == Status::On && self.fault.is_none();
+        Seat::BOTH
+            .into_iter()
+            .filter(move |seat| is_active && !self.offers[seat.index()].is_empty())
+    }
+
+    /// Ends the battle with a loss for `seat`, for a reason outside the rules. The pair holds the outcome's reason and
+    /// the actual one.
+    fn lose(
+        &mut self,
+        seat: Seat,
+        (reason, actual_reason): (EndReason, &'static str),
+        call: CallContext,
+        sink: &mut dyn Sink,
+    ) {
+        if self.outcome.is_some() {
+            return;
+        }
+        let started = self.status == Status::On;
+        let outcome = Outcome { winner: Some(seat.opponent()), reason };
+        sink.ending(ActualEnd {
+            reason: actual_reason,
+            contract_reasons_only: self.has_battle_wire(),
+        });
+        if !started {
+            self.clear_previews();
+        } else if self.pool.info().leave && self.fault.is_none() {
+            self.play(
+                &RulesCommand::Leave { seat: seat.index(), reason: actual_reason },
+                call,
+                None,
+                sink,
+            );
+        }
+        self.end_reason = Some(actual_reason.to_owned());
+        // The player has lost, regardless of how the rules react and of any earlier failure.
+        if let Some(fault) = self.fault.take() {
+            tracing::warn!(fault, "the rules were in a failed state when a player lost");
+        }
+        self.status = Status::Ended;
+        self.clocks.stop();
+        self.offers = Default::default();
+        // The rules may already have ended the battle and emitted the message.
+        if self.outcome.replace(outcome).is_none() {
+            self.emit_end(Some(seat.opponent().index()), reason_on_wire(reason), sink);
+        }
+    }
+}
+
+impl Battle for ScriptedBattle {
+    fn start(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
+        if self.status == Status::Unstarted {
+            self.clocks.settle(call.now);
+            self.status = Status::On;
+            let (players, rule_set) = (self.setup.clone(), self.rule_set.clone());
+            self.play(
+                &RulesCommand::Start { players: &players, rule_set: &rule_set },
+                call,
+                None,
+                sink,
+            );
+        }
+        self.progress()
+    }
+
+    fn submit(
+        &mut self,
+        seat: Seat,
+        selection: &Selection,
+        call: CallContext,
+        sink: &mut dyn Sink,
+    ) -> (Verdict, Progress) {
+        self.clocks.settle(call.now);
+        let verdict = match self.validate_choice(seat, selection) {
+            Ok(Some(offer)) => {
+                self.chosen[seat.index()] += 1;
+                if let Ok(choice) = RawValue::from_string(offer.to_string()) {
+                    let order = RulesCommand::Choose { seat: seat.index(), choice: &choice };
+                    self.play(&order, call, Some((seat, false)), sink);
+                }
+                Verdict::Accepted
+            }
+            Ok(None) => {
+                self.lose(seat, (EndReason::Surrender, SURRENDER), call, sink);
+                Verdict::Accepted
+            }
+            Err(verdict) => verdict,
+        };
+        (verdict, self.progress())
+    }
+
+    fn tick(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
+        if self.status != Status::On {
+            return self.progress();
+        }
+        self.clocks.settle(call.now);
+        if let Some(loser) = self.clocks.loser() {
+            let reason = EndReason::TotalTimeTimeout;
+            self.lose(loser, (reason, reason_on_wire(reason)), call, sink);
+            return self.progress();
+        }
+        for seat in Seat::BOTH {
+            if self.clocks.is_turn_over(seat) && self.pending().any(|asked| asked == seat) {
+                let order = RulesCommand::Timeout { seat: seat.index() };
+                self.play(&order, call, Some((seat, true)), sink);
+            }
+        }
+        self.progress()
+    }
+
+    fn start_animation(
+        &mut self,
+        animation: &AnimationRequest<'_>,
+        call: CallContext,
+        _sink: &mut dyn Sink,
+    ) -> (AnimationStart, Progress) {
+        self.clocks.settle(call.now);
+        let hash = Sha256::new().chain_update(self.seed).chain_update(call.input.to_le_bytes());
+        let id = NanoId::from_entropy(&hash.finalize().into());
+        let AnimationRequest { by, expected_ms, .. } = *animation;
+        let started = self.status == Status::On && self.clocks.start_animation(id, by, expected_ms);
+        let start = match started {
+            true => AnimationStart::Started { id: id.to_string() },
+            false => AnimationStart::Disabled,
+        };
+        (start, self.progress())
+    }
+
+    fn end_animation(&mut self, id: &str, call: CallContext, _sink: &mut dyn Sink) -> Progress {
+        self.clocks.settle(call.now);
+        if let Ok(id) = id.parse() {
+            self.clocks.end_animation(id);
+        }
+        self.progress()
+    }
+
+    fn leave(
+        &mut self,
+        seat: Seat,
+        _reason: LeaveReason,
+        call: CallContext,
+        sink: &mut dyn Sink,
+    ) -> Progress {
+        self.clocks.settle(call.now);
+        self.lose(seat, (EndReason::Surrender, DISCONNECT), call, sink);
+        self.progress()
+    }
+
+    fn progress(&self) -> Progress {
+        let is_running = self.status == Status::On && self.fault.is_none();
+        let wake_at = self.clocks.wake_at().filter(|_| is_running);
+        Progress { pending: self.pending().collect(), wake_at, result: self.outcome }
+    }
+
+    fn available(&self, seat: Seat) -> Vec<Selection> {
+        self.offers[seat.index()].iter().cloned().map(Selection::Own).collect()
+    }
+
+    fn check(&self, seat: Seat, selection: &Selection) -> Verdict {
+        self.validate_choice(seat, selection).map_or_else(|verdict| verdict, |_| Verdict::Accepted)
+    }
+
+    fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2] {
+        self.clocks.snapshots(self.players, now, wall)
+    }
+
+    fn animations(&self) -> usize {
+        self.clocks.animations()
+    }
+
+    fn parse_selection(&self, text: &str) -> Option<Selection> {
+        Some(Selection::Own(text.into()))
+    }
+
+    fn fault(&self) -> Option<&str> {
+        self.fault.as_deref()
+    }
+
+    fn record(&self) -> Option<String> {
+        let mut record =
+            self.call_log.record(&self.pool, &self.seed, &self.setup, self.fault.as_deref())?;
+        record.rule_set = serde_json::from_str(self.rule_set.get()).ok();
+        let mut record = serde_json::to_value(record).ok()?;
+        if let Some(Outcome { winner, .. }) = self.outcome {
+            record["end"] = json!({"winner": winner.map(Seat::index), "reason": self.end_reason});
+        }
+        Some(record.to_string())
+    }
+
+    fn set_time_limit_factor(&mut self, factor: u32) {
+        self.cpu_factor = factor;
+    }
+
+    fn set_rule_set(&mut self, rule_set: &RuleSet) {
+        self.rule_set = to_raw_value(&rule_set.for_rules()).unwrap_or_default();
+    }
+
+    fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, Verdict> {
+        self.resolve_choice(seat, selection)
+    }
+
+    fn pause(&mut self, seat: Seat, ms: u32, call: CallContext) {
+        self.clocks.settle(call.now);
+        // The id is derived from the secret seed, so that no client can end the pause with `endAnimation`.
+        let hash = Sha256::new().chain_update(self.seed).chain_update(format!("pause {seat}"));
+        if self.status == Status::On {
+            self.clocks.pause(NanoId::from_entropy(&hash.finalize().into()), ms);
+        }
+    }
+
+    fn scripted_end_reason(&self) -> Option<&str> {
+        let is_rules_end = self.outcome?.reason == EndReason::Rules;
+        self.end_reason.as_deref().filter(|_| is_rules_end)
+    }
+
+    fn save_if_due(&mut self) -> Option<Box<RawValue>> {
+        self.saved()
+    }
+
+    fn load(&mut self, saved: &RawValue) -> Result<(), String> {
+        self.restore(saved)
+    }
+
+    fn is_cold(&self) -> bool {
+        self.fault.is_none() && self.battle_handle.lock().is_cold()
+    }
+
+    fn warm_up(&mut self) {
+        if let Err(fault) = self.battle_handle.get_mut().warm_up() {
+            let fault = describe_error(&fault, self.pool.bundle());
+            self.fault = Some(format!("{fault}\nwhen the battle was replayed in a new process"));
+            self.clocks.stop();
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! Calls the rules, and turns each reply into messages, offered choices, clock changes and an outcome.
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Value as Json, json};
+use serverv2_machine::limits::SELECTION_BYTES_MAX;
+use serverv2_machine::{EndReason, Outcome, PlayerId, Seat};
+use serverv2_raft::log_limited;
+use serverv2_rules::rng::input_seed;
+use serverv2_rules::{
+    RulesCommand, RulesContext, RulesError, RulesReply, Viewer as RulesViewer, record,
+};
+
+use super::super::describe_error;
+use super::views::{BattleAtMessage, IntermediateViews, rules_viewer};
+use super::{ScriptedBattle, Status};
+use crate::engine::{CallContext, Sink, reason_on_wire};
+use crate::message::{AnyEvent, Message, Recipients};
+
+/// CPU limit of one call on the node whose verdict is authoritative.
+const CALL_MAX: Duration = Duration::from_secs(1);
+/// Offset added to the draw number for each further call within one input, so that each call gets its own seed.
+const NEXT_CALL: u32 = 1 << 16;
+
+/// Builds the context of a call: its seed, time and requested views.
+pub(super) fn call_context<'a>(
+    seed: &'a str,
+    now: u64,
+    views: &'a [RulesViewer],
+) -> RulesContext<'a> {
+    RulesContext { seed, now, views, state: false, check: false, lazy: true }
+}
+
+/// Maps an end reason given by the rules to an `EndReason`.
+fn parse_end_reason(reason: &str) -> EndReason {
+    let known = [EndReason::AllPetFainted, EndReason::Surrender, EndReason::TotalTimeTimeout];
+    known.into_iter().find(|it| reason_on_wire(*it) == reason).unwrap_or(EndReason::Rules)
+}
+
+impl ScriptedBattle {
+    /// Calls the rules and emits the resulting messages. `actor` is the seat whose clock the call stops, and whether a
+    /// timeout caused it.
+    pub(super) fn play(
+        &mut self,
+        order: &RulesCommand<'_>,
+        call: CallContext,
+        actor: Option<(Seat, bool)>,
+        sink: &mut dyn Sink,
+    ) {
+        if self.fault.is_some() || self.outcome.is_some() {
+            return;
+        }
+        let draw = match self.last.0 {
+            last if last % NEXT_CALL == call.input => last + NEXT_CALL,
+            _ => call.input,
+        };
+        let now = self.started_at.1.0 + call.now.ms_since(self.started_at.0);
+        self.last = (draw, now);
+        self.call_log.append(record::StepTime { draw, at: now }, order);
+        let viewers: Vec<RulesViewer> = sink.viewers().into_iter().map(rules_viewer).collect();
+        let per_message = self.pool.info().views == "message";
+        match self.call_rules(order, if per_message { &viewers } else { &[] }) {
+            Ok(reply) => {
+                self.apply_reply(
+                    reply,
+                    matches!(order, RulesCommand::Start { .. }),
+                    actor,
+                    &viewers,
+                    sink,
+                );
+            }
+            Err(fault) => self.fail(&fault, order, call),
+        }
+    }
+
+    /// Returns the CPU limit of a call that computes this many views. The base limit covers both players' views, and
+    /// the report's view gets extra time.
+    pub(super) fn limit(&self, views: usize) -> Duration {
+        let limit = CALL_MAX * self.cpu_factor;
+        if views > Seat::BOTH.len() { limit + limit / 2 } else { limit }
+    }
+
+    pub(super) fn call_rules(
+        &self,
+        order: &RulesCommand<'_>,
+        views: &[RulesViewer],
+    ) -> Result<RulesReply, RulesError> {
+        let (draw, now) = self.last;
+        let mut battle_handle = self.battle_handle.lock();
+        battle_handle.set_time_limit(self.limit(views.len()));
+        battle_handle.execute(order, &call_context(&input_seed(&self.seed, draw), now, views))
+    }
+
+    fn fail(&mut self, fault: &RulesError, order: &RulesCommand<'_>, call: CallContext) {
+        let mut text = describe_error(fault, self.pool.bundle());
+        _ = match order {
+            RulesCommand::Start { .. } => write!(text, "\nwhen the battle started"),
+            RulesCommand::Choose { seat, choice } => {
+                write!(text, "\nwhen player {seat} chose {choice} (input {})", call.input)
+            }
+            RulesCommand::Timeout { seat } => {
+                write!(text, "\nwhen player {seat} timed out (input {})", call.input)
+            }
+            _ => write!(text, "\nat input {}", call.input),
+        };
+        self.fault = Some(text);
+        self.clocks.stop();
+    }
+
+    fn apply_reply(
+        &mut self,
+        reply: RulesReply,
+        is_start: bool,
+        actor: Option<(Seat, bool)>,
+        viewers: &[RulesViewer],
+        sink: &mut dyn Sink,
+    ) {
+        let RulesReply { messages, choices, end, log, views, warnings, .. } = reply;
+        for warning in warnings {
+            log_limited!(warn, ""; battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
+        }
+        for line in log {
+            tracing::debug!(battle.id = %self.battle_id, line, "console output from the rules");
+        }
+        self.views.get_mut().advance(views);
+        let was_prompted = Seat::BOTH.map(|seat| !self.offers[seat.index()].is_empty());
+        self.offers = choices.map(|offers| offers.iter().map(|offer| offer.get().into()).collect());
+        if let Some(long) = self.offers.iter().flatten().find(|it| it.len() > SELECTION_BYTES_MAX) {
+            let bytes = long.len();
+            self.fault = Some(format!(
+                "a choice has {bytes} bytes of JSON, but the limit is {SELECTION_BYTES_MAX}: {:.100}…",
+                &**long
+            ));
+            return;
+        }
+        if let Some(end) = &end {
+            self.status = Status::Ended;
+            self.clocks.stop();
+            let winner = end.winner.map(|seat| Seat::BOTH[seat.min(1)]);
+            self.outcome = Some(Outcome { winner, reason: parse_end_reason(&end.reason) });
+            self.end_reason = Some(end.reason.clone());
+        } else if self.offers.iter().all(Vec::is_empty) {
+            self.fault = Some("no player has a choice, but the battle has not ended".into());
+            return;
+        } else {
+            self.update_clocks(was_prompted, actor);
+        }
+        let emits_end = messages.iter().any(|message| message.kind == "BATTLE_END");
+        let end = end.filter(|_| !emits_end);
+        // Leaving ends the battle, so it prompts no player.
+        let prompts =
+            self.outcome.is_none() && !self.has_battle_wire() && (is_start || actor.is_some());
+        let server_follows = end.is_some() || prompts;
+        if server_follows || !messages.is_empty() {
+            self.fetch_views(viewers);
+        }
+        if is_start && !self.has_battle_wire() {
+            self.emit("BATTLE_START", &json!({}), sink);
+        }
+        let per_message = self.pool.info().views == "message" && !is_start;
+        let viewers = if per_message { viewers } else { &[] };
+        let mut intermediate =
+            IntermediateViews::new(self.views.get_mut(), viewers, &messages, server_follows);
+        for (at, mut message) in messages.into_iter().enumerate() {
+            intermediate.step(at, &mut message);
+            let only = message.recipient().map(|seat| Seat::BOTH[seat]);
+            let message = self.next_message(only, &message.kind, message.data.get().into());
+            sink.message(message, &BattleAtMessage { battle: self, intermediate: &intermediate });
+        }
+        if let Some(end) = end {
+            self.emit_end(end.winner, &end.reason, sink);
+        } else if prompts {
+            let prompted: Vec<PlayerId> =
+                self.pending().map(|seat| self.players[seat.index()]).collect();
+            self.emit("TURN_ACTION", &json!({"player": prompted}), sink);
+        }
+    }
+
+    /// A player who is prompted again gets their full turn time. The clock of a player who is no longer prompted stops.
+    fn update_clocks(&mut self, was_prompted: [bool; 2], actor: Option<(Seat, bool)>) {
+        for seat in Seat::BOTH {
+            let acted = actor.filter(|(by, _)| *by == seat);
+            let is_prompted = !self.offers[seat.index()].is_empty();
+            if is_prompted && (!was_prompted[seat.index()] || acted.is_some()) {
+                self.clocks.new_turn();
+                self.clocks.reset_seat(seat);
+            } else if !is_prompted {
+                self.clocks.chosen(seat, acted.is_some_and(|(_, by_timeout)| by_timeout));
+            }
+        }
+    }
+
+    pub(super) fn emit_end(&mut self, winner: Option<usize>, reason: &str, sink: &mut dyn Sink) {
+        let winner = winner.map(|seat| self.players[seat.min(1)]);
+        self.emit("BATTLE_END", &json!({"winner": winner, "reason": reason}), sink);
+    }
+
+    /// Emits a server-generated message to all viewers.
+    fn emit(&mut self, kind: &str, data: &Json, sink: &mut dyn Sink) {
+        let message = self.next_message(None, kind, data.to_string().into());
+        sink.message(message, self);
+    }
+
+    /// Builds a message with the next sequence id.
+    fn next_message(&mut self, only: Option<Seat>, kind: &str, data: Arc<str>) -> Message {
+        let audience = Recipients { only, unheard: self.hidden_counts };
+        let (sequence_id, event) =
+            (self.next_sequence, AnyEvent::Scripted { kind: kind.into(), data });
+        self.next_sequence += 1;
+        if let Some(only) = only {
+            self.hidden_counts[only.opponent().index()] += 1;
+        }
+        Message { sequence_id, battle_id: self.battle_id, event, audience, end_reason: None }
+    }
+}

@@ -1,0 +1,98 @@
+//! Checkpoints of scripted battles whose rules export `save` and `load`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
+use serverv2_raft::log_limited;
+use serverv2_rules::rng::input_seed;
+
+use super::super::call_log::CallLog;
+use super::super::describe_error;
+use super::calls::call_context;
+use super::{ScriptedBattle, Status};
+use crate::clocks::Clocks;
+
+/// Minimum CPU time that the rules use between two checkpoints. A rebuild repeats less work than this, because it
+/// computes no views.
+const INTERVAL: Duration = Duration::from_millis(50);
+/// The interval is at least this multiple of the cost of the last `save`, so that saving adds at most 25 %.
+const INTERVAL_PER_SAVE: u32 = 4;
+
+/// All state of a running battle that inputs change.
+#[derive(Serialize, Deserialize)]
+struct SavedBattle {
+    rules: Box<RawValue>,
+    clocks: Clocks,
+    offers: [Vec<Arc<str>>; 2],
+    chosen: [u32; 2],
+    next_sequence: u64,
+    unheard: [u64; 2],
+    last: (u32, u64),
+    diary: CallLog,
+}
+
+impl ScriptedBattle {
+    /// See [`Battle::save_if_due`](super::Battle::save_if_due).
+    pub(super) fn saved(&mut self) -> Option<Box<RawValue>> {
+        let is_running = self.status == Status::On && self.fault.is_none();
+        let battle_handle = self.battle_handle.get_mut();
+        let before = battle_handle.cpu();
+        if !is_running
+            || !self.pool.info().saves
+            || before < self.saved_at + INTERVAL.max(self.save_cost * INTERVAL_PER_SAVE)
+        {
+            return None;
+        }
+        let saved = battle_handle.save(&call_context(
+            &input_seed(&self.seed, self.last.0),
+            self.last.1,
+            &[],
+        ));
+        // `Ok(None)` means that the rules cannot save now. They are called again after the next input.
+        let saved = saved.transpose()?;
+        self.saved_at = battle_handle.cpu();
+        self.save_cost = self.saved_at.saturating_sub(before);
+        let rules = saved.inspect_err(|fault| {
+            let fault = describe_error(fault, self.pool.bundle());
+            log_limited!(warn, ""; fault, "the rules' save() failed");
+        });
+        let saved = SavedBattle {
+            rules: rules.ok()?,
+            clocks: self.clocks.clone(),
+            offers: self.offers.clone(),
+            chosen: self.chosen,
+            next_sequence: self.next_sequence,
+            unheard: self.hidden_counts,
+            last: self.last,
+            diary: self.call_log.clone(),
+        };
+        to_raw_value(&saved).ok()
+    }
+
+    /// See [`Battle::load`](super::Battle::load).
+    pub(super) fn restore(&mut self, saved: &RawValue) -> Result<(), String> {
+        let SavedBattle { rules, clocks, offers, chosen, next_sequence, unheard, last, diary } =
+            serde_json::from_str(saved.get()).map_err(|error| error.to_string())?;
+        let limit = self.limit(0);
+        let battle_handle = self.battle_handle.get_mut();
+        battle_handle.set_time_limit(limit);
+        let loaded =
+            battle_handle.load(&rules, &call_context(&input_seed(&self.seed, last.0), last.1, &[]));
+        let reply = loaded.map_err(|fault| describe_error(&fault, self.pool.bundle()))?;
+        let offered =
+            reply.choices.iter().map(|seat_choices| seat_choices.iter().map(|it| it.get()));
+        if !offered.zip(&offers).all(|(now, before)| now.eq(before.iter().map(|it| &**it))) {
+            return Err(
+                "the rules offer different choices after load() than before save()".to_owned()
+            );
+        }
+        self.saved_at = battle_handle.cpu();
+        self.status = Status::On;
+        (self.clocks, self.offers, self.chosen) = (clocks, offers, chosen);
+        (self.next_sequence, self.hidden_counts) = (next_sequence, unheard);
+        (self.last, self.call_log) = (last, diary);
+        Ok(())
+    }
+}

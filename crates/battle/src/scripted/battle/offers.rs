@@ -1,0 +1,118 @@
+//! Matches a client's choice against the choices that the rules offer.
+
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+use serverv2_machine::Seat;
+
+use super::{SURRENDER, ScriptedBattle, Status};
+use crate::engine::{Selection, Verdict, Viewer, Visible};
+use crate::selection;
+use crate::view::View;
+
+/// Maximum number of choices per player and battle. After that, the player's choices are rejected and their time runs
+/// out. This stops a player from exhausting the battle's inputs to avoid a defeat.
+const CHOICES_MAX: u32 = 2_000;
+
+impl ScriptedBattle {
+    /// Validates a choice without applying it. Returns the matching offer, or `None` for a surrender.
+    pub(super) fn validate_choice(
+        &self,
+        seat: Seat,
+        selection: &Selection,
+    ) -> Result<Option<Arc<str>>, Verdict> {
+        let Selection::Own(choice) = selection else { return Err(Verdict::NotLegal) };
+        if self.status != Status::On || self.fault.is_some() {
+            return Err(Verdict::NotLegal);
+        }
+        if let Some(offer) = find(&self.offers[seat.index()], choice) {
+            let is_within_limit = self.chosen[seat.index()] < CHOICES_MAX;
+            return if is_within_limit { Ok(Some(offer)) } else { Err(Verdict::NotLegal) };
+        }
+        let is_surrender =
+            serde_json::from_str::<Json>(choice).is_ok_and(|it| it["type"] == SURRENDER);
+        if is_surrender { Ok(None) } else { Err(Verdict::NotLegal) }
+    }
+
+    /// See [`Battle::resolve`](super::Battle::resolve). The Raft log gets the offer's own text, which every build accepts.
+    pub(super) fn resolve_choice(
+        &self,
+        seat: Seat,
+        selection: Selection,
+    ) -> Result<Selection, Verdict> {
+        let validated = self.validate_choice(seat, &selection);
+        if let Ok(Some(offer)) = validated {
+            return Ok(Selection::Own(offer));
+        }
+        let payload: Json = serde_json::from_str(&selection.to_log()).unwrap_or_default();
+        if !self.has_battle_wire() || payload == json!({"type": SURRENDER}) {
+            return validated.map(|_| selection);
+        }
+        // Legacy clients get the same verdicts as from the built-in engine.
+        let parsed = selection::parse(&payload, self.players[seat.index()]);
+        let parsed = parsed.map_err(|_| Verdict::Malformed)?;
+        if let Some(offer) = with_other_target(&self.offers[seat.index()], &payload) {
+            let selection = Selection::Own(offer);
+            return self.validate_choice(seat, &selection).map(|_| selection);
+        }
+        validated
+            .map(|_| selection)
+            .map_err(|verdict| self.unknown_id_verdict(seat, &parsed).unwrap_or(verdict))
+    }
+
+    /// Returns the verdict for a choice that names a skill or pet missing from the player's view.
+    fn unknown_id_verdict(&self, seat: Seat, selection: &Selection) -> Option<Verdict> {
+        fn items<'a>(parent: &'a Json, key: &str) -> impl Iterator<Item = &'a Json> + use<'a> {
+            parent[key].as_array().into_iter().flatten()
+        }
+        let View::Own(view) = self.view(Viewer::Player(seat)) else { return None };
+        let pets: Vec<&Json> =
+            items(&view.state, "players").flat_map(|player| items(player, "team")).collect();
+        let mut skills = pets.iter().flat_map(|pet| items(pet, "skills"));
+        match selection {
+            _ if pets.is_empty() => None,
+            Selection::UseSkill { skill, .. } if !skills.any(|it| it["id"] == **skill) => {
+                Some(Verdict::UnknownSkill)
+            }
+            Selection::SwitchPet { pet } if !pets.iter().any(|it| it["id"] == **pet) => {
+                Some(Verdict::UnknownPet)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Finds the offer that equals this choice. Key order is ignored, and numbers compare as in JavaScript.
+fn find(offers: &[Arc<str>], choice: &str) -> Option<Arc<str>> {
+    if let Some(offer) = offers.iter().find(|offer| ***offer == *choice) {
+        return Some(offer.clone());
+    }
+    let choice: Json = serde_json::from_str(choice).ok()?;
+    let is_match =
+        |offer: &&Arc<str>| serde_json::from_str(offer).is_ok_and(|offer| equal(&offer, &choice));
+    offers.iter().find(is_match).cloned()
+}
+
+/// Finds the offer of the same skill with the other target. As in the built-in engine, the skill's own target applies.
+fn with_other_target(offers: &[Arc<str>], choice: &Json) -> Option<Arc<str>> {
+    let other = match choice.get("target")?.as_str()? {
+        "self" => "opponent",
+        _ => "self",
+    };
+    let mut choice = choice.clone();
+    choice["target"] = other.into();
+    find(offers, &choice.to_string())
+}
+
+fn equal(a: &Json, b: &Json) -> bool {
+    match (a, b) {
+        (Json::Number(a), Json::Number(b)) => a.as_f64() == b.as_f64(),
+        (Json::Array(a), Json::Array(b)) => {
+            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| equal(a, b))
+        }
+        (Json::Object(a), Json::Object(b)) => {
+            a.len() == b.len() && a.iter().all(|(key, a)| b.get(key).is_some_and(|b| equal(a, b)))
+        }
+        _ => a == b,
+    }
+}

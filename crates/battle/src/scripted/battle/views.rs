@@ -1,0 +1,257 @@
+//! Views of a scripted battle. The rules compute each view on demand, at most once per state.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+use serverv2_raft::log_limited;
+use serverv2_rules::rng::input_seed;
+use serverv2_rules::{
+    BattleHandle, RulesCommand, RulesError, RulesMessage, ViewChange, Viewer as RulesViewer,
+};
+
+use super::super::describe_error;
+use super::calls::call_context;
+use super::{ScriptedBattle, Status};
+use crate::engine::{Viewer, Visible};
+use crate::view::{ScriptedView, View};
+
+/// Number of the input that usually starts a battle: the second `ready`. The preview uses its seed.
+const USUAL_START: u32 = 2;
+
+/// Converts a viewer to the rules' representation.
+pub(super) fn rules_viewer(viewer: Viewer) -> RulesViewer {
+    match viewer {
+        Viewer::Player(seat) => RulesViewer::Seat(seat.index()),
+        Viewer::Observer => RulesViewer::Report,
+        Viewer::Spectator => RulesViewer::Spectator,
+    }
+}
+
+/// Cached views, keyed by [`RulesViewer::name`].
+#[derive(Default)]
+pub(super) struct ViewCache {
+    /// Views of the current state.
+    current: BTreeMap<String, Arc<Json>>,
+    /// Each viewer's latest view of an earlier state, to which the rules' `changes` are applied.
+    earlier: BTreeMap<String, Arc<Json>>,
+    /// A throwaway copy of the battle, started only to compute views before the real start.
+    preview: Option<BattleHandle>,
+}
+
+impl ViewCache {
+    /// Moves to a new state, with the views that the rules returned for it.
+    pub(super) fn advance(&mut self, views: BTreeMap<String, Json>) {
+        self.earlier.append(&mut self.current);
+        self.preview = None;
+        self.add(views);
+    }
+
+    fn add(&mut self, views: BTreeMap<String, Json>) {
+        self.current.extend(views.into_iter().map(|(name, view)| (name, Arc::new(view))));
+    }
+}
+
+/// Each viewer's intermediate view between the messages of one call. A viewer without an entry sees the state after the
+/// call.
+pub(super) struct IntermediateViews {
+    views: BTreeMap<RulesViewer, DoubleBuffer>,
+    /// For each viewer, the index of the first message at which they see the state after the call.
+    last: Vec<(RulesViewer, usize)>,
+}
+
+/// A view that is edited message by message. The previous version stays in use until the next delta is computed, so edits
+/// alternate between two copies instead of cloning the view each time.
+struct DoubleBuffer {
+    front: Arc<Json>,
+    /// The previous version, and the changes that turn it into `front`.
+    back: Option<(Arc<Json>, Vec<ViewChange>)>,
+}
+
+impl DoubleBuffer {
+    fn new(front: Arc<Json>) -> Self {
+        Self { front, back: None }
+    }
+
+    /// A path that does not fit is skipped: the last message of the call corrects the view.
+    fn apply(&mut self, changes: Vec<ViewChange>) {
+        let (mut next, missed) = self.back.take().unwrap_or_else(|| (self.front.clone(), vec![]));
+        for change in missed.iter().chain(&changes) {
+            change.apply(Arc::make_mut(&mut next));
+        }
+        self.back = Some((std::mem::replace(&mut self.front, next), changes));
+    }
+}
+
+impl IntermediateViews {
+    /// `server_follows` means that a server-generated message follows these and carries the remaining delta.
+    pub(super) fn new(
+        views: &ViewCache,
+        viewers: &[RulesViewer],
+        messages: &[RulesMessage],
+        server_follows: bool,
+    ) -> Self {
+        let last = |rules_viewer: &RulesViewer| {
+            let receives = |message: &RulesMessage| {
+                message.recipient().is_none_or(|seat| {
+                    [RulesViewer::Seat(seat), RulesViewer::Report].contains(rules_viewer)
+                })
+            };
+            let last = messages.iter().rposition(receives).filter(|_| !server_follows);
+            (*rules_viewer, last.unwrap_or(messages.len()))
+        };
+        let earlier = |rules_viewer: &RulesViewer| {
+            Some((
+                *rules_viewer,
+                DoubleBuffer::new(views.earlier.get(rules_viewer.name())?.clone()),
+            ))
+        };
+        Self {
+            views: viewers.iter().filter_map(earlier).collect(),
+            last: viewers.iter().map(last).collect(),
+        }
+    }
+
+    /// Advances to the message at this index, and takes its views.
+    pub(super) fn step(&mut self, at: usize, message: &mut RulesMessage) {
+        for (rules_viewer, last) in &self.last {
+            let whole = message.views.as_mut().and_then(|views| views.remove(rules_viewer.name()));
+            if at >= *last {
+                self.views.remove(rules_viewer);
+            } else if let Some(view) = whole {
+                self.views.insert(*rules_viewer, DoubleBuffer::new(Arc::new(view)));
+            } else if let Some(view) = self.views.get_mut(rules_viewer)
+                && let Some(changes) = message.changes.remove(rules_viewer.name())
+                && !changes.is_empty()
+            {
+                view.apply(changes);
+            }
+        }
+    }
+}
+
+/// The battle as of one message within a call.
+pub(super) struct BattleAtMessage<'a> {
+    pub(super) battle: &'a ScriptedBattle,
+    pub(super) intermediate: &'a IntermediateViews,
+}
+
+impl Visible for BattleAtMessage<'_> {
+    fn view(&self, viewer: Viewer) -> View {
+        match self.intermediate.views.get(&rules_viewer(viewer)) {
+            Some(state) => self.battle.wrap_view(viewer, state.front.clone()),
+            None => self.battle.view(viewer),
+        }
+    }
+}
+
+impl ScriptedBattle {
+    fn wrap_view(&self, viewer: Viewer, state: Arc<Json>) -> View {
+        let hidden_count = match viewer {
+            Viewer::Player(seat) => self.hidden_counts[seat.index()],
+            Viewer::Spectator => self.hidden_counts.iter().sum(),
+            Viewer::Observer => 0,
+        };
+        View::Own(ScriptedView {
+            state,
+            sequence_id: (self.next_sequence - hidden_count).checked_sub(1),
+        })
+    }
+
+    /// Fetches these viewers' missing views in one call. If that fails, each is fetched on demand.
+    pub(super) fn fetch_views(&mut self, viewers: &[RulesViewer]) {
+        let current = &self.views.get_mut().current;
+        let missing = viewers
+            .iter()
+            .copied()
+            .filter(|rules_viewer| !current.contains_key(rules_viewer.name()));
+        let missing: Vec<RulesViewer> = missing.collect();
+        if missing.len() > 1
+            && let Ok(reply) = self.call_rules(&RulesCommand::Look, &missing)
+        {
+            self.views.get_mut().add(reply.views);
+        }
+    }
+
+    /// Returns the view before the start. Legacy clients look themselves up in it before they send `ready`, and only
+    /// the rules can compute it. A copy of the battle is therefore started, and dropped when the real one starts.
+    fn preview(&self, rules_viewer: RulesViewer) -> Result<Option<Json>, RulesError> {
+        let (seed, now) = (input_seed(&self.seed, USUAL_START), self.started_at.1.0);
+        let cached = self.views.lock().preview.take();
+        let mut battle_handle = match cached {
+            Some(battle_handle) => battle_handle,
+            None => {
+                let mut battle_handle = self.pool.battle_handle();
+                let start = RulesCommand::Start { players: &self.setup, rule_set: &self.rule_set };
+                battle_handle.execute(&start, &call_context(&seed, now, &[]))?;
+                battle_handle
+            }
+        };
+        let mut view = battle_handle
+            .execute(&RulesCommand::Look, &call_context(&seed, now, &[rules_viewer]))?
+            .views
+            .remove(rules_viewer.name());
+        if let Some(Json::Object(view)) = &mut view {
+            let status = if self.status == Status::Ended { "Ended" } else { "Unstarted" };
+            view.insert("status".into(), status.into());
+            view.insert("currentTurn".into(), 0.into());
+            if let Some(phase) = view.get_mut("currentPhase").filter(|_| status == "Ended") {
+                *phase = "ENDED".into();
+            }
+        }
+        self.views.lock().preview = Some(battle_handle);
+        Ok(view)
+    }
+
+    /// Clears the cached previews. Called when the battle ends before it starts, which changes their `status`.
+    pub(super) fn clear_previews(&mut self) {
+        self.views.get_mut().current.clear();
+    }
+}
+
+impl Visible for ScriptedBattle {
+    fn view(&self, viewer: Viewer) -> View {
+        let rules_viewer = rules_viewer(viewer);
+        if let Some(state) = self.views.lock().current.get(rules_viewer.name()) {
+            return self.wrap_view(viewer, state.clone());
+        }
+        let empty_view = || Arc::new(json!({}));
+        let has_started = self.last != (0, 0);
+        if self.fault.is_some() || !(has_started || self.has_battle_wire()) {
+            return self.wrap_view(viewer, empty_view());
+        }
+        let state = match has_started {
+            true => self
+                .call_rules(&RulesCommand::Look, &[rules_viewer])
+                .map(|mut it| it.views.remove(rules_viewer.name())),
+            false => self.preview(rules_viewer),
+        };
+        let state = state.unwrap_or_else(|fault| {
+            let fault = describe_error(&fault, self.pool.bundle());
+            log_limited!(warn, rules_viewer.name(); fault, viewer = rules_viewer.name(), "the rules' view() failed");
+            None
+        });
+        let state = state.map_or_else(empty_view, Arc::new);
+        self.views.lock().current.insert(rules_viewer.name().to_owned(), state.clone());
+        self.wrap_view(viewer, state)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn double_buffer_edits_in_place_and_leaves_held_views_unchanged() {
+        let set = |key: &str| vec![ViewChange { path: vec![key.into()], value: Some(1.into()) }];
+        let mut buffer = DoubleBuffer::new(Arc::new(json!({})));
+        let first = Arc::as_ptr(&buffer.front);
+        buffer.apply(set("a"));
+        let held = buffer.front.clone();
+        buffer.apply(set("b"));
+        assert_eq!(Arc::as_ptr(&buffer.front), first);
+        buffer.apply(set("c"));
+        assert_eq!(*held, json!({"a": 1}));
+        assert_eq!(*buffer.front, json!({"a": 1, "b": 1, "c": 1}));
+    }
+}

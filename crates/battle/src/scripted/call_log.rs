@@ -1,0 +1,59 @@
+//! Log of the calls made to a battle's scripted rules, which their authors can replay.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use serverv2_rules::record::{RECORD_FORMAT, Record, RulesVersion, Step, StepAction, StepTime};
+use serverv2_rules::{Pool, RulesCommand};
+
+/// The calls that have advanced a scripted battle.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct CallLog {
+    start: Option<StepTime>,
+    steps: Vec<Step>,
+}
+
+impl CallLog {
+    /// Records a call to the rules.
+    pub(super) fn append(&mut self, moment: StepTime, order: &RulesCommand<'_>) {
+        let (seat, action) = match order {
+            RulesCommand::Start { .. } => {
+                self.start = Some(moment);
+                return;
+            }
+            RulesCommand::Choose { seat, choice } => {
+                let choice = serde_json::from_str(choice.get()).unwrap_or_default();
+                (*seat, StepAction::Choose(choice))
+            }
+            RulesCommand::Timeout { seat } => (*seat, StepAction::Timeout(true)),
+            RulesCommand::Leave { seat, .. } => (*seat, StepAction::Leave(true)),
+            RulesCommand::Look | RulesCommand::Team { .. } => return,
+        };
+        let reason = match order {
+            RulesCommand::Leave { reason, .. } => Some((*reason).to_owned()),
+            _ => None,
+        };
+        self.steps.push(Step { moment, seat, deed: action, reason });
+    }
+
+    /// Returns the complete record, or `None` if the battle has not started.
+    pub(super) fn record(
+        &self,
+        pool: &Arc<Pool>,
+        seed: &[u8; 16],
+        players: &RawValue,
+        fault: Option<&str>,
+    ) -> Option<Record> {
+        Some(Record {
+            format: RECORD_FORMAT,
+            rules: RulesVersion::from(&**pool.bundle()),
+            seed: seed.iter().map(|byte| format!("{byte:02x}")).collect(),
+            players: serde_json::from_str(players.get()).ok()?,
+            rule_set: None,
+            start: self.start?,
+            steps: self.steps.clone(),
+            fault: fault.map(str::to_owned),
+        })
+    }
+}

@@ -1,0 +1,86 @@
+//! Loads scripted rules from a pack directory, and encodes them for the Raft log.
+
+use std::io::{Read, Write};
+use std::path::{Path, PathBuf};
+
+use flate2::Compression;
+use flate2::read::DeflateDecoder;
+use flate2::write::DeflateEncoder;
+use serde::Deserialize;
+use serverv2_base::text;
+use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle};
+
+use crate::pack::PackError;
+use crate::pack::manifest::{self, ManifestText};
+use crate::rulesets::{self, RuleSets};
+
+/// Maximum size of one file, in bytes.
+const FILE_BYTES_MAX: u64 = BUNDLE_BYTES_MAX;
+
+#[derive(Deserialize)]
+struct RulesManifest {
+    id: String,
+    #[serde(default)]
+    version: String,
+    rules: Option<String>,
+}
+
+/// Parses the manifest. Returns `None` for an invalid manifest of a data pack, whose own loader reports the error.
+fn manifest(dir: &Path) -> Result<Option<RulesManifest>, PackError> {
+    let text = ManifestText::in_dir(dir)?;
+    match text.parse() {
+        Err(error) if text.mentions("rules") => Err(error),
+        parsed => Ok(parsed.ok()),
+    }
+}
+
+/// Loads the rules in a pack directory. Returns `None` if the pack has no scripted rules.
+pub fn read(dir: &Path) -> Result<Option<Bundle>, PackError> {
+    let read = |name: &str| {
+        let bytes = text::file::read_bytes(&dir.join(name), FILE_BYTES_MAX);
+        let saved = bytes.and_then(|bytes| text::file::decode_verbatim(&bytes));
+        saved.map(|saved| text::file::normalise(&saved))
+    };
+    let reject = |file: &str, line, reason| PackError { file: file.into(), line, reason };
+    let Some(manifest) = manifest(dir)? else { return Ok(None) };
+    let Some(file) = manifest.rules else { return Ok(None) };
+    let is_inside = Path::new(&file)
+        .components()
+        .all(|part| matches!(part, std::path::Component::Normal(_) | std::path::Component::CurDir));
+    if !is_inside {
+        let reason = format!("\"rules\" must name a file inside the pack directory, not {file:?}");
+        return Err(reject(manifest::FILE, None, reason));
+    }
+    let source = read(&file).map_err(|reason| reject(&file, None, reason))?;
+    // The source map is optional. Without it, exceptions refer to lines of the bundle.
+    let map = read(&format!("{file}.map")).ok().map(Into::into);
+    let (id, version) = (manifest.id, manifest.version);
+    let name = Path::new(&file).file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let rule_sets = rulesets::read(dir)?;
+    RuleSets::from_files(&rule_sets)?;
+    let bundle = Bundle { id, version, file: name, source: source.into(), map, rule_sets };
+    bundle.checked().map(Some).map_err(|error| reject(&file, None, error.to_string()))
+}
+
+/// Returns the files to watch for changes to the rules in this directory.
+pub fn files(dir: &Path) -> Vec<PathBuf> {
+    let rules = manifest(dir).ok().flatten().and_then(|manifest| manifest.rules);
+    let rules = rules.into_iter().flat_map(|file| [dir.join(&file), dir.join(file + ".map")]);
+    let rule_sets = rulesets::paths(dir).unwrap_or_default();
+    std::iter::once(dir.join(manifest::FILE)).chain(rules).chain(rule_sets).collect()
+}
+
+/// Encodes a bundle for the Raft log.
+pub fn deflate(bundle: &Bundle) -> std::io::Result<Vec<u8>> {
+    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
+    encoder.write_all(&serde_json::to_vec(bundle)?)?;
+    encoder.finish()
+}
+
+/// Decodes the output of [`deflate`]. Returns `None` for any other input.
+pub fn inflate(packed: &[u8]) -> Option<Bundle> {
+    // JSON escaping makes a string at most six times longer.
+    let mut text = Vec::new();
+    DeflateDecoder::new(packed).take(6 * BUNDLE_BYTES_MAX).read_to_end(&mut text).ok()?;
+    serde_json::from_slice(&text).ok()
+}

@@ -1,0 +1,264 @@
+//! `AsyncAPI` documentation of the private room and spectator events.
+
+use serde_json::{Value, json};
+use serverv2_base::events::Event;
+use serverv2_battle::schema::NanoIdText;
+use serverv2_machine::limits::PRIVATE_ROOM_SPECTATORS_MAX;
+
+use super::{EventDoc, EventText, schema_ref, status};
+use crate::sockets::private_rooms::{PrivateRoomInfo, SessionInfo};
+use crate::sockets::wire::Status;
+
+const MEMBER_ERRORS: &[&str] = &["NOT_IN_ROOM"];
+const JOIN_ERRORS: &[&str] = &[
+    "ROOM_NOT_FOUND",
+    "ALREADY_IN_ROOM",
+    "INVALID_STATE",
+    "INVALID_PASSWORD",
+    "PACK_LOCK_MISMATCH",
+    "ASSET_LOCK_MISMATCH",
+    "ROOM_FULL",
+];
+
+/// Returns the documentation of a private room or spectator event.
+pub(super) fn event_doc(event: Event) -> EventDoc {
+    let done = |word| Some(status(Status::new(word)));
+    let (payload, data, codes): (Option<Value>, Option<Value>, &'static [&'static str]) =
+        match event {
+            Event::CreatePrivateRoom => (
+                Some(object(&[], &[("config", config())])),
+                Some(object(&["roomCode"], &[("roomCode", code())])),
+                &["ALREADY_IN_ROOM", "INVALID_STATE", "INVALID_CONFIG", "INVALID_RULESET"],
+            ),
+            Event::JoinPrivateRoom => (
+                Some(object(
+                    &["roomCode"],
+                    &[
+                        ("roomCode", code()),
+                        ("password", text()),
+                        ("clientPackLock", lock()),
+                        ("clientAssetLock", lock()),
+                    ],
+                )),
+                done("JOINED"),
+                JOIN_ERRORS,
+            ),
+            Event::JoinPrivateRoomAsSpectator => (
+                Some(object(
+                    &["roomCode"],
+                    &[
+                        ("roomCode", code()),
+                        ("clientPackLock", lock()),
+                        ("clientAssetLock", lock()),
+                    ],
+                )),
+                done("JOINED"),
+                JOIN_ERRORS,
+            ),
+            Event::LeavePrivateRoom => (None, done("LEFT"), MEMBER_ERRORS),
+            Event::TogglePrivateRoomReady => (
+                Some(object(&[], &[("team", team())])),
+                done("READY_TOGGLED"),
+                &["NOT_IN_ROOM", "ROOM_NOT_FOUND", "INVALID_TEAM", "TEAM_VALIDATION_FAILED"],
+            ),
+            Event::StartPrivateRoomBattle => (
+                Some(object(&["hostTeam"], &[("hostTeam", team())])),
+                Some(object(
+                    &["battleMode"],
+                    &[
+                        ("battleMode", json!({"enum": ["server", "p2p"]})),
+                        ("battleRoomId", schema_ref::<NanoIdText>()),
+                        ("battleHost", schema_ref::<SessionInfo<'static>>()),
+                    ],
+                )),
+                &["NOT_IN_ROOM", "INVALID_STATE", "INVALID_TEAM", "TEAM_VALIDATION_FAILED"],
+            ),
+            Event::SendPrivateRoomPeerSignal => (
+                Some(object(
+                    &["targetPlayerId", "signal"],
+                    &[
+                        ("targetPlayerId", schema_ref::<NanoIdText>()),
+                        ("targetSessionId", text()),
+                        ("signal", json!({"type": "object"})),
+                    ],
+                )),
+                done("FORWARDED"),
+                &["NOT_IN_ROOM", "INVALID_STATE", "PLAYER_NOT_FOUND", "SIGNAL_TARGET_NOT_FOUND"],
+            ),
+            Event::SwitchToSpectator => (
+                Some(json!({"type": "object"})),
+                done("SWITCHED"),
+                &["NOT_IN_ROOM", "INVALID_STATE", "PLAYER_NOT_FOUND"],
+            ),
+            Event::SwitchToPlayer => (
+                Some(object(&["team"], &[("team", team())])),
+                done("SWITCHED"),
+                &[
+                    "NOT_IN_ROOM",
+                    "INVALID_STATE",
+                    "SPECTATOR_NOT_FOUND",
+                    "PLAYER_LIMIT_REACHED",
+                    "INVALID_TEAM",
+                ],
+            ),
+            Event::GetPrivateRoomInfo => (
+                Some(object(&["roomCode"], &[("roomCode", code())])),
+                Some(room_or_null()),
+                &["ROOM_NOT_FOUND"],
+            ),
+            Event::GetCurrentPrivateRoom => (None, Some(room_or_null()), &[]),
+            Event::UpdatePrivateRoomRuleSet => (
+                Some(object(&["ruleSetId"], &[("ruleSetId", text())])),
+                done("UPDATED"),
+                &["NOT_IN_ROOM", "NOT_HOST", "INVALID_STATE", "INVALID_RULESET"],
+            ),
+            Event::UpdatePrivateRoomConfig => (
+                Some(config()),
+                done("UPDATED"),
+                &["NOT_IN_ROOM", "NOT_HOST", "INVALID_STATE", "INVALID_RULESET", "INVALID_CONFIG"],
+            ),
+            Event::TransferPrivateRoomHost => (
+                Some(target()),
+                done("TRANSFERRED"),
+                &["NOT_IN_ROOM", "NOT_HOST", "PLAYER_NOT_FOUND", "CANNOT_TRANSFER_TO_SELF"],
+            ),
+            Event::KickPlayerFromPrivateRoom => (
+                Some(target()),
+                done("KICKED"),
+                &["NOT_IN_ROOM", "NOT_HOST", "PLAYER_NOT_FOUND", "CANNOT_KICK_SELF"],
+            ),
+            Event::JoinSpectateBattle => (
+                Some(object(&["battleRoomId"], &[("battleRoomId", schema_ref::<NanoIdText>())])),
+                done("SPECTATING"),
+                &[],
+            ),
+            _ => (Some(json!({"type": "object"})), done("LEFT_SPECTATE"), &[]),
+        };
+    EventDoc { about: event_text(event), payload, data, codes }
+}
+
+fn object(required: &[&str], properties: &[(&str, Value)]) -> Value {
+    let properties: serde_json::Map<_, _> =
+        properties.iter().map(|(name, schema)| ((*name).to_owned(), schema.clone())).collect();
+    let mut object = json!({"type": "object", "properties": properties});
+    if !required.is_empty() {
+        object["required"] = json!(required);
+    }
+    object
+}
+
+fn text() -> Value {
+    json!({"type": "string"})
+}
+
+fn lock() -> Value {
+    json!({"type": "object", "description": "Compared with the lock that the room requires."})
+}
+
+fn code() -> Value {
+    json!({"type": "string", "minLength": 6, "maxLength": 6, "description": "Case-insensitive."})
+}
+
+fn target() -> Value {
+    object(&["targetPlayerId"], &[("targetPlayerId", schema_ref::<NanoIdText>())])
+}
+
+fn team() -> Value {
+    json!({"type": "array", "items": {"$ref": "#/components/schemas/PetSchema"}})
+}
+
+fn room_or_null() -> Value {
+    json!({"oneOf": [schema_ref::<PrivateRoomInfo<'static>>(), {"type": "null"}]})
+}
+
+fn config() -> Value {
+    object(
+        &[],
+        &[
+            ("ruleSetId", text()),
+            ("isPrivate", json!({"type": "boolean"})),
+            ("password", text()),
+            ("battleMode", json!({"enum": ["server", "p2p"], "default": "server"})),
+            ("p2pTransport", json!({"enum": ["auto", "webrtc", "webtransport", "relay"]})),
+            ("requiredPackLock", json!({"type": "object"})),
+            ("requiredAssetLock", json!({"type": "object"})),
+        ],
+    )
+}
+
+fn event_text(event: Event) -> EventText {
+    match event {
+        Event::CreatePrivateRoom => (
+            "Create a private room.",
+            "The caller becomes the host. The server runs the battle unless `battleMode` is `p2p`, in which case \
+             the browsers do. A room with `isPrivate` has a password. A room is closed after a day without \
+             changes.",
+        ),
+        Event::JoinPrivateRoom => (
+            "Join a private room as a player.",
+            "A room has two players. A session that is in another room, in the queue or in a battle must leave it \
+             first.",
+        ),
+        Event::JoinPrivateRoomAsSpectator => ("Join a private room as a spectator.", SPECTATORS),
+        Event::LeavePrivateRoom => (
+            "Leave the private room.",
+            "If the host leaves, the player who joined first becomes the host. If there is none, the room is closed.",
+        ),
+        Event::TogglePrivateRoomReady => (
+            "Get ready with a team, or cancel by omitting the team.",
+            "The host does not need to be ready. Has no effect during a battle.",
+        ),
+        Event::StartPrivateRoomBattle => (
+            "Start the private room's battle.",
+            "Only the host may start it, once the other player is ready. `hostTeam` is empty if the host is a \
+             spectator. All members are notified by `roomUpdate`; there is no `matchSuccess`.",
+        ),
+        Event::SendPrivateRoomPeerSignal => (
+            "Relay a signal from one browser to another.",
+            "For rooms whose browsers run the battle themselves. The signal is delivered as a `privateRoomEvent` \
+             of type `peerSignal`. The server does not inspect it.",
+        ),
+        Event::SwitchToSpectator => {
+            ("Switch from player to spectator.", "Not allowed during a battle.")
+        }
+        Event::SwitchToPlayer => (
+            "Switch from spectator to player.",
+            "Not allowed during a battle. The team is validated when a battle starts.",
+        ),
+        Event::GetPrivateRoomInfo => (
+            "Get the state of a private room.",
+            "Returns null to a former member if the room is closed or they have left it. A client that tries many \
+             different codes finds no rooms for the next ten minutes.",
+        ),
+        Event::GetCurrentPrivateRoom => (
+            "Get the private room that this session is in.",
+            "Returns null if there is none. A new session takes the place of a disconnected session of the same player.",
+        ),
+        Event::UpdatePrivateRoomRuleSet => (
+            "Change the room's rule set.",
+            "Only the host may change it. The other player must get ready again.",
+        ),
+        Event::UpdatePrivateRoomConfig => (
+            "Change the room's configuration.",
+            "Only the host may change it. If it includes a rule set, the other player must get ready again.",
+        ),
+        Event::TransferPrivateRoomHost => {
+            ("Make another member the host.", "The new host may be a spectator.")
+        }
+        Event::KickPlayerFromPrivateRoom => {
+            ("Remove a member from the room.", "The member may be a player or a spectator.")
+        }
+        Event::JoinSpectateBattle => (
+            "Spectate a battle.",
+            "The spectator first receives a `battleEvent` of type `BATTLE_START` whose `data` is the full state, \
+             and then the battle's messages. Members of a private room see everything. In any other battle, a \
+             spectator sees of each player only what the opponent may see.",
+        ),
+        _ => ("Stop spectating.", "Also succeeds if the session is not spectating."),
+    }
+}
+
+const SPECTATORS: &str =
+    "A room has at most 100 spectators. A room with a password does not accept spectators.";
+const _: () =
+    assert!(PRIVATE_ROOM_SPECTATORS_MAX == 100, "update the limit in the description above");

@@ -1,0 +1,299 @@
+//! Intercepts requests to `/socket.io/` before they reach the Socket.IO library, to hide the differences between its
+//! transports and the Node server's from clients and proxies.
+//!
+//! * The library pings as soon as a session opens, which hand-written clients mistake for the response to their first
+//!   packet. That ping is answered here, so a client sees its first ping after `pingInterval`.
+//! * The library closes a polling session if its WebSocket upgrade fails, which is common behind proxies. So the
+//!   WebSocket is probed here (`upgrade.rs`), and handed to the library only once the client has switched to it.
+//! * A poll that the client aborts may have lost packets, so the session is closed and the client opens a new one.
+//! * A polling session has no connection of its own that counts towards the connection limit, so polling sessions are
+//!   limited here.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::extract::{Query, Request, State};
+use axum::http::header::{CONTENT_TYPE, HeaderName};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use hyper::upgrade::{OnUpgrade, Upgraded};
+use hyper_util::rt::TokioIo;
+use serde::Deserialize;
+use socketioxide::service::SocketIoService;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
+use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
+use tower::{Service, ServiceExt};
+use tracing::debug;
+
+use super::admission::ConnectAttempts;
+use super::replay_stream::ReplayStream;
+use super::transport::retry_later;
+use super::upgrade::{Upgrades, WebSocketGuard, await_upgrade};
+use crate::net::Connection;
+use crate::sockets::disconnector::Disconnector;
+
+/// Timeout for a client to complete a WebSocket upgrade.
+pub const UPGRADE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for the library's initial ping, which is sent immediately.
+const PING_TIMEOUT: Duration = Duration::from_secs(1);
+/// Maximum size of an open packet or an error response, in bytes.
+const RESPONSE_BYTES_MAX: usize = 4_096;
+/// Engine.IO packets.
+const PONG: &str = "3";
+const NOOP: &str = "6";
+
+/// The Socket.IO library's service, with the state needed to intercept its requests.
+pub(super) struct TransportFrontend {
+    library: SocketIoService<Router>,
+    upgrades: Arc<Upgrades>,
+    disconnector: Disconnector,
+    /// Limits the number of sessions that start with polling.
+    polling_permits: Arc<Semaphore>,
+}
+
+/// Permit of one polling session, held until the library drops the session's initial request.
+#[derive(Clone)]
+struct PollingPermit(#[expect(dead_code, reason = "held")] Arc<OwnedSemaphorePermit>);
+
+/// The Engine.IO query parameters.
+#[derive(Deserialize)]
+struct EngineIoQuery {
+    #[serde(rename = "EIO")]
+    protocol: String,
+    transport: String,
+    sid: Option<String>,
+}
+
+/// An Engine.IO open packet.
+#[derive(Deserialize)]
+struct OpenPacket {
+    sid: String,
+}
+
+/// Middleware that handles requests to `/socket.io/` and passes all others on.
+pub(super) async fn serve(
+    State(front): State<Arc<TransportFrontend>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let rest = request.uri().path().strip_prefix("/socket.io");
+    if !rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) {
+        return next.run(request).await;
+    }
+    let query = Query::<EngineIoQuery>::try_from_uri(request.uri());
+    let Ok(Query(EngineIoQuery { protocol, transport, sid })) = query else {
+        return front.library(request).await;
+    };
+    let is_id = |sid: &String| sid.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
+    match (transport.as_str(), sid, request.method()) {
+        // The library rejects these with its own error.
+        _ if protocol != "4" => front.library(request).await,
+        (_, Some(sid), _) if !is_id(&sid) => front.library(request).await,
+        ("websocket", None, _) => front.open_websocket(request),
+        ("websocket", Some(sid), _) => front.try_websocket(request, sid).await,
+        ("polling", None, &Method::GET) => front.open_polling(request).await,
+        ("polling", Some(sid), &Method::GET) => front.poll(request, sid).await,
+        _ => front.library(request).await,
+    }
+}
+
+impl TransportFrontend {
+    /// `polling_max` is the maximum number of sessions that started with polling.
+    pub(super) fn new(
+        library: SocketIoService<Router>,
+        disconnector: Disconnector,
+        polling_max: usize,
+    ) -> Arc<Self> {
+        let polling_permits = Arc::new(Semaphore::new(polling_max));
+        Arc::new(Self { library, upgrades: Arc::default(), disconnector, polling_permits })
+    }
+
+    async fn library(&self, request: Request) -> Response {
+        let response: Result<_, Infallible> = self.library.clone().oneshot(request).await;
+        let Ok(response) = response;
+        response.map(Body::new)
+    }
+
+    /// Sends a request to the library on behalf of a polling session's client.
+    async fn send_as_client(&self, sid: &str, method: Method, packet: &'static str) -> Response {
+        let uri = format!("/socket.io/?EIO=4&transport=polling&sid={sid}");
+        match Request::builder().method(method).uri(uri).body(Body::from(packet)) {
+            Ok(request) => self.library(request).await,
+            // An id that is invalid in a URI cannot have come from the library.
+            Err(_) => bad_request(),
+        }
+    }
+
+    async fn open_polling(&self, request: Request) -> Response {
+        let Ok(permit) = self.polling_permits.clone().try_acquire_owned() else {
+            return retry_later();
+        };
+        let mut request = initial_request(request);
+        request.extensions_mut().insert(PollingPermit(Arc::new(permit)));
+        let (parts, body) = self.library(request).await.into_parts();
+        let Ok(body) = to_bytes(body, RESPONSE_BYTES_MAX).await else { return bad_request() };
+        let opened = body.strip_prefix(b"0").map(serde_json::from_slice::<OpenPacket>);
+        if let Some(Ok(OpenPacket { sid })) = opened {
+            // Only the ping can be pending, because the client does not know its session id yet.
+            let ping = timeout(PING_TIMEOUT, self.send_as_client(&sid, Method::GET, ""));
+            if ping.await.is_ok() {
+                self.send_as_client(&sid, Method::POST, PONG).await;
+            }
+        }
+        Response::from_parts(parts, Body::from(body))
+    }
+
+    async fn poll(&self, request: Request, sid: String) -> Response {
+        let upgrade = self.upgrades.get_or_create(&sid);
+        let poll = PollGuard { disconnector: &self.disconnector, sid: Some(sid) };
+        let response = tokio::select! {
+            biased;
+            response = self.library(request) => response,
+            // The library has not returned any packets yet, so none are lost.
+            () = upgrade.blocked_by_poll() => ([(CONTENT_TYPE, "text/plain; charset=UTF-8")], NOOP).into_response(),
+        };
+        poll.complete();
+        response
+    }
+
+    fn open_websocket(&self, mut request: Request) -> Response {
+        let Ok(accepted) = create_response_with_body(&request, Body::empty) else {
+            return bad_request();
+        };
+        let upgrade = hyper::upgrade::on(&mut request);
+        let (library, request) = (self.library.clone(), initial_request(request));
+        tokio::spawn(async move {
+            if let Some(stream) = stream(upgrade).await {
+                hand_over(library, ReplayStream::opening(stream), request).await;
+            }
+        });
+        accepted
+    }
+
+    /// Accepts a WebSocket for a polling session. Polling continues until the client completes the upgrade.
+    async fn try_websocket(&self, mut request: Request, sid: String) -> Response {
+        let Ok(accepted) = create_response_with_body(&request, Body::empty) else {
+            return bad_request();
+        };
+        // An empty POST checks whether the session exists and is polling.
+        let probe = self.send_as_client(&sid, Method::POST, "").await;
+        let is_polling = probe.status() == StatusCode::OK;
+        if !is_polling {
+            let (parts, body) = probe.into_parts();
+            let body = to_bytes(body, RESPONSE_BYTES_MAX).await.unwrap_or_default();
+            if is_unknown(&body) {
+                return Response::from_parts(parts, Body::from(body));
+            }
+        }
+        let trial = if is_polling {
+            WebSocketGuard::acquire(self.upgrades.get_or_create(&sid))
+        } else {
+            None
+        };
+        let upgrade = hyper::upgrade::on(&mut request);
+        let (library, request) = (self.library.clone(), copy_from_read_buffer(request));
+        tokio::spawn(async move {
+            let Some(mut stream) = stream(upgrade).await else { return };
+            // A session has at most one WebSocket. Any other is closed without affecting the session.
+            let Some(trial) = trial else { return };
+            match timeout(UPGRADE_TIMEOUT, await_upgrade(&mut stream, &trial)).await {
+                Ok(Ok(buffered)) => {
+                    if let Some(connection) = request.extensions().get::<Connection>() {
+                        connection.adopt_session(&sid);
+                    }
+                    hand_over(library, ReplayStream::upgraded(stream, buffered, trial), request)
+                        .await;
+                }
+                Ok(Err(error)) => {
+                    debug!(socket.id = sid, %error, "WebSocket upgrade failed: continuing with polling");
+                }
+                Err(_) => {
+                    debug!(socket.id = sid, "WebSocket upgrade timed out: continuing with polling")
+                }
+            }
+        });
+        accepted
+    }
+}
+
+/// Prepares the initial request of a session.
+fn initial_request(request: Request) -> Request {
+    let mut request = copy_from_read_buffer(request);
+    request.extensions_mut().insert(ConnectAttempts::default());
+    request
+}
+
+/// Copies the request's URI and headers out of the connection's read buffer. The library keeps them for the life of the
+/// socket, which would otherwise keep the whole buffer alive.
+fn copy_from_read_buffer(request: Request) -> Request {
+    let (mut parts, body) = request.into_parts();
+    let mut headers = HeaderMap::with_capacity(parts.headers.len());
+    for (name, value) in &parts.headers {
+        let name = HeaderName::from_bytes(name.as_str().as_bytes());
+        let value = HeaderValue::from_bytes(value.as_bytes());
+        // Cannot fail: the bytes come from a valid header.
+        if let (Ok(name), Ok(value)) = (name, value) {
+            headers.append(name, value);
+        }
+    }
+    parts.headers = headers;
+    if let Ok(uri) = parts.uri.to_string().parse() {
+        parts.uri = uri;
+    }
+    Request::from_parts(parts, body)
+}
+
+async fn stream(upgrade: OnUpgrade) -> Option<TokioIo<Upgraded>> {
+    upgrade.await.ok().map(TokioIo::new)
+}
+
+async fn hand_over(
+    mut library: SocketIoService<Router>,
+    stream: ReplayStream<TokioIo<Upgraded>>,
+    request: Request,
+) {
+    if let Err(error) = library.call((stream, request.map(|_| ()))).await {
+        debug!(%error, "the Socket.IO library rejected a WebSocket");
+    }
+}
+
+/// Returns whether the body is the library's error for an unknown session.
+fn is_unknown(body: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct EngineIoError {
+        code: String,
+    }
+    serde_json::from_slice::<EngineIoError>(body).is_ok_and(|error| error.code == "1")
+}
+
+/// Returns the same response as the library does for a bad transport request.
+fn bad_request() -> Response {
+    let body = r#"{"code":"3","message":"Bad request"}"#;
+    (StatusCode::BAD_REQUEST, [(CONTENT_TYPE, "application/json")], body).into_response()
+}
+
+/// Guard for a poll in progress. Closes the session if it is dropped before the poll is answered.
+struct PollGuard<'a> {
+    disconnector: &'a Disconnector,
+    sid: Option<String>,
+}
+
+impl PollGuard<'_> {
+    fn complete(mut self) {
+        self.sid = None;
+    }
+}
+
+impl Drop for PollGuard<'_> {
+    fn drop(&mut self) {
+        if let Some(sid) = self.sid.take() {
+            debug!(socket.id = sid, "a poll was aborted");
+            self.disconnector.close_polling(sid);
+        }
+    }
+}

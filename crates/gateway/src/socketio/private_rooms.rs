@@ -1,0 +1,379 @@
+//! Handlers for private room events (contract 3.11), which turn them into commands.
+//!
+//! Clients rely on all members being notified of a change before its requester is acked. An ack therefore waits until
+//! this node has delivered the command's effects, and a read never returns a room state that the local members have not
+//! been notified of.
+
+mod config;
+mod errors;
+pub(super) mod former_members;
+mod teams;
+
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde_json::{Value as Json, json};
+use serverv2_machine::{
+    ChangePrivateRoom, Command, InPrivateRoom, JoinPrivateRoom, OpenPrivateRoom, PlayerId,
+    PrivateRoom, PrivateRoomChange, PrivateRoomCode, PrivateRoomRejection, Rejection, Reply,
+    SessionKey,
+};
+use serverv2_raft::ProposeError;
+use tokio::time::timeout;
+
+use self::config::RoomConfigUpdate;
+use self::errors::from_rejection;
+pub(super) use self::teams::purpose;
+use serverv2_base::events::{Event, Push};
+use serverv2_battle::team::admission::TeamPurpose;
+use serverv2_stores::credentials::passwords;
+
+use super::{ACK_TIMEOUT, EventRequest, Gateway};
+use crate::announce::{Announcement, To};
+use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo, SessionInfo, battle_mode};
+use crate::sockets::socket::{LocalSocket, Responder};
+use crate::sockets::wire::{AckError, Status, unavailable_error};
+
+/// Maximum number of attempts for a change if the rules keep changing concurrently.
+const ATTEMPTS_MAX: usize = 3;
+/// Maximum size of a peer signal, in bytes.
+pub const SIGNAL_BYTES_MAX: usize = 48 * 1024;
+
+impl Gateway {
+    /// Handles a private room event.
+    pub(super) async fn handle_private_room_event(&self, req: EventRequest) {
+        match req.responder.event() {
+            Event::GetPrivateRoomInfo => self.private_room_info(req).await,
+            Event::GetCurrentPrivateRoom => self.current_private_room(req).await,
+            Event::SendPrivateRoomPeerSignal => self.relay_signal(req).await,
+            _ => self.change_private_room(req).await,
+        }
+    }
+
+    async fn change_private_room(&self, req: EventRequest) {
+        let active_pack = || self.cluster.read(|machine, _| machine.active_pack().cloned()).value;
+        for _ in 0..ATTEMPTS_MAX {
+            let (event, pack) = (req.responder.event(), active_pack());
+            let command = match self.private_room_command(event, &req).await {
+                Ok(command) => command,
+                Err(refusal) => return self.reject(req, refusal).await,
+            };
+            match self.commit_and_notify(&req, command).await {
+                Ok(reply) => {
+                    self.ack_private_room_event(req.responder, &reply);
+                    // If a pack was activated meanwhile, its recheck may have run before this change.
+                    if pack != active_pack() {
+                        self.recheck_player(&req.socket.session).await;
+                    }
+                    return;
+                }
+                // The change was validated against rules that have since changed, so retry.
+                Err(ProposeError::Rejected(Rejection::PrivateRoom(
+                    PrivateRoomRejection::OtherRules,
+                ))) => {}
+                Err(ProposeError::Rejected(rejection)) => {
+                    return req.responder.reject(from_rejection(event, &rejection));
+                }
+                Err(_) => return req.responder.reject(unavailable_error(event)),
+            }
+        }
+        let event = req.responder.event();
+        req.responder.reject(from_rejection(event, &PrivateRoomRejection::OtherRules.into()));
+    }
+
+    /// Validates an event and builds the command to propose.
+    async fn private_room_command(
+        &self,
+        event: Event,
+        req: &EventRequest,
+    ) -> Result<Command, AckError> {
+        let (socket, payload) = (&req.socket, req.payload());
+        let session = socket.session.clone();
+        let change = match event {
+            Event::CreatePrivateRoom => {
+                let requested = RoomConfigUpdate::read(payload.get("config").unwrap_or(payload))?;
+                let config = requested.config(None, &self.codes, self.rule_set_resolver().await)?;
+                return Ok(OpenPrivateRoom { session, config }.into());
+            }
+            Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator => {
+                return self.join_private_room(event, socket, payload);
+            }
+            Event::StartPrivateRoomBattle => {
+                let private_room = self.current_room_of(event, &session)?;
+                return self
+                    .start_private_room(&private_room, &session, &payload["hostTeam"])
+                    .await;
+            }
+            Event::LeavePrivateRoom => PrivateRoomChange::Leave,
+            Event::TogglePrivateRoomReady => {
+                let private_room = self.current_room_of(event, &session)?;
+                let rule_set = private_room.config.rule_set.clone();
+                let team = match payload.get("team") {
+                    None | Some(Json::Null) => None,
+                    Some(pets) => Some(
+                        self.private_room_team(
+                            &private_room,
+                            &session,
+                            pets,
+                            purpose(&private_room),
+                        )
+                        .await?,
+                    ),
+                };
+                PrivateRoomChange::GetReady { team, rule_set }
+            }
+            Event::SwitchToSpectator => PrivateRoomChange::Watch,
+            Event::SwitchToPlayer => {
+                let private_room = self.current_room_of(event, &session)?;
+                let pets = payload.get("team").unwrap_or(&Json::Null);
+                PrivateRoomChange::Play {
+                    team: self
+                        .private_room_team(&private_room, &session, pets, TeamPurpose::Seat)
+                        .await?,
+                }
+            }
+            Event::UpdatePrivateRoomRuleSet => {
+                let id =
+                    payload.get("ruleSetId").and_then(Json::as_str).filter(|id| !id.is_empty());
+                let id = id.ok_or_else(errors::no_rule_set)?;
+                PrivateRoomChange::SetRules { rule_set: self.rule_set_resolver().await(Some(id)) }
+            }
+            Event::UpdatePrivateRoomConfig => {
+                let private_room = self.current_room_of(event, &session)?;
+                let requested = RoomConfigUpdate::read(payload.get("config").unwrap_or(payload))?;
+                let resets_ready = requested.has_rule_set();
+                let before = Some(&private_room.config);
+                let config =
+                    requested.config(before, &self.codes, self.rule_set_resolver().await)?;
+                PrivateRoomChange::Configure { config, again: resets_ready }
+            }
+            Event::TransferPrivateRoomHost => {
+                PrivateRoomChange::HandOver { to: target(event, payload)? }
+            }
+            _ => PrivateRoomChange::Kick { player: target(event, payload)? },
+        };
+        Ok(ChangePrivateRoom { session, change }.into())
+    }
+
+    fn join_private_room(
+        &self,
+        event: Event,
+        socket: &LocalSocket,
+        payload: &Json,
+    ) -> Result<Command, AckError> {
+        let unknown = || from_rejection(event, &PrivateRoomRejection::Unknown.into());
+        let session = socket.session.clone();
+        let code = room_code(payload).ok_or_else(unknown)?;
+        let salt = self.cluster.read(|machine, _| {
+            let private_room = machine.private_room(&code)?;
+            Some(private_room.config.password.map(|password| password.salt))
+        });
+        if salt.value.is_none() {
+            self.guesses.record_miss(&socket.address, &code);
+        }
+        if self.guesses.is_blocked(&socket.address) {
+            return Err(unknown());
+        }
+        let password_text = payload.get("password").and_then(Json::as_str);
+        let hash =
+            |salt: [u8; 16]| password_text.map(|text| passwords::hash(&self.codes, &salt, text));
+        let lock = |name: &str| {
+            let lock = payload.get(name).filter(|lock| lock.is_object());
+            lock.map(|lock| Arc::from(lock.to_string()))
+        };
+        let join = JoinPrivateRoom {
+            session,
+            code,
+            password: salt.value.flatten().and_then(hash),
+            packs: lock("clientPackLock"),
+            assets: lock("clientAssetLock"),
+            watches: event == Event::JoinPrivateRoomAsSpectator,
+        };
+        Ok(join.into())
+    }
+
+    fn current_room_of(
+        &self,
+        event: Event,
+        session: &SessionKey,
+    ) -> Result<Arc<PrivateRoom>, AckError> {
+        let private_room =
+            self.cluster.read(|machine, _| machine.private_room_of(session).cloned()).value;
+        private_room.ok_or_else(|| from_rejection(event, &PrivateRoomRejection::NotIn.into()))
+    }
+
+    /// Proposes a command and waits until its effects have been delivered to the local sockets.
+    async fn commit_and_notify(
+        &self,
+        req: &EventRequest,
+        command: Command,
+    ) -> Result<Reply, ProposeError> {
+        let (request, key) = (self.cluster.next_request(), req.key.clone());
+        let committed =
+            self.cluster.submit_with_deadline(req.deadline, request, command, key).await?;
+        let reply = committed.outcome.map_err(ProposeError::Rejected)?;
+        self.wait_until_delivered(committed.index).await;
+        Ok(reply)
+    }
+
+    /// Waits, with a timeout, until everything up to `index` has been delivered to the local sockets.
+    async fn wait_until_delivered(&self, index: u64) {
+        let mut delivered = self.delivered.clone();
+        let seen = delivered.wait_for(|delivered| *delivered >= index);
+        let _ = timeout(ACK_TIMEOUT, seen).await;
+    }
+
+    /// Sends the ack for a change or its retry.
+    pub(super) fn ack_private_room_event(&self, responder: Responder, reply: &Reply) {
+        let status = |status: &'static str| Status::new(status);
+        match (responder.event(), reply) {
+            (Event::CreatePrivateRoom, Reply::InPrivateRoom(InPrivateRoom { code, .. })) => {
+                responder.success(json!({"roomCode": code}));
+            }
+            (
+                Event::StartPrivateRoomBattle,
+                Reply::InPrivateRoom(InPrivateRoom { code, battle }),
+            ) => {
+                let private_room =
+                    self.cluster.read(|machine, _| machine.private_room(code).cloned()).value;
+                let host =
+                    private_room.as_ref().and_then(|private_room| private_room.battle_host());
+                let mut started = json!({"battleMode": battle_mode(battle.is_none())});
+                if let Some(battle) = battle {
+                    started["battleRoomId"] = json!(battle);
+                }
+                if let Some(host) = host {
+                    started["battleHost"] = json!(SessionInfo::from(host));
+                }
+                responder.success(started);
+            }
+            (Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator, _) => {
+                responder.success(status("JOINED"));
+            }
+            (Event::LeavePrivateRoom, _) => responder.success(status("LEFT")),
+            (Event::TogglePrivateRoomReady, _) => responder.success(status("READY_TOGGLED")),
+            (Event::SwitchToSpectator | Event::SwitchToPlayer, _) => {
+                responder.success(status("SWITCHED"));
+            }
+            (Event::UpdatePrivateRoomRuleSet | Event::UpdatePrivateRoomConfig, _) => {
+                responder.success(status("UPDATED"));
+            }
+            (Event::TransferPrivateRoomHost, _) => responder.success(status("TRANSFERRED")),
+            (Event::KickPlayerFromPrivateRoom, _) => responder.success(status("KICKED")),
+            _ => responder.error("INVALID_REQUEST_ID"),
+        }
+    }
+
+    async fn private_room_info(&self, req: EventRequest) {
+        let (event, session) = (req.responder.event(), &req.socket.session);
+        let unknown = || from_rejection(event, &PrivateRoomRejection::Unknown.into());
+        let Some(code) = room_code(req.payload()) else {
+            return req.responder.reject(unknown());
+        };
+        let found = self.cluster.read(|machine, _| machine.private_room(&code).cloned());
+        // Clients treat this ack as an update, so it must not overtake earlier notifications.
+        self.wait_until_delivered(found.index).await;
+        let address = &req.socket.address;
+        match found.value {
+            Some(private_room) if private_room.member(session).is_some() => {
+                req.responder.success(PrivateRoomInfo::new(&private_room, Some(session)));
+            }
+            Some(private_room) if !self.guesses.is_blocked(address) => {
+                req.responder.success(PrivateRoomInfo::new(&private_room, None));
+            }
+            // After an error a client keeps polling forever; after null it forgets the room.
+            None if self.legacy_rooms.was_in(session.player, &code) => {
+                req.responder.success(Json::Null);
+            }
+            _ => {
+                self.guesses.record_miss(address, &code);
+                req.responder.reject(unknown());
+            }
+        }
+    }
+
+    /// Acks with the session's room. If a disconnected session of the same player is in a room, this session takes its
+    /// place.
+    async fn current_private_room(&self, req: EventRequest) {
+        let session = req.socket.session.clone();
+        let read_room = || {
+            self.cluster.read(|machine, _| {
+                let is_elsewhere = machine.private_rooms_of(session.player).next().is_some();
+                (machine.private_room_of(&session).cloned(), is_elsewhere)
+            })
+        };
+        let mut found = read_room();
+        if let (None, true) = &found.value {
+            let change = PrivateRoomChange::Return;
+            let command = ChangePrivateRoom { session: session.clone(), change }.into();
+            // If this is rejected, the place presumably still belongs to the other session.
+            if self.commit_and_notify(&req, command).await.is_ok() {
+                found = read_room();
+            }
+        }
+        self.wait_until_delivered(found.index).await;
+        let (private_room, _) = found.value;
+        req.responder.success(
+            private_room
+                .as_ref()
+                .map(|private_room| PrivateRoomInfo::new(private_room, Some(&session))),
+        );
+    }
+
+    /// Relays a peer signal to another browser without inspecting it.
+    async fn relay_signal(&self, req: EventRequest) {
+        let event = req.responder.event();
+        let private_room = match self.current_room_of(event, &req.socket.session) {
+            Ok(private_room) => private_room,
+            Err(refusal) => return req.responder.reject(refusal),
+        };
+        if !private_room.config.is_among_peers {
+            return req.responder.reject(errors::no_signals());
+        }
+        let target = match target(event, req.payload()) {
+            Ok(target) => target,
+            Err(refusal) => return req.responder.reject(refusal),
+        };
+        let target_session = req.payload().get("targetSessionId").and_then(Json::as_str);
+        let is_target = |session: &SessionKey| {
+            session.player == target
+                && target_session.is_none_or(|id| session.session.as_str() == id)
+        };
+        let Some(to) = private_room.members().find(|member| is_target(&member.session)) else {
+            return req
+                .responder
+                .reject(errors::no_target(private_room.member_of(target).is_some()));
+        };
+        let data = json!(PrivateRoomEvent::PeerSignal {
+            room_code: private_room.code.as_str(),
+            from: SessionInfo::from(&req.socket.session),
+            to: SessionInfo::from(&to.session),
+            signal: req.payload().get("signal").unwrap_or(&Json::Null),
+            timestamp: serverv2_base::system::random::wall_ms(),
+        });
+        if data.to_string().len() > SIGNAL_BYTES_MAX {
+            return req.responder.error("PAYLOAD_TOO_LARGE");
+        }
+        let it = Announcement {
+            to: To::Player(target),
+            event: Push::PrivateRoomEvent.name().to_owned(),
+            data,
+        };
+        match self.announcer.get() {
+            Some(announcer) if announcer.announce(it).await.is_ok() => {
+                req.responder.success(Status::new("FORWARDED"));
+            }
+            _ => req.responder.reject(unavailable_error(event)),
+        }
+    }
+}
+
+/// Parses a room code as players type it, ignoring case and surrounding whitespace.
+fn room_code(payload: &Json) -> Option<PrivateRoomCode> {
+    payload.get("roomCode")?.as_str()?.trim().to_ascii_uppercase().parse().ok()
+}
+
+fn target(event: Event, payload: &Json) -> Result<PlayerId, AckError> {
+    let id = payload.get("targetPlayerId").and_then(|id| PlayerId::deserialize(id).ok());
+    id.ok_or_else(|| from_rejection(event, &PrivateRoomRejection::TargetUnknown.into()))
+}

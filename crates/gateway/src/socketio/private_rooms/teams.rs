@@ -1,0 +1,108 @@
+//! Validates the teams of a private room against the room's rule set.
+
+use std::sync::Arc;
+
+use serde_json::Value as Json;
+use serverv2_battle::rulesets::RuleSets;
+use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
+use serverv2_machine::{
+    CheckedTeam, Command, PrivateRoom, RuleSetChoice, RuleSetId, SessionKey,
+    StartCheckedPrivateRoom, StartPrivateRoom,
+};
+
+use super::errors;
+use crate::socketio::Gateway;
+use crate::socketio::teams::ActivePack;
+use crate::sockets::wire::AckError;
+
+/// Returns the purpose for which this room's teams are validated.
+pub(in crate::socketio) fn purpose(private_room: &PrivateRoom) -> TeamPurpose {
+    if private_room.config.is_among_peers { TeamPurpose::PeerBattle } else { TeamPurpose::Battle }
+}
+
+impl Gateway {
+    /// Validates a team that a member sent, and returns it in its stored form.
+    pub(super) async fn private_room_team(
+        &self,
+        private_room: &PrivateRoom,
+        session: &SessionKey,
+        team: &Json,
+        purpose: TeamPurpose,
+    ) -> Result<Arc<str>, AckError> {
+        let candidate = to_candidate(private_room, session, team, purpose)?;
+        let active = self.active_pack().await.ok_or_else(errors::no_engine)?;
+        admit(&active, private_room, candidate, purpose).await
+    }
+
+    /// Builds the command that starts a room's battle. All teams are validated again against one pack, because the pack
+    /// or the room may have changed since the players became ready.
+    pub(super) async fn start_private_room(
+        &self,
+        private_room: &PrivateRoom,
+        session: &SessionKey,
+        host_team: &Json,
+    ) -> Result<Command, AckError> {
+        let active = self.active_pack().await.ok_or_else(errors::no_engine)?;
+        let (mut team, mut others) = (None, Vec::new());
+        let purpose = purpose(private_room);
+        // Otherwise the state machine rejects the command and gives the reason.
+        if private_room.host == session.player && private_room.is_waiting() {
+            if private_room.players.iter().any(|member| member.session == *session) {
+                let candidate = to_candidate(private_room, session, host_team, purpose)?;
+                team = Some(admit(&active, private_room, candidate, purpose).await?);
+            }
+            for member in private_room.players.iter().filter(|member| member.session != *session) {
+                let Some(stored) = &member.team else { continue };
+                let player = member.session.player;
+                let candidate = SubmittedTeam::stored(player, &member.name, stored);
+                let admitted = admit(&active, private_room, candidate, purpose).await?;
+                others.push(CheckedTeam::new(player, stored, admitted));
+            }
+        }
+        let rule_set = private_room.config.rule_set.clone();
+        let clocks = active.engine.rule_sets().get_or_default(Some(rule_set.as_str())).clocks();
+        let clocks = self.settings.effective_clocks(clocks);
+        let start = StartPrivateRoom { session: session.clone(), team, rule_set, clocks };
+        let checked = StartCheckedPrivateRoom { start: start.clone(), pack: active.pack, others };
+        Ok(self.newest_supported([checked.into()], start.into()))
+    }
+
+    /// Returns a function that resolves a room's optional rule set ID to the rule set that applies.
+    pub(super) async fn rule_set_resolver(&self) -> impl Fn(Option<&str>) -> RuleSetId + use<> {
+        let active = self.active_pack().await;
+        let rule_sets = active.map_or_else(RuleSets::default, |it| it.engine.rule_sets().clone());
+        move |id| rule_sets.get_or_default(id).queue().rule_set
+    }
+}
+
+fn to_candidate(
+    private_room: &PrivateRoom,
+    session: &SessionKey,
+    team: &Json,
+    purpose: TeamPurpose,
+) -> Result<SubmittedTeam, AckError> {
+    if team.is_null() || team.as_array().is_some_and(Vec::is_empty) {
+        let is_host_team = private_room.host == session.player && purpose != TeamPurpose::Seat;
+        return Err(if is_host_team { errors::no_host_team() } else { errors::no_team() });
+    }
+    let name = private_room.member(session).map_or("?", |member| &*member.name);
+    Ok(SubmittedTeam::named(session.player, name, team.clone()))
+}
+
+async fn admit(
+    active: &ActivePack,
+    private_room: &PrivateRoom,
+    candidate: SubmittedTeam,
+    purpose: TeamPurpose,
+) -> Result<Arc<str>, AckError> {
+    let choice = RuleSetChoice::Named(private_room.config.rule_set.clone());
+    match active.admit(candidate, &choice, purpose).await {
+        Ok(admitted) => Ok(admitted.team),
+        // The room's page shows all violations.
+        Err(TeamRejection::RuleSet(violations)) => {
+            let texts: Vec<_> = violations.into_iter().map(|violation| violation.message).collect();
+            Err(errors::bad_team(texts.join("; ")))
+        }
+        Err(refused) => Err(errors::bad_team(refused.to_string())),
+    }
+}

@@ -1,0 +1,327 @@
+//! The outbox of one client. Messages are delivered in the order in which they were sent, from any thread.
+//!
+//! A socket's writer wakes on the first message and writes it immediately. A turn produces about ten messages on
+//! another thread, each of which would cost its own wake-up and write. [`batched`] buffers the messages that its
+//! thread sends and flushes them at once.
+//!
+//! Newer clients start listening for a match only after they have processed the ack that they are queued, and miss a
+//! match that arrives at the same time. A short pause separates the two, during which events are held and acks are
+//! still sent.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde::ser::SerializeTuple;
+use serde::{Serialize, Serializer};
+use serde_json::value::RawValue;
+use serverv2_machine::{PlayerId, SocketId};
+use socketioxide::extract::{AckSender, SocketRef};
+use socketioxide::{SendError, SocketError, TransportType};
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, info};
+
+use super::counters::DisconnectReason;
+use super::disconnector::Disconnector;
+
+/// Maximum number of buffered messages, and of events held during a pause. A client that exceeds it is disconnected.
+const BUFFERED_MAX: usize = 4_096;
+/// Time that a client needs to process its queue ack: with polling, which delivers packets in batches, and with a
+/// WebSocket.
+const PAUSE_POLLING: Duration = Duration::from_millis(100);
+const PAUSE_WEBSOCKET: Duration = Duration::from_millis(20);
+
+thread_local! {
+    /// The outboxes in which this thread has buffered messages. `None` outside [`batched`].
+    static BATCHED_OUTBOXES: RefCell<Option<Vec<Arc<Outbox>>>> = const { RefCell::new(None) };
+}
+
+/// A buffered message.
+enum OutboxMessage {
+    Event(Event),
+    Ack(AckSender, Box<RawValue>),
+    /// Marks the start of events that must wait until the client has processed its queue ack.
+    Pause,
+}
+
+enum Event {
+    /// A game event with its single argument.
+    Game(&'static str, Box<RawValue>),
+    Other(Box<str>, EventArguments),
+}
+
+impl Event {
+    fn emit(&self, io: &SocketRef) -> Result<(), SendError> {
+        match self {
+            Self::Game(name, argument) => io.emit(name, argument),
+            Self::Other(name, arguments) => io.emit(name, arguments),
+        }
+    }
+}
+
+/// An event's arguments, serialised as separate values.
+struct EventArguments(Vec<Box<RawValue>>);
+
+impl Serialize for EventArguments {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut tuple = serializer.serialize_tuple(self.0.len())?;
+        self.0.iter().try_for_each(|argument| tuple.serialize_element(argument))?;
+        tuple.end()
+    }
+}
+
+#[derive(Default)]
+struct OutboxBuffer {
+    /// Buffered messages in send order. At most [`BUFFERED_MAX`].
+    messages: Vec<OutboxMessage>,
+    /// Events held by the current pause, all older than the buffered messages. At most [`BUFFERED_MAX`]. `None` if there
+    /// is no pause.
+    paused: Option<Vec<OutboxMessage>>,
+    /// The time by which the client will have processed its queue ack.
+    pause_until: Option<Instant>,
+}
+
+/// The ordered outbox of one socket.
+pub(super) struct Outbox {
+    id: SocketId,
+    player: PlayerId,
+    io: SocketRef,
+    disconnector: Disconnector,
+    disconnect: AtomicBool,
+    closed: CancellationToken,
+    buffer: Mutex<OutboxBuffer>,
+    /// The runtime on which the timer of a pause runs.
+    runtime: Handle,
+}
+
+/// Runs the closure, buffering the messages that it sends, and then flushes them in one task on the sockets' runtime.
+pub(crate) fn batched(runtime: &Handle, send: impl FnOnce()) {
+    /// Flushes on drop, so that it also happens after a panic.
+    struct FlushGuard<'a>(&'a Handle);
+    impl Drop for FlushGuard<'_> {
+        fn drop(&mut self) {
+            let outboxes = BATCHED_OUTBOXES.take().unwrap_or_default();
+            if !outboxes.is_empty() {
+                self.0.spawn(async move { outboxes.iter().for_each(|outbox| outbox.flush()) });
+            }
+        }
+    }
+    BATCHED_OUTBOXES.set(Some(Vec::new()));
+    let _flush = FlushGuard(runtime);
+    send();
+}
+
+impl Outbox {
+    /// Must be called on the runtime that writes to the sockets.
+    pub(super) fn new(
+        id: SocketId,
+        player: PlayerId,
+        io: SocketRef,
+        disconnector: Disconnector,
+        closed: CancellationToken,
+    ) -> Arc<Self> {
+        let (disconnect, buffer) = Default::default();
+        let runtime = Handle::current();
+        Arc::new(Self { id, player, io, disconnector, disconnect, closed, buffer, runtime })
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.closed.is_cancelled()
+    }
+
+    /// Sends an event with one argument.
+    pub(super) fn emit<T: Serialize>(self: &Arc<Self>, event: &'static str, argument: &T) {
+        let later = || Some(OutboxMessage::Event(Event::Game(event, to_raw_json(argument)?)));
+        if !self.try_buffer(later) {
+            self.send_event(|io| io.emit(event, argument), later);
+        }
+    }
+
+    /// Sends an event with a tuple of arguments.
+    pub(super) fn emit_args<T: Serialize>(self: &Arc<Self>, event: &str, arguments: &T) {
+        let later = || {
+            let arguments = serde_json::from_str(to_raw_json(arguments)?.get()).ok()?;
+            Some(OutboxMessage::Event(Event::Other(event.into(), EventArguments(arguments))))
+        };
+        self.send_event(|io| io.emit(event, arguments), later);
+    }
+
+    /// Sends the ack for an event.
+    pub(super) fn send_ack<T: Serialize>(self: &Arc<Self>, ack: AckSender, answer: &T) {
+        let mut ack = Some(ack);
+        if self.try_buffer(|| Some(OutboxMessage::Ack(ack.take()?, to_raw_json(answer)?))) {
+            return;
+        }
+        if let Some(ack) = ack {
+            let mut buffer = self.buffer.lock();
+            let before = self.flush_locked(&mut buffer);
+            let said = before.and_then(|()| ack.send(answer));
+            drop(buffer);
+            self.handle_result(said);
+        }
+    }
+
+    /// Records that the client has just been sent its queue ack.
+    pub(super) fn queued(&self) {
+        let pause = match self.io.transport_type() {
+            TransportType::Polling => PAUSE_POLLING,
+            TransportType::Websocket => PAUSE_WEBSOCKET,
+        };
+        self.buffer.lock().pause_until = Some(Instant::now() + pause);
+    }
+
+    /// Holds all further events until the client has processed its queue ack.
+    pub(super) fn pause(self: &Arc<Self>) {
+        if !self.try_buffer(|| Some(OutboxMessage::Pause)) {
+            let mut buffer = self.buffer.lock();
+            let before = self.flush_locked(&mut buffer);
+            self.start_pause(&mut buffer);
+            drop(buffer);
+            self.handle_result(before);
+        }
+    }
+
+    fn start_pause(self: &Arc<Self>, buffer: &mut OutboxBuffer) {
+        if let Some(paused) = &mut buffer.paused {
+            return paused.push(OutboxMessage::Pause);
+        }
+        let until = buffer.pause_until.take().filter(|until| *until > Instant::now());
+        if let Some(until) = until {
+            buffer.paused = Some(Vec::new());
+            let outbox = self.clone();
+            self.runtime.spawn(async move {
+                sleep_until(until).await;
+                outbox.end_pause();
+            });
+        }
+    }
+
+    fn end_pause(self: &Arc<Self>) {
+        let mut buffer = self.buffer.lock();
+        let later = std::mem::take(&mut buffer.messages);
+        buffer.messages = buffer.paused.take().unwrap_or_default();
+        buffer.messages.extend(later);
+        let result = self.flush_locked(&mut buffer);
+        drop(buffer);
+        self.handle_result(result);
+    }
+
+    /// Buffers a message if this thread is inside [`batched`], and returns whether it is.
+    fn try_buffer(self: &Arc<Self>, message: impl FnOnce() -> Option<OutboxMessage>) -> bool {
+        let fits = BATCHED_OUTBOXES.with_borrow_mut(|held| {
+            let outboxes = held.as_mut()?;
+            let Some(message) = message() else { return Some(true) };
+            if !outboxes.iter().any(|outbox| Arc::ptr_eq(outbox, self)) {
+                outboxes.push(Arc::clone(self));
+            }
+            let mut buffer = self.buffer.lock();
+            let fits = buffer.messages.len() < BUFFERED_MAX;
+            if fits {
+                buffer.messages.push(message);
+            }
+            Some(fits)
+        });
+        if fits == Some(false) {
+            self.disconnect(DisconnectReason::SlowReader);
+        }
+        fits.is_some()
+    }
+
+    /// Sends an event after the buffered messages, or holds it during a pause.
+    fn send_event(
+        self: &Arc<Self>,
+        now: impl FnOnce(&SocketRef) -> Result<(), SendError>,
+        later: impl FnOnce() -> Option<OutboxMessage>,
+    ) {
+        // The lock keeps concurrent senders in order. Sending only enqueues, so it is held briefly.
+        let mut buffer = self.buffer.lock();
+        let before = self.flush_locked(&mut buffer);
+        let said = before.and_then(|()| match &mut buffer.paused {
+            Some(paused) => later().map_or(Ok(()), |said| hold(paused, said)),
+            None => now(&self.io),
+        });
+        drop(buffer);
+        self.handle_result(said);
+    }
+
+    fn flush(self: &Arc<Self>) {
+        let result = self.flush_locked(&mut self.buffer.lock());
+        self.handle_result(result);
+    }
+
+    /// Enqueues all buffered messages on the socket, stopping at the first failure.
+    fn flush_locked(self: &Arc<Self>, buffer: &mut OutboxBuffer) -> Result<(), SendError> {
+        let mut all = std::mem::take(&mut buffer.messages);
+        let result = all.drain(..).try_for_each(|message| match message {
+            OutboxMessage::Ack(ack, answer) => ack.send(&answer),
+            OutboxMessage::Pause => {
+                self.start_pause(buffer);
+                Ok(())
+            }
+            OutboxMessage::Event(event) => match &mut buffer.paused {
+                Some(paused) => hold(paused, OutboxMessage::Event(event)),
+                None => event.emit(&self.io),
+            },
+        });
+        // Reuse the allocation.
+        buffer.messages = all;
+        result
+    }
+
+    fn handle_result(&self, result: Result<(), SendError>) {
+        match result {
+            Ok(()) => {}
+            Err(SendError::Socket(SocketError::InternalChannelFull)) => {
+                self.disconnect(DisconnectReason::SlowReader)
+            }
+            Err(error) => {
+                debug!(socket.id = %self.id, %error, "message not sent: the socket is closing")
+            }
+        }
+    }
+
+    /// Closes the transport, so that the client reconnects automatically.
+    pub(super) fn disconnect(&self, reason: DisconnectReason) {
+        if self.disconnect.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        info!(player.id = %self.player, socket.id = %self.id, why = reason.text(), "disconnecting a socket");
+        self.disconnector.disconnect(&self.io, reason);
+        // The library reports no close if it has nothing left to close, so signal it here.
+        self.closed.cancel();
+    }
+
+    /// Disconnects the client so that it does not reconnect automatically.
+    pub(super) fn dismiss(self: &Arc<Self>, reason: DisconnectReason) {
+        if self.disconnect.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        info!(player.id = %self.player, socket.id = %self.id, why = reason.text(), "dismissing a socket");
+        self.end_pause();
+        self.disconnector.dismiss(&self.io, reason);
+        self.closed.cancel();
+    }
+}
+
+fn to_raw_json<T: Serialize>(value: &T) -> Option<Box<RawValue>> {
+    match serde_json::value::to_raw_value(value) {
+        Ok(text) => Some(text),
+        Err(error) => {
+            debug!(%error, "message not sent: it cannot be serialised");
+            None
+        }
+    }
+}
+
+/// Holds an event until the pause ends.
+fn hold(paused: &mut Vec<OutboxMessage>, message: OutboxMessage) -> Result<(), SendError> {
+    if paused.len() >= BUFFERED_MAX {
+        return Err(SendError::Socket(SocketError::InternalChannelFull));
+    }
+    paused.push(message);
+    Ok(())
+}

@@ -1,0 +1,363 @@
+//! The Socket.IO wire types of private rooms. A plain "room" holds one battle.
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use serverv2_battle::engine::reason_on_wire;
+use serverv2_battle::schema::NanoIdText;
+use serverv2_machine::{
+    Member, NanoId, PRIVATE_ROOM_PLAYERS, PlayerId, PrivateRoom, PrivateRoomChanged,
+    PrivateRoomConfig, PrivateRoomNotice, PrivateRoomResult, PrivateRoomStage, RoomId, SessionKey,
+};
+use utoipa::ToSchema;
+
+/// A private room, as visible to one of its members.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = PrivateRoom)]
+pub(crate) struct PrivateRoomInfo<'a> {
+    #[schema(value_type = NanoIdText)]
+    id: NanoId,
+    config: ConfigInfo<'a>,
+    /// At most two players, in the order in which they joined.
+    players: Vec<MemberInfo<'a>>,
+    spectators: Vec<MemberInfo<'a>>,
+    /// `waiting`, or `started` while a battle is running.
+    status: &'static str,
+    /// Milliseconds since the Unix epoch.
+    created_at: u64,
+    /// Time of the last change. Reads do not count.
+    last_activity: u64,
+    /// The battle's room, if the server runs the battle.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<NanoIdText>, nullable = false)]
+    battle_room_id: Option<RoomId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    battle_host: Option<SessionInfo<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    last_battle_result: Option<ResultInfo>,
+}
+
+/// The configuration of a private room.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = PrivateRoomConfig)]
+pub(crate) struct ConfigInfo<'a> {
+    /// The code used to join: six upper-case letters and digits.
+    room_code: &'a str,
+    #[schema(value_type = NanoIdText)]
+    host_player_id: PlayerId,
+    rule_set_id: &'a str,
+    max_players: usize,
+    is_private: bool,
+    /// `server`, or `p2p` if a client requested it.
+    battle_mode: &'static str,
+    p2p_transport: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>, nullable = false)]
+    required_pack_lock: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>, nullable = false)]
+    required_asset_lock: Option<&'a RawValue>,
+}
+
+/// A member of a private room.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = PrivateRoomMember)]
+pub(crate) struct MemberInfo<'a> {
+    #[schema(value_type = NanoIdText)]
+    player_id: PlayerId,
+    player_name: &'a str,
+    session_id: &'a str,
+    /// Absent for spectators.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    is_ready: Option<bool>,
+    /// Milliseconds since the Unix epoch.
+    joined_at: u64,
+    /// `online` or `offline`.
+    connection_status: &'static str,
+    /// Visible only to its owner, or to all members during a peer-to-peer battle.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Vec<Object>>, nullable = false)]
+    team: Option<&'a RawValue>,
+}
+
+/// A player's session.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = PrivateRoomSession)]
+pub(crate) struct SessionInfo<'a> {
+    #[schema(value_type = NanoIdText)]
+    pub(crate) player_id: PlayerId,
+    pub(crate) session_id: &'a str,
+}
+
+impl<'a> From<&'a SessionKey> for SessionInfo<'a> {
+    fn from(session: &'a SessionKey) -> Self {
+        Self { player_id: session.player, session_id: session.session.as_str() }
+    }
+}
+
+/// The result of a private room's last battle.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = PrivateBattleResult)]
+pub(crate) struct ResultInfo {
+    /// Null if there is no winner.
+    #[schema(value_type = Option<NanoIdText>)]
+    winner: Option<PlayerId>,
+    /// As in `BATTLE_END`, or `aborted` if the battle could not continue.
+    reason: &'static str,
+    /// Milliseconds since the Unix epoch.
+    ended_at: u64,
+    #[schema(value_type = NanoIdText)]
+    battle_room_id: RoomId,
+}
+
+impl From<PrivateRoomResult> for ResultInfo {
+    fn from(result: PrivateRoomResult) -> Self {
+        Self {
+            winner: result.winner(),
+            reason: result.outcome.map_or("aborted", |outcome| reason_on_wire(outcome.reason)),
+            ended_at: result.at.0,
+            battle_room_id: result.room,
+        }
+    }
+}
+
+/// An event sent to a private room's members (`privateRoomEvent`).
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(tag = "type", content = "data", rename_all = "camelCase", rename_all_fields = "camelCase")]
+#[schema(as = PrivateRoomNews)]
+pub(crate) enum PrivateRoomEvent<'a> {
+    /// The whole room, sent after each change.
+    RoomUpdate(PrivateRoomInfo<'a>),
+    PlayerJoined(MemberInfo<'a>),
+    SpectatorJoined(MemberInfo<'a>),
+    PlayerLeft {
+        #[schema(value_type = NanoIdText)]
+        player_id: PlayerId,
+    },
+    /// Also sent to the player who was kicked.
+    PlayerKicked {
+        #[schema(value_type = NanoIdText)]
+        player_id: PlayerId,
+        #[schema(value_type = NanoIdText)]
+        kicked_by: PlayerId,
+    },
+    PlayerReady {
+        #[schema(value_type = NanoIdText)]
+        player_id: PlayerId,
+        is_ready: bool,
+    },
+    PlayerSwitchedToSpectator {
+        #[schema(value_type = NanoIdText)]
+        player_id: PlayerId,
+    },
+    SpectatorSwitchedToPlayer {
+        #[schema(value_type = NanoIdText)]
+        player_id: PlayerId,
+    },
+    RoomConfigChanged {
+        old_config: ConfigInfo<'a>,
+        new_config: ConfigInfo<'a>,
+        #[schema(value_type = NanoIdText)]
+        changed_by: PlayerId,
+    },
+    RuleSetChanged {
+        rule_set_id: &'a str,
+        #[schema(value_type = NanoIdText)]
+        changed_by: PlayerId,
+    },
+    HostTransferred {
+        #[schema(value_type = NanoIdText)]
+        old_host_id: PlayerId,
+        #[schema(value_type = NanoIdText)]
+        new_host_id: PlayerId,
+        /// The previous host, or `system` if they left.
+        transferred_by: &'a str,
+    },
+    BattleFinished {
+        battle_result: ResultInfo,
+    },
+    RoomClosed {
+        reason: &'static str,
+    },
+    /// A signalling message from another browser, for this player only.
+    PeerSignal {
+        room_code: &'a str,
+        from: SessionInfo<'a>,
+        to: SessionInfo<'a>,
+        #[schema(value_type = Object)]
+        signal: &'a serde_json::Value,
+        /// Milliseconds since the Unix epoch.
+        timestamp: u64,
+    },
+}
+
+impl<'a> PrivateRoomInfo<'a> {
+    /// Builds the view for this session, or for a non-member if `viewer` is `None`.
+    pub(crate) fn new(private_room: &'a PrivateRoom, viewer: Option<&SessionKey>) -> Self {
+        let shows_teams =
+            viewer.is_some() && private_room.stage == PrivateRoomStage::FightsAmongPeers;
+        let player = |member: &'a Member| {
+            let is_own = viewer == Some(&member.session);
+            let team = member.team.as_deref().filter(|_| is_own || shows_teams).and_then(pets);
+            MemberInfo { is_ready: Some(member.is_ready), team, ..MemberInfo::new(member) }
+        };
+        Self {
+            id: private_room.id,
+            config: ConfigInfo::new(private_room, &private_room.config),
+            players: private_room.players.iter().map(player).collect(),
+            spectators: private_room.spectators.iter().map(MemberInfo::new).collect(),
+            status: if private_room.is_waiting() { "waiting" } else { "started" },
+            created_at: private_room.created.0,
+            last_activity: private_room.changed.0,
+            battle_room_id: match private_room.stage {
+                PrivateRoomStage::Fights(room) => Some(room),
+                PrivateRoomStage::Waiting | PrivateRoomStage::FightsAmongPeers => None,
+            },
+            battle_host: private_room
+                .battle_host()
+                .filter(|_| !private_room.is_waiting())
+                .map(Into::into),
+            last_battle_result: private_room.last_result.map(Into::into),
+        }
+    }
+}
+
+impl<'a> ConfigInfo<'a> {
+    fn new(private_room: &'a PrivateRoom, config: &'a PrivateRoomConfig) -> Self {
+        let raw = |text: &'a Option<std::sync::Arc<str>>| {
+            text.as_deref().and_then(|text| serde_json::from_str(text).ok())
+        };
+        Self {
+            room_code: private_room.code.as_str(),
+            host_player_id: private_room.host,
+            rule_set_id: config.rule_set.as_str(),
+            max_players: PRIVATE_ROOM_PLAYERS,
+            is_private: config.is_private,
+            battle_mode: battle_mode(config.is_among_peers),
+            p2p_transport: &config.transport,
+            required_pack_lock: raw(&config.pack_lock),
+            required_asset_lock: raw(&config.asset_lock),
+        }
+    }
+}
+
+/// Returns the clients' name for the battle mode.
+pub(crate) fn battle_mode(is_among_peers: bool) -> &'static str {
+    if is_among_peers { "p2p" } else { "server" }
+}
+
+impl<'a> MemberInfo<'a> {
+    fn new(member: &'a Member) -> Self {
+        Self {
+            player_id: member.session.player,
+            player_name: &member.name,
+            session_id: member.session.session.as_str(),
+            is_ready: None,
+            joined_at: member.joined.0,
+            connection_status: if member.is_connected() { "online" } else { "offline" },
+            team: None,
+        }
+    }
+}
+
+/// Extracts the pets from a team as the state machine stores it. Any other kind of team is returned unchanged.
+fn pets(team: &str) -> Option<&RawValue> {
+    #[derive(Deserialize)]
+    struct StoredTeam<'a> {
+        #[serde(borrow)]
+        team: &'a RawValue,
+    }
+    // Serde would also deserialise a list of one pet as this struct.
+    let stored = serde_json::from_str(team).ok().filter(|_| team.starts_with('{'));
+    stored.map(|StoredTeam { team }| team).or_else(|| serde_json::from_str(team).ok())
+}
+
+/// Returns the events to send to this session for a change, in order.
+pub(crate) fn events_for<'a>(
+    changed: &'a PrivateRoomChanged,
+    to: &SessionKey,
+) -> Vec<PrivateRoomEvent<'a>> {
+    let private_room = &*changed.private_room;
+    let mut events: Vec<_> =
+        changed.events.iter().filter_map(|news| event(private_room, news, to)).collect();
+    // A second update that shows the room as started would restart the battle in the players' clients.
+    let may_update =
+        private_room.is_waiting() || changed.events.contains(&PrivateRoomNotice::Started);
+    let sends_update = may_update && !changed.is_closed() && private_room.member(to).is_some();
+    events.extend(
+        sends_update
+            .then(|| PrivateRoomEvent::RoomUpdate(PrivateRoomInfo::new(private_room, Some(to)))),
+    );
+    events
+}
+
+fn event<'a>(
+    private_room: &'a PrivateRoom,
+    news: &'a PrivateRoomNotice,
+    to: &SessionKey,
+) -> Option<PrivateRoomEvent<'a>> {
+    Some(match news {
+        // The member who joined would otherwise see themselves twice.
+        PrivateRoomNotice::PlayerJoined(session) | PrivateRoomNotice::SpectatorJoined(session)
+            if session == to =>
+        {
+            return None;
+        }
+        PrivateRoomNotice::PlayerJoined(session) => {
+            let member = private_room.member(session)?;
+            let is_ready = Some(member.is_ready);
+            PrivateRoomEvent::PlayerJoined(MemberInfo { is_ready, ..MemberInfo::new(member) })
+        }
+        PrivateRoomNotice::SpectatorJoined(session) => {
+            PrivateRoomEvent::SpectatorJoined(MemberInfo::new(private_room.member(session)?))
+        }
+        PrivateRoomNotice::Left(player) => PrivateRoomEvent::PlayerLeft { player_id: *player },
+        PrivateRoomNotice::Kicked { player, by } => {
+            PrivateRoomEvent::PlayerKicked { player_id: *player, kicked_by: *by }
+        }
+        PrivateRoomNotice::Ready { player, is_ready } => {
+            PrivateRoomEvent::PlayerReady { player_id: *player, is_ready: *is_ready }
+        }
+        PrivateRoomNotice::BecameSpectator(player) => {
+            PrivateRoomEvent::PlayerSwitchedToSpectator { player_id: *player }
+        }
+        PrivateRoomNotice::BecamePlayer(player) => {
+            PrivateRoomEvent::SpectatorSwitchedToPlayer { player_id: *player }
+        }
+        PrivateRoomNotice::Configured { before, by } => PrivateRoomEvent::RoomConfigChanged {
+            old_config: ConfigInfo::new(private_room, before),
+            new_config: ConfigInfo::new(private_room, &private_room.config),
+            changed_by: *by,
+        },
+        PrivateRoomNotice::RuleSetChanged { rule_set, by } => {
+            PrivateRoomEvent::RuleSetChanged { rule_set_id: rule_set.as_str(), changed_by: *by }
+        }
+        PrivateRoomNotice::HostChanged { from, to, is_inherited } => {
+            PrivateRoomEvent::HostTransferred {
+                old_host_id: *from,
+                new_host_id: *to,
+                transferred_by: if *is_inherited { "system" } else { from.as_str() },
+            }
+        }
+        PrivateRoomNotice::BattleEnded(result) => {
+            PrivateRoomEvent::BattleFinished { battle_result: ResultInfo::from(*result) }
+        }
+        // The room update already reports this.
+        PrivateRoomNotice::Started => return None,
+        PrivateRoomNotice::Closed => {
+            PrivateRoomEvent::RoomClosed { reason: close_reason(private_room) }
+        }
+    })
+}
+
+/// Returns the reason for closing. A room that still has a player was closed for inactivity.
+fn close_reason(private_room: &PrivateRoom) -> &'static str {
+    if private_room.players.is_empty() { "房间为空" } else { "房间已过期" }
+}

@@ -1,0 +1,87 @@
+//! Errors of the operator API, each with a machine-readable code and a human-readable message.
+
+use axum::Json;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use serde::{Deserialize, Serialize};
+use serverv2_raft::{ChangeError, ProposeError};
+use serverv2_stores::records::RecordsError;
+
+/// Error returned when a command failed or its outcome is unknown.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OperatorError {
+    /// Always `false`, as in the error responses of `/api/v1/auth`.
+    success: bool,
+    /// Human-readable message.
+    pub(crate) message: String,
+    /// Stable, machine-readable code.
+    pub(crate) code: String,
+    /// Whether the same command may succeed later.
+    pub(crate) retryable: bool,
+    /// HTTP status, if it is not the default 409 or 503.
+    #[serde(skip)]
+    status: Option<u16>,
+}
+
+impl OperatorError {
+    /// Creates a permanent error.
+    pub(crate) fn new(code: &str, message: impl Into<String>) -> Self {
+        let (message, code) = (message.into(), code.to_owned());
+        Self { success: false, message, code, retryable: false, status: None }
+    }
+
+    /// Creates a retryable error.
+    pub(crate) fn retryable(code: &str, message: impl Into<String>) -> Self {
+        Self { retryable: true, ..Self::new(code, message) }
+    }
+
+    /// Overrides the HTTP status.
+    pub(crate) fn with_status(self, status: StatusCode) -> Self {
+        Self { status: Some(status.as_u16()), ..self }
+    }
+
+    /// Creates a not-found error.
+    pub(super) fn not_found(code: &str, message: impl Into<String>) -> Self {
+        Self::new(code, message).with_status(StatusCode::NOT_FOUND)
+    }
+
+    /// Converts a failed Raft proposal.
+    pub(super) fn proposal(error: &ProposeError) -> Self {
+        let text = error.to_string();
+        match error {
+            ProposeError::Rejected(_) | ProposeError::TooLarge => Self::new("REFUSED", text),
+            ProposeError::Busy | ProposeError::Unknown | ProposeError::Stopped => {
+                Self::retryable("CLUSTER_UNAVAILABLE", text)
+            }
+        }
+    }
+}
+
+impl From<ChangeError> for OperatorError {
+    fn from(ChangeError { code, message, retryable }: ChangeError) -> Self {
+        Self { success: false, message, code, retryable, status: None }
+    }
+}
+
+impl From<RecordsError> for OperatorError {
+    fn from(error: RecordsError) -> Self {
+        let text = format!("cannot look up players: {error}");
+        match error {
+            RecordsError::Rejected(_) | RecordsError::TooLarge | RecordsError::Failed => {
+                Self::new("RECORDS_REFUSED", text)
+            }
+            RecordsError::NoCluster | RecordsError::NoDatabase => {
+                Self::retryable("RECORDS_AWAY", text)
+            }
+        }
+    }
+}
+
+impl IntoResponse for OperatorError {
+    fn into_response(self) -> Response {
+        let default_status =
+            if self.retryable { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::CONFLICT };
+        let status = self.status.and_then(|status| StatusCode::from_u16(status).ok());
+        (status.unwrap_or(default_status), Json(self)).into_response()
+    }
+}

@@ -1,0 +1,197 @@
+//! Receives a request body: determines its content type and charset, and decompresses it.
+//!
+//! All bodies being read share one memory budget. When it is exhausted, the response is a 503 that asks the client to
+//! retry.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use axum::http::{HeaderMap, StatusCode};
+use http_body_util::BodyExt;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::charset::Charset;
+use super::coding::ContentCoding;
+use super::{ApiError, malformed};
+use crate::rest::App;
+
+/// Memory budget for all bodies being read, in addition to each body's free allowance.
+pub const BODIES_KIB_MAX: usize = 128 * 1024;
+/// Allowance per body that is not charged to the budget. It exceeds what our clients send, so a few huge bodies cannot
+/// lock other clients out.
+const FREE_BYTES: usize = 4 * 1024;
+/// Timeout for receiving a whole body.
+pub const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Number of bodies decompressed concurrently. Each needs a window of up to 16 MiB.
+const DECOMPRESS_CONCURRENCY: usize = 2;
+
+/// The shared limits for bodies that are being read.
+pub struct BodyBudget {
+    kib: Arc<Semaphore>,
+    decompressing: Arc<Semaphore>,
+}
+
+impl Default for BodyBudget {
+    fn default() -> Self {
+        let kib = Arc::new(Semaphore::new(BODIES_KIB_MAX));
+        Self { kib, decompressing: Arc::new(Semaphore::new(DECOMPRESS_CONCURRENCY)) }
+    }
+}
+
+/// One body's share of the memory budget.
+struct BodyReservation {
+    budget: Arc<Semaphore>,
+    permit: Option<OwnedSemaphorePermit>,
+}
+
+impl BodyReservation {
+    /// Grows the reservation to `bytes` in total. It never shrinks.
+    fn grow(&mut self, bytes: usize) -> Result<(), ApiError> {
+        let wanted_kib = bytes.saturating_sub(FREE_BYTES).div_ceil(1024);
+        let reserved_kib = self.permit.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
+        let Some(more) = wanted_kib.checked_sub(reserved_kib).filter(|more| *more > 0) else {
+            return Ok(());
+        };
+        let more = u32::try_from(more).unwrap_or(u32::MAX);
+        let permit = self.budget.clone().try_acquire_many_owned(more);
+        let permit = permit.map_err(|_| ApiError::unavailable())?;
+        match &mut self.permit {
+            Some(reservation) => reservation.merge(permit),
+            None => self.permit = Some(permit),
+        }
+        Ok(())
+    }
+}
+
+/// The content type of a body.
+pub(super) enum BodyKind {
+    Json,
+    Form,
+    Other,
+}
+
+impl BodyKind {
+    fn from_headers(headers: &HeaderMap) -> Self {
+        let essence = headers
+            .get(CONTENT_TYPE)
+            .and_then(|value| value.to_str().ok())
+            .map(|value| value.split(';').next().unwrap_or_default().trim().to_ascii_lowercase());
+        match essence.as_deref() {
+            Some("application/json") => Self::Json,
+            Some("application/x-www-form-urlencoded") => Self::Form,
+            _ => Self::Other,
+        }
+    }
+}
+
+/// A received body, without its byte order mark.
+pub(super) struct ReceivedBody {
+    pub(super) kind: BodyKind,
+    pub(super) charset: Charset,
+    /// Empty if the content type is not one that is parsed.
+    pub(super) bytes: Vec<u8>,
+    /// Released when the body is dropped.
+    _reservation: BodyReservation,
+}
+
+/// Reads and decompresses the whole body.
+pub(super) async fn read(app: &App, request: Request) -> Result<ReceivedBody, ApiError> {
+    let (parts, body) = request.into_parts();
+    let kind = BodyKind::from_headers(&parts.headers);
+    let mut reservation = BodyReservation { budget: app.bodies.kib.clone(), permit: None };
+    if matches!(kind, BodyKind::Other) {
+        let charset = Charset::Known(encoding_rs::UTF_8);
+        return Ok(ReceivedBody { kind, charset, bytes: Vec::new(), _reservation: reservation });
+    }
+    let coding = ContentCoding::from_headers(&parts.headers)?;
+    let receiving = async {
+        let bytes = collect(app, &parts.headers, body, &mut reservation).await?;
+        match coding {
+            Some(coding) if !bytes.is_empty() => decompress(app, coding, bytes, reservation).await,
+            _ => Ok((bytes, reservation)),
+        }
+    };
+    let timed_out =
+        |_| ApiError::new(StatusCode::REQUEST_TIMEOUT, "请求体接收超时", "BODY_TIMEOUT");
+    let (mut bytes, mut reservation) =
+        timeout(BODY_TIMEOUT, receiving).await.map_err(timed_out)??;
+    let (charset, bom_len) = Charset::detect(&parts.headers, &bytes)?;
+    bytes.drain(..bom_len);
+    // The decoded text, which is held in addition to the bytes, may be three times as long.
+    if !charset.is_utf_8() {
+        reservation.grow(4 * bytes.len())?;
+    }
+    Ok(ReceivedBody { kind, charset, bytes, _reservation: reservation })
+}
+
+/// Reads the whole body up to the size limit, reserving memory for each chunk.
+async fn collect(
+    app: &App,
+    headers: &HeaderMap,
+    mut body: Body,
+    reservation: &mut BodyReservation,
+) -> Result<Vec<u8>, ApiError> {
+    let max = app.settings.body_bytes_max;
+    let content_length = headers
+        .get(CONTENT_LENGTH)
+        .and_then(|value| value.to_str().ok())
+        .and_then(|value| value.parse::<u64>().ok());
+    if content_length.is_some_and(|length| length > max as u64) {
+        return Err(ApiError::too_large());
+    }
+    let mut bytes = Vec::new();
+    while let Some(frame) = body.frame().await {
+        // The client has disconnected or violated the protocol. Only in the latter case does it see this error.
+        let frame = frame.map_err(|_| malformed())?;
+        let Ok(chunk) = frame.into_data() else { continue };
+        if bytes.len() + chunk.len() > max {
+            return Err(ApiError::too_large());
+        }
+        reservation.grow(bytes.len() + chunk.len())?;
+        bytes.extend_from_slice(&chunk);
+    }
+    Ok(bytes)
+}
+
+/// Decompresses on a blocking thread, because a large body takes a while.
+async fn decompress(
+    app: &App,
+    coding: ContentCoding,
+    compressed: Vec<u8>,
+    mut reservation: BodyReservation,
+) -> Result<(Vec<u8>, BodyReservation), ApiError> {
+    let max = app.settings.body_bytes_max;
+    let permit = app.bodies.decompressing.clone().acquire_owned().await;
+    let decompressing = spawn_blocking(move || {
+        let _permit = permit;
+        let bytes = coding
+            .decompress(&compressed, max, |bytes| reservation.grow(compressed.len() + bytes))?;
+        Ok((bytes, reservation))
+    });
+    decompressing.await.unwrap_or_else(|_| Err(malformed()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_bodies_share_budget_and_small_ones_always_fit() {
+        let BodyBudget { kib: budget, .. } = BodyBudget::default();
+        let reservation = || BodyReservation { budget: budget.clone(), permit: None };
+        let (mut large, mut small) = (reservation(), reservation());
+        for kib in [1, 4, 5, 100_000, BODIES_KIB_MAX + 4] {
+            assert!(large.grow(kib * 1024).is_ok());
+        }
+        assert_eq!(budget.available_permits(), 0);
+        assert!(small.grow(FREE_BYTES).is_ok());
+        assert!(small.grow(FREE_BYTES + 1).is_err());
+        drop(large);
+        assert!(small.grow(FREE_BYTES + 1).is_ok());
+    }
+}

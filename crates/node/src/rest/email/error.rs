@@ -1,0 +1,114 @@
+//! Errors of `/api/v1/email`. Those that the contract defines for these routes have no `code` key; errors from the
+//! guards and for an unavailable cluster keep theirs.
+
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use serverv2_stores::records::RecordsError;
+use utoipa::ToSchema;
+
+use crate::rest::error::{ApiError, ErrorBody, json};
+use crate::rest::rate::TooMany;
+use crate::rest::responses::always_false;
+
+const FAILED: &str = "服务器内部错误";
+/// The wait in seconds that is reported to clients. It is always the same (contract 1.7).
+const RETRY_AFTER_S: u32 = 60;
+
+/// Error of an email route.
+#[derive(Debug)]
+pub(crate) enum EmailRouteError {
+    /// An error in the API's usual format.
+    Api(ApiError),
+    /// An error in these routes' format, without a code.
+    Plain(StatusCode, Plain),
+}
+
+/// An error without a code.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schema(as = PlainRefusal)]
+pub(crate) struct Plain {
+    #[schema(schema_with = always_false)]
+    success: bool,
+    /// Human-readable message, in Chinese.
+    message: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    valid: Option<bool>,
+    /// Seconds to wait before requesting another code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    rate_limit_seconds: Option<u32>,
+}
+
+/// An error of the email routes. Some have a code, others only a message.
+#[derive(ToSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "describes `Refusal`")]
+pub(super) enum EmailRefusal {
+    Coded(ErrorBody<'static>),
+    Plain(Plain),
+}
+
+/// Too many codes, or too many requests.
+#[derive(ToSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "describes the responses of two rate limits")]
+pub(super) enum EmailTooOften {
+    Requests(TooMany),
+    Codes(Plain),
+}
+
+impl EmailRouteError {
+    /// Creates an error with only a message.
+    pub(super) fn plain(status: StatusCode, message: impl Into<String>) -> Self {
+        let message = message.into();
+        let plain = Plain { success: false, message, valid: None, rate_limit_seconds: None };
+        Self::Plain(status, plain)
+    }
+
+    /// Creates the error for the first invalid field of a body.
+    pub(super) fn validation(message: impl Into<String>) -> Self {
+        Self::plain(StatusCode::BAD_REQUEST, message)
+    }
+
+    /// Creates the error for an invalid code, with `valid: false`.
+    pub(super) fn not_valid(message: &str) -> Self {
+        let message = message.to_owned();
+        let plain = Plain { success: false, message, valid: Some(false), rate_limit_seconds: None };
+        Self::Plain(StatusCode::BAD_REQUEST, plain)
+    }
+
+    /// Creates the error for codes that are requested too often.
+    pub(super) fn rate_limited() -> Self {
+        let message = "发送过于频繁，请稍后再试".to_owned();
+        let rate_limit_seconds = Some(RETRY_AFTER_S);
+        let plain = Plain { success: false, message, valid: None, rate_limit_seconds };
+        Self::Plain(StatusCode::TOO_MANY_REQUESTS, plain)
+    }
+
+    /// Converts a proposal error for which the route has no specific message.
+    pub(super) fn proposal(error: RecordsError) -> Self {
+        let error = ApiError::from_proposal(error, (FAILED, ""));
+        if error.status() == StatusCode::INTERNAL_SERVER_ERROR {
+            return Self::plain(StatusCode::INTERNAL_SERVER_ERROR, FAILED);
+        }
+        Self::Api(error)
+    }
+}
+
+impl From<ApiError> for EmailRouteError {
+    fn from(error: ApiError) -> Self {
+        Self::Api(error)
+    }
+}
+
+impl IntoResponse for EmailRouteError {
+    fn into_response(self) -> Response {
+        match self {
+            Self::Api(error) => error.into_response(),
+            Self::Plain(status, plain) => json(status, &plain),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Console tokens. They are signed like player tokens, but are only valid for the console.
+
+use jsonwebtoken::decode;
+use serde::{Deserialize, Serialize};
+
+use super::{InvalidToken, TOKEN_LEN_MAX, TokenKeys};
+
+/// The `type` claim of a console token, which no player token has.
+const CONSOLE: &str = "console";
+
+/// Permission level in the console.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Role {
+    /// Read-only access.
+    Viewer,
+    /// May also perform actions.
+    Operator,
+}
+
+/// Claims of a console token.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConsoleToken {
+    #[serde(rename = "type")]
+    kind: String,
+    /// The role that the token grants.
+    pub role: Role,
+    /// User name, for the logs.
+    pub name: String,
+    /// Expiry time, in seconds since the Unix epoch.
+    pub exp: u64,
+}
+
+impl ConsoleToken {
+    /// Creates claims that expire at `until_s`, in seconds since the Unix epoch.
+    pub fn new(role: Role, name: String, until_s: u64) -> Self {
+        Self { kind: CONSOLE.to_owned(), role, name, exp: until_s }
+    }
+}
+
+impl TokenKeys {
+    /// Signs a console token.
+    pub fn sign_console_token(&self, token: &ConsoleToken) -> String {
+        self.sign_claims(token)
+    }
+
+    /// Verifies a console token at `now_ms`, in milliseconds since the Unix epoch.
+    pub fn console_token(&self, text: &str, now_ms: u64) -> Result<ConsoleToken, InvalidToken> {
+        if text.len() > TOKEN_LEN_MAX {
+            return Err(InvalidToken);
+        }
+        let decode_with = |key| decode::<ConsoleToken>(text, key, &self.validation).ok();
+        let pass = self.accepted.iter().find_map(decode_with).ok_or(InvalidToken)?.claims;
+        let is_valid = pass.kind == CONSOLE && pass.exp.saturating_mul(1_000) > now_ms;
+        is_valid.then_some(pass).ok_or(InvalidToken)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serverv2_config::Secret;
+
+    use super::*;
+
+    #[test]
+    fn console_token_expires_and_is_not_a_player_token() {
+        let keys = TokenKeys::new(&Secret::new("one"), []);
+        let pass = ConsoleToken::new(Role::Viewer, "ann".into(), 100);
+        let text = keys.sign_console_token(&pass);
+        assert_eq!(keys.console_token(&text, 99_999), Ok(pass));
+        assert_eq!(keys.console_token(&text, 100_000), Err(InvalidToken));
+        assert_eq!(keys.access(&text, 0), Err(InvalidToken));
+        assert_eq!(keys.refresh(&text, 0), Err(InvalidToken));
+        assert_eq!(
+            TokenKeys::new(&Secret::new("two"), []).console_token(&text, 0),
+            Err(InvalidToken)
+        );
+    }
+}

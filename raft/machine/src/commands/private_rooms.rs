@@ -1,0 +1,446 @@
+//! Commands that create, join, change and start private rooms. The state that they act on is in
+//! [`crate::state::private_rooms`].
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::CommandHandler;
+use crate::applied::{Done, InPrivateRoom, Rejection};
+use crate::ids::{PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
+use crate::input::{Clocks, CodeHash};
+use crate::levels::QUEUES_LEVEL;
+use crate::limits::{
+    PRIVATE_ROOM_LOCK_BYTES_MAX, PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOM_TRANSPORT_LEN_MAX,
+    ROOMS_MAX, TEAM_BYTES_MAX,
+};
+use crate::private_rooms::{
+    HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomConfig,
+    PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
+};
+use crate::queues::BattleTerms;
+use crate::state::private_rooms::EditResult;
+use crate::state::rooms::RoomSide;
+use crate::state::{ApplyContext, Machine};
+
+/// Creates a private room with this session as its host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenPrivateRoom {
+    /// The host's session.
+    pub session: SessionKey,
+    /// The room's configuration.
+    pub config: PrivateRoomConfig,
+}
+
+impl CommandHandler for OpenPrivateRoom {
+    const POSITION: u32 = 41;
+    const KIND: u8 = 42;
+    const LEVEL: u32 = QUEUES_LEVEL;
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<InPrivateRoom, Rejection> {
+        check_config(&self.config)?;
+        let code = machine.open_private_room(ctx, &self.session, self.config.clone())?;
+        Ok(InPrivateRoom { code, battle: None })
+    }
+}
+
+impl fmt::Display for OpenPrivateRoom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "open-party {} rules={}", self.session, self.config.rule_set)
+    }
+}
+
+fn check_config(config: &PrivateRoomConfig) -> Result<(), Rejection> {
+    let locks = [&config.pack_lock, &config.asset_lock];
+    let fits = locks.into_iter().flatten().all(|lock| lock.len() <= PRIVATE_ROOM_LOCK_BYTES_MAX);
+    let fits = fits && config.transport.len() <= PRIVATE_ROOM_TRANSPORT_LEN_MAX;
+    if fits { Ok(()) } else { Err(Rejection::InputInvalid) }
+}
+
+/// Joins a private room.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JoinPrivateRoom {
+    /// The joining session.
+    pub session: SessionKey,
+    /// The room's code.
+    pub code: PrivateRoomCode,
+    /// The submitted password, hashed in the same way as the room's.
+    pub password: Option<CodeHash>,
+    /// The client's pack lock, as JSON text.
+    pub packs: Option<Arc<str>>,
+    /// The client's asset lock, as JSON text.
+    pub assets: Option<Arc<str>>,
+    /// Whether to join as a spectator instead of as a player.
+    pub watches: bool,
+}
+
+impl CommandHandler for JoinPrivateRoom {
+    const POSITION: u32 = 42;
+    const KIND: u8 = 43;
+    const LEVEL: u32 = QUEUES_LEVEL;
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<InPrivateRoom, Rejection> {
+        let private_room = machine.private_rooms.get(&self.code);
+        if private_room.is_some_and(|private_room| private_room.member(&self.session).is_some()) {
+            return Err(PrivateRoomRejection::Inside.into());
+        }
+        machine.check_free(&self.session)?;
+        self.check(private_room.ok_or(PrivateRoomRejection::Unknown)?)?;
+        machine.join_private_room(ctx, &self.code, &self.session, self.watches)?;
+        Ok(InPrivateRoom { code: self.code.clone(), battle: None })
+    }
+}
+
+impl JoinPrivateRoom {
+    /// Checks whether the session may join. The order of the checks determines which error clients get.
+    fn check(&self, private_room: &PrivateRoom) -> Result<(), PrivateRoomRejection> {
+        let PrivateRoom { config, .. } = private_room;
+        let mismatches = |required: &Option<Arc<str>>, actual: &Option<Arc<str>>| {
+            required.is_some() && required != actual
+        };
+        let matches_password = |it: &HashedPassword| {
+            self.password.is_some_and(|given| it.hash.constant_time_eq(&given))
+        };
+        if !private_room.is_waiting() {
+            Err(PrivateRoomRejection::NotWaiting)
+        } else if mismatches(&config.pack_lock, &self.packs) {
+            Err(PrivateRoomRejection::OtherPacks)
+        } else if mismatches(&config.asset_lock, &self.assets) {
+            Err(PrivateRoomRejection::OtherAssets)
+        } else if !config.password.as_ref().is_none_or(matches_password) {
+            Err(PrivateRoomRejection::WrongPassword)
+        } else if private_room.member_of(self.session.player).is_some() {
+            Err(PrivateRoomRejection::Inside)
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl fmt::Display for JoinPrivateRoom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "join-party {} {} watches={}", self.session, self.code, self.watches)
+    }
+}
+
+/// Applies a member's action to their private room.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangePrivateRoom {
+    /// The member's session.
+    pub session: SessionKey,
+    /// The action.
+    pub change: PrivateRoomChange,
+}
+
+/// An action of a private room member. Append-only: existing variants and their fields never change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PrivateRoomChange {
+    /// Leaves the room.
+    Leave,
+    /// Marks the player as ready with a team, or as not ready if there is no team.
+    GetReady {
+        /// The normalised team, as JSON text.
+        team: Option<Arc<str>>,
+        /// The rule set that the team was validated against.
+        rule_set: RuleSetId,
+    },
+    /// Switches from player to spectator.
+    Watch,
+    /// Switches from spectator to player, with a team.
+    Play {
+        /// The normalised team, as JSON text.
+        team: Arc<str>,
+    },
+    /// Replaces the room's configuration.
+    Configure {
+        /// The complete new configuration.
+        config: PrivateRoomConfig,
+        /// Whether the players must get ready again.
+        again: bool,
+    },
+    /// Makes another member the host.
+    HandOver {
+        /// The new host.
+        to: PlayerId,
+    },
+    /// Removes a member from the room.
+    Kick {
+        /// The member to remove.
+        player: PlayerId,
+    },
+    /// Takes the place of a disconnected session of the same player.
+    Return,
+    /// Changes the rule set. The players must get ready again.
+    SetRules {
+        /// The new rule set.
+        rule_set: RuleSetId,
+    },
+}
+
+impl CommandHandler for ChangePrivateRoom {
+    const POSITION: u32 = 43;
+    const KIND: u8 = 44;
+    const LEVEL: u32 = QUEUES_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        let Self { session, change } = self;
+        let player = session.player;
+        match change {
+            PrivateRoomChange::Leave => {
+                return machine.leave_private_room(ctx, session, None).map(|()| Done);
+            }
+            PrivateRoomChange::Return if machine.private_rooms.of_session(session).is_none() => {
+                let opened = machine.sessions.get(session).ok_or(Rejection::SessionGone)?.clone();
+                return machine.rejoin_private_room(ctx, session, &opened).map(|()| Done);
+            }
+            PrivateRoomChange::GetReady { team: Some(team), .. }
+            | PrivateRoomChange::Play { team }
+                if team.len() > TEAM_BYTES_MAX =>
+            {
+                return Err(Rejection::TeamTooLarge);
+            }
+            PrivateRoomChange::Configure { config, .. } => check_config(config)?,
+            _ => {}
+        }
+        let private_room =
+            machine.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotIn)?;
+        let code = private_room.code.clone();
+        if let PrivateRoomChange::Kick { player: kicked } = change {
+            check_host(private_room, player)?;
+            if *kicked == player {
+                return Err(PrivateRoomRejection::Oneself.into());
+            }
+            let target =
+                private_room.member_of(*kicked).ok_or(PrivateRoomRejection::TargetUnknown)?;
+            let target = target.session.clone();
+            return machine.leave_private_room(ctx, &target, Some(player)).map(|()| Done);
+        }
+        machine.change_private_room(ctx, &code, None, |private_room| self.change(private_room))?;
+        Ok(Done)
+    }
+}
+
+impl ChangePrivateRoom {
+    fn change(&self, private_room: &mut PrivateRoom) -> Result<EditResult, PrivateRoomRejection> {
+        let player = self.session.player;
+        let position_in =
+            |members: &[Member]| members.iter().position(|it| it.session == self.session);
+        let event = match &self.change {
+            PrivateRoomChange::GetReady { team, rule_set } => {
+                let at =
+                    position_in(&private_room.players).ok_or(PrivateRoomRejection::NotPlaying)?;
+                // Ignore instead of rejecting: clients cancel their ready state whenever they leave the room's page,
+                // and so at the start of every battle.
+                if player == private_room.host || !private_room.is_waiting() {
+                    return Ok(EditResult::Unchanged);
+                }
+                if team.is_some() && *rule_set != private_room.config.rule_set {
+                    return Err(PrivateRoomRejection::OtherRules);
+                }
+                let is_ready = team.is_some();
+                let member = &mut private_room.players[at];
+                (member.is_ready, member.team) = (is_ready, team.clone());
+                PrivateRoomNotice::Ready { player, is_ready }
+            }
+            PrivateRoomChange::Watch => {
+                check_waiting(private_room)?;
+                let at =
+                    position_in(&private_room.players).ok_or(PrivateRoomRejection::NotPlaying)?;
+                if private_room.spectators.len() >= PRIVATE_ROOM_SPECTATORS_MAX {
+                    return Err(PrivateRoomRejection::Full);
+                }
+                let mut member = private_room.players.remove(at);
+                (member.is_ready, member.team) = (false, None);
+                private_room.spectators.push(member);
+                PrivateRoomNotice::BecameSpectator(player)
+            }
+            PrivateRoomChange::Play { team } => {
+                check_waiting(private_room)?;
+                let at = position_in(&private_room.spectators)
+                    .ok_or(PrivateRoomRejection::NotWatching)?;
+                if private_room.players.len() >= PRIVATE_ROOM_PLAYERS {
+                    return Err(PrivateRoomRejection::Full);
+                }
+                let mut member = private_room.spectators.remove(at);
+                (member.is_ready, member.team) = (false, Some(Arc::clone(team)));
+                private_room.players.push(member);
+                PrivateRoomNotice::BecamePlayer(player)
+            }
+            PrivateRoomChange::Configure { config, again } => {
+                check_host(private_room, player)?;
+                check_waiting(private_room)?;
+                let before = std::mem::replace(&mut private_room.config, config.clone());
+                if *again {
+                    private_room.players.iter_mut().for_each(|member| member.is_ready = false);
+                }
+                PrivateRoomNotice::Configured { before: before.into(), by: player }
+            }
+            PrivateRoomChange::SetRules { rule_set } => {
+                check_host(private_room, player)?;
+                check_waiting(private_room)?;
+                private_room.config.rule_set = rule_set.clone();
+                private_room.players.iter_mut().for_each(|member| member.is_ready = false);
+                PrivateRoomNotice::RuleSetChanged { rule_set: rule_set.clone(), by: player }
+            }
+            PrivateRoomChange::HandOver { to } => {
+                check_host(private_room, player)?;
+                if *to == player {
+                    return Err(PrivateRoomRejection::Oneself);
+                }
+                private_room.member_of(*to).ok_or(PrivateRoomRejection::TargetUnknown)?;
+                private_room.host = *to;
+                PrivateRoomNotice::HostChanged { from: player, to: *to, is_inherited: false }
+            }
+            // Already handled in `apply`, or the session is already a member.
+            PrivateRoomChange::Leave
+            | PrivateRoomChange::Kick { .. }
+            | PrivateRoomChange::Return => {
+                return Ok(EditResult::Unchanged);
+            }
+        };
+        Ok(EditResult::Changed(vec![event]))
+    }
+}
+
+fn check_host(private_room: &PrivateRoom, player: PlayerId) -> Result<(), PrivateRoomRejection> {
+    if private_room.host == player { Ok(()) } else { Err(PrivateRoomRejection::NotHost) }
+}
+
+fn check_waiting(private_room: &PrivateRoom) -> Result<(), PrivateRoomRejection> {
+    if private_room.is_waiting() { Ok(()) } else { Err(PrivateRoomRejection::NotWaiting) }
+}
+
+impl fmt::Display for ChangePrivateRoom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "change-party {} ", self.session)?;
+        match &self.change {
+            PrivateRoomChange::Leave => f.write_str("leave"),
+            PrivateRoomChange::GetReady { team, .. } => write!(f, "ready={}", team.is_some()),
+            PrivateRoomChange::Watch => f.write_str("watch"),
+            PrivateRoomChange::Play { .. } => f.write_str("play"),
+            PrivateRoomChange::Configure { config, .. } => write!(f, "rules={}", config.rule_set),
+            PrivateRoomChange::HandOver { to } => write!(f, "host={to}"),
+            PrivateRoomChange::Kick { player } => write!(f, "kick={player}"),
+            PrivateRoomChange::Return => f.write_str("return"),
+            PrivateRoomChange::SetRules { rule_set } => write!(f, "set-rules={rule_set}"),
+        }
+    }
+}
+
+/// Starts a private room's battle.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StartPrivateRoom {
+    /// The host's session.
+    pub session: SessionKey,
+    /// The host's normalised team as JSON text, if the host plays.
+    pub team: Option<Arc<str>>,
+    /// The rule set that all teams were validated against.
+    pub rule_set: RuleSetId,
+    /// The time limits of that rule set.
+    pub clocks: Clocks,
+}
+
+impl CommandHandler for StartPrivateRoom {
+    const POSITION: u32 = 44;
+    const KIND: u8 = 45;
+    const LEVEL: u32 = QUEUES_LEVEL;
+
+    fn apply(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+    ) -> Result<InPrivateRoom, Rejection> {
+        self.start(machine, ctx, |_, stored| Some(Arc::clone(stored)))
+    }
+}
+
+impl StartPrivateRoom {
+    /// Starts the battle. `checked` maps a member's stored team to the team to use in the battle, or to `None` if that
+    /// team was not validated.
+    pub(super) fn start(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+        checked: impl Fn(&Member, &Arc<str>) -> Option<Arc<str>>,
+    ) -> Result<InPrivateRoom, Rejection> {
+        if self.team.as_ref().is_some_and(|team| team.len() > TEAM_BYTES_MAX) {
+            return Err(Rejection::TeamTooLarge);
+        }
+        let private_room =
+            machine.private_rooms.of_session(&self.session).ok_or(PrivateRoomRejection::NotIn)?;
+        let (code, host) = (private_room.code.clone(), self.session.player);
+        check_host(private_room, host)?;
+        check_waiting(private_room)?;
+        if private_room.players.len() < PRIVATE_ROOM_PLAYERS {
+            return Err(PrivateRoomRejection::TooFew.into());
+        }
+        if private_room.config.rule_set != self.rule_set {
+            return Err(PrivateRoomRejection::OtherRules.into());
+        }
+        let side = |member: &Member| {
+            let own = self.team.as_ref().filter(|_| member.session.player == host);
+            let is_ready =
+                member.is_connected() && (member.is_ready || member.session.player == host);
+            let team = own.or(member.team.as_ref()).filter(|_| is_ready);
+            let team = team.ok_or(PrivateRoomRejection::NotReady)?;
+            let team = own.cloned().or_else(|| checked(member, team));
+            Ok(RoomSide {
+                session: member.session.clone(),
+                team: team.ok_or(PrivateRoomRejection::OtherRules)?,
+            })
+        };
+        let sides = private_room
+            .players
+            .iter()
+            .map(side)
+            .collect::<Result<Vec<_>, PrivateRoomRejection>>()?;
+        let sides: [RoomSide; 2] = sides.try_into().map_err(|_| PrivateRoomRejection::NotReady)?;
+        let battle = match private_room.config.is_among_peers {
+            true => None,
+            false => Some(self.open_battle(machine, ctx, &code, sides.clone())?),
+        };
+        let stage = battle.map_or(PrivateRoomStage::FightsAmongPeers, PrivateRoomStage::Fights);
+        machine.change_private_room(ctx, &code, None, |private_room| {
+            private_room.stage = stage;
+            for (member, side) in private_room.players.iter_mut().zip(sides) {
+                member.team = Some(side.team);
+            }
+            Ok(EditResult::Changed(vec![PrivateRoomNotice::Started]))
+        })?;
+        Ok(InPrivateRoom { code, battle })
+    }
+
+    fn open_battle(
+        &self,
+        machine: &mut Machine,
+        ctx: &mut ApplyContext<'_>,
+        code: &PrivateRoomCode,
+        sides: [RoomSide; 2],
+    ) -> Result<RoomId, Rejection> {
+        let pack = machine.playable_pack(ctx.records).cloned().ok_or(Rejection::NoPack)?;
+        if machine.rooms.len() >= ROOMS_MAX {
+            return Err(PrivateRoomRejection::TooMany.into());
+        }
+        if sides.iter().any(|side| machine.rooms.live_seat(&side.session).is_some()) {
+            return Err(PrivateRoomRejection::Fighting.into());
+        }
+        let rule_set = self.rule_set.clone();
+        let terms = BattleTerms { rule_set, rating: None, private_room: Some(code.clone()) };
+        Ok(machine.open_room(ctx, pack, sides, self.clocks, Some(terms)))
+    }
+}
+
+impl fmt::Display for StartPrivateRoom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "start-party {} rules={}", self.session, self.rule_set)
+    }
+}

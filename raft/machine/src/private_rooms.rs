@@ -1,0 +1,361 @@
+//! Private rooms: up to two players and their spectators join by code, get ready and play any number of battles. One
+//! member is the host.
+//!
+//! Like a battle, a private room is replicated and survives the loss of any node. Its state transitions are in
+//! [`crate::state::private_rooms`].
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::clock::{LogTime, WallTime};
+use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, RuleSetId, SessionKey};
+use crate::input::{CodeHash, Outcome};
+
+/// Maximum number of players in a private room.
+pub const PRIVATE_ROOM_PLAYERS: usize = 2;
+
+/// State of a private room. All members may see it, except for the teams.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PrivateRoom {
+    /// Permanent id.
+    pub id: NanoId,
+    /// Code with which others join.
+    pub code: PrivateRoomCode,
+    /// The room's settings.
+    pub config: PrivateRoomConfig,
+    /// The member who controls the room.
+    pub host: PlayerId,
+    /// At most [`PRIVATE_ROOM_PLAYERS`] players, in join order.
+    pub players: Vec<Member>,
+    /// Members who only watch.
+    pub spectators: Vec<Member>,
+    /// Current stage.
+    pub stage: PrivateRoomStage,
+    /// Result of the last battle.
+    pub last_result: Option<PrivateRoomResult>,
+    /// Wall time of creation, for display.
+    pub created: WallTime,
+    /// Wall time of the last change, for display.
+    pub changed: WallTime,
+    /// Log time of the last change.
+    pub(crate) changed_at: LogTime,
+}
+
+/// A member of a private room.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Member {
+    /// The member's session.
+    pub session: SessionKey,
+    /// The display name.
+    pub name: Arc<str>,
+    /// Wall time of joining, for display.
+    pub joined: WallTime,
+    /// Whether the member is ready. Not required of the host.
+    pub is_ready: bool,
+    /// The member's team, as JSON text.
+    pub team: Option<Arc<str>>,
+    /// The member's last IP address; set only while they are disconnected.
+    pub(crate) away: Option<Arc<str>>,
+}
+
+impl Member {
+    /// Returns whether the member is connected.
+    pub fn is_connected(&self) -> bool {
+        self.away.is_none()
+    }
+}
+
+/// Settings of a private room.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PrivateRoomConfig {
+    /// The rule set, which determines team limits and clocks.
+    pub rule_set: RuleSetId,
+    /// Whether the room is meant only for those who know its code.
+    pub is_private: bool,
+    /// Password required to join.
+    pub password: Option<HashedPassword>,
+    /// Whether battles are peer-to-peer: the browsers run them, and the server only relays messages.
+    pub is_among_peers: bool,
+    /// Name of the peer-to-peer transport, as given by the clients.
+    pub transport: Arc<str>,
+    /// Packs that all members must have, as JSON text.
+    pub pack_lock: Option<Arc<str>>,
+    /// Assets that all members must have, as JSON text.
+    pub asset_lock: Option<Arc<str>>,
+}
+
+/// A hashed password, as stored in the Raft log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HashedPassword {
+    /// Random salt, so that equal passwords have different hashes.
+    pub salt: [u8; 16],
+    /// Salted hash, under a key that is kept outside the state machine.
+    pub hash: CodeHash,
+}
+
+/// Stage of a private room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PrivateRoomStage {
+    /// Waiting for a battle to start.
+    Waiting,
+    /// A battle is running in this room.
+    Fights(RoomId),
+    /// A peer-to-peer battle is running.
+    FightsAmongPeers,
+}
+
+/// Result of a private room's battle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PrivateRoomResult {
+    /// The room that held the battle.
+    pub room: RoomId,
+    /// Seat A, then seat B.
+    pub players: [PlayerId; 2],
+    /// `None` if the battle was aborted.
+    pub outcome: Option<Outcome>,
+    /// Wall time of the end, for display.
+    pub at: WallTime,
+}
+
+impl PrivateRoomResult {
+    /// Returns the winner, if any.
+    pub fn winner(&self) -> Option<PlayerId> {
+        Some(self.players[self.outcome?.winner?.index()])
+    }
+}
+
+impl PrivateRoom {
+    /// Returns all members, players first.
+    pub fn members(&self) -> impl Iterator<Item = &Member> {
+        self.players.iter().chain(&self.spectators)
+    }
+
+    /// Returns the member with this session.
+    pub fn member(&self, session: &SessionKey) -> Option<&Member> {
+        self.members().find(|member| member.session == *session)
+    }
+
+    /// Returns a member that belongs to this player.
+    pub fn member_of(&self, player: PlayerId) -> Option<&Member> {
+        self.members().find(|member| member.session.player == player)
+    }
+
+    /// Returns whether the room is waiting for a battle to start.
+    pub fn is_waiting(&self) -> bool {
+        self.stage == PrivateRoomStage::Waiting
+    }
+
+    /// Returns the session whose browser is authoritative in a peer-to-peer battle: the host if they play, otherwise
+    /// the first player.
+    pub fn battle_host(&self) -> Option<&SessionKey> {
+        let host = self.players.iter().find(|member| member.session.player == self.host);
+        host.or_else(|| self.players.first()).map(|member| &member.session)
+    }
+
+    pub(crate) fn member_mut(&mut self, session: &SessionKey) -> Option<&mut Member> {
+        self.players.iter_mut().chain(&mut self.spectators).find(|it| it.session == *session)
+    }
+}
+
+/// An event in a private room, sent along with its new state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PrivateRoomNotice {
+    /// A player joined.
+    PlayerJoined(SessionKey),
+    /// A spectator joined.
+    SpectatorJoined(SessionKey),
+    /// A member left.
+    Left(PlayerId),
+    /// A member was kicked.
+    Kicked {
+        /// The kicked member.
+        player: PlayerId,
+        /// The member who kicked them.
+        by: PlayerId,
+    },
+    /// A player's ready state changed.
+    Ready {
+        /// The player.
+        player: PlayerId,
+        /// The new ready state.
+        is_ready: bool,
+    },
+    /// A player became a spectator.
+    BecameSpectator(PlayerId),
+    /// A spectator became a player.
+    BecamePlayer(PlayerId),
+    /// The settings changed.
+    Configured {
+        /// The previous settings.
+        before: Box<PrivateRoomConfig>,
+        /// The member who changed them.
+        by: PlayerId,
+    },
+    /// Only the rule set changed.
+    RuleSetChanged {
+        /// The new rule set.
+        rule_set: RuleSetId,
+        /// The member who changed it.
+        by: PlayerId,
+    },
+    /// The host changed.
+    HostChanged {
+        /// The previous host.
+        from: PlayerId,
+        /// The new host.
+        to: PlayerId,
+        /// Whether the change was automatic because the previous host left.
+        is_inherited: bool,
+    },
+    /// A battle started.
+    Started,
+    /// A battle ended.
+    BattleEnded(PrivateRoomResult),
+    /// The room was closed because no member who can play is left.
+    Closed,
+}
+
+/// A change to a private room. Its members receive the events and the new state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PrivateRoomChanged {
+    /// The current state, or the last state if the room was closed.
+    pub private_room: Arc<PrivateRoom>,
+    /// The events that occurred.
+    pub events: Vec<PrivateRoomNotice>,
+    /// A former member who also receives the events.
+    pub former_member: Option<SessionKey>,
+}
+
+impl PrivateRoomChanged {
+    /// Returns whether the private room was closed.
+    pub fn is_closed(&self) -> bool {
+        self.events.contains(&PrivateRoomNotice::Closed)
+    }
+}
+
+impl fmt::Display for PrivateRoomChanged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "party-changed {}", self.private_room.code)?;
+        self.events.iter().try_for_each(|events| write!(f, " {events}"))
+    }
+}
+
+impl fmt::Display for PrivateRoomNotice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::PlayerJoined(session) => write!(f, "joined={session}"),
+            Self::SpectatorJoined(session) => write!(f, "watches={session}"),
+            Self::Left(player) => write!(f, "left={player}"),
+            Self::Kicked { player, by } => write!(f, "kicked={player} by={by}"),
+            Self::Ready { player, is_ready } => write!(f, "ready={player} {is_ready}"),
+            Self::BecameSpectator(player) => write!(f, "to-spectators={player}"),
+            Self::BecamePlayer(player) => write!(f, "to-players={player}"),
+            Self::Configured { by, .. } => write!(f, "configured by={by}"),
+            Self::RuleSetChanged { rule_set, by } => write!(f, "rules={rule_set} by={by}"),
+            Self::HostChanged { from, to, is_inherited } => {
+                write!(f, "host={to} after={from} inherited={is_inherited}")
+            }
+            Self::Started => f.write_str("started"),
+            Self::BattleEnded(PrivateRoomResult { room, outcome, .. }) => match outcome {
+                Some(outcome) => write!(f, "fought in {room}: {outcome}"),
+                None => write!(f, "fought in {room}: aborted"),
+            },
+            Self::Closed => f.write_str("closed"),
+        }
+    }
+}
+
+/// Reason for rejecting a private room command. Append-only, because it is stored in cached replies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum PrivateRoomRejection {
+    /// No private room has this code.
+    #[error("no such private room")]
+    Unknown,
+    /// The session is not in a private room.
+    #[error("the session is not in a private room")]
+    NotIn,
+    /// The session is in another private room.
+    #[error("the session is in another private room")]
+    Elsewhere,
+    /// The player is already in this private room.
+    #[error("the player is already in this private room")]
+    Inside,
+    /// The session is queued for matchmaking.
+    #[error("the session is in the queue")]
+    Queued,
+    /// The session is in a battle.
+    #[error("the session is in a battle")]
+    Fighting,
+    /// The command is not allowed during a battle.
+    #[error("the private room is in a battle")]
+    NotWaiting,
+    /// The client's packs do not match the room's pack lock.
+    #[error("the private room requires different packs")]
+    OtherPacks,
+    /// The client's assets do not match the room's asset lock.
+    #[error("the private room requires different assets")]
+    OtherAssets,
+    /// The password is wrong.
+    #[error("wrong password")]
+    WrongPassword,
+    /// The room is full.
+    #[error("the private room is full")]
+    Full,
+    /// Only the host may send this command.
+    #[error("only the host may do that")]
+    NotHost,
+    /// The target player is not in the private room.
+    #[error("that player is not in the private room")]
+    TargetUnknown,
+    /// The sender cannot be the target.
+    #[error("a player cannot target themselves")]
+    Oneself,
+    /// The session is not one of the players.
+    #[error("the session is not a player")]
+    NotPlaying,
+    /// The session is not a spectator.
+    #[error("the session is not a spectator")]
+    NotWatching,
+    /// Two players are required.
+    #[error("two players are needed")]
+    TooFew,
+    /// A player is not ready, is disconnected or has no team.
+    #[error("not all players are ready")]
+    NotReady,
+    /// The teams were validated against rules that are no longer active.
+    #[error("the rules have changed since the teams were validated")]
+    OtherRules,
+    /// The limit on private rooms is reached.
+    #[error("too many private rooms")]
+    TooMany,
+}
+
+impl PrivateRoomRejection {
+    /// Returns the stable error code used by callers and in logs.
+    pub fn code(self) -> &'static str {
+        match self {
+            Self::Unknown => "PARTY_NOT_FOUND",
+            Self::NotIn => "NOT_IN_PARTY",
+            Self::Elsewhere => "IN_OTHER_PARTY",
+            Self::Inside => "IN_PARTY",
+            Self::Queued => "IN_QUEUE",
+            Self::Fighting => "IN_BATTLE",
+            Self::NotWaiting => "PARTY_FIGHTS",
+            Self::OtherPacks => "OTHER_PACKS",
+            Self::OtherAssets => "OTHER_ASSETS",
+            Self::WrongPassword => "WRONG_PASSWORD",
+            Self::Full => "PARTY_FULL",
+            Self::NotHost => "NOT_HOST",
+            Self::TargetUnknown => "NOT_IN_THIS_PARTY",
+            Self::Oneself => "ONESELF",
+            Self::NotPlaying => "NOT_PLAYING",
+            Self::NotWatching => "NOT_WATCHING",
+            Self::TooFew => "TOO_FEW_PLAYERS",
+            Self::NotReady => "NOT_READY",
+            Self::OtherRules => "OTHER_RULES",
+            Self::TooMany => "PARTIES_FULL",
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! Calculates the two new ratings after a battle.
+//!
+//! All nodes must get identical results on any hardware, so this module uses no platform maths functions. `libm` uses
+//! only basic arithmetic, and its version is pinned. A newer version must reproduce the digest in the tests below.
+
+use super::rows::{GlickoState, Rating, Score};
+use crate::clock::WallTime;
+use crate::queues::RatingSystem;
+
+/// Initial rating.
+pub const RATING_START: u32 = 1_200;
+/// Minimum rating.
+pub const RATING_MIN: u32 = 100;
+/// Maximum rating.
+pub const RATING_MAX: u32 = 3_000;
+
+/// Elo rating difference at which the stronger player is expected to win ten times as often.
+const ELO_SCALE: f64 = 400.0;
+
+/// Scale factor of Glicko-2, as described by Mark Glickman (2013). Each battle is its own rating period.
+const GLICKO_SCALE: f64 = 173.7178;
+/// System constant that limits changes in volatility.
+const TAU: f64 = 0.5;
+/// Rating deviation of a new player.
+const DEVIATION_MAX: u32 = 350;
+/// Minimum deviation, so that a rating keeps moving however much the player plays.
+const DEVIATION_MIN: u32 = 45;
+const VOLATILITY: f64 = 0.06;
+/// Idle period over which the deviation grows by the volatility.
+const PERIOD_MS: f64 = 7.0 * 86_400_000.0;
+/// Maximum number of iterations to find the new volatility. A few are normally enough.
+const ITERATIONS_MAX: usize = 100;
+const CONVERGENCE_TOLERANCE: f64 = 0.000_001;
+
+/// Returns both ratings after a battle, each calculated from the two ratings before it.
+pub(super) fn after_battle(
+    system: RatingSystem,
+    before: [&Rating; 2],
+    scores: [Score; 2],
+    now: WallTime,
+) -> [Rating; 2] {
+    let [a, b] = before;
+    let new_rating = |own: &Rating, other: &Rating, score: Score| {
+        let (value, spread) = match system {
+            RatingSystem::Elo => (elo(own, other, score), None),
+            RatingSystem::Glicko2 => {
+                let spread = glicko(own, other, score, now);
+                (from_thousandths(spread.exact), Some(spread))
+            }
+        };
+        own.after_game(value, spread, score, now)
+    };
+    [new_rating(a, b, scores[0]), new_rating(b, a, scores[1])]
+}
+
+fn elo(own: &Rating, other: &Rating, score: Score) -> u32 {
+    let ahead = f64::from(other.value) - f64::from(own.value);
+    let expected = 1.0 / (1.0 + libm::pow(10.0, ahead / ELO_SCALE));
+    let weight = match own.games() {
+        ..30 => 32.0,
+        30..100 => 24.0,
+        _ => 16.0,
+    };
+    rounded(f64::from(own.value) + weight * (score.points() - expected))
+}
+
+/// Rounds halves up, like JavaScript.
+fn rounded(rating: f64) -> u32 {
+    let whole = libm::floor(rating + 0.5);
+    // The cast is exact: the value is an integer between two `u32` bounds.
+    whole.clamp(f64::from(RATING_MIN), f64::from(RATING_MAX)) as u32
+}
+
+fn from_thousandths(exact: u32) -> u32 {
+    rounded(f64::from(exact) / 1_000.0)
+}
+
+/// A rating on the Glicko-2 scale.
+struct ScaledRating {
+    mean: f64,
+    deviation: f64,
+    volatility: f64,
+}
+
+impl ScaledRating {
+    fn new(rating: &Rating, now: WallTime) -> Self {
+        let (exact, deviation, volatility) = match &rating.spread {
+            Some(spread) => (
+                f64::from(spread.exact) / 1_000.0,
+                f64::from(spread.deviation) / 1_000.0,
+                f64::from(spread.volatility) / 1_000_000.0,
+            ),
+            None => (f64::from(rating.value), DEVIATION_MAX.into(), VOLATILITY),
+        };
+        let deviation = deviation / GLICKO_SCALE;
+        let periods = now.0.saturating_sub(rating.updated.0) as f64 / PERIOD_MS;
+        let idle = libm::sqrt(deviation * deviation + volatility * volatility * periods);
+        let mean = (exact - f64::from(RATING_START)) / GLICKO_SCALE;
+        let deviation = idle.min(f64::from(DEVIATION_MAX) / GLICKO_SCALE);
+        Self { mean, deviation, volatility }
+    }
+}
+
+fn glicko(own: &Rating, other: &Rating, score: Score, now: WallTime) -> GlickoState {
+    use std::f64::consts::PI;
+    let (own, other) = (ScaledRating::new(own, now), ScaledRating::new(other, now));
+    let weight = 1.0 / libm::sqrt(1.0 + 3.0 * other.deviation * other.deviation / (PI * PI));
+    let expected = 1.0 / (1.0 + libm::exp(-weight * (own.mean - other.mean)));
+    let variance = 1.0 / (weight * weight * expected * (1.0 - expected)).max(f64::MIN_POSITIVE);
+    let surprise = weight * (score.points() - expected);
+    let volatility = new_volatility(&own, variance, variance * surprise);
+    let wider = own.deviation * own.deviation + volatility * volatility;
+    let deviation = 1.0 / libm::sqrt(1.0 / wider + 1.0 / variance);
+    let mean = own.mean + deviation * deviation * surprise;
+    let exact = mean * GLICKO_SCALE + f64::from(RATING_START);
+    // The cast saturates for out-of-range values.
+    let whole = |number: f64| libm::floor(number + 0.5) as u32;
+    bounded(GlickoState {
+        exact: whole(exact * 1_000.0),
+        deviation: whole(deviation * GLICKO_SCALE * 1_000.0),
+        volatility: whole(volatility * 1_000_000.0),
+    })
+}
+
+/// Clamps a spread to the valid range. Applied to every spread, whatever its source.
+pub(super) fn bounded(spread: GlickoState) -> GlickoState {
+    let GlickoState { exact, deviation, volatility } = spread;
+    GlickoState {
+        exact: exact.clamp(RATING_MIN * 1_000, RATING_MAX * 1_000),
+        deviation: deviation.clamp(DEVIATION_MIN * 1_000, DEVIATION_MAX * 1_000),
+        volatility: volatility.clamp(1_000, 1_000_000),
+    }
+}
+
+/// Returns the new volatility: the root of a decreasing function (step 5 of the paper).
+fn new_volatility(own: &ScaledRating, variance: f64, change: f64) -> f64 {
+    let start = libm::log(own.volatility * own.volatility);
+    let square = own.deviation * own.deviation;
+    let slope = |x: f64| {
+        let e = libm::exp(x);
+        let sum = square + variance + e;
+        e * (change * change - square - variance - e) / (2.0 * sum * sum)
+            - (x - start) / (TAU * TAU)
+    };
+    let mut low = start;
+    let mut high = if change * change > square + variance {
+        libm::log(change * change - square - variance)
+    } else {
+        let mut steps = 1.0;
+        while slope(start - steps * TAU) < 0.0 && steps < ITERATIONS_MAX as f64 {
+            steps += 1.0;
+        }
+        start - steps * TAU
+    };
+    let (mut at_low, mut at_high) = (slope(low), slope(high));
+    for _ in 0..ITERATIONS_MAX {
+        if (high - low).abs() <= CONVERGENCE_TOLERANCE {
+            break;
+        }
+        let next = low + (low - high) * at_low / (at_high - at_low);
+        let at_next = slope(next);
+        if at_next * at_high <= 0.0 {
+            (low, at_low) = (high, at_high);
+        } else {
+            at_low /= 2.0;
+        }
+        (high, at_high) = (next, at_next);
+    }
+    libm::exp(low / 2.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use sha2::{Digest as _, Sha256};
+
+    use super::*;
+
+    fn rated(value: u32, games: u32) -> Rating {
+        Rating { value, wins: games, ..Rating::new(WallTime(0)) }
+    }
+
+    fn elo_after(own: (u32, u32), other: (u32, u32), score: Score) -> u32 {
+        elo(&rated(own.0, own.1), &rated(other.0, other.1), score)
+    }
+
+    #[test]
+    fn elo_moves_new_players_by_sixteen() {
+        assert_eq!(elo_after((1200, 0), (1200, 0), Score::Won), 1216);
+        assert_eq!(elo_after((1200, 0), (1200, 0), Score::Lost), 1184);
+        assert_eq!(elo_after((1200, 0), (1200, 0), Score::Drew), 1200);
+    }
+
+    #[test]
+    fn elo_moves_experienced_players_less() {
+        assert_eq!(elo_after((1200, 29), (1200, 0), Score::Won), 1216);
+        assert_eq!(elo_after((1200, 30), (1200, 0), Score::Won), 1212);
+        assert_eq!(elo_after((1200, 100), (1200, 0), Score::Won), 1208);
+    }
+
+    #[test]
+    fn elo_stays_within_bounds() {
+        assert_eq!(elo_after((100, 0), (100, 0), Score::Lost), 100);
+        assert_eq!(elo_after((3000, 0), (3000, 0), Score::Won), 3000);
+    }
+
+    #[test]
+    fn glicko_matches_example_from_paper() {
+        // The paper's example (rating 1500, deviation 200, volatility 0.06), with only the first of its three games.
+        let own = Rating {
+            spread: Some(GlickoState { exact: 1_500_000, deviation: 200_000, volatility: 60_000 }),
+            ..rated(1500, 0)
+        };
+        let other = Rating {
+            spread: Some(GlickoState { exact: 1_400_000, deviation: 30_000, volatility: 60_000 }),
+            ..rated(1400, 0)
+        };
+        let GlickoState { exact, deviation, volatility } =
+            glicko(&own, &other, Score::Won, WallTime(0));
+        assert_eq!((exact / 1_000, deviation / 1_000), (1563, 175));
+        assert!((59_000..61_000).contains(&volatility), "{volatility}");
+    }
+
+    #[test]
+    fn results_are_stable_across_libm_versions() {
+        let mut hash = Sha256::new();
+        for own in (RATING_MIN..=RATING_MAX).step_by(7) {
+            for other in (RATING_MIN..=RATING_MAX).step_by(11) {
+                for score in [Score::Won, Score::Lost, Score::Drew] {
+                    let (own, other) = (rated(own, own % 130), rated(other, 5));
+                    hash.update(elo(&own, &other, score).to_be_bytes());
+                    let week = WallTime(u64::from(own.value) * 1_000_000);
+                    let first = glicko(&own, &other, score, week);
+                    let second = Rating { spread: Some(first), ..own };
+                    let GlickoState { exact, deviation, volatility } =
+                        glicko(&second, &other, score, WallTime(2 * week.0));
+                    for number in [exact, deviation, volatility] {
+                        hash.update(number.to_be_bytes());
+                    }
+                }
+            }
+        }
+        let digest: String =
+            hash.finalize()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+        assert_eq!(digest, "d0afb963f7e248ef");
+    }
+}

@@ -1,0 +1,88 @@
+//! Tracks each player's last opponent, to delay an immediate rematch while other players are queued.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::clock::LogTime;
+use crate::ids::PlayerId;
+use crate::limits::{LAST_OPPONENT_TTL_MS, LAST_OPPONENTS_MAX};
+
+/// Last opponents. Serialized separately because snapshot version 1 has no field for them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LastOpponents {
+    last: BTreeMap<PlayerId, (PlayerId, LogTime)>,
+    #[serde(skip)]
+    by_time: BTreeSet<(LogTime, PlayerId)>,
+}
+
+impl LastOpponents {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.last.is_empty()
+    }
+
+    /// Records that two players' battle has ended, and evicts entries older than [`LAST_OPPONENT_TTL_MS`].
+    pub(crate) fn record(&mut self, players: [PlayerId; 2], now: LogTime) {
+        let [a, b] = players;
+        for (player, other) in [(a, b), (b, a)] {
+            if let Some((_, before)) = self.last.insert(player, (other, now)) {
+                self.by_time.remove(&(before, player));
+            }
+            self.by_time.insert((now, player));
+        }
+        while let Some((at, player)) = self.by_time.first().copied()
+            && (now.ms_since(at) > LAST_OPPONENT_TTL_MS || self.last.len() > LAST_OPPONENTS_MAX)
+        {
+            self.by_time.pop_first();
+            self.last.remove(&player);
+        }
+    }
+
+    /// Returns the time until which either player is tracked as the other's last opponent.
+    pub(crate) fn until(&self, one: PlayerId, other: PlayerId) -> Option<LogTime> {
+        let expiry = |player: PlayerId, opponent: PlayerId| {
+            let last = self.last.get(&player).filter(|(last, _)| *last == opponent);
+            last.map(|(_, at)| at.plus_ms(LAST_OPPONENT_TTL_MS))
+        };
+        expiry(one, other).max(expiry(other, one))
+    }
+
+    pub(crate) fn reindex(&mut self) {
+        self.by_time = self.last.iter().map(|(player, (_, at))| (*at, *player)).collect();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn pair(number: usize) -> [PlayerId; 2] {
+        ["a", "b"].map(|side| format!("{side}{number:_<20}").parse().expect("21 characters"))
+    }
+
+    #[test]
+    fn oldest_last_opponent_is_evicted_first() {
+        let mut opponents = LastOpponents::default();
+        let is_tracked =
+            |opponents: &LastOpponents, [a, b]: [PlayerId; 2]| opponents.until(a, b).is_some();
+        let pairs = LAST_OPPONENTS_MAX / 2;
+        (0..pairs).for_each(|number| opponents.record(pair(number), LogTime(number as u64)));
+        assert!(is_tracked(&opponents, pair(0)) && opponents.last.len() == LAST_OPPONENTS_MAX);
+        let now = LogTime(pairs as u64);
+        opponents.record(pair(0), now);
+        opponents.record(pair(pairs), now);
+        assert!(
+            is_tracked(&opponents, pair(0))
+                && is_tracked(&opponents, pair(pairs))
+                && !is_tracked(&opponents, pair(1))
+        );
+        assert_eq!(
+            (opponents.last.len(), opponents.by_time.len()),
+            (LAST_OPPONENTS_MAX, LAST_OPPONENTS_MAX)
+        );
+
+        // After the TTL, only players with a newer battle remain.
+        opponents.record(pair(1), now.plus_ms(LAST_OPPONENT_TTL_MS + 1));
+        assert!(is_tracked(&opponents, pair(1)) && opponents.last.len() == 2);
+    }
+}

@@ -1,0 +1,390 @@
+//! State transitions of private rooms.
+//!
+//! A session is in at most one private room, and must be neither queued nor in a battle when it joins. A member who
+//! disconnects stays in the room. Another session of the same player may replace them if it is authenticated by token
+//! or comes from the same IP address. When the host leaves, the longest-present player becomes host; if there is none,
+//! the room is closed. A room therefore always has exactly one host, who is a member. A room that is idle for a day is
+//! also closed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::due::Due;
+use super::sessions::Session;
+use super::{ApplyContext, Machine};
+use crate::applied::Rejection;
+use crate::clock::LogTime;
+use crate::effect::Effect;
+use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, SessionKey};
+use crate::input::Outcome;
+use crate::limits::{
+    PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOM_TTL_MS, PRIVATE_ROOMS_MAX,
+    PRIVATE_ROOMS_PER_PLAYER_MAX,
+};
+use crate::private_rooms::{
+    Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomChanged, PrivateRoomConfig,
+    PrivateRoomNotice, PrivateRoomRejection, PrivateRoomResult, PrivateRoomStage,
+};
+
+/// All private rooms. Serialized separately because snapshot version 1 has no field for them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PrivateRooms {
+    by_code: BTreeMap<PrivateRoomCode, Arc<PrivateRoom>>,
+    #[serde(skip)]
+    by_session: BTreeMap<SessionKey, PrivateRoomCode>,
+}
+
+impl PrivateRooms {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.by_code.is_empty()
+    }
+
+    pub(crate) fn get(&self, code: &PrivateRoomCode) -> Option<&Arc<PrivateRoom>> {
+        self.by_code.get(code)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<PrivateRoom>> {
+        self.by_code.values()
+    }
+
+    pub(crate) fn of_session(&self, session: &SessionKey) -> Option<&Arc<PrivateRoom>> {
+        self.by_code.get(self.by_session.get(session)?)
+    }
+
+    /// Returns the private rooms of this player's sessions, in session id order.
+    pub(crate) fn of_player(&self, player: PlayerId) -> impl Iterator<Item = &Arc<PrivateRoom>> {
+        let from = SessionKey::lower_bound(player);
+        let codes = self.by_session.range(from..).take_while(move |(key, _)| key.player == player);
+        codes.filter_map(|(_, code)| self.by_code.get(code))
+    }
+
+    /// Returns the player's sessions that are in a private room.
+    pub(crate) fn sessions_of(&self, player: PlayerId) -> Vec<SessionKey> {
+        let from = SessionKey::lower_bound(player);
+        let keys = self.by_session.range(from..).map(|(key, _)| key);
+        keys.take_while(|key| key.player == player).cloned().collect()
+    }
+
+    pub(crate) fn reindex(&mut self) {
+        self.by_code.retain(|code, private_room| private_room.code == *code);
+        let members = self.by_code.values().flat_map(|private_room| {
+            private_room.members().map(|member| (member.session.clone(), private_room.code.clone()))
+        });
+        self.by_session = members.collect();
+    }
+
+    pub(crate) fn expiries(&self) -> impl Iterator<Item = (PrivateRoomCode, LogTime)> {
+        self.by_code
+            .values()
+            .map(|private_room| (private_room.code.clone(), expiry_of(private_room)))
+    }
+}
+
+fn expiry_of(private_room: &PrivateRoom) -> LogTime {
+    private_room.changed_at.plus_ms(PRIVATE_ROOM_TTL_MS)
+}
+
+/// Result of editing a private room.
+pub(crate) enum EditResult {
+    /// The room changed; its members receive these events.
+    Changed(Vec<PrivateRoomNotice>),
+    /// The room did not change.
+    Unchanged,
+}
+
+impl Machine {
+    /// Creates a private room with this session as its host and only player.
+    pub(crate) fn open_private_room(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        session: &SessionKey,
+        config: PrivateRoomConfig,
+    ) -> Result<PrivateRoomCode, Rejection> {
+        self.check_free(session)?;
+        if self.private_rooms.by_code.len() >= PRIVATE_ROOMS_MAX {
+            return Err(PrivateRoomRejection::TooMany.into());
+        }
+        let code = loop {
+            let code = PrivateRoomCode::from_entropy(&ctx.derive_bytes(b"party"));
+            ctx.rooms_opened += 1;
+            if self.private_rooms.get(&code).is_none() {
+                break code;
+            }
+        };
+        let private_room = PrivateRoom {
+            id: NanoId::from_entropy(&ctx.derive_bytes(b"party-id")),
+            code: code.clone(),
+            config,
+            host: session.player,
+            players: vec![self.new_member(ctx, session)],
+            spectators: Vec::new(),
+            stage: PrivateRoomStage::Waiting,
+            last_result: None,
+            created: ctx.wall,
+            changed: ctx.wall,
+            changed_at: ctx.now,
+        };
+        self.private_rooms.by_session.insert(session.clone(), code.clone());
+        self.due.add(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));
+        self.private_rooms.by_code.insert(code.clone(), Arc::new(private_room));
+        Ok(code)
+    }
+
+    /// Checks that a session may join a private room.
+    pub(crate) fn check_free(&self, session: &SessionKey) -> Result<(), Rejection> {
+        if self.sessions.get(session).is_none() {
+            return Err(Rejection::SessionGone);
+        }
+        let rejection = if self.private_rooms.of_session(session).is_some() {
+            PrivateRoomRejection::Elsewhere
+        } else if self.queue.get(session).is_some() {
+            PrivateRoomRejection::Queued
+        } else if self.rooms.live_seat(session).is_some() {
+            PrivateRoomRejection::Fighting
+        } else if self.private_rooms.of_player(session.player).count()
+            >= PRIVATE_ROOMS_PER_PLAYER_MAX
+        {
+            PrivateRoomRejection::TooMany
+        } else {
+            return Ok(());
+        };
+        Err(rejection.into())
+    }
+
+    /// Adds a session to a private room. The caller must have called `check_free`.
+    pub(crate) fn join_private_room(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        code: &PrivateRoomCode,
+        session: &SessionKey,
+        as_spectator: bool,
+    ) -> Result<(), Rejection> {
+        let member = self.new_member(ctx, session);
+        self.change_private_room(ctx, code, None, |private_room| {
+            let (members, max) = match as_spectator {
+                true => (&mut private_room.spectators, PRIVATE_ROOM_SPECTATORS_MAX),
+                false => (&mut private_room.players, PRIVATE_ROOM_PLAYERS),
+            };
+            if members.len() >= max {
+                return Err(PrivateRoomRejection::Full);
+            }
+            members.push(member);
+            let event = if as_spectator {
+                PrivateRoomNotice::SpectatorJoined
+            } else {
+                PrivateRoomNotice::PlayerJoined
+            };
+            Ok(EditResult::Changed(vec![event(session.clone())]))
+        })?;
+        self.private_rooms.by_session.insert(session.clone(), code.clone());
+        Ok(())
+    }
+
+    fn new_member(&self, ctx: &ApplyContext<'_>, session: &SessionKey) -> Member {
+        Member {
+            session: session.clone(),
+            name: self.display_name(ctx.records, session),
+            joined: ctx.wall,
+            is_ready: false,
+            team: None,
+            away: None,
+        }
+    }
+
+    /// Edits a private room, notifies its members and resets its idle timeout. `former` is a removed member to notify
+    /// as well.
+    pub(crate) fn change_private_room(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        code: &PrivateRoomCode,
+        former: Option<SessionKey>,
+        change: impl FnOnce(&mut PrivateRoom) -> Result<EditResult, PrivateRoomRejection>,
+    ) -> Result<(), Rejection> {
+        let changed = self.edit_private_room(ctx, code, former, change)?;
+        if let Some(changed) = changed {
+            ctx.emit(Effect::PrivateRoomChanged(changed));
+        }
+        Ok(())
+    }
+
+    fn edit_private_room(
+        &mut self,
+        ctx: &ApplyContext<'_>,
+        code: &PrivateRoomCode,
+        former_member: Option<SessionKey>,
+        change: impl FnOnce(&mut PrivateRoom) -> Result<EditResult, PrivateRoomRejection>,
+    ) -> Result<Option<PrivateRoomChanged>, Rejection> {
+        let current = self.private_rooms.by_code.get(code).ok_or(PrivateRoomRejection::Unknown)?;
+        let mut private_room = PrivateRoom::clone(current);
+        let events = match change(&mut private_room)? {
+            EditResult::Unchanged => return Ok(None),
+            EditResult::Changed(events) => events,
+        };
+        self.due.cancel(expiry_of(current), Due::PrivateRoomEnd(code.clone()));
+        (private_room.changed, private_room.changed_at) = (ctx.wall, ctx.now);
+        self.due.add(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));
+        let private_room = Arc::new(private_room);
+        self.private_rooms.by_code.insert(code.clone(), Arc::clone(&private_room));
+        Ok(Some(PrivateRoomChanged { private_room, events, former_member }))
+    }
+
+    /// Removes a member who leaves or is kicked by the host.
+    pub(crate) fn leave_private_room(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        session: &SessionKey,
+        kicked_by: Option<PlayerId>,
+    ) -> Result<(), Rejection> {
+        let code =
+            self.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotIn)?.code.clone();
+        let player = session.player;
+        let former = kicked_by.map(|_| session.clone());
+        let mut is_closed = false;
+        self.private_rooms.by_session.remove(session);
+        self.change_private_room(ctx, &code, former, |private_room| {
+            private_room.players.retain(|member| member.session != *session);
+            private_room.spectators.retain(|member| member.session != *session);
+            let mut events = Vec::new();
+            if private_room.host == player {
+                match private_room.players.first() {
+                    Some(next) => {
+                        let to = next.session.player;
+                        events.push(PrivateRoomNotice::HostChanged {
+                            from: player,
+                            to,
+                            is_inherited: true,
+                        });
+                        private_room.host = to;
+                    }
+                    None => is_closed = true,
+                }
+            }
+            events.push(match kicked_by {
+                Some(by) => PrivateRoomNotice::Kicked { player, by },
+                None => PrivateRoomNotice::Left(player),
+            });
+            if is_closed {
+                events.push(PrivateRoomNotice::Closed);
+            }
+            // Browsers do not report the end of a peer-to-peer battle, so end it when a member leaves.
+            if private_room.stage == PrivateRoomStage::FightsAmongPeers {
+                reset_to_waiting(private_room);
+            }
+            Ok(EditResult::Changed(events))
+        })?;
+        if is_closed {
+            self.remove_private_room(&code);
+        }
+        Ok(())
+    }
+
+    /// Closes a private room that has been idle for too long.
+    pub(crate) fn expire_private_room(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        code: &PrivateRoomCode,
+    ) {
+        let closed = |_: &mut PrivateRoom| Ok(EditResult::Changed(vec![PrivateRoomNotice::Closed]));
+        // Cannot fail: removing a private room also cancels its expiry.
+        let _ = self.change_private_room(ctx, code, None, closed);
+        self.remove_private_room(code);
+    }
+
+    fn remove_private_room(&mut self, code: &PrivateRoomCode) {
+        if let Some(private_room) = self.private_rooms.by_code.remove(code) {
+            self.due.cancel(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));
+            for member in private_room.members() {
+                self.private_rooms.by_session.remove(&member.session);
+            }
+        }
+    }
+
+    /// Updates a member's connection state and notifies the other members.
+    pub(crate) fn set_member_connection(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        session: &SessionKey,
+        disconnected_from: Option<Arc<str>>,
+    ) {
+        let Some(private_room) = self.private_rooms.of_session(session) else { return };
+        let code = private_room.code.clone();
+        let result = self.change_private_room(ctx, &code, None, |private_room| {
+            let member = private_room.member_mut(session).ok_or(PrivateRoomRejection::NotIn)?;
+            if member.away == disconnected_from {
+                return Ok(EditResult::Unchanged);
+            }
+            member.away = disconnected_from;
+            Ok(EditResult::Changed(Vec::new()))
+        });
+        debug_assert!(result.is_ok(), "the private room was looked up by this session");
+    }
+
+    /// Replaces a disconnected member with another session of the same player, if that is allowed.
+    pub(crate) fn rejoin_private_room(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        key: &SessionKey,
+        session: &Session,
+    ) -> Result<(), Rejection> {
+        let can_replace = |member: &Member| {
+            let last_address = member.away.as_ref().filter(|address| !address.is_empty());
+            let is_same_address = last_address == Some(&session.address);
+            member.session.player == key.player
+                && member.away.is_some()
+                && (session.authenticated || is_same_address)
+        };
+        let lost = self.private_rooms.of_player(key.player).find_map(|private_room| {
+            let member = private_room.members().find(|member| can_replace(member))?;
+            Some((private_room.code.clone(), member.session.clone()))
+        });
+        let (code, former) = lost.ok_or(PrivateRoomRejection::NotIn)?;
+        if self.queue.get(key).is_some() {
+            return Err(PrivateRoomRejection::Queued.into());
+        }
+        let stage = self.private_rooms.get(&code).map(|private_room| private_room.stage);
+        let own_battle = self.rooms.live_seat(key).map(|(room, _)| PrivateRoomStage::Fights(room));
+        if own_battle.is_some() && own_battle != stage {
+            return Err(PrivateRoomRejection::Fighting.into());
+        }
+        self.change_private_room(ctx, &code, None, |private_room| {
+            let member = private_room.member_mut(&former).ok_or(PrivateRoomRejection::NotIn)?;
+            (member.session, member.away) = (key.clone(), None);
+            Ok(EditResult::Changed(Vec::new()))
+        })?;
+        self.private_rooms.by_session.remove(&former);
+        self.private_rooms.by_session.insert(key.clone(), code);
+        Ok(())
+    }
+
+    /// Handles the end of a private room's battle. The room returns to the waiting stage; teams are kept and ready
+    /// flags are cleared.
+    pub(crate) fn end_private_battle(
+        &mut self,
+        ctx: &ApplyContext<'_>,
+        code: &PrivateRoomCode,
+        room: RoomId,
+        outcome: Option<Outcome>,
+    ) -> Option<PrivateRoomChanged> {
+        let setup = &self.rooms.get(room)?.setup;
+        let players = setup.players.each_ref().map(|seat| seat.player);
+        let result = PrivateRoomResult { room, players, outcome, at: ctx.wall };
+        let ended = self.edit_private_room(ctx, code, None, |private_room| {
+            if private_room.stage != PrivateRoomStage::Fights(room) {
+                return Ok(EditResult::Unchanged);
+            }
+            reset_to_waiting(private_room);
+            private_room.last_result = Some(result);
+            Ok(EditResult::Changed(vec![PrivateRoomNotice::BattleEnded(result)]))
+        });
+        // The private room may have been closed in the meantime.
+        ended.ok().flatten()
+    }
+}
+
+/// Returns a private room to the waiting stage and clears the ready flags.
+fn reset_to_waiting(private_room: &mut PrivateRoom) {
+    private_room.stage = PrivateRoomStage::Waiting;
+    private_room.players.iter_mut().for_each(|member| member.is_ready = false);
+}

@@ -1,0 +1,67 @@
+//! Parses the script commands for players stored in an external database.
+
+use goldenscript::ArgumentConsumer;
+use serverv2_machine::{
+    Command, IssueTokens, OpenSession, OpenSessionOutside, Player, RecordsLocation, RefreshTokens,
+    RefreshTokensOutside, SetRecords, TokenLifetimes, WallTime,
+};
+
+use crate::world::{ScriptError, World, positional};
+
+const LIFETIMES: TokenLifetimes = TokenLifetimes { access_ms: 20_000, refresh_ms: 50_000 };
+
+impl World {
+    /// Parses `records cluster|x`, `open-outside ann/1 NAME`, `issue ann` and `refresh-outside ann tN`. A database is
+    /// named by a letter.
+    pub(crate) fn external_command(
+        &mut self,
+        name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<Command, ScriptError> {
+        let text = positional(args)?;
+        Ok(match name {
+            "records" => {
+                let coordinator = match text {
+                    "cluster" => RecordsLocation::Cluster,
+                    letter => RecordsLocation::Database([letter.bytes().next().unwrap_or(0); 16]),
+                };
+                SetRecords { coordinator }.into()
+            }
+            "open-outside" => {
+                let open = OpenSession {
+                    session: self.session(text)?,
+                    socket: text.replace('/', "-").parse()?,
+                    address: "home".into(),
+                    chosen: true,
+                    authenticated: false,
+                };
+                OpenSessionOutside { open, name: positional(args)?.into() }.into()
+            }
+            "issue" => {
+                let name = "é".repeat(args.take_key("length").map_or(Ok(1), str::parse)?);
+                let player = self.external_player(text, &name);
+                IssueTokens { player, lifetimes: LIFETIMES }.into()
+            }
+            _ => {
+                let player = self.player(text);
+                let token = self.token(positional(args)?)?;
+                let found = args.take_key("found").unwrap_or(text);
+                let refresh =
+                    RefreshTokens { player, token, remaining_ms: 10_000, lifetimes: LIFETIMES };
+                let player = self.external_player(found, found);
+                RefreshTokensOutside { refresh, player }.into()
+            }
+        })
+    }
+
+    fn external_player(&mut self, id: &str, name: &str) -> Player {
+        Player {
+            id: self.player(id),
+            name: name.into(),
+            created: WallTime(0),
+            last_login: WallTime(0),
+            email: None,
+            email_bound: None,
+        }
+    }
+}

@@ -1,0 +1,257 @@
+//! Parses the script commands for queues, ratings, blocks and private rooms.
+//!
+//! `line ann/1 ranked` joins the queue of that rule set. `casual` is first come, first served; `ranked` pairs by rating
+//! and allows one battle per player at a time; `steady` uses Glicko-2. Private rooms are named p1, p2, … in creation
+//! order. With `for=PACK`, a join or a start names the pack against which its teams were validated.
+
+use std::fmt::Write as _;
+
+use goldenscript::ArgumentConsumer;
+use serverv2_machine::{
+    BlockPlayer, ChangePrivateRoom, CheckedTeam, Clocks, CodeHash, Command, HashedPassword,
+    JoinChecked, JoinLine, JoinPrivateRoom, JoinQueue, KeepRatings, Machine, OpenPrivateRoom,
+    Pairing, PrivateRoomChange, PrivateRoomCode, PrivateRoomConfig, QueueConfig, Rating,
+    RatingSystem, RatingWindow, RatingsView, Readmission, RecheckTicket, RuleSetChoice, RuleSetId,
+    SessionKey, StartCheckedPrivateRoom, StartPrivateRoom, WallTime,
+};
+
+use crate::packs::pack;
+use crate::world::{ScriptError, World, number, positional};
+
+const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
+
+fn line(name: &str) -> Result<QueueConfig, ScriptError> {
+    let window = RatingWindow { initial: 100, per_second: 15, max: 400, timeout_s: 180 };
+    let (pairing, battles_at_once) = match name {
+        "casual" => (Pairing::FirstCome, 0),
+        _ => (Pairing::ByRating(window), 1),
+    };
+    let rating = match name {
+        "steady" => Some(RatingSystem::Glicko2),
+        "unrated" => None,
+        _ => Some(RatingSystem::Elo),
+    };
+    Ok(QueueConfig { rule_set: name.parse()?, pairing, rating, battles_at_once })
+}
+
+fn password(text: &str) -> CodeHash {
+    let mut hash = [0; 32];
+    hash.iter_mut().zip(text.bytes()).for_each(|(slot, byte)| *slot = byte);
+    CodeHash(hash)
+}
+
+impl World {
+    pub(crate) fn matchmaking_command(
+        &mut self,
+        name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<Command, ScriptError> {
+        let first = positional(args)?;
+        if let "block" | "unblock" = name {
+            let (by, target) = (self.player(first), self.player(positional(args)?));
+            return Ok(BlockPlayer { by, whom: target, blocked: name == "block" }.into());
+        }
+        if name == "keep-ratings" {
+            let rule_set: RuleSetId = positional(args)?.parse()?;
+            let games = number(positional(args)?)?;
+            let kept = vec![(self.player(first), rule_set, games)];
+            return Ok(KeepRatings { kept, found: Vec::new() }.into());
+        }
+        if name == "found-rating" {
+            let rule_set: RuleSetId = positional(args)?.parse()?;
+            let value = number(positional(args)?)?;
+            let wins = number(positional(args)?)?;
+            // The creation time is earlier than that of any rating created here.
+            let rating = Rating { value, highest: value, wins, ..Rating::new(WallTime(0)) };
+            let found = vec![(self.player(first), rule_set, rating)];
+            return Ok(KeepRatings { kept: Vec::new(), found }.into());
+        }
+        let session = self.session(first)?;
+        Ok(match name {
+            "line" => self.join_queue(session, args)?,
+            "open-party" => {
+                let config = config(args)?;
+                OpenPrivateRoom { session, config }.into()
+            }
+            "join-party" => {
+                let code = self.private_room_code(positional(args)?)?;
+                let password = args.take_key("password").map(password);
+                let packs = args.take_key("packs").map(Into::into);
+                let watches = args.next_pos().is_some();
+                JoinPrivateRoom { session, code, password, packs, assets: None, watches }.into()
+            }
+            "start-party" => {
+                let team = args.take_key("team").map(Into::into);
+                let rule_set = args.take_key("rules").unwrap_or("casual").parse()?;
+                let start = StartPrivateRoom { session, team, rule_set, clocks: CLOCKS };
+                let Some(pack) = args.take_key("for").map(pack) else { return Ok(start.into()) };
+                // `checked=TEXT` is the other player's team as the host's node saw it.
+                let stored = args.take_key("checked").unwrap_or("[]");
+                let other = self.player(positional(args)?);
+                let others = vec![CheckedTeam::new(other, stored, "[2]".into())];
+                StartCheckedPrivateRoom { start, pack, others }.into()
+            }
+            "recheck" => {
+                let pack = pack(args.take_key("for").ok_or("for=PACK is missing")?);
+                let current = self.machine.ticket(&session).map_or(0, |ticket| ticket.position);
+                let place = args.take_key("place").map_or(Ok(current), number)?;
+                let verdict = match positional(args)? {
+                    "refused" => Err("no".to_owned()),
+                    name => {
+                        let (team, line) = ("[2]".into(), line(name)?);
+                        Ok(Readmission { team, clocks: CLOCKS, line, known: None })
+                    }
+                };
+                RecheckTicket::new(session, place, pack, verdict).into()
+            }
+            _ => {
+                let change = self.private_room_change(args)?;
+                ChangePrivateRoom { session, change }.into()
+            }
+        })
+    }
+
+    fn join_queue(
+        &mut self,
+        session: SessionKey,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<Command, ScriptError> {
+        let line = line(positional(args)?)?;
+        let socket = session.to_string().replace(':', "-").parse()?;
+        let join = JoinQueue { session, socket, team: "[]".into(), clocks: CLOCKS };
+        let known = args.take_key("known").map(number::<u32>).transpose()?;
+        let known = known.map(|value| Rating { value, wins: 40, ..Rating::new(WallTime(1)) });
+        let choice = RuleSetChoice::Named(line.rule_set.clone());
+        let join = JoinLine { join, line, known };
+        Ok(match args.take_key("for").map(pack) {
+            Some(pack) => JoinChecked { join, pack, choice }.into(),
+            None => join.into(),
+        })
+    }
+
+    fn private_room_change(
+        &mut self,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<PrivateRoomChange, ScriptError> {
+        let rule_set = args.take_key("rules").unwrap_or("casual").to_owned();
+        Ok(match positional(args)? {
+            "leave" => PrivateRoomChange::Leave,
+            "ready" => {
+                PrivateRoomChange::GetReady { team: Some("[]".into()), rule_set: rule_set.parse()? }
+            }
+            "unready" => PrivateRoomChange::GetReady { team: None, rule_set: rule_set.parse()? },
+            "watch" => PrivateRoomChange::Watch,
+            "play" => PrivateRoomChange::Play { team: "[]".into() },
+            "return" => PrivateRoomChange::Return,
+            "rules" => PrivateRoomChange::SetRules { rule_set: positional(args)?.parse()? },
+            "host" => PrivateRoomChange::HandOver { to: self.player(positional(args)?) },
+            "kick" => PrivateRoomChange::Kick { player: self.player(positional(args)?) },
+            "configure" => {
+                let config = PrivateRoomConfig { rule_set: rule_set.parse()?, ..config(args)? };
+                PrivateRoomChange::Configure { config, again: true }
+            }
+            other => return Err(format!("unknown change {other}").into()),
+        })
+    }
+
+    pub(crate) fn private_room_code(&self, name: &str) -> Result<PrivateRoomCode, ScriptError> {
+        let number: usize = number(name.strip_prefix('p').ok_or("expected pN")?)?;
+        Ok(self.private_rooms.get(number - 1).cloned().unwrap_or("NONE22".parse()?))
+    }
+
+    pub(crate) fn show_matchmaking(
+        &mut self,
+        what: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Result<String, ScriptError> {
+        let mut out = String::new();
+        match what {
+            "wait" => {
+                let session = self.session(positional(args)?)?;
+                match self.machine.wait_status(&self.records, &session) {
+                    None => writeln!(out, "does not wait")?,
+                    Some(wait) => {
+                        let accepts = wait
+                            .accepted_difference
+                            .map_or_else(|| "any".into(), |width| width.to_string());
+                        let (set, rating, others) = (&wait.line.rule_set, wait.rating, wait.others);
+                        let reason = wait.reason;
+                        writeln!(out, "{set} {rating}±{accepts} others={others}: {reason:?}")?;
+                    }
+                }
+            }
+            "party" => {
+                let code = self.private_room_code(positional(args)?)?;
+                show_private_room(&mut out, &self.machine, &code)?;
+            }
+            "ratings" => {
+                let player = self.player(positional(args)?);
+                let view = RatingsView::new(&self.records);
+                for (set, rating) in view.for_player(player) {
+                    let Rating { value, highest, wins, losses, draws, .. } = rating;
+                    let rank = view.rank(&set, value);
+                    write!(out, "{set} {value} (best {highest}) +{wins} -{losses} ={draws}")?;
+                    writeln!(out, " rank {rank} of {}", view.count(&set))?;
+                    for game in view.games(player, &set, 3) {
+                        let (score, before, after) = (game.score, game.before, game.after);
+                        writeln!(out, "  {score:?} {before} → {after} against {}", game.opponent)?;
+                    }
+                }
+            }
+            "unkept" => {
+                for (player, set, rating) in RatingsView::new(&self.records).unsynced(9) {
+                    writeln!(out, "{player} {set} {} after {}", rating.value, rating.games())?;
+                }
+            }
+            _ => {
+                let set: RuleSetId = positional(args)?.parse()?;
+                let offset = args.take_key("offset").map_or(Ok(0), number)?;
+                for (player, rating) in RatingsView::new(&self.records).leaderboard(&set, offset, 9)
+                {
+                    writeln!(out, "{player} {} after {}", rating.value, rating.games())?;
+                }
+            }
+        }
+        Ok(out)
+    }
+}
+
+fn config(args: &mut ArgumentConsumer<'_>) -> Result<PrivateRoomConfig, ScriptError> {
+    Ok(PrivateRoomConfig {
+        rule_set: args.take_key("rules").unwrap_or("casual").parse()?,
+        is_private: false,
+        password: args
+            .take_key("password")
+            .map(|text| HashedPassword { salt: [0; 16], hash: password(text) }),
+        is_among_peers: args.take_key("peers").is_some(),
+        transport: "auto".into(),
+        pack_lock: args.take_key("packs").map(Into::into),
+        asset_lock: None,
+    })
+}
+
+fn show_private_room(
+    out: &mut String,
+    machine: &Machine,
+    code: &PrivateRoomCode,
+) -> Result<(), ScriptError> {
+    let Some(private_room) = machine.private_room(code) else {
+        writeln!(out, "no such party")?;
+        return Ok(());
+    };
+    writeln!(
+        out,
+        "{} host={} {:?}",
+        private_room.config.rule_set, private_room.host, private_room.stage
+    )?;
+    for (role, members) in [("plays", &private_room.players), ("watches", &private_room.spectators)]
+    {
+        for member in members {
+            let ready = if member.is_ready { " ready" } else { "" };
+            let team = if member.team.is_some() { " has a team" } else { "" };
+            let away = if member.is_connected() { "" } else { " away" };
+            writeln!(out, "{role} {}{ready}{team}{away}", member.session)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,230 @@
+//! Snapshot transfer: the sender streams a snapshot in chunks, and the receiver reassembles it.
+//!
+//! ```text
+//! Request::Snapshot { vote, meta, head }
+//! Chunk  bytes of the state machine      (repeated until all are sent)
+//! Chunk  records                         (repeated)
+//! End    crc32 of all chunks u32, number of records u64
+//! ```
+//!
+//! Neither side buffers more than a few chunks. The sender reads the records as of the snapshot's position while its
+//! own records keep changing. The receiver fills a new generation of records, which is unused until openraft installs
+//! the snapshot. An interrupted transfer restarts from the beginning.
+
+use std::io::{self, Read};
+use std::sync::Arc;
+
+use serverv2_storage::{RecordStream, SnapshotFile, StorageError};
+use tokio::sync::mpsc;
+
+use super::checkpoint::{self, CheckpointHeader, CheckpointReader, MACHINE_BYTES_MAX};
+use super::stores::Stores;
+use super::{Disk, DiskSnapshot};
+
+/// Approximate size of a chunk.
+const CHUNK_BYTES: usize = 256 * 1024;
+/// Maximum number of chunks buffered between disk and network.
+const CHUNKS_BUFFERED_MAX: usize = 4;
+
+/// A snapshot that is being read for sending.
+pub(crate) struct OutgoingSnapshot {
+    /// The header, which is sent first.
+    pub(crate) head: CheckpointHeader,
+    /// The snapshot's parts. The last is a [`SnapshotPart::End`].
+    pub(crate) parts: mpsc::Receiver<Result<SnapshotPart, StorageError>>,
+}
+
+/// One part of a snapshot stream.
+#[derive(Debug)]
+pub(crate) enum SnapshotPart {
+    Chunk(Vec<u8>),
+    End { crc: u32, records: u64 },
+}
+
+impl OutgoingSnapshot {
+    /// Starts reading the snapshot at this position. Fails if it is unreadable or temporarily unavailable, for example
+    /// while another node is receiving it.
+    pub(crate) fn read(
+        stores: &Arc<Stores>,
+        file: &SnapshotFile,
+        position: u64,
+    ) -> Result<Self, StorageError> {
+        let unavailable = |reason: &str| StorageError::Stopped(reason.to_owned());
+        let opened = CheckpointReader::open(file).map_err(|error| corrupt(&error))?;
+        let base = stores.records.active();
+        if base.generation() != opened.head.generation {
+            return Err(unavailable("the snapshot's records no longer exist"));
+        }
+        let records = base.stream(position);
+        let records = records.ok_or_else(|| {
+            unavailable("the snapshot's records are already being sent, or have advanced past it")
+        })?;
+        let (to, parts) = mpsc::channel(CHUNKS_BUFFERED_MAX);
+        let head = opened.head.clone();
+        tokio::task::spawn_blocking(move || {
+            if let Err(error) = send(opened, records, &to) {
+                // The error is irrelevant if the receiver was dropped.
+                let _ = to.blocking_send(Err(error));
+            }
+        });
+        Ok(Self { head, parts })
+    }
+}
+
+fn send(
+    mut opened: CheckpointReader,
+    mut records: RecordStream,
+    to: &mpsc::Sender<Result<SnapshotPart, StorageError>>,
+) -> Result<(), StorageError> {
+    let receiver_dropped =
+        || StorageError::Stopped("the snapshot's receiver was dropped".to_owned());
+    let mut hash = crc32fast::Hasher::new();
+    let mut send_chunk = |bytes: Vec<u8>| {
+        hash.update(&bytes);
+        to.blocking_send(Ok(SnapshotPart::Chunk(bytes))).map_err(|_| receiver_dropped())
+    };
+    let mut machine = opened.machine();
+    loop {
+        let mut bytes = Vec::new();
+        (&mut machine)
+            .take(CHUNK_BYTES as u64)
+            .read_to_end(&mut bytes)
+            .map_err(|error| corrupt(&error))?;
+        if bytes.is_empty() {
+            break;
+        }
+        send_chunk(bytes)?;
+    }
+    let mut count = 0;
+    loop {
+        let next = records.next(CHUNK_BYTES)?;
+        if next.is_empty() {
+            break;
+        }
+        count += next.len() as u64;
+        let mut bytes = Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 4);
+        for (key, value) in next {
+            checkpoint::push_record(&mut bytes, &key, &value);
+        }
+        send_chunk(bytes)?;
+    }
+    let crc = hash.finalize();
+    to.blocking_send(Ok(SnapshotPart::End { crc, records: count })).map_err(|_| receiver_dropped())
+}
+
+/// A snapshot that is being received. A separate task writes its parts.
+pub(crate) struct IncomingSnapshot {
+    parts: mpsc::Sender<SnapshotPart>,
+    writer: tokio::task::JoinHandle<Result<DiskSnapshot, String>>,
+}
+
+impl IncomingSnapshot {
+    /// Starts the task that writes the incoming parts.
+    pub(crate) fn start(disk: Disk, meta: Vec<u8>, position: u64, head: CheckpointHeader) -> Self {
+        let (parts, from) = mpsc::channel(CHUNKS_BUFFERED_MAX);
+        let writer = match disk {
+            Disk::Dir(stores) => tokio::task::spawn_blocking(move || {
+                receive(&stores, &meta, position, &head, from).map(DiskSnapshot::File)
+            }),
+            #[cfg(feature = "simulation")]
+            Disk::Simulated(disk) => tokio::spawn(disk.receive(meta, head, from)),
+        };
+        Self { parts, writer }
+    }
+
+    /// Adds a part. Returns `false` if the writer has failed; [`Self::finish`] then returns the error.
+    pub(crate) async fn add(&self, part: SnapshotPart) -> bool {
+        self.parts.send(part).await.is_ok()
+    }
+
+    /// Waits until everything is on disk and returns the snapshot to install.
+    pub(crate) async fn finish(self) -> Result<DiskSnapshot, String> {
+        drop(self.parts);
+        self.writer.await.map_err(|error| error.to_string())?
+    }
+}
+
+/// Reassembles the parts into a snapshot file, ready to be published or installed. This call blocks.
+pub(crate) fn receive(
+    stores: &Stores,
+    meta: &[u8],
+    position: u64,
+    head: &CheckpointHeader,
+    parts: mpsc::Receiver<SnapshotPart>,
+) -> Result<SnapshotFile, String> {
+    let started = stores.records.begin_generation().map_err(|error| error.to_string())?;
+    let mut filling = started.ok_or("another snapshot is still being received")?;
+    let mut parts =
+        ChunkReader { parts, hash: crc32fast::Hasher::new(), rest: Vec::new(), consumed: 0 };
+    let machine_bytes = head.machine_bytes;
+    if machine_bytes > MACHINE_BYTES_MAX {
+        return Err("the announced state machine snapshot is too large".to_owned());
+    }
+    let own = CheckpointHeader {
+        generation: filling.generation(),
+        from: position,
+        changes: 0,
+        ..head.clone()
+    };
+    let body = io::Cursor::new(own.encode()).chain((&mut parts).take(machine_bytes));
+    let file = stores.snapshots.prepare(meta, body).map_err(|error| error.to_string())?;
+    if parts.consumed < parts.rest.len() {
+        return Err("the state machine snapshot is longer than announced".to_owned());
+    }
+    let mut count = 0;
+    loop {
+        match parts.parts.blocking_recv() {
+            Some(SnapshotPart::Chunk(bytes)) => {
+                parts.hash.update(&bytes);
+                let mut bytes = &bytes[..];
+                while let Some((key, value)) =
+                    checkpoint::read_record(&mut bytes).map_err(|error| error.to_string())?
+                {
+                    filling.put(&key, &value).map_err(|error| error.to_string())?;
+                    count += 1;
+                }
+            }
+            Some(SnapshotPart::End { crc, records }) if records == count => {
+                if crc != parts.hash.finalize() {
+                    return Err("the snapshot's checksum does not match".to_owned());
+                }
+                filling.finish(position).map_err(|error| error.to_string())?;
+                return Ok(file);
+            }
+            Some(SnapshotPart::End { .. }) => {
+                return Err("the number of records does not match".to_owned());
+            }
+            None => return Err("the snapshot transfer was interrupted".to_owned()),
+        }
+    }
+}
+
+/// Reads the state machine's chunks as a byte stream.
+struct ChunkReader {
+    parts: mpsc::Receiver<SnapshotPart>,
+    hash: crc32fast::Hasher,
+    rest: Vec<u8>,
+    consumed: usize,
+}
+
+impl Read for ChunkReader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        // Skip empty chunks: returning 0 would signal the end and make a truncated snapshot look complete.
+        while self.consumed == self.rest.len() {
+            let Some(SnapshotPart::Chunk(bytes)) = self.parts.blocking_recv() else {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            };
+            self.hash.update(&bytes);
+            (self.rest, self.consumed) = (bytes, 0);
+        }
+        let rest = &self.rest[self.consumed..];
+        let count = rest.len().min(buffer.len());
+        buffer[..count].copy_from_slice(&rest[..count]);
+        self.consumed += count;
+        Ok(count)
+    }
+}
+
+fn corrupt(error: &io::Error) -> StorageError {
+    StorageError::Corrupt(format!("cannot read the snapshot: {error}"))
+}

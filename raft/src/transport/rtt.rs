@@ -1,0 +1,71 @@
+//! Round-trip time (RTT) estimates for peers, measured on their connections.
+//!
+//! Nodes may share a rack or be on different continents. Timeouts for peer responses use these estimates, so that
+//! distant peers do not time out and nearby peers are not waited for longer than necessary.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+/// RTT estimates by peer. Bounded by the number of nodes that were ever members.
+#[derive(Default)]
+pub(crate) struct PeerRtts(Mutex<BTreeMap<u64, RttEstimate>>);
+
+/// RTT estimate, smoothed as in TCP (RFC 6298).
+#[derive(Clone, Copy)]
+struct RttEstimate {
+    mean: Duration,
+    deviation: Duration,
+}
+
+impl PeerRtts {
+    /// Records an RTT sample for a peer.
+    pub(crate) fn record(&self, peer: u64, sample: Duration) {
+        let mut estimates = self.0.lock();
+        let first = RttEstimate { mean: sample, deviation: sample / 2 };
+        let estimate = estimates.entry(peer).or_insert(first);
+        estimate.deviation = (estimate.deviation * 3 + estimate.mean.abs_diff(sample)) / 4;
+        estimate.mean = (estimate.mean * 7 + sample) / 8;
+    }
+
+    /// Returns an upper estimate of the RTT, which covers nearly all responses that need no processing. Zero before the
+    /// first sample.
+    pub(crate) fn rtt(&self, peer: u64) -> Duration {
+        self.0
+            .lock()
+            .get(&peer)
+            .map_or(Duration::ZERO, |estimate| estimate.mean + 4 * estimate.deviation)
+    }
+
+    /// Returns the largest RTT estimate among the given peers.
+    pub(crate) fn max_rtt(&self, peers: impl IntoIterator<Item = u64>) -> Duration {
+        peers.into_iter().map(|peer| self.rtt(peer)).max().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn estimate_tracks_the_mean_and_variation_of_samples() {
+        let rtts = PeerRtts::default();
+        let ms = Duration::from_millis;
+        assert_eq!(rtts.rtt(2), Duration::ZERO);
+        for _ in 0..50 {
+            rtts.record(2, ms(1));
+            rtts.record(3, ms(130));
+            rtts.record(3, ms(170));
+        }
+        assert!(rtts.rtt(2) < ms(3));
+        let far = rtts.rtt(3);
+        assert!((ms(170)..ms(350)).contains(&far), "{far:?}");
+        assert_eq!(rtts.max_rtt([2, 3, 4]), far);
+        // The network path changes.
+        for _ in 0..50 {
+            rtts.record(3, ms(2));
+        }
+        assert!(rtts.rtt(3) < ms(10));
+    }
+}

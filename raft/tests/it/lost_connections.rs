@@ -1,0 +1,75 @@
+//! Connections that are silently dropped, as when a firewall loses their state. Pending requests must be retried.
+
+use std::time::Duration;
+
+use serverv2_machine::NodeId;
+use tokio::time::timeout;
+
+use crate::common::DEADLINE;
+use crate::interrupted_snapshot::create_players;
+use crate::links::Links;
+use crate::peers::{TestCluster, create_with_retry, eventually};
+
+/// Number of accounts for a snapshot of more than two chunks, and the bytes transferred by the middle of the third.
+const PLAYERS: u32 = 4_000;
+const MIDDLE_BYTES: usize = 600_000;
+const ENTRIES: u64 = 100;
+
+async fn start_with_proxied_links(
+    change: impl Fn(&mut serverv2_raft::NodeConfig),
+) -> (TestCluster, Links) {
+    let mut trio = TestCluster::prepare();
+    let links = Links::to(&trio.ports()).await;
+    for (at, config) in trio.configs.iter_mut().enumerate() {
+        change(config);
+        config.peers =
+            (0..3).map(|to| (NodeId(to as u64 + 1), links.address(at, to).to_owned())).collect();
+    }
+    trio.start_all([0, 1, 2]).await;
+    (trio, links)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_nodes_recover_after_all_connections_are_lost() {
+    let (trio, links) = start_with_proxied_links(|_| ()).await;
+    for round in 0..3 {
+        for at in 0..3 {
+            create_with_retry(trio.node(at), round * 3 + at as u8).await;
+        }
+        links.blackhole_connections();
+    }
+    let max_staleness = Duration::from_secs(1);
+    for at in 0..3 {
+        create_with_retry(trio.node(at), 100 + at as u8).await;
+        eventually("certainty", || trio.node(at).staleness().filter(|age| *age < max_staleness))
+            .await;
+    }
+    trio.converged().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_is_resent_promptly_after_its_connection_is_lost() {
+    let (mut trio, links) = start_with_proxied_links(|config| {
+        config.snapshot_entries = ENTRIES;
+        config.keep_entries = ENTRIES;
+    })
+    .await;
+    let leader = trio.leader().await;
+    let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
+    trio.kill(lagging);
+    let known = trio.node(leader).status().last_log;
+    create_players(trio.node(leader), PLAYERS).await;
+    let is_purged = |at: usize| trio.node(at).status().purged > known;
+    eventually("the logs to be purged", || (is_purged(leader) && is_purged(third)).then_some(()))
+        .await;
+
+    links.hold_after(MIDDLE_BYTES, lagging);
+    let starting = trio.spawn_start(lagging);
+    links.held(1).await;
+    links.blackhole_connections();
+    links.heal();
+    let node =
+        timeout(DEADLINE, starting).await.expect("another snapshot arrives in time").unwrap();
+    trio.set_started(lagging, node);
+    trio.converged().await;
+}

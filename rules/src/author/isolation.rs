@@ -1,0 +1,183 @@
+//! Checks that a battle's result does not depend on other battles. On a server, many battles share one interpreter, and
+//! each node runs a different set of them.
+
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+
+use super::diff::changes;
+use super::file::RecordedMessage;
+use super::matchups::Matchups;
+use super::play::{FailedBattle, FuzzPolicy, SeededRng, opening};
+use super::problem::BattleProblem;
+use super::terminal::abbreviate_value;
+use crate::bundle::Bundle;
+use crate::call::RulesReply;
+use crate::local_battle::{LocalBattle, StepRejection};
+use crate::pool::Pool;
+use crate::record::Record;
+
+/// Maximum width of a differing value, in columns.
+const WIDTH: usize = 70;
+
+/// Plays a battle twice: on `alone`, and on `shared` with other battles interleaved between its steps. Returns `None`
+/// if the two runs match for as long as both continue.
+pub(super) fn check_isolation(
+    alone: &Arc<Pool>,
+    shared: &Arc<Pool>,
+    record: &Record,
+) -> Option<FailedBattle> {
+    let mut others = BackgroundBattles::new(shared, record);
+    // One other battle runs before this one starts. A second starts after it and advances between its steps.
+    others.advance();
+    others.advance();
+    let opening = Record { steps: Vec::new(), ..record.clone() };
+    let start =
+        |pool: &Arc<Pool>| LocalBattle::replay(pool.clone(), &opening).map(|(table, _)| table);
+    let (alone, beside) = (start(alone), start(shared));
+    let faults = [&alone, &beside].map(|table| table.as_ref().err().map(ToString::to_string));
+    let failed = |record: &Record, problem| Some(FailedBattle { record: record.clone(), problem });
+    let (Ok(mut alone), Ok(mut beside)) = (alone, beside) else {
+        return failed(&opening, compare_errors(faults)?);
+    };
+    if let Some(problem) = compare_replies(alone.last(), beside.last()) {
+        return failed(&opening, problem);
+    }
+    others.table = None;
+    for (index, step) in record.steps.iter().enumerate() {
+        (0..1 + index % 2).for_each(|_| others.advance());
+        let taken = [&mut alone, &mut beside].map(|table| table.apply(step.clone()));
+        let so_far = || Record { steps: record.steps[..=index].to_vec(), ..record.clone() };
+        let problem = match &taken {
+            [Ok(()), Ok(())] => compare_replies(alone.last(), beside.last()),
+            // The step was legal when it was recorded, so only the removal of an earlier step can have made it illegal.
+            [Err(StepRejection::NotOffered { .. }), Err(StepRejection::NotOffered { .. })] => None,
+            _ => {
+                let faults =
+                    taken.each_ref().map(|taken| taken.as_ref().err().map(ToString::to_string));
+                let problem = compare_errors(faults);
+                return problem.and_then(|problem| failed(&so_far(), problem));
+            }
+        };
+        if let Some(problem) = problem {
+            return failed(&so_far(), problem);
+        }
+        alone.drop_history();
+        beside.drop_history();
+    }
+    None
+}
+
+fn compare_errors([alone, beside]: [Option<String>; 2]) -> Option<BattleProblem> {
+    let describe = |fault: Option<String>| fault.unwrap_or_else(|| "no error".into());
+    let is_different = alone != beside;
+    is_different.then(|| BattleProblem::NotIsolated {
+        location: "the result".into(),
+        alone: describe(alone),
+        shared: describe(beside),
+    })
+}
+
+/// Returns the first difference between two replies.
+fn compare_replies(alone: &RulesReply, shared: &RulesReply) -> Option<BattleProblem> {
+    let parsed = |text: &str| serde_json::from_str::<Json>(text).unwrap_or_default();
+    let state =
+        |answer: &RulesReply| answer.state.as_ref().map_or("", |state| state.get()).to_owned();
+    let states = [state(alone), state(shared)];
+    let (before, after) = if states[0] == states[1] {
+        (visible(alone), visible(shared))
+    } else {
+        let [alone, shared] = states.map(|state| parsed(&state));
+        (json!({ "state": alone }), json!({ "state": shared }))
+    };
+    let (location, alone, shared) = first_difference(&before, &after)?;
+    Some(BattleProblem::NotIsolated { location, alone, shared })
+}
+
+/// Returns the parts of a reply that reach clients.
+pub(super) fn visible(answer: &RulesReply) -> Json {
+    let choices = answer.choices.each_ref().map(|offers| {
+        offers
+            .iter()
+            .map(|offer| serde_json::from_str(offer.get()).unwrap_or_default())
+            .collect::<Vec<Json>>()
+    });
+    json!({
+        "choices": choices,
+        "end": answer.end,
+        "messages": RecordedMessage::all(answer),
+        "views": answer.views,
+    })
+}
+
+/// Returns the path at which two values first differ, and the value of each at that path.
+pub(super) fn first_difference(left: &Json, right: &Json) -> Option<(String, String, String)> {
+    let change = changes(left, right).into_iter().next()?;
+    let shown = |value: Option<Json>| {
+        value.map_or_else(|| "nothing".into(), |it| abbreviate_value(&it, WIDTH))
+    };
+    Some((change.path, shown(change.before), shown(change.after)))
+}
+
+/// Background battles in the same interpreter. Their errors are ignored.
+struct BackgroundBattles {
+    pool: Arc<Pool>,
+    seed: u64,
+    started: u64,
+    policy: FuzzPolicy,
+    table: Option<LocalBattle>,
+}
+
+impl BackgroundBattles {
+    fn new(pool: &Arc<Pool>, record: &Record) -> Self {
+        let seed =
+            u64::from_str_radix(record.seed.get(..16).unwrap_or_default(), 16).unwrap_or_default();
+        Self {
+            pool: pool.clone(),
+            seed,
+            started: 0,
+            policy: FuzzPolicy::new(SeededRng::new(seed, 0)),
+            table: None,
+        }
+    }
+
+    /// Plays one step, or starts another battle.
+    fn advance(&mut self) {
+        if let Some(table) = &mut self.table {
+            let step = self.policy.step(table).filter(|_| table.end().is_none());
+            if step.is_some_and(|step| table.apply(step).is_ok()) {
+                table.drop_history();
+                return;
+            }
+        }
+        self.started += 1;
+        let mut dice = SeededRng::new(self.seed, self.started);
+        let opening =
+            opening(&self.pool, &Matchups::unchecked(&self.pool), &mut dice, self.started);
+        self.policy = FuzzPolicy::new(dice);
+        self.table = LocalBattle::replay(self.pool.clone(), &opening).ok().map(|(table, _)| table);
+    }
+}
+
+/// Maximum number of suspect lines to report.
+const GLOBAL_STATE_LINES_MAX: usize = 5;
+
+/// Returns the source lines that may keep data outside the battle state, each with its file and line number.
+pub(super) fn global_state_lines(bundle: &Bundle) -> Vec<(String, String)> {
+    let declares_global = |line: &str| {
+        let line = line.strip_prefix("export ").unwrap_or(line);
+        let is_empty = |value: &str| {
+            ["new Map(", "new Set(", "new WeakMap(", "[]", "{}"]
+                .iter()
+                .any(|it| value.starts_with(it))
+        };
+        let value = line.strip_prefix("const ").and_then(|rest| rest.split_once("= "));
+        line.starts_with("let ") || value.is_some_and(|(_, value)| is_empty(value))
+    };
+    let trace = bundle.trace();
+    let lines = trace.sources().into_iter().flat_map(|(file, text)| {
+        let numbered = (1..).zip(text.lines()).filter(|(_, line)| declares_global(line));
+        numbered.map(move |(number, line): (u32, _)| (format!("{file}:{number}"), line.to_owned()))
+    });
+    lines.take(GLOBAL_STATE_LINES_MAX).collect()
+}

@@ -1,0 +1,356 @@
+//! Problems that a battle can have, and the checks that detect them.
+
+use serde_json::Value as Json;
+
+use super::terminal::{abbreviate, abbreviate_value, count, member_path};
+use super::{CHOICE_BYTES_MAX, STEPS_MAX};
+use crate::bundle::Bundle;
+use crate::call::{RulesError, RulesReply, TimedOutCall, Viewer};
+use crate::record::Player;
+
+/// A problem found in a battle.
+#[derive(Clone, Debug, PartialEq)]
+pub enum BattleProblem {
+    /// The rules threw an exception, exceeded their time limit, or crashed their interpreter.
+    Fault(RulesError),
+    /// The author's `invariant` reported a violation.
+    Invariant(String),
+    /// A player can see a value that `hidden` lists for them.
+    LeakToPlayer {
+        /// The player's seat.
+        seat: usize,
+        /// The leaked value.
+        leaked: Json,
+        /// The location of the leak.
+        location: String,
+    },
+    /// Spectators can see a value that `hidden` lists for a player.
+    LeakToSpectators {
+        /// The leaked value.
+        leaked: Json,
+        /// The location of the leak.
+        location: String,
+    },
+    /// An export or a return value does not conform to `rules.d.ts`. Contains one line per mistake.
+    Misuse(String),
+    /// The battle has a different result when no views are computed, or after `save` and `load`.
+    Diverged {
+        /// The path of the first difference.
+        location: String,
+        /// The value in the normal run.
+        usual: String,
+        /// The value in the second run.
+        twin: String,
+        /// Whether the second run had been saved and loaded.
+        is_restored: bool,
+    },
+    /// Neither player has a choice, but the battle has not ended.
+    Stuck,
+    /// The battle reached the step limit.
+    Endless,
+    /// A choice is larger than clients may send.
+    LongChoice {
+        /// The seat to which it is offered.
+        seat: usize,
+        /// Its size.
+        bytes: usize,
+        /// The start of the choice.
+        choice: String,
+    },
+    /// The battle's result depends on other battles in the same interpreter.
+    NotIsolated {
+        /// The path of the first difference.
+        location: String,
+        /// The value in an interpreter with no other battles.
+        alone: String,
+        /// The value in a shared interpreter.
+        shared: String,
+    },
+}
+
+impl BattleProblem {
+    /// Returns a one-line summary for display.
+    pub fn title(&self) -> String {
+        match self {
+            Self::Fault(RulesError::Thrown { .. }) => "The rules throw an exception".into(),
+            Self::Fault(RulesError::TimedOut(_)) => "The rules run for too long".into(),
+            Self::Fault(RulesError::RunnerLost(_)) => "The rules' interpreter fails".into(),
+            Self::Invariant(_) => "The state violates an invariant".into(),
+            Self::LeakToPlayer { seat, .. } => {
+                format!("Player {seat} sees what is hidden from them")
+            }
+            Self::LeakToSpectators { .. } => "Spectators see what is hidden from a player".into(),
+            Self::Misuse(_) => "The rules do not follow rules.d.ts".into(),
+            Self::Diverged { is_restored: true, .. } => {
+                "The battle's result changes after save() and load()".into()
+            }
+            Self::Diverged { .. } => {
+                "The battle's result changes when no views are computed".into()
+            }
+            Self::Stuck => "Neither player has a choice, but the battle has not ended".into(),
+            Self::Endless => {
+                format!("The battle has not ended after {} steps", count(STEPS_MAX as u64))
+            }
+            Self::LongChoice { .. } => {
+                format!("A choice has more than {} bytes", count(CHOICE_BYTES_MAX as u64))
+            }
+            Self::NotIsolated { .. } => "The battle's result depends on other battles".into(),
+        }
+    }
+
+    /// Returns the title that battle files store as the start of `fault`. Replays compare against it, so these strings,
+    /// and the titles that are passed through, must not change.
+    pub(super) fn stored_title(&self) -> String {
+        match self {
+            Self::Fault(RulesError::TimedOut(_)) => "The rules compute for too long".into(),
+            Self::Fault(RulesError::RunnerLost(_)) => "The rules' interpreter breaks down".into(),
+            Self::Invariant(_) => "The state is wrong".into(),
+            Self::LeakToPlayer { seat, .. } => {
+                format!("Player {seat} sees what is hidden from him")
+            }
+            Self::Diverged { is_restored: true, .. } => {
+                "The battle comes out differently after save() and load()".into()
+            }
+            Self::Diverged { .. } => {
+                "The battle comes out differently when nobody looks at it".into()
+            }
+            Self::Stuck => "Nobody may choose, and the battle has not ended".into(),
+            Self::NotIsolated { .. } => {
+                "The battle comes out differently when others are played beside it".into()
+            }
+            _ => self.title(),
+        }
+    }
+
+    /// Returns the details, one per line. Empty if the title is sufficient.
+    pub fn details(&self) -> Vec<String> {
+        match self {
+            Self::Fault(fault) => vec![fault.to_string()],
+            Self::Invariant(violation) => vec![format!("invariant() returned: {violation}")],
+            Self::Misuse(mistakes) => mistakes.lines().map(str::to_owned).collect(),
+            Self::Diverged { location, usual, twin, is_restored } => {
+                let (label, advice) = match is_restored {
+                    true => (
+                        "restored",
+                        "save() must include the whole state and, like view() and changes(), must not modify it.",
+                    ),
+                    false => (
+                        "unwatched",
+                        "view(), changes(), invariant() and hidden() must not modify the state.",
+                    ),
+                };
+                vec![
+                    format!("{location} differs:"),
+                    format!("  as played  {usual}"),
+                    format!("  {label:<9}  {twin}"),
+                    advice.into(),
+                ]
+            }
+            Self::LeakToPlayer { leaked, location, .. }
+            | Self::LeakToSpectators { leaked, location } => {
+                vec![format!("{} is in {location}", abbreviate_value(leaked, 60))]
+            }
+            Self::Stuck => {
+                vec![
+                    "choices() returns nothing for either player, and end() returns no result."
+                        .into(),
+                ]
+            }
+            Self::Endless => {
+                vec![
+                    "end() returns no result. The server ends such a battle without a winner."
+                        .into(),
+                ]
+            }
+            Self::LongChoice { seat, bytes, choice } => {
+                vec![format!("player {seat} may choose {choice} ({bytes} bytes)")]
+            }
+            Self::NotIsolated { location, alone, shared } => vec![
+                format!("{location} differs:"),
+                format!("  alone          {alone}"),
+                format!("  with others    {shared}"),
+            ],
+        }
+    }
+
+    /// Returns the full description, as stored in a record.
+    pub fn text(&self, bundle: &Bundle) -> String {
+        let mut lines = vec![self.stored_title()];
+        lines.extend(self.details());
+        let frames = bundle.trace().frames(self.stack());
+        lines.extend(frames.iter().map(|location| format!("    at {location}")));
+        lines.join("\n")
+    }
+
+    /// Returns the interpreter's stack trace. Empty unless the rules threw or were interrupted.
+    pub(super) fn stack(&self) -> &str {
+        match self {
+            Self::Fault(
+                RulesError::Thrown { stack, .. } | RulesError::TimedOut(TimedOutCall { stack, .. }),
+            ) => stack,
+            _ => "",
+        }
+    }
+
+    /// Returns a key that is equal for problems of the same kind, regardless of the names and numbers in them.
+    pub(super) fn signature(&self) -> String {
+        let without_digits = |text: &str| text.replace(|it: char| it.is_ascii_digit(), "");
+        match self {
+            // Stack frames are more stable than the message, which may name a different value each time.
+            Self::Fault(RulesError::Thrown { message, stack, .. }) => {
+                let frames: Vec<&str> = stack.lines().take(3).collect();
+                if frames.is_empty() { without_digits(message) } else { frames.join("\n") }
+            }
+            Self::Invariant(violation) => {
+                without_digits(violation.split(':').next().unwrap_or_default())
+            }
+            Self::LeakToPlayer { location, .. } | Self::LeakToSpectators { location, .. } => {
+                without_digits(location)
+            }
+            Self::Misuse(mistakes) => without_digits(mistakes.lines().next().unwrap_or_default()),
+            _ => self.title(),
+        }
+    }
+}
+
+/// Checks a reply and returns the first problem. With `has_left`, a player has left, so the battle is over regardless
+/// of the rules.
+pub(super) fn check_reply(
+    answer: &RulesReply,
+    players: &[Player; 2],
+    has_left: bool,
+) -> Option<BattleProblem> {
+    if let Some(violation) = answer.broken.as_ref().and_then(|broken| broken.wrong.clone()) {
+        return Some(BattleProblem::Invariant(violation));
+    }
+    if let Some(leak) =
+        [0, 1].into_iter().find_map(|seat| check_player_leak(answer, seat, &players[seat].team))
+    {
+        return Some(leak);
+    }
+    if answer.end.is_none() && !has_left && answer.choices.iter().all(Vec::is_empty) {
+        return Some(BattleProblem::Stuck);
+    }
+    answer.choices.iter().enumerate().find_map(|(seat, choices)| {
+        let choice = choices.iter().find(|choice| choice.get().len() > CHOICE_BYTES_MAX)?;
+        let choice = choice.get();
+        Some(BattleProblem::LongChoice {
+            seat,
+            bytes: choice.len(),
+            choice: abbreviate(choice, 60),
+        })
+    })
+}
+
+/// Checks whether a hidden value reaches the player in `seat`.
+fn check_player_leak(answer: &RulesReply, seat: usize, team: &Json) -> Option<BattleProblem> {
+    let (leaked, location) = find_leak(answer, Viewer::Seat(seat), &secrets(answer, seat, team))?;
+    Some(BattleProblem::LeakToPlayer { seat, leaked, location })
+}
+
+/// Returns the values that `hidden` lists for a seat, without those that cannot be searched for.
+pub(super) fn secrets<'a>(answer: &'a RulesReply, seat: usize, team: &Json) -> Vec<&'a Json> {
+    let hidden = answer.broken.iter().flat_map(|broken| &broken.hidden[seat]);
+    // Null, booleans and empty values would match everywhere.
+    let is_searchable = |it: &&Json| match it {
+        Json::Null | Json::Bool(_) => false,
+        Json::String(text) => !text.is_empty(),
+        Json::Array(items) => !items.is_empty(),
+        Json::Object(members) => !members.is_empty(),
+        Json::Number(_) => true,
+    };
+    let hidden = hidden.filter(is_searchable);
+    // A player may see their own team, even if the opponent's has the same values.
+    hidden.filter(|it| find(team, &[*it]).is_none()).collect()
+}
+
+/// Returns the first of the `hidden` values that reaches a viewer, and its location.
+pub(super) fn find_leak(
+    answer: &RulesReply,
+    viewer: Viewer,
+    hidden: &[&Json],
+) -> Option<(Json, String)> {
+    if hidden.is_empty() {
+        return None;
+    }
+    let found = |value: &Json, container: &str| {
+        let (path, leaked) = find(value, hidden)?;
+        let location =
+            if path.is_empty() { container.to_owned() } else { format!("{container} at {path}") };
+        Some((leaked.clone(), location))
+    };
+    let name = viewer.name();
+    let view_label = "their view";
+    if let Some(check_player_leak) = answer.views.get(name).and_then(|view| found(view, view_label))
+    {
+        return Some(check_player_leak);
+    }
+    let mut message = answer
+        .messages
+        .iter()
+        .filter(|message| message.recipient().is_none_or(|only| Viewer::Seat(only) == viewer));
+    message.find_map(|message| {
+        let data: Json = serde_json::from_str(message.data.get()).ok()?;
+        let kind = abbreviate(&Json::from(&*message.kind).to_string(), 40);
+        let view = message.views.as_ref().and_then(|views| views.get(name));
+        let changes = message.changes.get(name).into_iter().flatten();
+        let mut changed = changes.flat_map(|change| {
+            change.path.iter().filter(|part| part.is_string()).chain(&change.value)
+        });
+        found(&data, &format!("the message {kind}"))
+            .or_else(|| found(view?, &format!("{view_label} with the message {kind}")))
+            .or_else(|| {
+                changed.find_map(|value| found(value, &format!("the changes() for {kind}")))
+            })
+    })
+}
+
+/// A segment of a JSON path.
+enum PathSegment<'a> {
+    Key(&'a str),
+    Index(usize),
+}
+
+/// Returns the first occurrence of any of the values, with its path. Strings match as substrings, and other values by
+/// equality.
+fn find<'a>(value: &Json, needles: &[&'a Json]) -> Option<(String, &'a Json)> {
+    let mut parts = Vec::new();
+    let needle = walk(value, needles, &mut parts)?;
+    let path = parts.iter().rev().fold(String::new(), |path, part| match part {
+        PathSegment::Key(key) => member_path(&path, key),
+        PathSegment::Index(at) => format!("{path}[{at}]"),
+    });
+    Some((path, needle))
+}
+
+/// Searches recursively. Builds the path while unwinding, innermost segment first, because most searches find nothing.
+fn walk<'a, 'b>(
+    value: &'b Json,
+    needles: &[&'a Json],
+    parts: &mut Vec<PathSegment<'b>>,
+) -> Option<&'a Json> {
+    let in_text = |text: &str| {
+        let is_part = |needle: &&&Json| needle.as_str().is_some_and(|needle| text.contains(needle));
+        needles.iter().find(is_part).copied()
+    };
+    let direct_match = match value {
+        Json::String(text) => in_text(text),
+        _ => needles.iter().find(|needle| **needle == value).copied(),
+    };
+    if direct_match.is_some() {
+        return direct_match;
+    }
+    match value {
+        Json::Array(items) => items.iter().enumerate().find_map(|(at, item)| {
+            let needle = walk(item, needles, parts)?;
+            parts.push(PathSegment::Index(at));
+            Some(needle)
+        }),
+        Json::Object(members) => members.iter().find_map(|(key, value)| {
+            let needle = in_text(key).or_else(|| walk(value, needles, parts))?;
+            parts.push(PathSegment::Key(key));
+            Some(needle)
+        }),
+        _ => None,
+    }
+}

@@ -1,0 +1,287 @@
+//! A handle to one battle in a runner. If the runner is lost, the handle replays the battle's commands in another one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::call::{RulesCommand, RulesError, RulesReply, Viewer};
+use crate::pool::{Pool, WorkerSlot};
+use crate::runner::RunnerLoss;
+
+/// Multiplier for the time limit of replayed calls, which have already met the limit once.
+const REPLAY_TIME_FACTOR: u32 = 10;
+/// Number of runners that may crash or hang during one request before the battle is considered the cause. All but the
+/// first run no other battle.
+const ATTEMPTS_MAX: u32 = 3;
+/// Maximum number of runners that one request may lose for any reason, including errors in other battles.
+const LOSSES_MAX: u32 = 12;
+/// A battle that holds more than this fraction of a runner's memory is rebuilt in a runner of its own.
+const LARGE_DIVISOR: usize = 4;
+
+/// The context of a call, and the options for its reply.
+#[derive(Clone, Debug, Serialize)]
+pub struct RulesContext<'a> {
+    /// The RNG seed, from [`crate::rng::seed_of`].
+    pub seed: &'a str,
+    /// The time that the rules see, in milliseconds since the Unix epoch.
+    pub now: u64,
+    /// The viewers whose views to compute.
+    pub views: &'a [Viewer],
+    /// Whether to return the full state.
+    pub state: bool,
+    /// Whether to run the author's checks.
+    pub check: bool,
+    /// Set by the server, not by author tools. Skips views that no message needs, the choices of an [`RulesCommand::Look`] and
+    /// the search for values that JSON cannot represent. Except in an [`RulesCommand::Look`], a view that fails is omitted and
+    /// does not fail the call.
+    pub lazy: bool,
+}
+
+#[derive(Serialize)]
+struct Request<'a, O> {
+    #[serde(flatten)]
+    order: &'a O,
+    battle: u64,
+    #[serde(flatten)]
+    moment: &'a RulesContext<'a>,
+}
+
+/// Requests that move a battle's state out of a runner and back in.
+#[derive(Serialize)]
+#[serde(tag = "op", rename_all = "lowercase")]
+enum Checkpoint<'a> {
+    Save,
+    Load { saved: &'a RawValue },
+}
+
+/// A handle to one battle in a pool of runners.
+pub struct BattleHandle {
+    pool: Arc<Pool>,
+    battle: u64,
+    slot: Option<Arc<WorkerSlot>>,
+    /// The requests since the last checkpoint that may have changed the state.
+    history: Vec<Box<str>>,
+    time_limit: Duration,
+    cpu: Duration,
+    /// Bytes by which its calls have grown the current runner's heap: an estimate of the battle's size.
+    heap: usize,
+}
+
+impl BattleHandle {
+    pub(crate) fn new(pool: Arc<Pool>, battle: u64) -> Self {
+        let (time_limit, cpu) = (Duration::from_secs(1), Duration::ZERO);
+        Self { pool, battle, slot: None, history: Vec::new(), time_limit, cpu, heap: 0 }
+    }
+
+    /// Sets the CPU time limit for each call.
+    pub fn set_time_limit(&mut self, time_limit: Duration) {
+        self.time_limit = time_limit;
+    }
+
+    /// CPU time that this battle's calls have taken in runners, including replays.
+    pub fn cpu(&self) -> Duration {
+        self.cpu
+    }
+
+    /// Sends a command to the rules. After a [`RulesError`], the battle's state is unknown and it cannot continue.
+    pub fn execute(
+        &mut self,
+        order: &RulesCommand<'_>,
+        context: &RulesContext<'_>,
+    ) -> Result<RulesReply, RulesError> {
+        let reply: RulesReply = self.execute_as(order, context)?;
+        let needs_views = !self.history.is_empty()
+            && !matches!(order, RulesCommand::Team { .. })
+            && (!context.lazy || matches!(order, RulesCommand::Look));
+        match context.views.iter().find(|viewer| !reply.views.contains_key(viewer.name())) {
+            Some(viewer) if needs_views => Err(RulesError::Thrown {
+                message: format!("the result of view() for {} is nested too deeply", viewer.name()),
+                stack: String::new(),
+                log: reply.log,
+            }),
+            _ => Ok(reply),
+        }
+    }
+
+    /// Like [`Self::execute`], but deserialises the reply into `A`, which may be any subset of an [`RulesReply`].
+    pub(crate) fn execute_as<A: DeserializeOwned>(
+        &mut self,
+        order: &RulesCommand<'_>,
+        context: &RulesContext<'_>,
+    ) -> Result<A, RulesError> {
+        let reply = self.call_with_retries(&self.request(order, context)?)?;
+        if !matches!(order, RulesCommand::Look | RulesCommand::Team { .. }) {
+            self.history.push(self.request_for_replay(order, context)?);
+        }
+        Ok(reply)
+    }
+
+    /// Takes a checkpoint, which this handle uses for recovery from now on. Returns `None` if the rules have no `save`
+    /// or it declines. The battle can continue after an error.
+    pub fn save(
+        &mut self,
+        context: &RulesContext<'_>,
+    ) -> Result<Option<Box<RawValue>>, RulesError> {
+        #[derive(Deserialize)]
+        struct Saved {
+            saved: Option<Box<RawValue>>,
+        }
+        if !self.pool.info().saves || self.history.is_empty() {
+            return Ok(None);
+        }
+        let Saved { saved } = self.call_with_retries(&self.request(&Checkpoint::Save, context)?)?;
+        if let Some(saved) = &saved {
+            self.history = vec![self.request_for_replay(&Checkpoint::Load { saved }, context)?];
+        }
+        Ok(saved)
+    }
+
+    /// Continues a battle from a checkpoint, in place of [`RulesCommand::Start`]. The reply has no messages.
+    pub fn load(
+        &mut self,
+        saved: &RawValue,
+        context: &RulesContext<'_>,
+    ) -> Result<RulesReply, RulesError> {
+        let order = Checkpoint::Load { saved };
+        self.history.clear();
+        let reply = self.call_with_retries(&self.request(&order, context)?)?;
+        self.history.push(self.request_for_replay(&order, context)?);
+        Ok(reply)
+    }
+
+    /// Whether the next call would have to replay the battle first because its runner is gone. Never waits for a runner.
+    pub fn is_cold(&self) -> bool {
+        !self.history.is_empty() && self.slot.as_ref().is_none_or(|slot| slot.is_gone())
+    }
+
+    /// Replays the battle in another runner if its own is gone.
+    pub fn warm_up(&mut self) -> Result<(), RulesError> {
+        self.with_retries(|_, _| Ok(Ok(())))
+    }
+
+    fn request(
+        &self,
+        order: &impl Serialize,
+        context: &RulesContext<'_>,
+    ) -> Result<String, RulesError> {
+        serde_json::to_string(&Request { order, battle: self.battle, moment: context }).map_err(
+            |error| RulesError::RunnerLost(format!("request could not be serialised: {error}")),
+        )
+    }
+
+    /// Builds the request without views and checks, which a replay does not need.
+    fn request_for_replay(
+        &self,
+        order: &impl Serialize,
+        context: &RulesContext<'_>,
+    ) -> Result<Box<str>, RulesError> {
+        let quiet = RulesContext { views: &[], state: false, check: false, lazy: true, ..*context };
+        self.request(order, &quiet).map(String::into_boxed_str)
+    }
+
+    fn call_with_retries<A: DeserializeOwned>(&mut self, request: &str) -> Result<A, RulesError> {
+        self.with_retries(|battle_handle, slot| {
+            battle_handle.call(slot, request, battle_handle.time_limit)
+        })
+    }
+
+    /// Runs `work` in a runner that has this battle. If that runner fails meanwhile, the cause may be another battle or
+    /// a signal, so the work is retried in a fresh runner that has no other battle.
+    fn with_retries<T>(
+        &mut self,
+        work: impl Fn(&mut Self, &WorkerSlot) -> Result<Result<T, RulesError>, RunnerLoss>,
+    ) -> Result<T, RulesError> {
+        let mut tries = 0;
+        for _ in 0..LOSSES_MAX {
+            let is_retry = tries > 0;
+            let result = match self.slot(is_retry) {
+                Ok(Ok(slot)) => work(self, &slot),
+                Ok(Err(fault)) => Ok(Err(fault)),
+                Err(lost) => Err(lost),
+            };
+            let lost = match result {
+                Ok(result) => {
+                    if let Some(slot) = self.slot.as_ref().filter(|_| is_retry) {
+                        self.pool.finish_retry(slot, self.is_large());
+                    }
+                    return result;
+                }
+                Err(lost) => lost,
+            };
+            self.release_slot();
+            match lost {
+                RunnerLoss::BeforeCall => {}
+                RunnerLoss::DuringCall(fault @ RulesError::TimedOut(_)) => return Err(fault),
+                RunnerLoss::OutOfMemory(fault) if is_retry => return Err(fault),
+                RunnerLoss::OutOfMemory(fault) | RunnerLoss::DuringCall(fault) => {
+                    tries += 1;
+                    if tries == ATTEMPTS_MAX {
+                        return Err(fault);
+                    }
+                }
+            }
+        }
+        Err(RulesError::RunnerLost("exited repeatedly".into()))
+    }
+
+    /// Returns the battle's worker slot. If it needs a new one, replays the battle there first.
+    fn slot(&mut self, is_retry: bool) -> Result<Result<Arc<WorkerSlot>, RulesError>, RunnerLoss> {
+        if let Some(slot) = self.slot.as_ref().filter(|slot| !slot.is_gone()) {
+            return Ok(Ok(slot.clone()));
+        }
+        self.release_slot();
+        let is_exclusive = is_retry || self.is_large() && self.pool.has_room_for_exclusive();
+        let slot =
+            match if is_exclusive { self.pool.acquire_exclusive() } else { self.pool.acquire() } {
+                Ok(slot) => slot,
+                // The runner may have been killed while it was loading the rules.
+                Err(fault @ RulesError::RunnerLost(_)) => {
+                    return Err(RunnerLoss::DuringCall(fault));
+                }
+                Err(fault) => return Ok(Err(fault)),
+            };
+        (self.slot, self.heap) = (Some(slot.clone()), 0);
+        let history = std::mem::take(&mut self.history);
+        let failure = history
+            .iter()
+            .map(|request| {
+                self.call::<IgnoredAny>(&slot, request, self.time_limit * REPLAY_TIME_FACTOR)
+            })
+            .find(|result| !matches!(result, Ok(Ok(_))));
+        self.history = history;
+        let Some(failure) = failure else { return Ok(Ok(slot)) };
+        self.release_slot();
+        failure.map(|result| result.map(|_| slot))
+    }
+
+    fn call<A: DeserializeOwned>(
+        &mut self,
+        slot: &WorkerSlot,
+        request: &str,
+        time_limit: Duration,
+    ) -> Result<Result<A, RulesError>, RunnerLoss> {
+        let reply = slot.call(request, time_limit)?;
+        self.cpu += reply.cost.cpu;
+        self.heap = self.heap.saturating_add_signed(reply.cost.heap_growth);
+        Ok(reply.parse_reply())
+    }
+
+    fn is_large(&self) -> bool {
+        self.heap > self.pool.limits().memory / LARGE_DIVISOR
+    }
+
+    fn release_slot(&mut self) {
+        if let Some(slot) = self.slot.take() {
+            self.pool.release(&slot, self.battle);
+        }
+    }
+}
+
+impl Drop for BattleHandle {
+    fn drop(&mut self) {
+        self.release_slot();
+    }
+}

@@ -1,0 +1,237 @@
+//! A local battle that can be played step by step, rewound, and replayed with other rules. The author tools are built
+//! on it.
+
+use std::sync::Arc;
+
+use serde_json::Value as Json;
+use serde_json::value::{RawValue, to_raw_value};
+
+use crate::battle_handle::{BattleHandle, RulesContext as Wanted};
+use crate::call::{BattleResult, Offers, RulesCommand, RulesError, RulesReply, Viewer};
+use crate::pool::Pool;
+use crate::record::{Player, RECORD_FORMAT, Record, RulesVersion, Step, StepAction, StepTime};
+use crate::rng::input_seed;
+
+/// Every viewer.
+const ALL_VIEWERS: [Viewer; 4] =
+    [Viewer::Seat(0), Viewer::Seat(1), Viewer::Spectator, Viewer::Report];
+
+/// A battle with its record and the replies so far.
+pub struct LocalBattle {
+    pool: Arc<Pool>,
+    battle_handle: BattleHandle,
+    seed: [u8; 16],
+    record: Record,
+    /// The replies to the start and to each step.
+    replies: Vec<RulesReply>,
+    /// Whether views and checks are requested with each step.
+    is_observed: bool,
+}
+
+/// Error returned when a step cannot be played.
+#[derive(Debug, thiserror::Error)]
+pub enum StepRejection {
+    /// The choice is not currently offered to this player.
+    #[error("player {seat} may not choose {choice} now")]
+    NotOffered {
+        /// The player's seat.
+        seat: usize,
+        /// The rejected choice.
+        choice: Json,
+    },
+    /// The rules failed. The battle cannot continue, but can be rewound.
+    #[error(transparent)]
+    Fault(#[from] RulesError),
+}
+
+/// The reason why a recorded battle could not be replayed to its last step.
+#[derive(Debug)]
+pub struct ReplayStop {
+    /// Index in the record of the step that could not be played.
+    pub step: usize,
+    /// The error of that step.
+    pub reason: StepRejection,
+}
+
+impl LocalBattle {
+    /// Starts a battle at time `at`.
+    pub fn start(
+        pool: Arc<Pool>,
+        players: [Player; 2],
+        seed: [u8; 16],
+        at: u64,
+    ) -> Result<Self, RulesError> {
+        let record = Record {
+            format: RECORD_FORMAT,
+            rules: RulesVersion::from(&**pool.bundle()),
+            seed: seed.iter().map(|byte| format!("{byte:02x}")).collect(),
+            players,
+            rule_set: pool.rule_sets().first().cloned(),
+            start: StepTime { draw: 1, at },
+            steps: Vec::new(),
+            fault: None,
+        };
+        Self::open(pool, record, true)
+    }
+
+    /// Starts the battle of a record that has no steps, without views or checks, as on a node with no viewers.
+    pub(crate) fn unobserved(pool: Arc<Pool>, opening: &Record) -> Result<Self, RulesError> {
+        Self::open(pool, opening.clone(), false)
+    }
+
+    /// Saves the battle and continues with a loaded copy, whose reply has all views. Returns false if the rules did not
+    /// save.
+    pub(crate) fn restore(&mut self) -> Result<bool, RulesError> {
+        let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
+        let seed = input_seed(&self.seed, last.draw);
+        let context = Wanted {
+            seed: &seed,
+            now: last.at,
+            views: &ALL_VIEWERS,
+            state: false,
+            check: false,
+            lazy: false,
+        };
+        let Some(saved) = self.battle_handle.save(&context)? else { return Ok(false) };
+        let mut battle_handle = self.pool.battle_handle();
+        self.replies = vec![battle_handle.load(&saved, &context)?];
+        self.battle_handle = battle_handle;
+        Ok(true)
+    }
+
+    /// Replays a record as far as these rules allow.
+    pub fn replay(
+        pool: Arc<Pool>,
+        record: &Record,
+    ) -> Result<(Self, Option<ReplayStop>), RulesError> {
+        let opening = Record {
+            rules: RulesVersion::from(&**pool.bundle()),
+            steps: Vec::new(),
+            fault: None,
+            ..record.clone()
+        };
+        let mut table = Self::open(pool, opening, true)?;
+        for (index, step) in record.steps.iter().enumerate() {
+            if let Err(reason) = table.apply(step.clone()) {
+                return Ok((table, Some(ReplayStop { step: index, reason })));
+            }
+        }
+        Ok((table, None))
+    }
+
+    fn open(pool: Arc<Pool>, record: Record, is_observed: bool) -> Result<Self, RulesError> {
+        let mut seed = [0; 16];
+        for (index, byte) in seed.iter_mut().enumerate() {
+            let digits = record.seed.get(2 * index..2 * index + 2);
+            *byte = digits.and_then(|it| u8::from_str_radix(it, 16).ok()).unwrap_or_default();
+        }
+        let unwritable = |error: serde_json::Error| RulesError::RunnerLost(error.to_string());
+        let players = to_raw_value(&record.players).map_err(unwritable)?;
+        let rule_set = record.rule_set.as_ref().or_else(|| pool.rule_sets().first());
+        let rule_set = to_raw_value(&rule_set).map_err(unwritable)?;
+        let start = record.start;
+        let battle_handle = pool.battle_handle();
+        let mut table =
+            Self { pool, battle_handle, seed, record, replies: Vec::new(), is_observed };
+        let reply = table
+            .execute(&RulesCommand::Start { players: &players, rule_set: &rule_set }, start)?;
+        table.replies.push(reply);
+        Ok(table)
+    }
+
+    fn execute(
+        &mut self,
+        order: &RulesCommand<'_>,
+        StepTime { draw, at }: StepTime,
+    ) -> Result<RulesReply, RulesError> {
+        let seed = input_seed(&self.seed, draw);
+        let context = Wanted {
+            seed: &seed,
+            now: at,
+            views: &ALL_VIEWERS,
+            state: true,
+            check: true,
+            lazy: false,
+        };
+        let unobserved = Wanted { views: &[], state: false, check: false, lazy: true, ..context };
+        self.battle_handle.execute(order, if self.is_observed { &context } else { &unobserved })
+    }
+
+    /// Plays a recorded step. After an error in the rules, the record is unchanged, but the battle can only be rewound.
+    pub fn apply(&mut self, step: Step) -> Result<(), StepRejection> {
+        let seat = step.seat;
+        let reply = match &step.deed {
+            StepAction::Choose(choice) => {
+                let offered = self.offered(seat, choice);
+                let offered = offered
+                    .ok_or_else(|| StepRejection::NotOffered { seat, choice: choice.clone() })?;
+                self.execute(&RulesCommand::Choose { seat, choice: &offered }, step.moment)?
+            }
+            StepAction::Timeout(_) => self.execute(&RulesCommand::Timeout { seat }, step.moment)?,
+            StepAction::Leave(_) => {
+                let reason = step.reason.as_deref().unwrap_or("surrender");
+                self.execute(&RulesCommand::Leave { seat, reason }, step.moment)?
+            }
+        };
+        self.replies.push(reply);
+        self.record.steps.push(step);
+        Ok(())
+    }
+
+    /// Plays a new step at time `at`.
+    pub fn play(&mut self, seat: usize, action: StepAction, at: u64) -> Result<(), StepRejection> {
+        let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
+        let moment = StepTime { draw: last.draw.wrapping_add(1), at: at.max(last.at) };
+        self.apply(Step { moment, seat, deed: action, reason: None })
+    }
+
+    /// Returns the offered choice that equals `choice`, if any.
+    fn offered(&self, seat: usize, choice: &Json) -> Option<Box<RawValue>> {
+        let offers = self.offers().get(seat)?;
+        let read = |offer: &RawValue| serde_json::from_str::<Json>(offer.get());
+        offers.iter().find(|offer| read(offer).is_ok_and(|offer| offer == *choice)).cloned()
+    }
+
+    /// Rewinds the battle to its first `steps` steps.
+    pub fn rewind(self, steps: usize) -> Result<Self, RulesError> {
+        let Self { pool, mut record, .. } = self;
+        record.steps.truncate(steps);
+        Self::replay(pool, &record).map(|(table, _)| table)
+    }
+
+    /// Returns the record so far.
+    pub fn record(&self) -> &Record {
+        &self.record
+    }
+
+    /// Returns the pool that runs the battle's rules.
+    pub fn pool(&self) -> &Arc<Pool> {
+        &self.pool
+    }
+
+    /// Drops all replies but the last, for callers that do not need the history.
+    pub fn drop_history(&mut self) {
+        self.replies.drain(..self.replies.len() - 1);
+    }
+
+    /// Returns the replies to the start and to each step, except those that were [dropped](Self::drop_history).
+    pub fn replies(&self) -> &[RulesReply] {
+        &self.replies
+    }
+
+    /// Returns the latest reply.
+    pub fn last(&self) -> &RulesReply {
+        // There is always at least one reply.
+        &self.replies[self.replies.len() - 1]
+    }
+
+    /// Returns the choices now offered to each player.
+    pub fn offers(&self) -> &Offers {
+        &self.last().choices
+    }
+
+    /// Returns the result, if the battle has ended.
+    pub fn end(&self) -> Option<&BattleResult> {
+        self.last().end.as_ref()
+    }
+}

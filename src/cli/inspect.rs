@@ -1,0 +1,409 @@
+//! The `room`, `player`, `queue` and `battle` commands, which inspect and manage game state through any node.
+
+use std::collections::HashMap;
+use std::process::ExitCode;
+
+use clap::{Arg, ArgMatches, Command, value_parser};
+use hyper::Method;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
+use serverv2_base::system::output::print;
+use serverv2_node::control::client::ControlError;
+use serverv2_node::operator::{
+    ActionResult, BattleList, BattleRow, PlayerDetails, PlayerList, QueueList, RoomList, RoomRow,
+};
+
+use super::operate::{self, Target, is_json, print_success, with_target};
+use super::table::{format_duration, table};
+use super::{export, personal, player};
+
+const ID: &str = "ID";
+const SEARCH: &str = "SEARCH";
+const STATE: &str = "STATE";
+const LIMIT: &str = "LIMIT";
+const OFFSET: &str = "OFFSET";
+/// Characters to percent-encode in a URL path segment: all but ASCII letters, digits, `-` and `_`.
+const PATH_SEGMENT: &percent_encoding::AsciiSet =
+    &percent_encoding::NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+
+/// Returns the `room`, `player`, `queue` and `battle` commands.
+pub(super) fn commands() -> [Command; 4] {
+    let id = |what: &'static str| {
+        // Ids can start with a hyphen.
+        Arg::new(ID).value_name("ID").required(true).allow_hyphen_values(true).help(what)
+    };
+    let group = |name: &'static str, about: &'static str| {
+        Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
+    };
+    let limit = Arg::new(LIMIT)
+        .long("limit")
+        .value_name("NUMBER")
+        .value_parser(value_parser!(u64).range(1..=200))
+        .default_value("50")
+        .help("Maximum number of rows.");
+    let offset = Arg::new(OFFSET)
+        .long("offset")
+        .value_name("NUMBER")
+        .value_parser(value_parser!(u64))
+        .default_value("0")
+        .help("Number of rows to skip.");
+    let player_help = "The player's id, or their name if it is unique.";
+    [
+        group("room", "List, show or close battle rooms")
+            .subcommand(with_target(
+                Command::new("list").about("List rooms, newest first").arg(limit.clone()).arg(
+                    Arg::new(STATE)
+                        .long("state")
+                        .value_parser(["live", "ended"])
+                        .help("List only rooms in this state."),
+                ),
+            ))
+            .subcommand(with_target(
+                Command::new("show")
+                    .about("Show a room and all messages of its battle")
+                    .arg(id("The room's id.")),
+            ))
+            .subcommand(with_target(
+                Command::new("close")
+                    .about("End a room's battle now, without a winner")
+                    .arg(id("The room's id.")),
+            )),
+        group("player", "List, show, disconnect, block, export or erase players")
+            .subcommand(with_target(
+                Command::new("list").about("List connected players, or search players by name").args(
+                    [
+                        limit.clone(),
+                        Arg::new(SEARCH)
+                            .long("search")
+                            .value_name("TEXT")
+                            .help("List players whose name contains this text, connected or not."),
+                    ],
+                ),
+            ))
+            .subcommand(with_target(
+                Command::new("show")
+                    .about("Show a player's connections, battles and statistics")
+                    .arg(id(player_help)),
+            ))
+            .subcommand(with_target(
+                Command::new("kick")
+                    .about(
+                        "Disconnect all sessions of a player; their client does not reconnect automatically",
+                    )
+                    .arg(id(player_help)),
+            ))
+            .subcommands(player::block_commands(&id(player_help)))
+            .subcommands(personal::commands(&id(player_help))),
+        group("queue", "Inspect the matchmaking queue")
+            .subcommand(with_target(Command::new("list").about("List waiting players, longest wait first")))
+            .subcommand(with_target(
+                Command::new("show").about("Show a player's tickets in the queue").arg(id(player_help)),
+            ))
+            .subcommand(with_target(
+                Command::new("explain")
+                    .about("Explain why a player has no opponent yet, and when that may change")
+                    .arg(id(player_help)),
+            )),
+        group("battle", "List, show or export battle reports")
+            .subcommand(with_target(
+                Command::new("list").about("List battles, newest first").args([limit, offset]),
+            ))
+            .subcommand(with_target(
+                Command::new("show")
+                    .about("Show a battle and all its messages")
+                    .arg(id("The battle's id, as shown by `battle list`.")),
+            ))
+            .subcommand(with_target(export::command(id(
+                "The battle's id, as shown by `battle list`.",
+            )))),
+    ]
+}
+
+/// Runs one of [`commands`].
+pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
+    let Some((verb, flags)) = flags.subcommand() else { unreachable!("a subcommand is required") };
+    let full = format!("{name} {verb}");
+    operate::command(&full, flags, async |target: &Target, flags: &ArgMatches| match (name, verb) {
+        ("room", "list") => show(target, flags, &query("/v1/rooms", flags), rooms).await,
+        ("room", "close") => post_action(target, flags, "/v1/rooms", "close").await,
+        ("room", _) => {
+            show(target, flags, &path_with_id("/v1/rooms", flags), |room: &Json| {
+                let row = serde_json::from_value::<RoomRow>(room.clone());
+                format_messages(
+                    &row.map(|row| rooms_table(&[row])).unwrap_or_default(),
+                    room,
+                    "stateNow",
+                )
+            })
+            .await
+        }
+        ("player", "list") => show(target, flags, &query("/v1/players", flags), players).await,
+        ("player", "kick") => post_action(target, flags, "/v1/players", "kick").await,
+        ("player", "export") => personal::export(target, flags).await,
+        ("player", "erase") => personal::erase(target, flags).await,
+        ("player", "block" | "unblock") => player::block(target, flags, verb).await,
+        ("player", _) => {
+            show(target, flags, &path_with_id("/v1/players", flags), player::format_player).await
+        }
+        ("queue", "list") => show(target, flags, "/v1/queue", queue).await,
+        ("queue", "explain") => {
+            show(target, flags, &path_with_id("/v1/queue", flags), player::format_explanation).await
+        }
+        ("queue", _) => show_player_tickets(target, flags).await,
+        (_, "list") => show(target, flags, &query("/v1/battles", flags), battles).await,
+        (_, "export") => export::run(target, flags, &path_with_id("/v1/battles", flags)).await,
+        _ => {
+            show(target, flags, &path_with_id("/v1/battles", flags), |battle: &Json| {
+                let row = serde_json::from_value::<BattleRow>(battle.clone());
+                format_messages(
+                    &row.map(|row| battles_table(&[row])).unwrap_or_default(),
+                    battle,
+                    "state",
+                )
+            })
+            .await
+        }
+    })
+}
+
+/// Sends a GET request and prints the response, as JSON or as human-readable text.
+async fn show<T: DeserializeOwned + Serialize>(
+    target: &Target,
+    flags: &ArgMatches,
+    path: &str,
+    describe: impl Fn(&T) -> String,
+) -> Result<(), ControlError> {
+    let answer: T = target.node().await?.request(Method::GET, path, &(), target.timeout).await?;
+    print_reply(flags, &answer, describe)
+}
+
+fn print_reply<T: Serialize>(
+    flags: &ArgMatches,
+    answer: &T,
+    describe: impl Fn(&T) -> String,
+) -> Result<(), ControlError> {
+    if is_json(flags) {
+        let text = serde_json::to_string(answer);
+        print(&text.map_err(|error| ControlError::Failed(error.to_string()))?);
+    } else {
+        print(&describe(answer));
+    }
+    Ok(())
+}
+
+async fn post_action(
+    target: &Target,
+    flags: &ArgMatches,
+    what: &str,
+    verb: &str,
+) -> Result<(), ControlError> {
+    let path = format!("{}/{verb}", path_with_id(what, flags));
+    let done: ActionResult =
+        target.node().await?.request(Method::POST, &path, &(), target.timeout).await?;
+    print_success(flags, &done.message);
+    Ok(())
+}
+
+async fn show_player_tickets(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
+    let mut node = target.node().await?;
+    let about: PlayerDetails =
+        node.request(Method::GET, &path_with_id("/v1/players", flags), &(), target.timeout).await?;
+    let mut all: QueueList =
+        target.node().await?.request(Method::GET, "/v1/queue", &(), target.timeout).await?;
+    all.tickets.retain(|ticket| ticket.player_id == about.player_id);
+    if all.tickets.is_empty() {
+        let why = match (&about.ticket, &about.room_id) {
+            (Some(_), _) => "is in the queue, but beyond the tickets that are listed",
+            (None, Some(_)) => "is not in the queue: a battle is in progress",
+            (None, None) => "is not in the queue",
+        };
+        return Err(ControlError::Failed(format!("{} {why}", about.player_name)));
+    }
+    print_reply(flags, &all, queue)
+}
+
+/// Appends the percent-encoded `ID` argument to `path`.
+pub(super) fn path_with_id(path: &str, flags: &ArgMatches) -> String {
+    let id = flags.get_one::<String>(ID).map(String::as_str).unwrap_or_default();
+    format!("{path}/{}", percent_encoding::utf8_percent_encode(id, PATH_SEGMENT))
+}
+
+fn query(path: &str, flags: &ArgMatches) -> String {
+    let mut query = url::form_urlencoded::Serializer::new(String::new());
+    for (id, name) in [(SEARCH, "search"), (STATE, "state")] {
+        if let Some(text) = flags.try_get_one::<String>(id).ok().flatten() {
+            query.append_pair(name, text);
+        }
+    }
+    for (id, name) in [(LIMIT, "limit"), (OFFSET, "offset")] {
+        if let Some(number) = flags.try_get_one::<u64>(id).ok().flatten() {
+            query.append_pair(name, &number.to_string());
+        }
+    }
+    format!("{path}?{}", query.finish())
+}
+
+fn or_dash<T: ToString>(value: Option<T>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
+/// Formats a count, such as "3 of 10 rooms".
+fn format_count(shown: usize, total: u64, what: &str) -> String {
+    match total {
+        0 => format!("no {what}"),
+        1 => format!("1 {}", what.trim_end_matches('s')),
+        _ if shown as u64 == total => format!("{total} {what}"),
+        _ => format!("{shown} of {total} {what}"),
+    }
+}
+
+fn rooms(all: &RoomList) -> String {
+    let head = format_count(all.rooms.len(), all.total as u64, "rooms");
+    if all.rooms.is_empty() { head } else { format!("{head}\n{}", rooms_table(&all.rooms)) }
+}
+
+fn rooms_table(rooms: &[RoomRow]) -> String {
+    let row = |room: &RoomRow| {
+        let [a, b] = room.players.each_ref().map(|player| match &*player.state {
+            "here" => player.player_name.clone(),
+            "lost" => format!("{} (disconnected)", player.player_name),
+            "gone" => format!("{} (left)", player.player_name),
+            state => format!("{} ({state})", player.player_name),
+        });
+        let end = room.end.as_ref().map(|end| {
+            let winner = room.players.iter().find(|it| Some(&it.player_id) == end.winner.as_ref());
+            winner.map_or_else(
+                || end.reason.clone(),
+                |winner| format!("{} by {}", winner.player_name, end.reason),
+            )
+        });
+        [
+            room.room_id.clone(),
+            room.state.clone(),
+            a,
+            b,
+            room.home.to_string(),
+            room.inputs.to_string(),
+            room.started_at.clone(),
+            end.unwrap_or_default(),
+        ]
+    };
+    let heads =
+        ["room", "state", "player A", "player B", "coordinator", "inputs", "started", "winner"];
+    table(heads, rooms.iter().map(row).collect())
+}
+
+fn players(all: &PlayerList) -> String {
+    let head = format_count(all.players.len(), all.total as u64, "players");
+    if all.players.is_empty() {
+        return head;
+    }
+    let rows = all.players.iter().map(|player| {
+        let state = if player.is_online { "online" } else { "offline" };
+        [
+            player.player_id.clone(),
+            player.player_name.clone(),
+            state.to_owned(),
+            or_dash(player.battles),
+            or_dash(player.wins),
+        ]
+    });
+    format!("{head}\n{}", table(["player", "name", "state", "battles", "wins"], rows.collect()))
+}
+
+fn queue(all: &QueueList) -> String {
+    let head = match all.total {
+        0 => return "no players waiting".to_owned(),
+        1 => "1 player waiting".to_owned(),
+        total => format_count(all.tickets.len(), total as u64, "players waiting"),
+    };
+    let rows = all.tickets.iter().map(|ticket| {
+        [
+            ticket.player_name.clone(),
+            ticket.player_id.clone(),
+            or_dash(ticket.rule_set_id.clone()),
+            format_duration(ticket.waited_ms),
+            or_dash(ticket.node),
+            ticket.why.clone(),
+        ]
+    });
+    format!(
+        "{head}\n{}",
+        table(["name", "player", "rule set", "waiting", "node", "reason"], rows.collect())
+    )
+}
+
+fn battles(all: &BattleList) -> String {
+    let head = format_count(all.battles.len(), all.total, "battles");
+    if all.battles.is_empty() { head } else { format!("{head}\n{}", battles_table(&all.battles)) }
+}
+
+fn battles_table(battles: &[BattleRow]) -> String {
+    let row = |battle: &BattleRow| {
+        let [a, b] = battle.players.each_ref().map(|side| side.player_name.clone());
+        let winner = battle.players.iter().find(|it| Some(&it.player_id) == battle.winner.as_ref());
+        let won = winner.map_or_else(|| "-".to_owned(), |winner| winner.player_name.clone());
+        let lasted = battle.seconds.map(|seconds| format_duration(u64::from(seconds) * 1_000));
+        [
+            battle.battle_id.clone(),
+            a,
+            b,
+            won,
+            battle.reason.clone(),
+            or_dash(lasted),
+            battle.started_at.clone(),
+        ]
+    };
+    let heads = ["battle", "player A", "player B", "winner", "reason", "duration", "started"];
+    table(heads, battles.iter().map(row).collect())
+}
+
+/// Formats a battle's messages, one per line, with ids replaced by names.
+fn format_messages(head: &str, battle: &Json, state: &str) -> String {
+    let mut names = HashMap::new();
+    let parts = |value: &Json| value.as_array().cloned().unwrap_or_default();
+    for player in parts(&battle[state]["players"]) {
+        let owner = player["name"].as_str().unwrap_or_default().to_owned();
+        for pet in parts(&player["team"]) {
+            if let (Some(id), Some(name)) = (pet["id"].as_str(), pet["name"].as_str()) {
+                names.insert(id.to_owned(), format!("{owner}'s {name}"));
+            }
+            for skill in parts(&pet["skills"]) {
+                if let (Some(id), Some(name)) = (skill["id"].as_str(), skill["baseId"].as_str()) {
+                    names.insert(id.to_owned(), name.to_owned());
+                }
+            }
+        }
+        if let Some(id) = player["id"].as_str() {
+            names.insert(id.to_owned(), owner);
+        }
+    }
+    let value = |value: &Json| format_with_names(value, &names);
+    let messages = parts(&battle["messages"]);
+    let lines = messages.iter().map(|message| {
+        let kind = message["type"].as_str().unwrap_or_default();
+        let data = message["data"].as_object();
+        let data = data.into_iter().flatten().filter(|(_, it)| !it.is_null());
+        let data: Vec<String> = data.map(|(name, it)| format!("{name}={}", value(it))).collect();
+        [format!("#{}", message["sequenceId"]), kind.to_owned(), data.join(" ")]
+    });
+    if messages.is_empty() {
+        let why =
+            battle["withoutMessages"].as_str().unwrap_or("no messages are stored, or none yet");
+        return format!("{head}\n\n{why}");
+    }
+    let lines = lines.map(|[number, kind, data]| format!("{number:<5} {kind:<20} {data}"));
+    format!("{head}\n\n{}", lines.collect::<Vec<_>>().join("\n"))
+}
+
+/// Formats a value with ids replaced by names.
+fn format_with_names(value: &Json, names: &HashMap<String, String>) -> String {
+    match value {
+        Json::String(text) => names.get(text).unwrap_or(text).clone(),
+        Json::Array(parts) => {
+            parts.iter().map(|part| format_with_names(part, names)).collect::<Vec<_>>().join(", ")
+        }
+        other => other.to_string(),
+    }
+}

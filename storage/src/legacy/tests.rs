@@ -1,0 +1,131 @@
+//! Tests of the migration from format 1, as released versions wrote it, including crashes during the migration.
+
+use std::path::Path;
+
+use super::*;
+use crate::keys::{piece, segment_name};
+use crate::log_store::{LogStore, PurgedPosition, Record};
+use crate::values;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct TestEntry(u64, Vec<u8>);
+
+impl Record for TestEntry {
+    fn index(&self) -> u64 {
+        self.0
+    }
+
+    fn encode(&self) -> Result<Vec<u8>, String> {
+        Ok([&self.0.to_be_bytes()[..], &self.1].concat())
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, String> {
+        let (index, rest) = bytes.split_first_chunk().ok_or("too short")?;
+        Ok(Self(u64::from_be_bytes(*index), rest.to_vec()))
+    }
+}
+
+/// Returns a test entry. Most are small, and some span many pieces.
+fn test_entry(index: u64) -> TestEntry {
+    TestEntry(index, vec![index as u8; [20, 300, 24_000][(index % 3) as usize]])
+}
+
+const ENTRIES: std::ops::Range<u64> = 8_180..8_210;
+
+fn purged() -> PurgedPosition {
+    PurgedPosition { index: ENTRIES.start - 1, meta: b"about".to_vec() }
+}
+
+/// Writes a data directory as version 5f1cf36 does.
+fn write(path: &Path) {
+    let mut dir = DataDir::open(path, 1).unwrap();
+    let mut high_water_mark = HighWaterMark::open(&dir).unwrap();
+    let db = Database::open(&dir.log_path(), DatabaseKind::Log).unwrap();
+    let (mut link, base) = (9, 9);
+    for index in ENTRIES {
+        let table = db.table(segment_name(keys::segment_of(index))).unwrap();
+        let bytes = test_entry(index).encode().unwrap();
+        for (number, part) in chunks::split(link, &bytes).unwrap().into_iter().enumerate() {
+            table.insert(piece(index, number as u16), part).unwrap();
+        }
+        link = chunks::link(link, &bytes);
+    }
+    let mut tail = Vec::new();
+    for number in [70, 4, ENTRIES.start, ENTRIES.end] {
+        tail.extend_from_slice(&u64::to_be_bytes(number));
+    }
+    tail.extend([base, link].into_iter().flat_map(u32::to_be_bytes));
+    values::encode_metadata(Some(b"vote"), Some(b"committed"), Some(&purged()), &mut tail);
+    let meta = db.table(keys::META).unwrap();
+    meta.insert(keys::TAIL, tail).unwrap();
+    meta.insert(keys::DIR, &dir.id().0).unwrap();
+    db.sync().unwrap();
+    high_water_mark.record(70).unwrap();
+    dir.set_ready().unwrap();
+    drop(dir);
+    let header = fs::read_to_string(path.join("header")).unwrap();
+    let (text, _) = header.rsplit_once("crc=").unwrap();
+    let text = text.replace("format=2", "format=1");
+    let crc = crc32fast::hash(text.as_bytes());
+    fs::write(path.join("header"), format!("{text}crc={crc:08x}\n")).unwrap();
+}
+
+fn assert_intact(path: &Path, boots: u64) {
+    let mut dir = DataDir::open(path, 1).unwrap();
+    let log = LogStore::<TestEntry>::open(&mut dir).unwrap();
+    assert_eq!(
+        log.read(0..u64::MAX, usize::MAX).unwrap(),
+        ENTRIES.map(test_entry).collect::<Vec<_>>()
+    );
+    assert_eq!(log.vote().unwrap(), b"vote");
+    assert_eq!(log.committed().unwrap(), b"committed");
+    assert_eq!((log.purged(), log.boots()), (Some(purged()), boots));
+    assert!(!path.join("log").exists(), "the old log should be removed");
+}
+
+#[test]
+fn format_1_dir_is_migrated_to_format_2_intact() {
+    let dir = tempfile::tempdir().unwrap();
+    write(dir.path());
+    (5..8).for_each(|boots| assert_intact(dir.path(), boots));
+    assert!(fs::read_to_string(dir.path().join("header")).unwrap().contains("format=2"));
+}
+
+#[test]
+fn interrupted_migration_is_restarted_or_finished() {
+    let dir = tempfile::tempdir().unwrap();
+    write(dir.path());
+    // Crash while the new files were being written: their contents are ignored.
+    let directory = DataDir::open(dir.path(), 1).unwrap();
+    copy(&directory).unwrap();
+    let first = dir.path().join("wal/1.wal");
+    fs::File::options().write(true).open(first).unwrap().set_len(5_000).unwrap();
+    drop(directory);
+    let log = tempfile::tempdir().unwrap();
+    for item in ["db", "conf"] {
+        fs::copy(dir.path().join("log").join(item), log.path().join(item)).unwrap();
+    }
+    assert_intact(dir.path(), 5);
+    // Crash while the old log was being removed.
+    fs::create_dir(dir.path().join("log")).unwrap();
+    fs::copy(log.path().join("db"), dir.path().join("log/db")).unwrap();
+    assert_intact(dir.path(), 6);
+}
+
+#[test]
+fn corruption_is_reported_and_nothing_is_changed() {
+    let dir = tempfile::tempdir().unwrap();
+    write(dir.path());
+    {
+        let db = Database::open(&dir.path().join("log"), DatabaseKind::Log).unwrap();
+        let index = ENTRIES.start + 7;
+        let table = db.table(segment_name(keys::segment_of(index))).unwrap();
+        table.insert(piece(index, 0), &[7; 30]).unwrap();
+        db.sync().unwrap();
+    }
+    for _ in 0..2 {
+        let mut dir = DataDir::open(dir.path(), 1).unwrap();
+        let error = LogStore::<TestEntry>::open(&mut dir).err().unwrap();
+        assert!(error.to_string().contains("entry 8187 is corrupt"), "{error}");
+    }
+}

@@ -1,0 +1,69 @@
+//! A paused host, such as a paused container or a migrating VM, costs players no time.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::{timer, turn_left};
+use crate::harness::cluster::TestCluster;
+use crate::harness::process::Options;
+use crate::harness::{Duel, Server, TestPlayer, eventually};
+
+/// Length of the pause, which exceeds the turn limit and the grace period.
+const PAUSE_DURATION: Duration = Duration::from_secs(8);
+const LIMIT: &str = "6";
+/// Time in seconds that a running clock may lose around a pause.
+const SLACK: f64 = 3.0;
+
+fn short_limits(options: Options) -> Options {
+    options.env("TURN_TIME_LIMIT", LIMIT).env("DISCONNECT_GRACE_PERIOD_TTL", LIMIT)
+}
+
+async fn assert_pause_costs_no_time(nodes: &[Server], duel: &Duel) {
+    let before = turn_left(&timer(&duel.a).await);
+    nodes.iter().for_each(Server::pause);
+    // Sleep, because the passing of time is what is being tested.
+    sleep(PAUSE_DURATION).await;
+    nodes.iter().for_each(Server::unpause);
+    let after = turn_left(&timer(&duel.a).await);
+    assert!((-0.1..SLACK).contains(&(before - after)), "from {before} to {after}");
+    eventually("a running clock", || timer(&duel.a), |now| turn_left(now) < after - 0.3).await;
+}
+
+#[tokio::test]
+async fn paused_single_node_costs_players_no_time() {
+    let server = short_limits(Options::default()).start().await;
+    let duel = Duel::started(&server).await;
+    assert_pause_costs_no_time(std::slice::from_ref(&server), &duel).await;
+}
+
+#[tokio::test]
+async fn paused_cluster_costs_no_time_and_marks_no_node_dead() {
+    let trio = TestCluster::start_with(|_, options| short_limits(options)).await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let duel = Duel::pair(a, b).await;
+    duel.ready().await;
+    assert_pause_costs_no_time(&trio.nodes, &duel).await;
+    let marked_dead =
+        trio.nodes.iter().any(|node| node.has_logged("marked an unresponsive node dead"));
+    assert!(!marked_dead, "no node may be marked dead while all were paused");
+}
+
+#[tokio::test]
+async fn time_without_a_majority_costs_players_no_time() {
+    let trio = TestCluster::start_with(|_, options| short_limits(options)).await;
+    let leader = trio.leader(0).await;
+    let a = TestPlayer::new(&trio.nodes[leader], 0).await;
+    let b = TestPlayer::new(&trio.nodes[leader], 1).await;
+    let duel = Duel::pair(a, b).await;
+    duel.ready().await;
+    let before = turn_left(&timer(&duel.a).await);
+    let others = || (0..3).filter(|at| *at != leader).map(|at| &trio.nodes[at]);
+    others().for_each(Server::pause);
+    sleep(PAUSE_DURATION).await;
+    others().for_each(Server::unpause);
+    let after = || async { turn_left(&timer(&duel.a).await) };
+    let after = eventually("a response", after, |_| true).await;
+    assert!((-0.1..SLACK).contains(&(before - after)), "from {before} to {after}");
+}

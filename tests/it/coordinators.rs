@@ -1,0 +1,110 @@
+//! Tests of battle coordinators, the nodes that propose first for a battle. No room stalls when its coordinator hangs,
+//! is paused or drains.
+
+use crate::harness::cluster::TestCluster;
+use crate::harness::process::{Options, signal};
+use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
+use crate::metrics::scrape;
+
+async fn coordinated_rooms(server: &Server) -> f64 {
+    scrape(server).await.sum("serverv2_home_rooms", &[])
+}
+
+/// Pairs A, on the first node, with B, on the second. The first node becomes the coordinator.
+async fn pair_on(trio: &TestCluster) -> Duel {
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    Duel::pair(a, b).await
+}
+
+#[tokio::test]
+async fn hung_coordinator_does_not_stall_turns_or_battle_end() {
+    let trio = TestCluster::start_with(|at, options: Options| {
+        let options = options.env("TURN_TIME_LIMIT", "2");
+        if at == 0 { options.env("FAILPOINTS", "battles=sleep(600000)") } else { options }
+    })
+    .await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let mut duel = Duel::pair(a, b).await;
+    // The node is still live, so it remains the coordinator.
+    duel.a.reconnect(&trio.nodes[2]).await;
+    duel.ready().await;
+    // Neither player chooses, so another node proposes the timeout.
+    let turn = duel.b.message("TURN_END").await;
+    assert_eq!(duel.a.message("TURN_END").await.sequence, turn.sequence);
+    duel.b.submit(&duel.b.surrender()).await;
+    for fighter in [&duel.a, &duel.b] {
+        fighter.message("BATTLE_END").await;
+        fighter.client.event("roomClosed").await;
+    }
+    assert!(
+        !trio.nodes[1].has_logged("marked an unresponsive node dead"),
+        "the node should stay live"
+    );
+}
+
+#[tokio::test]
+async fn paused_coordinator_does_not_stall_turns() {
+    let trio = TestCluster::start_with(|_, options| options.env("TURN_TIME_LIMIT", "2")).await;
+    let mut duel = pair_on(&trio).await;
+    duel.ready().await;
+    trio.nodes[0].pause();
+    // The paused node's player is unreachable, so their turn times out.
+    let turn = duel.b.message("TURN_END").await;
+    duel.a.reconnect(&trio.nodes[2]).await;
+    let state = duel.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
+    assert!(state["sequenceId"].as_i64() >= Some(turn.sequence), "{state}");
+    let next = duel.b.message_after(turn.sequence, "TURN_END").await;
+    duel.a.message_after(turn.sequence, "TURN_END").await;
+    eventually(
+        "B's node coordinates the battle",
+        || coordinated_rooms(&trio.nodes[1]),
+        |count| *count > 0.5,
+    )
+    .await;
+    trio.nodes[0].unpause();
+    duel.b.message_after(next.sequence, "TURN_END").await;
+}
+
+#[tokio::test]
+async fn draining_node_hands_over_its_battles_and_gets_no_new_ones() {
+    let trio = TestCluster::start_with(|at, options: Options| match at {
+        // Longer than the rest of the test, so that no client is disconnected meanwhile.
+        0 => options.env("DRAIN_NOTICE", "60"),
+        _ => options,
+    })
+    .await;
+    let duel = pair_on(&trio).await;
+    duel.ready().await;
+    eventually(
+        "A's node coordinates the battle",
+        || coordinated_rooms(&trio.nodes[0]),
+        |count| *count > 0.5,
+    )
+    .await;
+    let c = TestPlayer::new(&trio.nodes[0], 2).await;
+    let d = TestPlayer::new(&trio.nodes[1], 3).await;
+    let (draining, second) = (&trio.nodes[0], &trio.nodes[1]);
+    signal("TERM", draining.pid());
+    let ready =
+        || async { Http::to(draining.address(), hyper::Method::GET, "/ready").send().await.status };
+    eventually("not ready", ready, |status| *status == 503).await;
+    eventually(
+        "B's node coordinates the battle",
+        || coordinated_rooms(second),
+        |count| *count > 0.5,
+    )
+    .await;
+    assert!(!duel.a.client.is_closed(), "the coordinator moves before any client is disconnected");
+    // The draining node's sockets can still play, including new battles.
+    let new = Duel::pair(c, d).await;
+    new.ready().await;
+    eventually(
+        "B's node coordinates the new battle",
+        || coordinated_rooms(second),
+        |count| *count > 1.5,
+    )
+    .await;
+    assert!(!new.a.client.is_closed());
+}

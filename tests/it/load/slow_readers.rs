@@ -1,0 +1,161 @@
+//! Tests of clients that stop reading during a battle. They are disconnected on any transport, and their opponents see
+//! an ordinary disconnect.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::harness::polling::PollingClient;
+use crate::harness::process::Options;
+use crate::harness::{DEADLINE, Http, RawSocket, Server, TestPlayer, eventually, guest, team};
+
+/// Maximum memory growth caused by slow readers, on top of a running battle.
+const GROWTH_KIB_MAX: u64 = 64 * 1024;
+/// Maximum number of packets queued for one client.
+const QUEUE_PACKETS_MAX: usize = 1_024;
+const STATE_EVENT: &str = r#"421["getState"]"#;
+const PONG: &str = r#"42["pong"]"#;
+
+/// Starts a server with a grace period of one second and high event rate limits.
+async fn server_with_high_rate_limits() -> Server {
+    let options = Options::default().env("DISCONNECT_GRACE_PERIOD_TTL", "1");
+    let options = options.env("SOCKET_EVENTS_PER_SECOND", "2000");
+    options.env("SOCKET_EVENTS_BURST", "10000").start().await
+}
+
+/// Returns the frame with which this player joins the queue.
+fn join(id: &str) -> String {
+    format!("420{}", json!(["joinMatchmaking", team::schema(1, id)]))
+}
+
+/// Asserts that the opponent of a disconnected player stays connected and wins by the ordinary rules.
+async fn assert_wins(honest: &TestPlayer) {
+    let end = honest.message("BATTLE_END").await;
+    assert_eq!(end.data, json!({"winner": honest.id, "reason": "surrender"}));
+    honest.client.event("roomClosed").await;
+    honest.client.settle().await;
+}
+
+#[tokio::test]
+async fn websocket_player_who_never_reads_is_disconnected_and_loses() {
+    never_read(usize::MAX).await;
+}
+
+#[tokio::test]
+async fn non_reading_websocket_is_disconnected_before_outbox_is_full() {
+    let server = never_read(QUEUE_PACKETS_MAX - 100).await;
+    assert!(!server.has_logged("reads too slowly"), "the outbox must not have been full");
+}
+
+/// Runs a player who replies to every heartbeat and sends up to `requests` requests, slowly enough for any reasonable host,
+/// but never reads. Only the failure to read can cause the disconnect.
+async fn never_read(requests: usize) -> Server {
+    let server = server_with_high_rate_limits().await;
+    let honest = TestPlayer::new(&server, 0).await;
+    let id = guest(&server).await;
+    let mut non_reader = RawSocket::connect(&server, &id).await;
+    honest.join().await;
+    non_reader.send(&join(&id)).await;
+    honest.matched().await;
+    non_reader.text_where("the match", |text| text.starts_with(r#"42["matchSuccess""#)).await;
+    non_reader.send(r#"42["ready"]"#).await;
+    honest.client.ok("ready", &[]).await;
+    honest.message("TURN_ACTION").await;
+    let before = server.resident_kib();
+
+    let sending = async {
+        let mut sent = 0;
+        while non_reader.send(PONG).await && non_reader.send("3").await {
+            for _ in 0..8.min(requests - sent) {
+                non_reader.send(STATE_EVENT).await;
+                sent += 1;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(2 * DEADLINE, sending)
+        .await
+        .expect("a client that never reads is disconnected");
+    assert_wins(&honest).await;
+    let after = server.resident_kib();
+    assert!(after < before + GROWTH_KIB_MAX, "memory grew from {before} to {after} KiB");
+    server
+}
+
+/// Starts a battle between two players, one of whom uses polling.
+async fn polling_duel(server: &Server) -> (TestPlayer, PollingClient<'_>) {
+    let honest = TestPlayer::new(server, 0).await;
+    let id = guest(server).await;
+    let polling = PollingClient::connect(server, &format!("playerId={id}&")).await;
+    honest.join().await;
+    polling.post(&[&join(&id)]).await;
+    polling.poll_until(r#"42["matchSuccess""#).await;
+    polling.post(&[r#"42["ready"]"#]).await;
+    honest.client.ok("ready", &[]).await;
+    honest.message("TURN_ACTION").await;
+    (honest, polling)
+}
+
+#[tokio::test]
+async fn polling_player_who_never_polls_is_disconnected_and_loses() {
+    let server = server_with_high_rate_limits().await;
+    let (honest, polling) = polling_duel(&server).await;
+    let before = server.resident_kib();
+    let mut requests = vec![STATE_EVENT; 20];
+    requests.push(PONG);
+    // Keep sending until the outbox limit is exceeded. Each POST is handled before the next.
+    let post = || async { polling.post(&requests).await };
+    eventually("disconnect of the session that never polls", post, |alive| !alive).await;
+    assert_eq!(polling.poll().await, None, "the session must be unknown afterwards");
+    assert_wins(&honest).await;
+    let after = server.resident_kib();
+    assert!(after < before + GROWTH_KIB_MAX, "memory grew from {before} to {after} KiB");
+}
+
+#[tokio::test]
+async fn silent_polling_player_is_disconnected_and_loses() {
+    let server = server_with_high_rate_limits().await;
+    let (honest, polling) = polling_duel(&server).await;
+    assert_wins(&honest).await;
+    assert_eq!(
+        polling.poll().await,
+        None,
+        "the session must be closed, so that the client reconnects"
+    );
+}
+
+#[tokio::test]
+async fn upgraded_websocket_is_disconnected_for_flooding_or_silence() {
+    let server = Server::start().await;
+    let id = guest(&server).await;
+    let query = format!("playerId={id}&");
+    let flooding = async {
+        let polling = PollingClient::connect(&server, &query).await;
+        let mut upgraded = RawSocket::upgrade(&server, &polling.session).await;
+        let mut sent = 0;
+        while sent < 20_000 && upgraded.send(r#"42["getServerState"]"#).await {
+            sent += 1;
+            if sent % 10 == 0 {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        }
+        assert!(
+            upgraded.is_disconnected_within(DEADLINE).await,
+            "{sent} events and still connected"
+        );
+    };
+    let silent = async {
+        let polling = PollingClient::connect(&server, &query).await;
+        let mut upgraded = RawSocket::upgrade(&server, &polling.session).await;
+        assert!(
+            upgraded.is_disconnected_within(DEADLINE).await,
+            "a socket that ignores heartbeats must be disconnected"
+        );
+    };
+    tokio::join!(flooding, silent);
+    let online = || async {
+        let status: Value = Http::get(&server, "/cluster/status").send().await.json();
+        status["stats"]["players"]["connected"].clone()
+    };
+    eventually("closing of both sessions", online, |connected| *connected == 0).await;
+}

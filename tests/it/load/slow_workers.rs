@@ -1,0 +1,150 @@
+//! Tests with battle workers that always lag. Players must still receive every event exactly once and in order.
+
+use futures::future::join_all;
+use serde_json::json;
+use tokio::sync::Mutex;
+
+use crate::harness::battle::messages;
+use crate::harness::socket::{Event, events};
+use crate::harness::{Duel, Server, TestPlayer};
+
+const DUELS: usize = 6;
+
+/// Starts a server whose workers sleep this long before each task.
+async fn slow_workers(ms: u32) -> Server {
+    Server::with("FAILPOINTS", &format!("battles=sleep({ms})")).start().await
+}
+
+/// Waits for a match in a room other than `last`.
+async fn matched_again(fighter: &TestPlayer, last: &str) -> String {
+    let other = |found: &Event| found.arg()["data"]["roomId"] != last;
+    let found = fighter.client.event_where("matchSuccess", other).await;
+    found.arg()["data"]["roomId"].as_str().expect("a match has a room").to_owned()
+}
+
+/// Waits for the first message of this type after a sequence number in this room's battle, and returns its sequence
+/// number.
+async fn message(fighter: &TestPlayer, room: &str, after: i64, kind: &str) -> i64 {
+    let found = fighter.client.wait(kind, |records| {
+        let is_before_match = |event: &&Event| event.arg()["data"]["roomId"] != room;
+        let mut numbers = events(records)
+            .skip_while(is_before_match)
+            .filter(|event| event.name == "battleEvent" && event.arg()["type"] == kind)
+            .filter_map(|event| event.arg()["sequenceId"].as_i64());
+        numbers.find(|number| *number > after)
+    });
+    found.await
+}
+
+/// Plays one turn, then both players surrender. Returns once both have received the end.
+async fn play_battle(duel: &Duel) {
+    let both = [&duel.a, &duel.b];
+    let mut after = -1;
+    for fighter in both {
+        fighter.client.ok("ready", &[]).await;
+    }
+    for turn in 0..2 {
+        let asked = both.map(|fighter| message(fighter, &duel.room, after, "TURN_ACTION"));
+        after = join_all(asked).await[0];
+        let choosing = both.map(|fighter| async move {
+            match turn {
+                0 => fighter.attack().await,
+                _ => fighter.submit(&fighter.surrender()).await,
+            }
+        });
+        join_all(choosing).await;
+    }
+    join_all(both.map(|fighter| message(fighter, &duel.room, after, "BATTLE_END"))).await;
+}
+
+/// Plays two battles between the same players and checks the events that they received.
+pub(super) async fn play_two_battles(mut duel: Duel, queue: &Mutex<()>) {
+    play_battle(&duel).await;
+    let first = duel.room.clone();
+    {
+        // Queue one pair at a time. The first room may not be closed yet, but the next match must be delivered after
+        // its closing.
+        let _turn = queue.lock().await;
+        tokio::join!(duel.a.join(), duel.b.join());
+        duel.room = matched_again(&duel.a, &first).await;
+        assert_eq!(duel.room, matched_again(&duel.b, &first).await);
+    }
+    play_battle(&duel).await;
+    for fighter in [&duel.a, &duel.b] {
+        let closed = |event: &Event| *event.arg() == json!({"roomId": duel.room});
+        fighter.client.event_where("roomClosed", closed).await;
+        fighter.client.settle().await;
+        assert_delivered_once_and_in_order(fighter, &[&first, &duel.room]);
+    }
+}
+
+/// Returns the battle events that a socket received, one line each.
+fn event_summary(fighter: &TestPlayer) -> Vec<String> {
+    let line = |event: &Event| {
+        let it = event.arg();
+        match event.name.as_str() {
+            "matchSuccess" => Some(format!("match {}", it["data"]["roomId"])),
+            "battleEvent" => Some(it["sequenceId"].to_string()),
+            "roomClosed" => Some(format!("closed {}", it["roomId"])),
+            _ => None,
+        }
+    };
+    events(&fighter.client.records()).filter_map(line).collect()
+}
+
+/// Asserts that each room's match, gapless messages and closing were received exactly once and in order.
+fn assert_delivered_once_and_in_order(fighter: &TestPlayer, rooms: &[&str]) {
+    let all = messages(&fighter.client);
+    let battles: Vec<_> = all.chunk_by(|a, b| a.battle == b.battle).collect();
+    assert_eq!(battles.len(), rooms.len());
+    let mut expected = Vec::new();
+    for (room, battle) in rooms.iter().zip(battles) {
+        expected.push(format!("match {}", json!(room)));
+        expected.extend((0..battle.len()).map(|number| number.to_string()));
+        expected.push(format!("closed {}", json!(room)));
+        let ends = battle.iter().filter(|message| message.kind == "BATTLE_END").count();
+        assert_eq!(ends, 1);
+    }
+    assert_eq!(event_summary(fighter), expected);
+}
+
+#[tokio::test]
+async fn lagging_worker_delivers_all_events_once_and_in_order() {
+    let server = slow_workers(100).await;
+    let mut duels = Vec::new();
+    for _ in 0..DUELS {
+        duels.push(Duel::paired(&server).await);
+    }
+    let queue = Mutex::new(());
+    join_all(duels.into_iter().map(|duel| play_two_battles(duel, &queue))).await;
+}
+
+#[tokio::test]
+async fn reconnect_with_lagging_worker_resumes_after_sent_state() {
+    let server = slow_workers(40).await;
+    let mut duel = Duel::started(&server).await;
+    let asked = duel.attack_once(-1).await;
+    duel.a.reconnect(&server).await;
+    duel.b.attack().await;
+    duel.a.client.resume().await;
+    duel.a.attack().await;
+    let turn = duel.a.message_after(asked, "TURN_END").await;
+    duel.a.message_after(turn.sequence, "TURN_ACTION").await;
+    duel.a.assert_state_in_sync().await;
+    for fighter in [&duel.a, &duel.b] {
+        fighter.submit(&fighter.surrender()).await;
+    }
+    for fighter in [&duel.a, &duel.b] {
+        fighter.message("BATTLE_END").await;
+        fighter.client.event("roomClosed").await;
+    }
+}
+
+#[tokio::test]
+async fn hung_worker_reports_battle_as_temporarily_unavailable() {
+    // Sleep for longer than the timeout of a request to the worker.
+    let server = slow_workers(8_000).await;
+    let duel = Duel::paired(&server).await;
+    let rejection = duel.a.client.rejected("ready", &[]).await;
+    assert_eq!(rejection, ("READY_ERROR".into(), "BATTLE_OWNER_TEMP_UNAVAILABLE".into()));
+}

@@ -1,0 +1,212 @@
+//! Background battle load for the Redis outage tests. Each slot runs battles back to back, between two new players on
+//! different nodes. A lost match, ack or message fails the test with a timeout, and each client's state is compared
+//! with the server's.
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex as Locked;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use tokio::sync::{Mutex, MutexGuard, watch};
+use tokio::time::{Instant, sleep};
+
+use crate::harness::battle::{Message, messages};
+use crate::harness::visibility::assert_same_messages;
+use crate::harness::{Client, ClientBuilder, DEADLINE, Duel, Server, TestPlayer, eventually, team};
+use crate::tokens::GuestTokens;
+
+/// Number of concurrent battles.
+const SLOTS: usize = 3;
+
+/// Progress of the load so far.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct LoadProgress {
+    /// Counts of matches made, turns played and battles ended.
+    pub(super) matches: usize,
+    pub(super) turns: usize,
+    pub(super) ended: usize,
+}
+
+/// A battle whose players have paused.
+#[derive(Clone, Debug)]
+pub(super) struct PausedBattle {
+    pub(super) room: String,
+    /// Player ids and their socket ids.
+    pub(super) players: [(String, String); 2],
+    /// The current turn, as seen by both players.
+    pub(super) turn: u64,
+}
+
+impl PausedBattle {
+    pub(super) async fn of(duel: &Duel) -> Self {
+        let (a, b) = tokio::join!(duel.a.state(), duel.b.state());
+        assert_eq!(a["currentTurn"], b["currentTurn"], "both players are on the same turn");
+        Self {
+            room: duel.room.clone(),
+            players: [&duel.a, &duel.b].map(|it| (it.id.clone(), it.client.socket_id())),
+            turn: a["currentTurn"].as_u64().expect("a turn has a number"),
+        }
+    }
+}
+
+/// Runs the battles of all slots.
+pub(super) struct BattleLoad {
+    /// Held while queueing, so that the two players of a slot are matched with each other.
+    queue: Mutex<()>,
+    running: watch::Sender<bool>,
+    over: AtomicBool,
+    idle_slots: AtomicUsize,
+    progress: Locked<LoadProgress>,
+    paused: Locked<[Option<PausedBattle>; SLOTS]>,
+}
+
+impl BattleLoad {
+    pub(super) fn new() -> Self {
+        Self {
+            queue: Mutex::default(),
+            running: watch::Sender::new(true),
+            over: AtomicBool::new(false),
+            idle_slots: AtomicUsize::new(0),
+            progress: Locked::default(),
+            paused: Locked::default(),
+        }
+    }
+
+    /// Runs battles until `end` is called.
+    pub(super) async fn run(&self, nodes: &[Server]) {
+        let slots = (0..SLOTS).map(|slot| async move {
+            let mut seed = slot as u64;
+            while !self.over.load(Ordering::Relaxed) {
+                self.battle(nodes, slot, seed).await;
+                seed += SLOTS as u64;
+            }
+        });
+        futures::future::join_all(slots).await;
+    }
+
+    pub(super) fn progress(&self) -> LoadProgress {
+        *self.progress.lock()
+    }
+
+    /// Waits until the load has made this much more progress.
+    pub(super) async fn more(&self, more: LoadProgress) {
+        let before = self.progress();
+        let enough = |now: &LoadProgress| {
+            now.matches >= before.matches + more.matches
+                && now.turns >= before.turns + more.turns
+                && now.ended >= before.ended + more.ended
+        };
+        eventually("more battles", || async { self.progress() }, enough).await;
+    }
+
+    /// While the returned guard is held, none of the load's players is in the queue or joins it.
+    pub(super) async fn lock_queue(&self) -> MutexGuard<'_, ()> {
+        self.queue.lock().await
+    }
+
+    /// Pauses all battles before their next choice, and returns those in progress. The queue must be locked.
+    pub(super) async fn pause_all(&self, _quiet: &MutexGuard<'_, ()>) -> Vec<PausedBattle> {
+        self.running.send_replace(false);
+        let idle_slots = || async { self.idle_slots.load(Ordering::Relaxed) };
+        eventually("rest", idle_slots, |idle_slots| *idle_slots == SLOTS).await;
+        self.paused.lock().iter().flatten().cloned().collect()
+    }
+
+    /// Lets the running battles finish, and starts no new ones.
+    pub(super) fn end(&self) {
+        self.over.store(true, Ordering::Relaxed);
+        self.running.send_replace(true);
+    }
+
+    async fn battle(&self, nodes: &[Server], slot: usize, seed: u64) {
+        let duel = {
+            self.idle_slots.fetch_add(1, Ordering::Relaxed);
+            let _turn = self.queue.lock().await;
+            self.idle_slots.fetch_sub(1, Ordering::Relaxed);
+            if self.over.load(Ordering::Relaxed) {
+                return;
+            }
+            let at = (seed as usize) % nodes.len();
+            let (a, b) = (fighter(&nodes[at], 0), fighter(&nodes[(at + 1) % nodes.len()], 1));
+            let (a, b) = tokio::join!(a, b);
+            Duel::pair(a, b).await
+        };
+        self.progress.lock().matches += 1;
+        self.play(&duel, slot, seed).await;
+        self.progress.lock().ended += 1;
+        let (a, b) = (messages(&duel.a.client), messages(&duel.b.client));
+        assert_same_messages(&a, &b);
+        assert_eq!(a.last().expect("the battle has messages").data["reason"], "all_pet_fainted");
+    }
+
+    /// Plays a battle to its end.
+    async fn play(&self, duel: &Duel, slot: usize, seed: u64) {
+        duel.ready().await;
+        let mut rng = StdRng::seed_from_u64(seed);
+        let both = [&duel.a, &duel.b];
+        let mut seen = -1;
+        loop {
+            let (a, b) = tokio::join!(next(duel, both[0], seen), next(duel, both[1], seen));
+            assert_eq!(
+                (a.sequence, &a.kind),
+                (b.sequence, &b.kind),
+                "both players receive the same message"
+            );
+            seen = a.sequence;
+            if a.kind == "BATTLE_END" {
+                return;
+            }
+            self.pause(duel, slot).await;
+            for fighter in both.iter().filter(|fighter| a.prompts(&fighter.id)) {
+                fighter.assert_state_in_sync().await;
+                fighter.choose(&mut rng).await;
+            }
+            self.progress.lock().turns += 1;
+        }
+    }
+
+    /// Waits while the load is paused.
+    async fn pause(&self, duel: &Duel, slot: usize) {
+        let mut running = self.running.subscribe();
+        if *running.borrow_and_update() {
+            return;
+        }
+        let paused = PausedBattle::of(duel).await;
+        self.paused.lock()[slot] = Some(paused);
+        self.idle_slots.fetch_add(1, Ordering::Relaxed);
+        // The sender is owned by `self`, so this cannot fail.
+        let _ = running.wait_for(|running| *running).await;
+        self.idle_slots.fetch_sub(1, Ordering::Relaxed);
+        self.paused.lock()[slot] = None;
+    }
+}
+
+/// Waits for the next message after `seen` that prompts a player or ends the battle.
+async fn next(duel: &Duel, viewer: &TestPlayer, seen: i64) -> Message {
+    let prompts = |it: &Message| it.prompts(&duel.a.id) || it.prompts(&duel.b.id);
+    let wanted = |it: &Message| it.sequence > seen && (it.kind == "BATTLE_END" || prompts(it));
+    viewer.wait_message("that prompts a player or ends the battle", wanted).await
+}
+
+/// Logs a new player in on this node and connects their socket.
+pub(super) async fn fighter(node: &Server, team: usize) -> TestPlayer {
+    let holder = GuestTokens::create(node).await;
+    let session = format!("session-of-{}", &holder.id[..8]);
+    let client = connect_with_retry(holder.dial(node).session(&session)).await;
+    let team = team::schema(team, &holder.id);
+    TestPlayer { id: holder.id, session, team, client }
+}
+
+/// Connects, retrying while the node's state is too stale to validate the token, which can happen on a busy host.
+pub(super) async fn connect_with_retry(dial: ClientBuilder) -> Client {
+    let started = Instant::now();
+    loop {
+        match dial.clone().try_open().await {
+            Ok(client) => return client,
+            Err(error) => assert_eq!(error, "AUTHENTICATION_ERROR"),
+        }
+        assert!(started.elapsed() < DEADLINE, "timed out connecting");
+        sleep(Duration::from_millis(60)).await;
+    }
+}

@@ -1,0 +1,143 @@
+//! Reports when nodes are killed as a battle ends, or miss the battle entirely.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::{assert_complete_report, counts, get, last_report, reports_of, stats, surrender};
+use crate::account_storage::{AccountStorage, for_each_account_storage};
+use crate::harness::cluster::TestCluster;
+use crate::harness::process::Options;
+use crate::harness::{Duel, Server, TestPlayer, eventually, guest};
+use crate::metrics::scrape;
+
+for_each_account_storage! {
+    single_node_killed_at_the_end_renders_the_report_on_restart
+    another_node_renders_the_report_if_the_coordinator_is_killed
+    killing_the_leader_at_the_end_loses_no_report
+    log_replay_after_killing_all_nodes_counts_the_battle_once
+}
+
+/// Failpoint that blocks report rendering for the whole test.
+const BLOCK_RENDERING: (&str, &str) = ("FAILPOINTS", "reports=sleep(600000)");
+
+/// Asserts that both players have exactly one battle, won by B, and that all running nodes report it identically.
+pub(super) async fn assert_reported_once(nodes: &[Server], a: &str, b: &str) {
+    let mut distinct = BTreeSet::new();
+    for node in nodes.iter().filter(|node| node.is_running()) {
+        let report = last_report(node, a).await;
+        assert_complete_report(&report);
+        assert_eq!(report["winner_id"], json!(b));
+        assert_eq!(reports_of(node, a).await.len(), 1);
+        assert_eq!(counts(&stats(node, a).await), [1, 0, 1, 0].map(Some));
+        assert_eq!(counts(&stats(node, b).await), [1, 1, 0, 0].map(Some));
+        let row = json!([report, stats(node, b).await, get(node, "/statistics").await]);
+        distinct.insert(row.to_string());
+    }
+    assert_eq!(distinct.len(), 1, "all nodes return the same data");
+}
+
+async fn single_node_killed_at_the_end_renders_the_report_on_restart(store: AccountStorage) {
+    let mut server =
+        store.configure(Server::with(BLOCK_RENDERING.0, BLOCK_RENDERING.1)).start().await;
+    let duel = Duel::started(&server).await;
+    surrender(&duel.a, &duel.b).await;
+    if let AccountStorage::Embedded = store {
+        let seen = reports_of(&server, &duel.a.id).await.remove(0);
+        assert_eq!(
+            seen["battle_result"], "player_b_wins",
+            "the result is in the Raft log immediately"
+        );
+    }
+    server.kill9();
+    server.set_env(BLOCK_RENDERING.0, "");
+    server.restart().await;
+    assert_reported_once(&[server], &duel.a.id, &duel.b.id).await;
+}
+
+async fn another_node_renders_the_report_if_the_coordinator_is_killed(store: AccountStorage) {
+    let start = TestCluster::start_with(|at, options: Options| {
+        let options = store.configure(options).env("NODE_GONE_AFTER_MS", "1500");
+        if at == 0 { options.env(BLOCK_RENDERING.0, BLOCK_RENDERING.1) } else { options }
+    });
+    let mut trio = start.await;
+    // The coordinator is the node of A's socket.
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let duel = Duel::pair(a, b).await;
+    duel.ready().await;
+    surrender(&duel.a, &duel.b).await;
+    trio.nodes[0].kill9();
+    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+    trio.nodes[0].restart().await;
+    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+}
+
+async fn killing_the_leader_at_the_end_loses_no_report(store: AccountStorage) {
+    let mut trio = TestCluster::start_with(|_, options| {
+        store.configure(options).env("NODE_GONE_AFTER_MS", "1500")
+    })
+    .await;
+    let leader = trio.leader(0).await;
+    // The leader is also the coordinator.
+    let a = TestPlayer::new(&trio.nodes[leader], 0).await;
+    let b = TestPlayer::new(&trio.nodes[(leader + 1) % 3], 1).await;
+    let duel = Duel::pair(a, b).await;
+    duel.ready().await;
+    duel.a.submit(&duel.a.surrender()).await;
+    duel.b.attack().await;
+    trio.nodes[leader].kill9();
+    duel.b.message("BATTLE_END").await;
+    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+    trio.nodes[leader].restart().await;
+    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+}
+
+async fn log_replay_after_killing_all_nodes_counts_the_battle_once(store: AccountStorage) {
+    let mut trio = TestCluster::start_with(|_, options| {
+        store.configure(options).env(BLOCK_RENDERING.0, BLOCK_RENDERING.1)
+    })
+    .await;
+    let a = TestPlayer::new(&trio.nodes[0], 0).await;
+    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let duel = Duel::pair(a, b).await;
+    duel.ready().await;
+    surrender(&duel.a, &duel.b).await;
+    for node in &mut trio.nodes {
+        node.kill9();
+        node.set_env(BLOCK_RENDERING.0, "");
+    }
+    trio.restart_dead().await;
+    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+}
+
+#[tokio::test]
+async fn snapshot_includes_the_reports() {
+    let short_log = |options: Options| {
+        options.env("RAFT_SNAPSHOT_ENTRIES", "100").env("RAFT_KEEP_ENTRIES", "100")
+    };
+    let mut trio = TestCluster::start_with(|_, options| short_log(options)).await;
+    let leader = trio.leader(0).await;
+    let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
+    trio.nodes[lagging].kill9();
+    let duel = Duel::started(&trio.nodes[third]).await;
+    surrender(&duel.a, &duel.b).await;
+    let report = last_report(&trio.nodes[leader], &duel.a.id).await;
+    let upto = async |node: &Server, what: &str| {
+        scrape(node).await.sum("serverv2_raft_index", &[("upto", what)]) as u64
+    };
+    let known = upto(&trio.nodes[leader], "applied").await;
+    let purged_index = || async {
+        for number in 0..40 {
+            guest(&trio.nodes[[leader, third][number % 2]]).await;
+        }
+        upto(&trio.nodes[leader], "purged").await.min(upto(&trio.nodes[third], "purged").await)
+    };
+    eventually("purged logs", purged_index, |purged| *purged > known).await;
+    trio.nodes[lagging].restart().await;
+    let installed = || async { trio.nodes[lagging].has_logged("installed a snapshot from a peer") };
+    eventually("a snapshot", installed, |installed| *installed).await;
+    let same: Value = last_report(&trio.nodes[lagging], &duel.a.id).await;
+    assert_eq!(same, report);
+    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+}
