@@ -125,12 +125,15 @@ async function replayed(source, { seed, players, start, steps }) {
   return { told, last: battle.views.report }
 }
 
+/** Counter lines, each after its node's URL, that a test has caused on purpose. */
+const plannedFaults = new Set()
+
 /** Counters that say that this node has played a battle otherwise than another. */
 async function replicaFaults({ url }) {
   const lines = (await (await fetch(`${url}/metrics`)).text()).split('\n')
   const counters = lines.filter(line => line.startsWith('serverv2_battle_replica_faults'))
   assert.notEqual(counters.length, 0)
-  return counters.filter(line => !line.endsWith(' 0'))
+  return counters.filter(line => !line.endsWith(' 0') && !plannedFaults.has(`${url} ${line}`))
 }
 
 /** The battle is over, and whoever tells of it tells the same: players, nodes, and these rules in Node. */
@@ -206,6 +209,12 @@ test('rules that throw end their own battle and no other', async () => {
   for (const [, second] of others) assert.deepEqual(second.end, { winner: second.id, reason: 'done' })
   const { battle_result: result, winner_id: winner } = await report(cluster.nodes[0].url, failing[0])
   assert.deepEqual([result, winner], ['abandoned', null])
+  // The alert BattleRulesFail depends on this counter.
+  const faults = await all(cluster.nodes, replicaFaults)
+  assert.match(faults.flat().join('\n'), /^serverv2_battle_replica_faults_total\{[^}]*fault="failed"[^}]*\} 1$/m)
+  for (const [at, lines] of faults.entries()) {
+    for (const line of lines.filter(it => it.includes('"failed"'))) plannedFaults.add(`${cluster.nodes[at].url} ${line}`)
+  }
 })
 
 test('new rules are for new battles, and a running one ends by the old ones', async () => {

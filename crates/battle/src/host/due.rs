@@ -59,12 +59,13 @@ impl Worker {
             let wait = match room.time_until_due(now, rank) {
                 None => POLL_PERIOD,
                 Some(wait) if wait.is_zero() => {
-                    room.proposed = Some((room.replica.last_input(), Instant::now()));
+                    let previous =
+                        room.proposed.replace((room.replica.last_input(), Instant::now()));
                     match room.due(id, *level) {
                         Some(command) => {
                             if let Command::FailBattle(failed) = &command {
                                 let record = room.replica.battle().record();
-                                if room.proposed.is_none_or(|(after, _)| after != failed.after) {
+                                if previous.is_none_or(|(after, _)| after != failed.after) {
                                     count(&self.errors.failed);
                                 }
                                 failed::save_failure(
