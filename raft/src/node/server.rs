@@ -107,8 +107,10 @@ impl PeerServer {
                 },
                 Some(authenticated) = handshakes.join_next() => {
                     let Ok(Some((stream, node))) = authenticated else { continue };
-                    if peers.len() >= CONNECTIONS_MAX
-                        && let Some((oldest, _)) = connections.values().min_by_key(|(_, at)| *at.lock())
+                    if connections.len() >= CONNECTIONS_MAX
+                        && let Some((&id, _)) = connections.iter().min_by_key(|(_, (_, at))| *at.lock())
+                        // Removed now, or the next arrival could evict the same connection again.
+                        && let Some((oldest, _)) = connections.remove(&id)
                     {
                         crate::log_limited!(warn, node; peer = node, "too many peer connections; closing the one idle longest");
                         oldest.abort();

@@ -314,11 +314,24 @@ async fn idle_unauthenticated_clients_do_not_lock_peers_out() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_oldest_unauthenticated_client_is_evicted_at_the_limit() {
-    let trio = TestCluster::started().await;
+    let mut trio = TestCluster::started().await;
     trio.leader().await;
-    let address = trio.configs[0].peers.values().next().unwrap().parse().unwrap();
-    let mut oldest = RawClient::connect(address);
-    let others: Vec<_> = (0..UNAUTHENTICATED_MAX).map(|_| RawClient::connect(address)).collect();
-    oldest.assert_disconnected();
-    others.iter().for_each(RawClient::assert_connected);
+    // The handshakes of real peers would count towards the limit.
+    for other in [1, 2] {
+        trio.kill(other);
+        trio.wait_until_stopped(other).await;
+    }
+    let (to, hello) = (address(&trio, 0), hello(&trio.configs[1]));
+    run_blocking(move || {
+        // The `Welcome` shows that the node has accepted this connection before the next one is opened.
+        let connect = |_| {
+            let mut client = RawClient::connect(to);
+            assert!(client.send_hello(&hello).is_some());
+            client
+        };
+        let mut clients: Vec<_> = (0..=UNAUTHENTICATED_MAX).map(connect).collect();
+        clients.remove(0).assert_disconnected();
+        clients.iter().for_each(RawClient::assert_connected);
+    })
+    .await;
 }
