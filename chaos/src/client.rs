@@ -1,7 +1,8 @@
 //! Test clients that use only the public wire protocol, like real game clients.
 
 mod address;
-mod frames;
+#[path = "../../tests/it/harness/codec.rs"]
+mod codec;
 mod http;
 mod npm;
 mod socket;

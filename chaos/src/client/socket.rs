@@ -17,7 +17,7 @@ use tokio::task::JoinHandle;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 
-use super::frames::{self, Frame};
+use super::codec::{self, Frame};
 use super::http;
 use super::npm::{NpmClient, NpmSender};
 
@@ -106,14 +106,14 @@ impl SocketClient {
             let Some(frame) = incoming.next().await else {
                 return Err(ConnectError::Lost("closed during the handshake".to_owned()));
             };
-            match frames::decode(&frame.map_err(ConnectError::Lost)?) {
-                Some(Frame::Connected(id)) => {
+            match codec::decode(&frame.map_err(ConnectError::Lost)?) {
+                Ok(Frame::Connected(ref body)) if let Some(id) = body["sid"].as_str() => {
                     options.npm.iter().for_each(NpmClient::mark_connected);
-                    return Ok(Self::run(id, sink, incoming));
+                    return Ok(Self::run(id.to_owned(), sink, incoming));
                 }
-                Some(Frame::ConnectError(text)) => return Err(ConnectError::Rejected(text)),
-                Some(Frame::Ping) if sink.send(frames::PONG.to_owned()).await => {}
-                Some(Frame::Open | Frame::Noop) => {}
+                Ok(Frame::Refused(text)) => return Err(ConnectError::Rejected(text)),
+                Ok(Frame::Ping) if sink.send(codec::PONG.to_owned()).await => {}
+                Ok(Frame::Open(_) | Frame::Noop) => {}
                 other => return Err(ConnectError::Lost(format!("unexpected frame: {other:?}"))),
             }
         }
@@ -154,7 +154,8 @@ impl SocketClient {
             None => return AckResult::NoAck("the connection is gone".to_owned()),
         }
         let request = async {
-            let sent = self.out.send(frames::event(name, args, Some(id))).await;
+            let args: Vec<Value> = args.iter().copied().cloned().collect();
+            let sent = self.out.send(codec::event(name, &args, Some(id))).await;
             sent.map_err(|_| "the connection is gone")?;
             ack_rx.await.map_err(|_| "the connection ended first")
         };
@@ -239,7 +240,7 @@ async fn open_built_in(options: &ConnectOptions) -> Result<(FrameSink, FrameStre
         })
     });
     let mut frame_sink = FrameSink::BuiltIn(sink);
-    if frame_sink.send(frames::connect(options.token.as_deref())).await {
+    if frame_sink.send(codec::connect(options.token.as_deref())).await {
         Ok((frame_sink, incoming.boxed()))
     } else {
         Err("the connection ended first".to_owned())
@@ -261,28 +262,29 @@ async fn read(
                 break;
             }
         };
-        match frames::decode(&text) {
-            Some(Frame::Ping) => drop(out.try_send(frames::PONG.to_owned())),
-            Some(Frame::Event(name, _)) if name == "ping" => {
-                drop(out.try_send(frames::event("pong", &[], None)));
+        match codec::decode(&text) {
+            Ok(Frame::Ping) => drop(out.try_send(codec::PONG.to_owned())),
+            Ok(Frame::Event(name, _)) if name == "ping" => {
+                drop(out.try_send(codec::event("pong", &[], None)));
             }
-            Some(Frame::Event(name, argument)) => {
+            Ok(Frame::Event(name, args)) => {
+                let argument = args.into_iter().next().unwrap_or_default();
                 if event_tx.try_send(SocketEvent::Push(name, argument)).is_err() {
                     "the event queue is full".clone_into(&mut reason);
                     break;
                 }
             }
-            Some(Frame::Ack(id, answer)) => {
+            Ok(Frame::Ack(id, mut args)) if !args.is_empty() => {
                 let waiter =
                     pending_acks.lock().as_mut().and_then(|pending_acks| pending_acks.remove(&id));
                 if let Some(waiter) = waiter {
-                    let _ = waiter.send(answer);
+                    let _ = waiter.send(args.swap_remove(0));
                 }
             }
-            Some(Frame::Disconnected) => by_server = true,
-            Some(Frame::Close) => "the transport was closed".clone_into(&mut reason),
-            Some(_) => {}
-            None => {
+            Ok(Frame::Disconnect) => by_server = true,
+            Ok(Frame::Close) => "the transport was closed".clone_into(&mut reason),
+            Ok(Frame::Open(_) | Frame::Noop | Frame::Connected(_) | Frame::Refused(_)) => {}
+            Ok(Frame::Ack(..)) | Err(_) => {
                 reason = format!("invalid frame: {}", text.chars().take(200).collect::<String>());
                 break;
             }

@@ -1,5 +1,6 @@
 //! Encodes and decodes the text frames of contract 3.1: Engine.IO packet type, Socket.IO packet type, ack id and JSON.
 //!
+//! Shared by the integration tests, the benchmarks and chaos, and independent of the server.
 //! Only the frames that a client of the default namespace sees are supported. Any other frame is an error that includes
 //! the frame, because no client would understand it.
 
@@ -86,6 +87,7 @@ pub(crate) fn connect(token: Option<&str>) -> String {
     token.map_or_else(|| "40".to_owned(), |token| format!("40{}", json!({ "token": token })))
 }
 
+#[cfg(test)]
 mod tests {
     use super::*;
 
@@ -108,7 +110,7 @@ mod tests {
 
     #[test]
     fn malformed_frames_are_errors() {
-        for text in ["", "4", "9", "42{}", "42[1]", "43[1]", "42[", "45-"] {
+        for text in ["", "4", "9", "42{}", "42[1]", "43[1]", "42[", "45-", "40", "é"] {
             assert!(decode(text).is_err(), "{text:?} was accepted");
         }
     }
