@@ -4,6 +4,9 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
+#[path = "author/new_game.rs"]
+mod new_game;
+
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
@@ -12,8 +15,8 @@ use std::sync::Arc;
 use goldenfile::Mint;
 use serde_json::json;
 use serverv2_rules::author::{
-    BattleFile, BattleProblem, CheckOptions, CheckSummary, CreateError, FAILED_BATTLE_FILE,
-    ReplayOptions, TestOptions, TestResult, check, create, print_load_error, replay, test,
+    BattleFile, BattleProblem, CheckOptions, CheckSummary, FAILED_BATTLE_FILE, ReplayOptions,
+    TestOptions, TestResult, check, print_load_error, replay, test,
 };
 use serverv2_rules::record::{
     Player, RECORD_FORMAT, Record, RulesVersion, Step, StepAction, StepTime,
@@ -399,40 +402,6 @@ fn replay_with_other_rules_reports_divergence() {
         "{out}"
     );
     assert!(out.contains("the battle cannot continue as recorded"), "{out}");
-}
-
-#[test]
-fn new_game_is_named_after_its_dir_and_passes_test() {
-    let dir = tempfile::tempdir().unwrap();
-    let game = dir.path().join("games/Tide Pool");
-    let mut out = Vec::new();
-    create(&game, false, &mut out).unwrap();
-    let read = |name: &str| fs::read_to_string(game.join(name)).unwrap();
-    assert!(read("pack.json").contains("\"id\": \"tide-pool\""));
-    assert!(read("package.json").contains("\"name\": \"tide-pool\""));
-    assert!(read("README.md").starts_with("# Tide Pool\n"));
-    let out = String::from_utf8(out).unwrap();
-    assert!(out.contains(&format!("serverv2 rules test '{}'", game.display())), "{out}");
-    let (tested, out) = tested(&pool(&read("rules.js")), dir.path(), 20);
-    assert_eq!((tested.problem, tested.battles), (None, 20), "{out}");
-
-    let refused = create(&game, false, &mut Vec::new()).unwrap_err();
-    assert!(matches!(refused, CreateError::NotEmpty(..)), "{refused}");
-    assert!(refused.to_string().contains("Tide Pool is not empty: it contains "), "{refused}");
-}
-
-#[test]
-fn failed_create_leaves_no_files() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("file");
-    fs::write(&file, "").unwrap();
-    for place in [file.join("game"), dir.path().join("a/b").join("x".repeat(300))] {
-        let refused = create(&place, false, &mut Vec::new()).unwrap_err();
-        assert!(matches!(refused, CreateError::Unwritable(..)), "{refused}");
-    }
-    let left: Vec<_> =
-        fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
-    assert_eq!(left, ["file"]);
 }
 
 #[test]

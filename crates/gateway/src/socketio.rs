@@ -22,6 +22,7 @@ pub mod private_rooms;
 mod recheck;
 mod replay_stream;
 mod revoked;
+mod service;
 mod settings;
 pub mod spectator_replicas;
 mod spectators;
@@ -35,14 +36,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use axum::Router;
-use axum::middleware::{from_fn_with_state, map_request};
 use parking_lot::Mutex;
 use serverv2_machine::{Command, KeyScope, Reply, ScopedKey};
 use serverv2_raft::{Cluster, EffectFeed, ProposeError, log_limited};
-use socketioxide::{ParserConfig, SocketIo, TransportType};
 use tokio::sync::{Semaphore, oneshot, watch};
-use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -53,7 +50,6 @@ use self::dispatcher::{Acks, Dispatcher, ProposalFailure};
 use self::guesses::RoomCodeGuesses;
 use self::heartbeat::Heartbeat;
 use self::inbox::InboundEvent;
-use self::interceptor::TransportFrontend;
 use self::private_rooms::former_members::FormerMembers;
 pub use self::settings::GatewayAuth;
 pub use self::settings::GatewaySettings;
@@ -81,10 +77,6 @@ use crate::sockets::wire::AckError;
 const DRAIN_INTERVAL: Duration = Duration::from_millis(50);
 /// Maximum number of unsent packets per connection. Beyond that, the client is disconnected as a slow reader.
 pub const UNSENT_PACKETS_MAX: usize = 1_024;
-/// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. Most events fit in it.
-const READ_BUFFER_BYTES: usize = 1_024;
-/// Engine.IO's ping interval and ping timeout (contract 3.1).
-const ENGINE_PING: (Duration, Duration) = (Duration::from_secs(25), Duration::from_secs(60));
 /// Timeout from opening the transport to the CONNECT packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a request to commit. After that, the client is informed that the outcome is unknown, which the contract
@@ -243,38 +235,6 @@ impl Gateway {
     /// Sets the announcer that relays peer signals to other nodes. Only the first call has an effect.
     pub fn set_announcer(&self, announcer: Arc<Announcer>) {
         let _ = self.announcer.set(announcer);
-    }
-
-    /// Wraps the given routes so that `/socket.io/` is served by this gateway.
-    pub fn wrap_routes(self: &Arc<Self>, routes: Router) -> Router {
-        let parser = ParserConfig::common()
-            .max_incoming_binaries(0)
-            .max_incoming_binary_buf_size(0)
-            .packet_completion_timeout(Duration::from_secs(1));
-        let (library, io) = SocketIo::builder()
-            .with_parser(parser)
-            .transports([TransportType::Polling, TransportType::Websocket])
-            .ping_interval(ENGINE_PING.0)
-            .ping_timeout(ENGINE_PING.1)
-            .connect_timeout(CONNECT_TIMEOUT)
-            .max_payload(self.settings.payload_bytes_max as u64)
-            .ws_max_message_size(self.settings.payload_bytes_max)
-            .ws_max_frame_size(self.settings.payload_bytes_max)
-            .ws_read_buffer_size(READ_BUFFER_BYTES)
-            .max_buffer_size(UNSENT_PACKETS_MAX)
-            .build_with_inner_svc(Router::new());
-        connect::serve(self, &io);
-        let closing = from_fn_with_state(self.clone(), transport::refuse_new_sessions);
-        let front =
-            TransportFrontend::new(library, self.disconnector.clone(), self.settings.sockets_max);
-        let routes = routes.layer(from_fn_with_state(front, interceptor::serve));
-        routes.layer(map_request(polling_utf8::replace_invalid_utf8)).layer(closing)
-    }
-
-    /// Spawns the task that closes polling sessions through the service that serves them. It runs until it is aborted.
-    pub fn spawn_polling_closer(&self, service: Router) -> Option<JoinHandle<()>> {
-        let to_close = self.to_close.lock().take()?;
-        Some(tokio::spawn(transport::close_polling(to_close, service)))
     }
 
     /// Marks the node as shutting down. Connections that close from now on are treated as lost by the node, not as

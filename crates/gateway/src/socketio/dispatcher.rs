@@ -5,14 +5,13 @@
 //! when that is full, and work for a worker is queued (`battle/host/mailbox.rs`). After a gap in the effect feed,
 //! sockets are reconciled with the state machine (`dispatcher/reconcile.rs`).
 
+mod acks;
 mod private_rooms;
 mod reconcile;
 mod tickets;
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use serverv2_base::events::Push;
 use serverv2_base::traces::{self, TraceStage};
 use serverv2_battle::host::{
@@ -20,10 +19,9 @@ use serverv2_battle::host::{
 };
 use serverv2_machine::{
     AppliedEntry, BattleSetup, Digest, Effect, Input, LeaveReason, NodeId, PlayerId,
-    PrivateRoomChanged, Rejection, Reply, RequestId, RoomId, Seat, SessionKey, SetupSeat, SocketId,
-    TokenId,
+    PrivateRoomChanged, Reply, RoomId, Seat, SessionKey, SetupSeat, SocketId, TokenId,
 };
-use serverv2_raft::{Cluster, EffectFeed, FeedItem, RequestGuard};
+use serverv2_raft::{Cluster, EffectFeed, FeedItem};
 use serverv2_stores::records::Records;
 use serverv2_stores::redis::mirror::DirtySet;
 use serverv2_stores::reports::LocalReports;
@@ -31,6 +29,7 @@ use tokio::sync::watch;
 use tracing::field::display;
 use tracing::{Span, debug, info, warn};
 
+pub(crate) use self::acks::{Acks, ProposalFailure};
 use self::private_rooms::MemberRole;
 use self::reconcile::SeatInfo;
 use super::private_rooms::former_members::FormerMembers;
@@ -44,48 +43,6 @@ use crate::sockets::wire::{
 
 /// Log target for the lines that record each delivered effect. `demo` prints them.
 pub const TRANSCRIPT: &str = "transcript";
-
-/// Error outcome of a proposal.
-#[derive(Debug)]
-pub(crate) enum ProposalFailure {
-    /// The state machine rejected the command, and nothing changed.
-    Rejected(Rejection),
-    /// The outcome is unknown. Retrying with the same client request id is safe.
-    Unavailable,
-}
-
-/// Callback for a proposal's outcome. It runs in log order and must not block.
-pub(crate) type OnCommitted = Box<dyn FnOnce(Result<Reply, ProposalFailure>) + Send>;
-
-/// This node's pending acks, by request id. Bounded by the cluster's limit on waiting proposals.
-#[derive(Default)]
-pub(crate) struct Acks {
-    pending: Mutex<HashMap<RequestId, (OnCommitted, RequestGuard)>>,
-}
-
-impl Acks {
-    /// Registers a pending ack. Call this before submitting the request. `hold` is kept until the ack is taken, so the
-    /// state machine retains the outcome in case the feed skips it.
-    pub(crate) fn register(
-        &self,
-        request: RequestId,
-        hold: RequestGuard,
-        on_committed: OnCommitted,
-    ) {
-        self.pending.lock().insert(request, (on_committed, hold));
-    }
-
-    /// Removes and returns a pending ack. Exactly one caller receives it.
-    pub(crate) fn take(&self, request: RequestId) -> Option<OnCommitted> {
-        let (on_committed, _hold) = self.pending.lock().remove(&request)?;
-        Some(on_committed)
-    }
-
-    /// Returns the ids of the requests with pending acks.
-    fn requests(&self) -> Vec<RequestId> {
-        self.pending.lock().keys().copied().collect()
-    }
-}
 
 /// This node's sockets in a room, by seat.
 type SeatSockets = [Option<Watcher>; 2];

@@ -3,7 +3,8 @@
 //!
 //! Operators can do the same (`operator/players.rs`). `docs/privacy.md` lists what is stored where, and for how long.
 
-use std::collections::{HashSet, VecDeque};
+mod battles;
+
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,18 +26,16 @@ use serverv2_machine::{
 };
 use serverv2_raft::ProposeError;
 use serverv2_stores::records::RecordsError;
-use serverv2_stores::reports::Report;
 use tokio::time::{Instant, sleep};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use self::battles::BattleExport;
 use super::error::{ApiError, ErrorBody, JSON_UTF8, Success};
 use super::{App, guard, responses};
 
 const FAILED: (&str, &str) = ("删除玩家数据失败", "ERASE_PLAYER_ERROR");
-/// Number of battles read per page.
-const BATTLES_PAGE: usize = 20;
 /// Duration of the ban on a player who is being erased. It expires by itself if the erasure is interrupted.
 const ERASURE_BAN: Duration = Duration::from_secs(600);
 /// Timeout for the player's last battle to end and its report to be written.
@@ -227,14 +226,7 @@ pub async fn export(app: Arc<App>, player: Player) -> Result<Body, RecordsError>
     // Remove the closing brace, so that the battles can be appended.
     head.pop();
     head += ",\"battles\":[";
-    let battles = BattleExport {
-        app,
-        player: player.id.to_string(),
-        next: Some(Bytes::from(head)),
-        page: VecDeque::new(),
-        sent: HashSet::new(),
-        offset: 0,
-    };
+    let battles = BattleExport::new(app, player.id.to_string(), Bytes::from(head));
     let parts = stream::try_unfold(battles, async |mut battles| {
         let part = battles.next_chunk().await.map_err(io::Error::other)?;
         Ok::<_, io::Error>(part.map(|part| (part, battles)))
@@ -296,67 +288,6 @@ async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, Rec
         blocked: blocked.iter().map(PlayerId::to_string).collect(),
         battles: Vec::new(),
     })
-}
-
-/// The state of an export, which reads a player's battles as it streams them.
-struct BattleExport {
-    app: Arc<App>,
-    player: String,
-    /// The start of the document, until it has been sent.
-    next: Option<Bytes>,
-    page: VecDeque<Report>,
-    /// IDs of the battles already sent, because new battles shift the pages.
-    sent: HashSet<String>,
-    offset: u64,
-}
-
-impl BattleExport {
-    /// Returns the next chunk of the document, or `None` after its end.
-    async fn next_chunk(&mut self) -> Result<Option<Bytes>, RecordsError> {
-        if let Some(first) = self.next.take() {
-            return Ok(Some(first));
-        }
-        loop {
-            if self.page.is_empty() {
-                if self.offset == u64::MAX {
-                    return Ok(None);
-                }
-                let store = &self.app.reports.store;
-                let page = store.page_of(&self.player, self.offset, BATTLES_PAGE).await?;
-                if page.rows.is_empty() {
-                    self.offset = u64::MAX;
-                    return Ok(Some(Bytes::from_static(b"]}\n")));
-                }
-                self.offset += page.rows.len() as u64;
-                self.page = page.rows.into_iter().map(|own| own.report).collect();
-            }
-            let Some(report) = self.page.pop_front() else { continue };
-            if self.sent.contains(&report.id) {
-                continue;
-            }
-            let comma = if self.sent.is_empty() { "\n" } else { ",\n" };
-            self.sent.insert(report.id.clone());
-            let (report, body) = self.app.reports.store.with_body(report).await?;
-            let battle = own_battle(report, body.map(|body| body.messages));
-            let text = serde_json::to_string(&battle).map_err(|_| RecordsError::Failed)?;
-            return Ok(Some(Bytes::from(format!("{comma}{text}"))));
-        }
-    }
-}
-
-fn own_battle(report: Report, messages: Option<Box<RawValue>>) -> OwnBattle {
-    let Report { id, sides, started, end, result, reason, .. } = report;
-    let [a, b] = sides;
-    OwnBattle {
-        battle_id: id,
-        started_at: zulu(started),
-        ended_at: end.map(|end| zulu(end.at)),
-        player_ids: [a.player, b.player],
-        player_names: [a.name, b.name],
-        result: result.into_owned(),
-        reason: reason.into_owned(),
-        messages,
-    }
 }
 
 /// Confirmation of an erasure.

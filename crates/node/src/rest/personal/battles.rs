@@ -1,0 +1,88 @@
+//! Streams a player's battles as the last part of their data export.
+
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+
+use axum::body::Bytes;
+use serde_json::value::RawValue;
+use serverv2_base::text::time::zulu;
+use serverv2_stores::records::RecordsError;
+use serverv2_stores::reports::Report;
+
+use super::{App, OwnBattle};
+
+/// Number of battles read per page.
+const BATTLES_PAGE: usize = 20;
+
+/// The state of an export, which reads a player's battles as it streams them.
+pub(super) struct BattleExport {
+    app: Arc<App>,
+    player: String,
+    /// The start of the document, until it has been sent.
+    next: Option<Bytes>,
+    page: VecDeque<Report>,
+    /// IDs of the battles already sent, because new battles shift the pages.
+    sent: HashSet<String>,
+    offset: u64,
+}
+
+impl BattleExport {
+    /// Starts an export. `head` is the document up to the opening bracket of the list of battles.
+    pub(super) fn new(app: Arc<App>, player: String, head: Bytes) -> Self {
+        Self {
+            app,
+            player,
+            next: Some(head),
+            page: VecDeque::new(),
+            sent: HashSet::new(),
+            offset: 0,
+        }
+    }
+
+    /// Returns the next chunk of the document, or `None` after its end.
+    pub(super) async fn next_chunk(&mut self) -> Result<Option<Bytes>, RecordsError> {
+        if let Some(first) = self.next.take() {
+            return Ok(Some(first));
+        }
+        loop {
+            if self.page.is_empty() {
+                if self.offset == u64::MAX {
+                    return Ok(None);
+                }
+                let store = &self.app.reports.store;
+                let page = store.page_of(&self.player, self.offset, BATTLES_PAGE).await?;
+                if page.rows.is_empty() {
+                    self.offset = u64::MAX;
+                    return Ok(Some(Bytes::from_static(b"]}\n")));
+                }
+                self.offset += page.rows.len() as u64;
+                self.page = page.rows.into_iter().map(|own| own.report).collect();
+            }
+            let Some(report) = self.page.pop_front() else { continue };
+            if self.sent.contains(&report.id) {
+                continue;
+            }
+            let comma = if self.sent.is_empty() { "\n" } else { ",\n" };
+            self.sent.insert(report.id.clone());
+            let (report, body) = self.app.reports.store.with_body(report).await?;
+            let battle = own_battle(report, body.map(|body| body.messages));
+            let text = serde_json::to_string(&battle).map_err(|_| RecordsError::Failed)?;
+            return Ok(Some(Bytes::from(format!("{comma}{text}"))));
+        }
+    }
+}
+
+fn own_battle(report: Report, messages: Option<Box<RawValue>>) -> OwnBattle {
+    let Report { id, sides, started, end, result, reason, .. } = report;
+    let [a, b] = sides;
+    OwnBattle {
+        battle_id: id,
+        started_at: zulu(started),
+        ended_at: end.map(|end| zulu(end.at)),
+        player_ids: [a.player, b.player],
+        player_names: [a.name, b.name],
+        result: result.into_owned(),
+        reason: reason.into_owned(),
+        messages,
+    }
+}

@@ -1,0 +1,41 @@
+//! Tests of creating a new game from the template.
+
+use std::fs;
+
+use serverv2_rules::author::{CreateError, create};
+
+use super::{pool, tested};
+
+#[test]
+fn new_game_is_named_after_its_dir_and_passes_test() {
+    let dir = tempfile::tempdir().unwrap();
+    let game = dir.path().join("games/Tide Pool");
+    let mut out = Vec::new();
+    create(&game, false, &mut out).unwrap();
+    let read = |name: &str| fs::read_to_string(game.join(name)).unwrap();
+    assert!(read("pack.json").contains("\"id\": \"tide-pool\""));
+    assert!(read("package.json").contains("\"name\": \"tide-pool\""));
+    assert!(read("README.md").starts_with("# Tide Pool\n"));
+    let out = String::from_utf8(out).unwrap();
+    assert!(out.contains(&format!("serverv2 rules test '{}'", game.display())), "{out}");
+    let (tested, out) = tested(&pool(&read("rules.js")), dir.path(), 20);
+    assert_eq!((tested.problem, tested.battles), (None, 20), "{out}");
+
+    let refused = create(&game, false, &mut Vec::new()).unwrap_err();
+    assert!(matches!(refused, CreateError::NotEmpty(..)), "{refused}");
+    assert!(refused.to_string().contains("Tide Pool is not empty: it contains "), "{refused}");
+}
+
+#[test]
+fn failed_create_leaves_no_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("file");
+    fs::write(&file, "").unwrap();
+    for path in [file.join("game"), dir.path().join("a/b").join("x".repeat(300))] {
+        let refused = create(&path, false, &mut Vec::new()).unwrap_err();
+        assert!(matches!(refused, CreateError::Unwritable(..)), "{refused}");
+    }
+    let left: Vec<_> =
+        fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    assert_eq!(left, ["file"]);
+}
