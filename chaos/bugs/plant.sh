@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# Copies the sources to the folder TO and plants all bugs in the copy; PLANTED=NAME wakes one of them in a server that is
-# built of it. Fails, and names the patch, if one no longer fits the sources.
+# Copies the sources to the directory TO and plants all bugs in the copy. PLANTED=NAME enables one of them in a server
+# built from the copy. Fails with the name of the patch if one no longer applies.
+#
+#   plant.sh TO
 set -euo pipefail
 
 to=$(mkdir -p "$1" && cd "$1" && pwd)
@@ -9,15 +11,15 @@ rm -rf "${to:?}"/*
 tar --exclude=node_modules --exclude=.venv --exclude=target -c Cargo.toml Cargo.lock rust-toolchain.toml \
     src crates raft storage rules examples chaos tests web | tar -x -C "$to"
 cd "$to"
-# Another version, or cargo takes what is built of the copy for what is built of the sources.
+# Change the version, so that cargo does not confuse the copy's build artefacts with those of the sources.
 perl -0pi -e 's/(\[workspace\.package\]\nversion = "[^"]*)/$1-planted/' Cargo.toml
 perl -0pi -e 's/(name = "serverv2[^"]*"\nversion = "[^"]*)/$1-planted/g' Cargo.lock
-# The copy may lie in a repository, whose top git would take for that of the patches.
+# The copy may be inside a repository. Stop git from resolving the patches' paths against that repository's root.
 GIT_CEILING_DIRECTORIES=$(dirname "$to")
 export GIT_CEILING_DIRECTORIES
 for patch in chaos/bugs/planting.diff chaos/bugs/*.patch; do
     if ! git apply --whitespace=nowarn "$patch"; then
-        printf '%s no longer fits the sources: see chaos/README.md\n' "$patch" >&2
+        printf '%s no longer applies to the sources: see chaos/README.md\n' "$patch" >&2
         exit 1
     fi
     [[ $patch == *.patch ]] && basename "$patch" .patch >>raft/machine/src/planted.txt
