@@ -1,94 +1,107 @@
 #!/usr/bin/env bash
-# Gives random bytes, texts and commands to each reader of foreign ones, all side by side, and says how many cases each has had.
-# What it finds is kept by proptest beside the test, in a folder proptest-regressions: with that in git it is tried first for ever.
+# Fuzzes every parser of external input with random bytes, text and commands. Runs all areas in parallel and prints the
+# number of cases for each. proptest saves failing cases in a proptest-regressions directory; commit them, so that every
+# later run tries them first.
 #
-#   fuzz.sh TIME [AREA ...]      TIME as 90, 90s, 10m or 1h
+#   fuzz.sh TIME [AREA ...]      TIME is, for example, 90, 90s, 10m or 1h
 set -euo pipefail
 
 cd "$(dirname "$0")/../.."
-# An area, the folder of its crate, the name of its binary, and parts of the names of its properties.
-areas=(
-    "frames    .             serverv2          frames_of_a_move the_text_of_an_event texts_that_are_no_event any_utf_16 no_text_does"
-    "events    .             serverv2          gateway::fuzz::any_json gateway::fuzz::a_spoilt is_taken_if_it_is_as_described"
-    "rest      .             serverv2          rest::fuzz a_damaged_packing a_token_that_was_tampered random_text_is_rejected"
-    "settings  .             serverv2          config::tests::fuzz"
-    "packs     .             serverv2          pack::fuzz::a_slip pack::fuzz::noise rulesets::tests::a_slip"
-    "redis     .             serverv2          decoding_arbitrary_bytes_does_not_panic decoding_corrupted_broadcast_does_not_panic no_bytes_and_no_numbers whatever_a_key"
-    "proxies   .             serverv2          a_broken_header whatever_a_client_says"
-    "peers     raft          serverv2_raft     fuzz::wire"
-    "disk      raft          serverv2_raft     disk::a_damaged disk::damaged disk::noise disk::records_on disk::what_is_stored"
-    "backups   raft          serverv2_raft     no_bytes_bring"
-    "log       storage       serverv2_storage  fuzz:: no_bytes_are_taken"
-    "machine   raft/machine  properties        equal_logs who_keeps_company"
-    "snapshots raft/machine  properties        broken_bytes noise_is"
+# Columns: area, crate directory, test binary, test name filters. An area has one row per crate, and they are adjacent.
+rows=(
+    "frames    crates/base     serverv2_base     any_utf_16 arbitrary_text_keeps"
+    "frames    crates/gateway  serverv2_gateway  upgrade_frames_are socketio::fuzz::event_text socketio::fuzz::arbitrary_text"
+    "events    crates/gateway  serverv2_gateway  socketio::fuzz::arbitrary_json socketio::fuzz::mutated parser_agrees_with_schema"
+    "rest      crates/node     serverv2_node     rest::fuzz coding::tests::corrupt_stream"
+    "rest      crates/stores   serverv2_stores   tokens::tests::tampered_token tokens::tests::random_text"
+    "settings  crates/config   serverv2_config   tests::fuzz"
+    "packs     crates/battle   serverv2_battle   pack::fuzz::mutated pack::fuzz::random rulesets::tests::mutated"
+    "redis     crates/gateway  serverv2_gateway  decoding_arbitrary_bytes decoding_corrupted_broadcast arbitrary_bytes_and_numbers"
+    "redis     crates/stores   serverv2_stores   keys::tests::any_key"
+    "proxies   crates/gateway  serverv2_gateway  corrupted_proxy_header entry_appended_by_proxy"
+    "peers     raft            serverv2_raft     fuzz::wire"
+    "disk      raft            serverv2_raft     disk::corrupt disk::random_bytes disk::streamed_records disk::stored_values"
+    "backups   raft            serverv2_raft     backup::tests::reader_never_panics"
+    "log       storage         serverv2_storage  fuzz:: frame::tests::random_or_corrupt"
+    "machine   raft/machine    properties        equal_logs invariants_hold_under_matchmaking"
+    "snapshots raft/machine    properties        damage::corrupt_bytes damage::decoding_random_bytes"
 )
-refuse() {
+mapfile -t areas < <(printf '%s\n' "${rows[@]%% *}" | uniq)
+
+die() {
     printf 'fuzz: %s\n' "$1" >&2
     exit 2
 }
-[[ ${1:-} =~ ^([1-9][0-9]*)([smh]?)$ ]] || refuse "'${1:-}' is no time like 90, 10m or 1h"
+[[ ${1:-} =~ ^([1-9][0-9]*)([smh]?)$ ]] || die "invalid time '${1:-}'; expected a value like 90, 10m or 1h"
 declare -A unit=([s]=1 [m]=60 [h]=3600)
 seconds=$((BASH_REMATCH[1] * ${unit[${BASH_REMATCH[2]:-s}]}))
 shift
 for name in "$@"; do
-    [[ " ${areas[*]%% *} " == *" $name "* ]] || refuse "there is no area '$name', but: ${areas[*]%% *}"
+    [[ " ${areas[*]} " == *" $name "* ]] || die "unknown area '$name'; expected one of: ${areas[*]}"
 done
 
-said=$(mktemp -d)
-# A round that is under way is the last one, as it can't be told of.
-trap 'rm -rf "$said"' EXIT
-# Optimised, and still with the checks for overflows.
+tmp=$(mktemp -d)
+# This also stops the workers after their current round, because they can no longer write their logs.
+trap 'rm -rf "$tmp"' EXIT
+# Optimise, but keep the overflow checks.
 optimised=()
-for crate in serverv2 serverv2-raft serverv2-storage; do
-    optimised+=(--config "profile.dev.package.$crate.opt-level=1")
+for crate in base battle config gateway node raft storage stores testkit; do
+    optimised+=(--config "profile.dev.package.serverv2-$crate.opt-level=1")
 done
-chosen=() targets=(--test properties)
-for area in "${areas[@]}"; do
-    (($# == 0)) || [[ " $* " == *" ${area%% *} "* ]] || continue
-    chosen+=("$area")
-    [[ $area == *' properties '* ]] || targets[2]=--lib
+declare -A chosen=() binaries=()
+targets=(--test properties)
+for row in "${rows[@]}"; do
+    read -r name _ binary _ <<<"$row"
+    (($# == 0)) || [[ " $* " == *" $name "* ]] || continue
+    chosen[$name]=1 binaries[$binary]=1
+    [[ $binary == properties ]] || targets[2]=--lib
 done
 cargo test --locked --workspace --exclude serverv2-sim "${targets[@]}" --no-run --color never "${optimised[@]}" 2>&1 |
-    tee "$said/built" >&2
+    tee "$tmp/built" >&2
+# Run copies, so that a concurrent build cannot replace a binary during the run.
+for binary in "${!binaries[@]}"; do
+    cp "$(sed -n "s|.*Executable.*(\(.*/$binary-[0-9a-f]*\))|\1|p" "$tmp/built")" "$tmp/$binary"
+done
 
-# Milliseconds in which a case that fails is made smaller.
+# Time limit for shrinking a failing case, in milliseconds.
 export PROPTEST_MAX_SHRINK_TIME=60000
-# Cases that sync files would spend their time on waiting for a disk.
+# Cases that sync files would otherwise spend their time waiting for the disk.
 [[ ! -w /dev/shm ]] || export TMPDIR=/dev/shm
 
-# Rounds of one area until the time is up or something is found. Each draws other cases, and more of them while rounds are short.
+# Fuzzes one area in rounds until the time is up or a test fails. A round runs each of the area's rows with new cases.
+# The number of cases doubles while rounds are short.
 fuzz() {
-    local name=$1 folder=$2 program=$said/$3 began=$SECONDS each=64 cases=0 found=nothing round passed
-    shift 3
-    cd "$folder"
-    while ((SECONDS - began < seconds)); do
+    local name=$1 log=$tmp/$1.log started=$SECONDS each=64 cases=0 found=nothing round row words passed
+    while ((SECONDS - started < seconds)); do
         round=$SECONDS
-        if ! CARGO_MANIFEST_DIR=$PWD PROPTEST_CASES=$each "$program" --test-threads=1 "$@" >"$said/$name.log" 2>&1; then
-            { grep -A 20 '^Test failed' "$said/$name.log" || tail -n 40 "$said/$name.log"; } | cut -c 1-2000 >&2
-            found='A FAULT'
-            break
-        fi
-        passed=$(grep -c '^test .* ok$' "$said/$name.log") || refuse "$name has no tests"
-        cases=$((cases + each * passed))
+        for row in "${rows[@]}"; do
+            read -r -a words <<<"$row"
+            [[ ${words[0]} == "$name" ]] || continue
+            if ! (cd "${words[1]}" && CARGO_MANIFEST_DIR=$PWD PROPTEST_CASES=$each \
+                "$tmp/${words[2]}" --test-threads=1 "${words[@]:3}") >"$log" 2>&1; then
+                { grep -A 20 '^Test failed' "$log" || tail -n 40 "$log"; } | cut -c 1-2000 >&2
+                found='A FAILURE'
+                break 2
+            fi
+            passed=$(grep -c '^test .* ok$' "$log") || die "$name has no tests in ${words[1]}"
+            cases=$((cases + each * passed))
+        done
         ((SECONDS - round > 5)) || each=$((each * 2))
     done
-    times >"$said/$name.times"
-    printf '%-10s %12d %8d %12d   %s\n' "$name" "$cases" "$((SECONDS - began))" \
-        "$(awk -F '[ms ]+' 'END { print int(60 * ($1 + $3) + $2 + $4) }' "$said/$name.times")" "$found"
+    times >"$tmp/$name.times"
+    printf '%-10s %12d %8d %12d   %s\n' "$name" "$cases" "$((SECONDS - started))" \
+        "$(awk -F '[ms ]+' 'END { print int(60 * ($1 + $3) + $2 + $4) }' "$tmp/$name.times")" "$found"
     [[ $found == nothing ]]
 }
 
-printf '%-10s %12s %8s %12s   %s\n' area cases seconds 'of processor' found
-running=()
-for area in "${chosen[@]}"; do
-    read -r -a words <<<"$area"
-    # A copy: a build meanwhile changes nothing under a run.
-    [[ -e $said/${words[2]} ]] || cp "$(sed -n "s|.*Executable.*(\(.*/${words[2]}-[0-9a-f]*\))|\1|p" "$said/built")" "$said/${words[2]}"
-    fuzz "${words[@]}" &
-    running+=($!)
+printf '%-10s %12s %8s %12s   %s\n' area cases seconds 'CPU seconds' found
+workers=()
+for name in "${!chosen[@]}"; do
+    fuzz "$name" &
+    workers+=($!)
 done
 status=0
-for area in "${running[@]}"; do
-    wait "$area" || status=1
+for worker in "${workers[@]}"; do
+    wait "$worker" || status=1
 done
 exit "$status"
