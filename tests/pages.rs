@@ -27,9 +27,9 @@ impl Page {
         });
         let mut all = Vec::new();
         for heading in headings {
-            let letters = heading.to_lowercase().replace(' ', "-");
-            let is_kept = |c: &char| c.is_alphanumeric() || matches!(c, '-' | '_');
-            let name: String = letters.chars().filter(is_kept).collect();
+            let slug = heading.to_lowercase().replace(' ', "-");
+            let is_allowed = |c: &char| c.is_alphanumeric() || matches!(c, '-' | '_');
+            let name: String = slug.chars().filter(is_allowed).collect();
             let times = seen.entry(name.clone()).and_modify(|times| *times += 1).or_insert(0);
             all.push(if *times == 0 { name } else { format!("{name}-{times}") });
         }

@@ -84,33 +84,33 @@ fn walk(root: &Path, dir: &Path, found: &mut Vec<Source>) {
 }
 
 /// Asserts that there are no violations, and lists all of them otherwise.
-fn none(rule: &str, violations: &[String]) {
+fn assert_no_violations(rule: &str, violations: &[String]) {
     assert!(violations.is_empty(), "{rule}:\n  {}", violations.join("\n  "));
 }
 
 #[test]
-fn every_file_says_first_what_it_is_for() {
-    let silent: Vec<String> = sources()
+fn every_file_starts_with_a_module_doc_comment() {
+    let undocumented: Vec<String> = sources()
         .into_iter()
         .filter(|source| !source.text.starts_with("//! "))
         .map(|source| source.path)
         .collect();
-    none("these files do not start with a module doc comment", &silent);
+    assert_no_violations("these files do not start with a module doc comment", &undocumented);
 }
 
 #[test]
-fn no_file_is_longer_than_its_subject() {
+fn no_file_exceeds_the_line_limit() {
     let long: Vec<String> = sources()
         .iter()
         .map(|source| (source, source.text.lines().count()))
         .filter(|(_, lines)| *lines > LINES_MAX)
         .map(|(source, lines)| format!("{}: {lines} lines", source.path))
         .collect();
-    none("these files are too long: split them by subject", &long);
+    assert_no_violations("these files are too long: split them by subject", &long);
 }
 
 #[test]
-fn nothing_is_left_for_later_in_a_comment() {
+fn no_unfinished_work_markers() {
     // Each marker is split in two, so that this file passes the check.
     let words = [
         concat!("FIX", "ME"),
@@ -129,11 +129,11 @@ fn nothing_is_left_for_later_in_a_comment() {
             }
         }
     }
-    none("unfinished work: finish it or file an issue", &found);
+    assert_no_violations("unfinished work: finish it or file an issue", &found);
 }
 
 #[test]
-fn event_names_stand_in_one_file() {
+fn event_names_are_defined_in_one_file() {
     let mut found = Vec::new();
     // The demo is exempt: it is a client, and our clients share no code with the server.
     let server = |path: &str| {
@@ -149,15 +149,15 @@ fn event_names_stand_in_one_file() {
             }
         }
     }
-    none("event names belong in crates/base/src/events.rs", &found);
+    assert_no_violations("event names belong in crates/base/src/events.rs", &found);
 }
 
 #[test]
-fn every_route_is_described_where_it_is_handled() {
+fn every_route_has_an_openapi_description() {
     // Documented routes are added with `.routes(routes!(…))`. These are exempt: the API documents themselves, the
     // responses of a starting node at some of the same paths, the control socket, and the web pages with the routes
     // that they call.
-    let apart = [
+    let exempt = [
         "crates/node/src/rest/docs.rs",
         "crates/node/src/rest/starting.rs",
         "crates/node/src/control/routes.rs",
@@ -167,7 +167,7 @@ fn every_route_is_described_where_it_is_handled() {
         "crates/node/src/pages/workbench.rs",
         "crates/node/src/pages/play.rs",
     ];
-    let ways = [
+    let calls = [
         ".route(",
         ".route_service(",
         ".nest_service(",
@@ -175,38 +175,41 @@ fn every_route_is_described_where_it_is_handled() {
         "OpenApiRouter::from",
     ];
     let mut found = Vec::new();
-    let server = |path: &str| is_server_source(path) && !apart.contains(&path);
+    let server = |path: &str| is_server_source(path) && !exempt.contains(&path);
     for source in sources().iter().filter(|source| server(&source.path)) {
         for (number, line) in source.lines() {
-            for way in ways.iter().filter(|way| line.contains(**way)) {
-                found.push(format!("{}:{number}: {way}", source.path));
+            for call in calls.iter().filter(|call| line.contains(**call)) {
+                found.push(format!("{}:{number}: {call}", source.path));
             }
         }
     }
-    none("these routes need a `utoipa::path` attribute", &found);
+    assert_no_violations("these routes need a `utoipa::path` attribute", &found);
 }
 
 #[test]
-fn each_engine_is_named_by_one_crate() {
+fn wrapped_libraries_are_used_by_one_crate() {
     let owners =
         [("openraft::", "raft/"), ("sled::", "storage/"), ("socketioxide::", "crates/gateway/")];
     let mut found = Vec::new();
     for source in sources() {
         for (number, line) in source.lines() {
-            for (engine, owner) in owners {
+            for (library, owner) in owners {
                 let inside =
                     source.path.starts_with(owner) && !source.path.starts_with("raft/machine");
-                if line.contains(engine) && !inside && source.path != "tests/tidy.rs" {
-                    found.push(format!("{}:{number}: {engine}", source.path));
+                if line.contains(library) && !inside && source.path != "tests/tidy.rs" {
+                    found.push(format!("{}:{number}: {library}", source.path));
                 }
             }
         }
     }
-    none("these libraries must not be used outside the crate that wraps them", &found);
+    assert_no_violations(
+        "these libraries must not be used outside the crate that wraps them",
+        &found,
+    );
 }
 
 #[test]
-fn the_machine_reads_no_clock_and_touches_nothing() {
+fn state_machine_is_deterministic() {
     let forbidden = [
         "std::time",
         "std::fs",
@@ -230,25 +233,28 @@ fn the_machine_reads_no_clock_and_touches_nothing() {
             }
         }
     }
-    none("the state machine must be deterministic: pass all input in a proposal", &found);
+    assert_no_violations(
+        "the state machine must be deterministic: pass all input in a proposal",
+        &found,
+    );
 }
 
 #[test]
-fn no_line_names_a_place_on_one_machine() {
-    let places = [concat!("/ho", "me/"), concat!("/ro", "ot/"), concat!("/wo", "rk/")];
+fn no_host_specific_paths() {
+    let prefixes = [concat!("/ho", "me/"), concat!("/ro", "ot/"), concat!("/wo", "rk/")];
     let mut found = Vec::new();
     for source in sources() {
         for (number, line) in source.lines() {
-            if places.iter().any(|place| line.contains(place)) {
+            if prefixes.iter().any(|prefix| line.contains(prefix)) {
                 found.push(format!("{}:{number}", source.path));
             }
         }
     }
-    none("host-specific paths: use a setting or a temporary directory", &found);
+    assert_no_violations("host-specific paths: use a setting or a temporary directory", &found);
 }
 
 #[test]
-fn no_server_has_anything_of_the_simulation() {
+fn server_binary_excludes_the_simulation() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: &str| fs::read_to_string(root.join(path)).expect("read the file");
     // Cargo unifies features: if one crate enables `simulation`, every crate in the same build gets it.
@@ -256,8 +262,8 @@ fn no_server_has_anything_of_the_simulation() {
         ["Cargo.toml", "raft/Cargo.toml", "raft/machine/Cargo.toml", "storage/Cargo.toml"]
     {
         let text = read(manifest);
-        let asks = |line: &&str| line.contains("simulation") && !line.starts_with('#');
-        let found: Vec<&str> = text.lines().filter(asks).collect();
+        let mentions_feature = |line: &&str| line.contains("simulation") && !line.starts_with('#');
+        let found: Vec<&str> = text.lines().filter(mentions_feature).collect();
         let declared: &[&str] =
             if manifest == "raft/Cargo.toml" { &["simulation = []"] } else { &[] };
         assert_eq!(found, declared, "{manifest}");
@@ -282,7 +288,7 @@ fn no_server_has_anything_of_the_simulation() {
 }
 
 #[test]
-fn the_simulation_compiles_the_same_library() {
+fn simulation_has_the_same_dependencies() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: &str| fs::read_to_string(root.join(path)).expect("read the file");
     let (real, simulated) = (read("raft/Cargo.toml"), read("raft/sim/Cargo.toml"));
@@ -293,7 +299,7 @@ fn the_simulation_compiles_the_same_library() {
 }
 
 #[test]
-fn what_the_page_of_failures_says_is_shown_by_a_test_is() {
+fn failures_page_names_existing_tests() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let text = fs::read_to_string(root.join("docs/failures.md")).expect("read the page");
     let rows: Vec<&str> = text
@@ -303,19 +309,19 @@ fn what_the_page_of_failures_says_is_shown_by_a_test_is() {
     assert!(rows.len() > 10, "too few table rows found in docs/failures.md");
     let sources = sources();
     for row in rows {
-        let shown = row.trim_end_matches([' ', '|']).rsplit('|').next().unwrap_or_default();
-        let names: Vec<&str> = shown.split('`').skip(1).step_by(2).collect();
+        let last_cell = row.trim_end_matches([' ', '|']).rsplit('|').next().unwrap_or_default();
+        let names: Vec<&str> = last_cell.split('`').skip(1).step_by(2).collect();
         assert!(!names.is_empty(), "this row names no test: {row}");
         for name in names {
-            let is_there = root.join(name).is_file()
+            let exists = root.join(name).is_file()
                 || sources.iter().any(|source| source.text.contains(&format!("fn {name}")));
-            assert!(is_there, "docs/failures.md names `{name}`, which does not exist");
+            assert!(exists, "docs/failures.md names `{name}`, which does not exist");
         }
     }
 }
 
 /// Files that define the errors with which a server refuses to start or exits.
-const ENDS: &[&str] = &[
+const FATAL_ERROR_FILES: &[&str] = &[
     "crates/stores/src/credentials/secret.rs",
     "crates/battle/src/engines.rs",
     "src/cli/serve.rs",
@@ -329,7 +335,7 @@ const ENDS: &[&str] = &[
 ];
 
 /// Paths that define error codes for clients and operators.
-const CODES: &[&str] = &[
+const ERROR_CODE_PATHS: &[&str] = &[
     "crates/battle/src/team.rs",
     "crates/node/src/pages/console.rs",
     "crates/node/src/control",
@@ -341,7 +347,7 @@ const CODES: &[&str] = &[
 ];
 
 #[test]
-fn whatever_wakes_somebody_is_explained() {
+fn troubleshooting_page_covers_warnings_errors_and_codes() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let page = fs::read_to_string(root.join("docs/troubleshooting.md")).expect("read the page");
     // Normalise whitespace, because a message may be wrapped across lines.
@@ -360,7 +366,7 @@ fn whatever_wakes_somebody_is_explained() {
         let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
         let text = lines.collect::<Vec<_>>().join("\n");
         let mut calls = vec!["warn!(", "error!(", "log_limited!(warn", "log_limited!(error"];
-        if is_in(ENDS) {
+        if is_in(FATAL_ERROR_FILES) {
             calls.push("#[error(");
         }
         let texts = calls.iter().flat_map(|call| text.split(call).skip(1)).map(longest_text);
@@ -370,7 +376,7 @@ fn whatever_wakes_somebody_is_explained() {
                 && text.bytes().all(|it| matches!(it, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
         };
         let codes = parts.windows(2).filter(|it| is_code(it[1]) && !it[0].ends_with("env!("));
-        let codes = codes.filter(|_| is_in(CODES)).map(|it| format!("`{}`", it[1]));
+        let codes = codes.filter(|_| is_in(ERROR_CODE_PATHS)).map(|it| format!("`{}`", it[1]));
         for text in texts.chain(codes) {
             seen += 1;
             if !page.contains(&text) {
@@ -379,22 +385,25 @@ fn whatever_wakes_somebody_is_explained() {
         }
     }
     assert!(seen > 200, "too few messages found: have the sources moved?");
-    none("docs/troubleshooting.md does not explain these messages and codes", &missing);
+    assert_no_violations(
+        "docs/troubleshooting.md does not explain these messages and codes",
+        &missing,
+    );
 }
 
 /// Returns the longest placeholder-free part of the string literals in a macro call. `call` starts after the opening
 /// parenthesis.
 fn longest_text(call: &str) -> String {
     let (mut texts, mut text, mut open) = (Vec::new(), None::<String>, 1);
-    let mut letters = call.chars().peekable();
-    while let Some(letter) = letters.next() {
-        match (text.as_mut(), letter) {
+    let mut chars = call.chars().peekable();
+    while let Some(c) = chars.next() {
+        match (text.as_mut(), c) {
             (Some(_), '"') => texts.extend(text.take()),
-            (Some(text), '\\') => match letters.next() {
-                Some('\n') => while letters.next_if(|it| it.is_whitespace()).is_some() {},
+            (Some(text), '\\') => match chars.next() {
+                Some('\n') => while chars.next_if(|it| it.is_whitespace()).is_some() {},
                 escaped => text.extend(escaped),
             },
-            (Some(text), letter) => text.push(letter),
+            (Some(text), c) => text.push(c),
             (None, '"') => text = Some(String::new()),
             (None, '(') => open += 1,
             (None, ')') if open == 1 => break,

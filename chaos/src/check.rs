@@ -113,7 +113,7 @@ fn with_built_in_rules(evidence: &Evidence) -> bool {
 }
 
 fn with_private_rooms(evidence: &Evidence) -> bool {
-    evidence.ops.iter().any(|op| matches!(op.call, Call::Party { .. }))
+    evidence.ops.iter().any(|op| matches!(op.call, Call::PrivateRoom { .. }))
 }
 
 macro_rules! checks {

@@ -42,11 +42,11 @@ impl Cli {
     pub(crate) async fn execute(self) -> Result<Verdict, HarnessError> {
         match self.command {
             Command::Run(args) => Ok(run::run_and_check(&args.run_config(None)?).await?.0),
-            Command::Scenario { name, place } => scenario(name.as_deref(), &place).await,
+            Command::Scenario { name, paths } => scenario(name.as_deref(), &paths).await,
             Command::Long(args) => long(&args).await,
             Command::Bugs(args) => bugs::run_bugs(&args).await,
             Command::HoldPackets(args) => hold_packets(&args).map(|()| Verdict::Valid),
-            Command::Replay { folder: dir } => Ok(report::generate(&dir)?.0),
+            Command::Replay { dir } => Ok(report::generate(&dir)?.0),
         }
     }
 }
@@ -61,7 +61,7 @@ enum Command {
     Scenario {
         name: Option<String>,
         #[command(flatten)]
-        place: PathArgs,
+        paths: PathArgs,
     },
     /// Check that every planted bug is detected; needs a server built with the bugs.
     Bugs(BugsArgs),
@@ -71,7 +71,8 @@ enum Command {
     /// Check a saved evidence directory again.
     Replay {
         /// Evidence directory of a run.
-        folder: PathBuf,
+        #[arg(value_name = "FOLDER")]
+        dir: PathBuf,
     },
 }
 
@@ -90,7 +91,7 @@ struct RunArgs {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=5))]
     nodes: u8,
     #[command(flatten)]
-    place: PathArgs,
+    paths: PathArgs,
     /// Comma-separated names of the faults to inject, or `none`.
     #[arg(long, value_delimiter = ',')]
     faults: Vec<String>,
@@ -175,7 +176,7 @@ impl RunArgs {
             seed,
             length: self.length,
             nodes: usize::from(self.nodes),
-            binary: self.place.server.clone(),
+            binary: self.paths.server.clone(),
             kinds,
             overlap: if self.overlap { FaultOverlap::Concurrent } else { FaultOverlap::Sequential },
             workload: WorkloadMix {
@@ -185,7 +186,7 @@ impl RunArgs {
                 ..WorkloadMix::default()
             },
             games: self.games.clone(),
-            evidence: self.place.out.join(format!("seed-{seed}")),
+            evidence: self.paths.out.join(format!("seed-{seed}")),
             lying_disks: self.lying_disks,
             scenario: None,
             planted: None,
@@ -194,7 +195,7 @@ impl RunArgs {
 }
 
 /// Runs a scenario, or lists all scenarios if no name is given.
-async fn scenario(name: Option<&str>, place: &PathArgs) -> Result<Verdict, HarnessError> {
+async fn scenario(name: Option<&str>, paths: &PathArgs) -> Result<Verdict, HarnessError> {
     let Some(name) = name else {
         for scenario in scenarios::ALL {
             println!("{}\n    {}", scenario.name, scenario.description);
@@ -204,7 +205,7 @@ async fn scenario(name: Option<&str>, place: &PathArgs) -> Result<Verdict, Harne
     let unknown = || HarnessError::new("find the scenario", format!("unknown scenario {name}"));
     let scenario = scenarios::by_name(name).ok_or_else(unknown)?;
     println!("{name}: {}", scenario.description);
-    Ok(run::run_and_check(&scenario.run_config(place.server.clone(), &place.out)).await?.0)
+    Ok(run::run_and_check(&scenario.run_config(paths.server.clone(), &paths.out)).await?.0)
 }
 
 /// Repeats runs with successive seeds.
@@ -232,7 +233,7 @@ async fn long(args: &LongArgs) -> Result<Verdict, HarnessError> {
             }
             Err(error) => return Err(error),
         }
-        track.write(&args.run.place.out)?;
+        track.write(&args.run.paths.out)?;
         let (RunTotals { valid, runs, others, .. }, at) = (&track, started_at.elapsed().as_secs());
         println!("after {at} s: {valid} of {runs} runs are valid; others: {others:?}\n");
     }

@@ -241,9 +241,7 @@ impl Evidence {
                     (op.class, op.code, op.out) = (class, code, out);
                     evidence.ops.push(op);
                 }
-                HistoryLine::Heard {
-                    t: at, node, player, session, socket, heard: event, ..
-                } => {
+                HistoryLine::Received { t: at, node, player, session, socket, event, .. } => {
                     let received = ReceivedEvent { at, node, player, session, socket, event };
                     evidence.events.push(received);
                 }
@@ -257,17 +255,11 @@ impl Evidence {
                     evidence.lifecycle_events.push((t, node, life))
                 }
                 HistoryLine::Sample { t, node, status } => evidence.samples.push((t, node, status)),
-                HistoryLine::Footprint {
-                    t: at,
-                    node,
-                    resident_kib,
-                    open_files,
-                    folder_bytes: dir_bytes,
-                } => {
+                HistoryLine::Footprint { t: at, node, resident_kib, open_files, dir_bytes } => {
                     let sample = ResourceSample { at, node, resident_kib, open_files, dir_bytes };
                     evidence.resource_samples.push(sample);
                 }
-                HistoryLine::Mirror { t: at, asked: requested_at, up, cluster, applied } => {
+                HistoryLine::Mirror { t: at, requested_at, up, cluster, applied } => {
                     let requested_at = requested_at.unwrap_or(at);
                     evidence.mirror.push(MirrorSample { requested_at, at, up, cluster, applied });
                 }

@@ -35,7 +35,8 @@ struct ReportData<'a> {
     npm: u32,
     again: &'a str,
     judgement: &'a Judgement,
-    said: &'a [CheckResult],
+    #[serde(rename = "said")]
+    results: &'a [CheckResult],
     measures: &'a RunStats,
     timeline: Timeline,
 }
@@ -44,18 +45,21 @@ struct ReportData<'a> {
 pub(crate) fn generate(dir: &Path) -> Result<(Verdict, RunStats), HarnessError> {
     let started_at = Instant::now();
     let evidence = Evidence::read(dir)?;
-    let said = check::all(&evidence);
+    let results = check::all(&evidence);
     let (measures, judgement) =
-        (RunStats::from_evidence(&evidence), check::judge(&evidence, &said));
-    let page = write(dir, &evidence, &said, &measures, &judgement)?;
-    for said in &said {
-        let state = match (said.violations.len(), said.items, said.wanted) {
+        (RunStats::from_evidence(&evidence), check::judge(&evidence, &results));
+    let page = write(dir, &evidence, &results, &measures, &judgement)?;
+    for result in &results {
+        let state = match (result.violations.len(), result.items, result.wanted) {
             (0, _, false) => "not applicable".to_owned(),
             (0, 0, true) => "not exercised".to_owned(),
             (0, ..) => "kept".to_owned(),
             (violations, ..) => format!("VIOLATED {violations} times"),
         };
-        println!("  {:<4} {:<18} {:>7} examined   {}", said.id, state, said.items, said.promise);
+        println!(
+            "  {:<4} {:<18} {:>7} examined   {}",
+            result.id, state, result.items, result.promise
+        );
     }
     let Judgement { verdict, reasons } = judgement;
     for reason in &reasons {
@@ -84,7 +88,7 @@ fn write(
         npm: head.npm,
         again: &head.rerun_command,
         judgement,
-        said: results,
+        results,
         measures,
         timeline: Timeline::from_evidence(evidence),
     };

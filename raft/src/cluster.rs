@@ -72,7 +72,7 @@ impl Cluster {
         self.0.requests.next()
     }
 
-    /// Keeps a request's reply cached (`Machine::answered`) while the returned guard lives. A caller that gets the
+    /// Keeps a request's reply cached (`Machine::cached_reply`) while the returned guard lives. A caller that gets the
     /// result only from the effect feed can then read it from the state if the feed has a gap.
     pub fn hold(&self, request: RequestId) -> RequestGuard {
         self.0.requests.claim(request)
@@ -162,7 +162,7 @@ impl Cluster {
         applied.is_ok_and(|applied| applied.len() == expected)
     }
 
-    /// Registers the listener for notices that other nodes send with [`tell`](Self::tell). Returns `false` if one is
+    /// Registers the listener for notices that other nodes send with [`Self::send_notice`]. Returns `false` if one is
     /// already registered.
     pub fn listen(&self, listener: NoticeHandler) -> bool {
         self.0.notices.set_handler(listener)

@@ -1,8 +1,8 @@
 //! Consensus: openraft with this crate's storage and transport, and the tasks that drive it.
 //!
 //! Proposals enter through `batcher.rs`, and followers forward them with `forward.rs`. `reads.rs` tracks how fresh this
-//! node's state is. `pace.rs` and `succession.rs` decide when a node starts an election, `snapshots.rs` decides when
-//! the Raft log is purged, and `look.rs` reports the status.
+//! node's state is. `timers.rs` and `failover.rs` decide when a node starts an election, `snapshots.rs` decides when
+//! the Raft log is purged, and `status.rs` reports the status.
 
 pub(crate) mod batcher;
 pub(crate) mod detached;

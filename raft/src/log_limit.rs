@@ -2,8 +2,8 @@
 //! and one when it ends, however often it occurs. A condition that flaps, or whose reason keeps changing, is logged
 //! with exponential backoff.
 //!
-//! The caller writes the log lines. If the end of a condition cannot be detected, [`log_limited!`](crate::log_limited) is
-//! sufficient.
+//! The caller writes the log lines. If the end of a condition cannot be detected, [`log_limited!`](crate::log_limited)
+//! is sufficient.
 
 use std::fmt::{self, Display, Write};
 use std::hash::{DefaultHasher, Hasher};

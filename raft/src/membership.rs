@@ -11,11 +11,11 @@
 //! ([`code`]).
 //!
 //! **Node ids are never reused.** A node that has announced itself in the Raft log and is no longer a member is
-//! permanently removed ([`RemovalFlag`]), because its log may lack entries that it acknowledged under that id. A removed
-//! node is notified during the handshake, with proof that the notice comes from its cluster.
+//! permanently removed ([`RemovalFlag`]), because its log may lack entries that it acknowledged under that id. A
+//! removed node is notified during the handshake, with proof that the notice comes from its cluster.
 //!
 //! [`code`]: crate::types::members::code
-//! [`RemovalFlag`]: crate::transport::removal::Removal
+//! [`RemovalFlag`]: crate::transport::removal::RemovalFlag
 
 mod leading;
 mod moving;

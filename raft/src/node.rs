@@ -287,7 +287,7 @@ async fn build(
         replica: replica.clone(),
         removal: RemovalFlag::default(),
         net: match &config.tls {
-            Some(armour) => Arc::new(TlsNet { net, tls: armour.clone() }),
+            Some(tls_config) => Arc::new(TlsNet { net, tls: tls_config.clone() }),
             None => net,
         },
         rtts: PeerRtts::default(),

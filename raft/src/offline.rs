@@ -1,8 +1,8 @@
 //! Offline operations on a data directory: creating a single-node cluster from a surviving node or from a backup.
 //!
 //! Both operations assign a new cluster id, so that this node and the nodes of the old cluster reject each other
-//! regardless of their settings. Until everything is on disk, the directory is marked as unfinished ([`OfflineOperation`])
-//! and no node starts on it.
+//! regardless of their settings. Until everything is on disk, the directory is marked as unfinished
+//! ([`serverv2_storage::OfflineOperation`]) and no node starts on it.
 
 mod recovery;
 mod restoration;

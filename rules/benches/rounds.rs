@@ -207,7 +207,7 @@ impl Battle {
                 &mut self.battle_handle,
                 &self.seed,
                 self.input,
-                &RulesCommand::Look,
+                &RulesCommand::View,
                 &[Viewer::Seat(seat)],
             )?;
         }

@@ -24,7 +24,7 @@ const LARGE_DIVISOR: usize = 4;
 /// The context of a call, and the options for its reply.
 #[derive(Clone, Debug, Serialize)]
 pub struct RulesContext<'a> {
-    /// The RNG seed, from [`crate::rng::seed_of`].
+    /// The RNG seed, from [`crate::rng::input_seed`].
     pub seed: &'a str,
     /// The time that the rules see, in milliseconds since the Unix epoch.
     pub now: u64,
@@ -34,9 +34,9 @@ pub struct RulesContext<'a> {
     pub state: bool,
     /// Whether to run the author's checks.
     pub check: bool,
-    /// Set by the server, not by author tools. Skips views that no message needs, the choices of an [`RulesCommand::Look`] and
-    /// the search for values that JSON cannot represent. Except in an [`RulesCommand::Look`], a view that fails is omitted and
-    /// does not fail the call.
+    /// Set by the server, not by author tools. Skips views that no message needs, the choices of a
+    /// [`RulesCommand::View`] and the search for values that JSON cannot represent. Except in a [`RulesCommand::View`],
+    /// a view that fails is omitted and does not fail the call.
     pub lazy: bool,
 }
 
@@ -95,7 +95,7 @@ impl BattleHandle {
         let reply: RulesReply = self.execute_as(order, context)?;
         let needs_views = !self.history.is_empty()
             && !matches!(order, RulesCommand::Team { .. })
-            && (!context.lazy || matches!(order, RulesCommand::Look));
+            && (!context.lazy || matches!(order, RulesCommand::View));
         match context.views.iter().find(|viewer| !reply.views.contains_key(viewer.name())) {
             Some(viewer) if needs_views => Err(RulesError::Thrown {
                 message: format!("the result of view() for {} is nested too deeply", viewer.name()),
@@ -113,7 +113,7 @@ impl BattleHandle {
         context: &RulesContext<'_>,
     ) -> Result<A, RulesError> {
         let reply = self.call_with_retries(&self.request(order, context)?)?;
-        if !matches!(order, RulesCommand::Look | RulesCommand::Team { .. }) {
+        if !matches!(order, RulesCommand::View | RulesCommand::Team { .. }) {
             self.history.push(self.request_for_replay(order, context)?);
         }
         Ok(reply)
@@ -152,7 +152,8 @@ impl BattleHandle {
         Ok(reply)
     }
 
-    /// Whether the next call would have to replay the battle first because its runner is gone. Never waits for a runner.
+    /// Whether the next call would have to replay the battle first because its runner is gone. Never waits for a
+    /// runner.
     pub fn is_cold(&self) -> bool {
         !self.history.is_empty() && self.slot.as_ref().is_none_or(|slot| slot.is_gone())
     }

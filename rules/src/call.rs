@@ -71,7 +71,8 @@ pub enum RulesCommand<'a> {
         reason: &'a str,
     },
     /// Requests a reply without changing the battle.
-    Look,
+    #[serde(rename = "look")]
+    View,
     /// Validates a team before a player queues with it. Independent of any battle.
     Team {
         /// The team: any JSON value.

@@ -1,8 +1,9 @@
 //! Runs battles with scripted rules, independently of the cluster.
 //!
-//! A [`Bundle`] is a single JavaScript file. A [`Runner`] loads it in a separate, sandboxed process and runs several
-//! battles. A [`BattleHandle`] is a handle to one battle in a runner. It records the commands sent, so a battle survives the
-//! loss of its runner. Commands and replies are JSON, with the types in [`call`]. The JavaScript side is `js/host.js`.
+//! A [`Bundle`] is a single JavaScript file. A runner loads it in a separate, sandboxed process and runs several
+//! battles. A [`BattleHandle`] is a handle to one battle in a runner. It records the commands sent, so a battle
+//! survives the loss of its runner. Commands and replies are JSON, with the types in [`call`]. The JavaScript side is
+//! `js/host.js`.
 //!
 //! Calls are deterministic: each one supplies the time and the RNG seed. [`rng`] derives the seeds.
 

@@ -160,7 +160,7 @@ impl LocalBattle {
     /// Plays a recorded step. After an error in the rules, the record is unchanged, but the battle can only be rewound.
     pub fn apply(&mut self, step: Step) -> Result<(), StepRejection> {
         let seat = step.seat;
-        let reply = match &step.deed {
+        let reply = match &step.action {
             StepAction::Choose(choice) => {
                 let offered = self.offered(seat, choice);
                 let offered = offered
@@ -182,7 +182,7 @@ impl LocalBattle {
     pub fn play(&mut self, seat: usize, action: StepAction, at: u64) -> Result<(), StepRejection> {
         let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
         let moment = StepTime { draw: last.draw.wrapping_add(1), at: at.max(last.at) };
-        self.apply(Step { moment, seat, deed: action, reason: None })
+        self.apply(Step { moment, seat, action, reason: None })
     }
 
     /// Returns the offered choice that equals `choice`, if any.

@@ -151,7 +151,8 @@ impl Write for Pipe<PipeWriter> {
     }
 }
 
-/// The CPU ticks of a process, or `None` if one of its threads is runnable. A process that is starved of CPU is runnable.
+/// The CPU ticks of a process, or `None` if one of its threads is runnable. A process that is starved of CPU is
+/// runnable.
 fn ticks_if_idle(id: u32) -> Option<u64> {
     let mut ticks = 0;
     for task in std::fs::read_dir(format!("/proc/{id}/task")).ok()? {

@@ -68,7 +68,7 @@ pub struct Player {
 /// The time and RNG draw of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepTime {
-    /// The input number passed to [`crate::rng::seed_of`].
+    /// The input number passed to [`crate::rng::input_seed`].
     pub draw: u32,
     /// Milliseconds since the Unix epoch.
     pub at: u64,
@@ -84,7 +84,7 @@ pub struct Step {
     pub seat: usize,
     /// The action.
     #[serde(flatten)]
-    pub deed: StepAction,
+    pub action: StepAction,
     /// The reason why a player left. Older files have none, which means `surrender`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,

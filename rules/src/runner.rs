@@ -67,8 +67,8 @@ pub(crate) struct CallCost {
     is_out_of_memory: bool,
 }
 
-/// Reads and loads a bundle, then serves calls until the input ends. `is_own_process` means that this process does nothing
-/// else, so it may exit when a call hangs.
+/// Reads and loads a bundle, then serves calls until the input ends. `is_own_process` means that this process does
+/// nothing else, so it may exit when a call hangs.
 pub fn serve(calls: impl Read, mut replies: impl Write, is_own_process: bool) -> io::Result<()> {
     let mut calls = BufReader::new(calls);
     let Some(init) = frames::read(&mut calls)? else { return Ok(()) };

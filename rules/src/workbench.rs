@@ -113,7 +113,7 @@ impl Workbench {
             teams: battle.pool.info().teams.clone(),
             seed: battle.setup.seed.iter().map(|byte| format!("{byte:02x}")).collect(),
             steps: battle.steps().to_vec(),
-            sight: battle.views(),
+            views: battle.views(),
             fault: fault.or_else(|| battle.fault.clone()),
             stopped: battle.stopped.clone(),
             replayed,

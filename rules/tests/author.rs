@@ -96,10 +96,10 @@ fn recorded_battle(pool: &Arc<Pool>) -> BattleFile {
         team: team.into(),
     };
     let moment = |draw: u32| StepTime { draw, at: 1_000 * u64::from(draw) };
-    let step = |place: u32| Step {
-        moment: moment(2 + place),
-        seat: place as usize % 2,
-        deed: StepAction::Choose(json!({"take": 3})),
+    let step = |index: u32| Step {
+        moment: moment(2 + index),
+        seat: index as usize % 2,
+        action: StepAction::Choose(json!({"take": 3})),
         reason: None,
     };
     let record = Record {

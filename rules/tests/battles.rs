@@ -133,8 +133,8 @@ fn exception_has_source_position_and_other_battles_continue() {
     let fault = battle.choose(0, &json!("throw")).unwrap_err();
     let RulesError::Thrown { message, stack, .. } = fault else { panic!("{fault:?}") };
     assert!(message.starts_with("TypeError: cannot read property 'thing'"), "{message}");
-    let places = pool.bundle().trace().frames(&stack);
-    assert_eq!((places[0].line, places[0].function.as_deref()), (8, Some("choose")), "{stack}");
+    let frames = pool.bundle().trace().frames(&stack);
+    assert_eq!((frames[0].line, frames[0].function.as_deref()), (8, Some("choose")), "{stack}");
     other.choose(0, &json!("one")).unwrap();
 }
 
@@ -161,8 +161,8 @@ fn timed_out_call_is_interrupted_and_other_battles_continue() {
     battle.battle_handle.set_time_limit(Duration::from_millis(50));
     let fault = battle.choose(0, &json!("hang")).unwrap_err();
     let RulesError::TimedOut(hang) = fault else { panic!("{fault:?}") };
-    let places = pool.bundle().trace().frames(&hang.stack);
-    assert_eq!((hang.ms, places[0].line), (50, 7), "{}", hang.stack);
+    let frames = pool.bundle().trace().frames(&hang.stack);
+    assert_eq!((hang.ms, frames[0].line), (50, 7), "{}", hang.stack);
     other.choose(0, &json!("one")).unwrap();
 }
 
@@ -223,7 +223,7 @@ fn invalid_bundle_is_rejected_with_reason() {
 #[test]
 fn load_error_has_source_position() {
     let limits = Limits { load: Duration::from_millis(50), ..Limits::default() };
-    for (source, expected, place) in [
+    for (source, expected, location) in [
         ("'use strict'; x = 1", "ReferenceError: x is not defined", "rules.js:1:15"),
         (
             "function up(n) {\n  while (n) n += 1;\n}\nup(1);",
@@ -234,7 +234,7 @@ fn load_error_has_source_position() {
         let fault = Pool::new(Launch::Thread, bundle(source), limits).err();
         let Some(RulesError::Thrown { message, stack, .. }) = fault else { panic!("{fault:?}") };
         assert_eq!(message, expected);
-        assert_eq!(bundle(source).trace().frames(&stack)[0].to_string(), place);
+        assert_eq!(bundle(source).trace().frames(&stack)[0].to_string(), location);
     }
 }
 

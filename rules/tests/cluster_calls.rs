@@ -72,7 +72,7 @@ fn failing_view_fails_only_explicit_view_requests() {
         for views in [&answer.views, answer.messages[0].views.as_ref().unwrap()] {
             assert_eq!(views.keys().collect::<Vec<_>>(), ["0", "report", "spectator"], "{failing}");
         }
-        battle.execute(&RulesCommand::Look).unwrap_err();
+        battle.execute(&RulesCommand::View).unwrap_err();
         battle.choose("go").unwrap();
     }
     let answer = started("changes() { throw new Error('no'); }").choose("go").unwrap();
@@ -83,8 +83,8 @@ fn failing_view_fails_only_explicit_view_requests() {
 fn lazy_calls_skip_unneeded_views_and_choices() {
     let mut battle = started("wire: 'battle', choose(state) { state.n += 1; }");
     assert!(battle.choose("go").unwrap().views.is_empty());
-    let look = battle.execute(&RulesCommand::Look).unwrap();
-    assert!(look.choices[0].is_empty() && look.views["0"]["n"] == 1);
+    let viewed = battle.execute(&RulesCommand::View).unwrap();
+    assert!(viewed.choices[0].is_empty() && viewed.views["0"]["n"] == 1);
     battle.choose("go").unwrap();
     assert_eq!(battle.choose("go").unwrap().views["0"]["n"], 3);
 }

@@ -193,11 +193,11 @@ fn load_error_leaves_battle_unchanged() {
     let mut bench = bench(COUNTING);
     let before = play(&mut bench, 2);
     let broken = bundle("const x = 1;\nthis is no JavaScript");
-    for (next, place) in
+    for (next, location) in
         [(broken, json!("rules.js:2:6")), (Err("rules.js is gone.".into()), Json::Null)]
     {
         let scene = to_json(bench.reload(next, AT));
-        assert_eq!((&scene["fault"]["step"], &scene["fault"]["where"]), (&Json::Null, &place));
+        assert_eq!((&scene["fault"]["step"], &scene["fault"]["where"]), (&Json::Null, &location));
         assert_eq!((&scene["steps"], &scene["seats"]), (&before["steps"], &before["seats"]));
         assert_eq!(scene["pack"], before["pack"]);
     }
@@ -318,7 +318,7 @@ fn each_player_sees_only_their_own_sailors() {
     let mut bench = bench(HARBOUR);
     let scene = bench.new_battle(Some(SEED), Some([0, 1]), AT).unwrap();
     // The author's key order is preserved.
-    assert!(scene.sight.seats[0].view.get().starts_with(r#"{"you":0,"ship":{"name":"#));
+    assert!(scene.views.seats[0].view.get().starts_with(r#"{"you":0,"ship":{"name":"#));
     let scene = to_json(scene);
     for seat in [0, 1] {
         let view = &scene["seats"][seat]["view"];
@@ -415,10 +415,10 @@ fn long_battle_sends_only_current_views_and_any_step_is_viewable() {
       end: ({ n }) => (n === 500 ? { winner: 1 } : null),
     };";
     let mut bench = bench(long);
-    while bench.scene().sight.end.is_none() {
+    while bench.scene().views.end.is_none() {
         bench.random(500, AT).unwrap();
     }
-    let report_bytes = bench.scene().sight.report.as_ref().unwrap().get().len();
+    let report_bytes = bench.scene().views.report.as_ref().unwrap().get().len();
     assert!(report_bytes > 40_000);
     assert!(serde_json::to_string(&bench.scene()).unwrap().len() < 5 * report_bytes);
     for step in [250, 251, 10, 499] {

@@ -100,7 +100,7 @@ pub(super) async fn run(
         node.request(Method::POST, "/v1/bans/lift", &subject, target.timeout).await?
     } else {
         let reason = flags.get_one::<String>(REASON).cloned().unwrap_or_default();
-        let wanted = PutBanRequest { whom: subject, reason, seconds: flags.get_one(FOR).copied() };
+        let wanted = PutBanRequest { subject, reason, seconds: flags.get_one(FOR).copied() };
         node.request(Method::POST, "/v1/bans/put", &wanted, target.timeout).await?
     };
     print_success(flags, &done.message);

@@ -193,7 +193,7 @@ fn row(view: &MembersView, member: &MemberView) -> [String; 7] {
         state.to_owned(),
         if member.level == 0 { "?".to_owned() } else { member.level.to_string() },
         known(member.has),
-        member.heard_ms.map_or_else(|| "?".to_owned(), |ms| format!("{ms} ms ago")),
+        member.last_ack_ms.map_or_else(|| "?".to_owned(), |ms| format!("{ms} ms ago")),
         member.address.clone(),
     ]
 }
@@ -215,16 +215,16 @@ mod tests {
 
     #[test]
     fn status_table_has_one_row_per_member() {
-        let member = |node, is_voter, is_live, heard_ms| MemberView {
+        let member = |node, is_voter, is_live, last_ack_ms| MemberView {
             node,
             address: format!("game{node}:18102"),
-            folder: "f".to_owned(),
+            dir_id: "f".to_owned(),
             is_voter,
             is_live,
             incarnation: 7,
             level: 1,
-            heard_ms,
-            has: heard_ms.map(|_| 1200),
+            last_ack_ms,
+            has: last_ack_ms.map(|_| 1200),
         };
         let view = MembersView {
             seen_by: 1,

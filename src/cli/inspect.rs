@@ -283,7 +283,7 @@ fn rooms_table(rooms: &[RoomRow]) -> String {
             room.state.clone(),
             a,
             b,
-            room.home.to_string(),
+            room.coordinator.to_string(),
             room.inputs.to_string(),
             room.started_at.clone(),
             end.unwrap_or_default(),

@@ -46,18 +46,18 @@ pub(super) async fn block(
 /// Formats the explanation of why a player has no opponent yet.
 pub(super) fn format_explanation(found: &Explained) -> String {
     let Explained { player_id, player_name, room_id, tickets } = found;
-    let who = format!("{player_name} ({player_id})");
+    let label = format!("{player_name} ({player_id})");
     let several = tickets.len() > 1;
     let lines = tickets.iter().map(|ticket| match several {
         true => format!("Session {}: {}", ticket.session_id, ticket.explanation),
         false => ticket.explanation.clone(),
     });
     match (tickets.is_empty(), room_id) {
-        (false, _) => format!("{who}\n{}", lines.collect::<Vec<_>>().join("\n")),
+        (false, _) => format!("{label}\n{}", lines.collect::<Vec<_>>().join("\n")),
         (true, Some(room)) => {
-            format!("{who} is not in the queue: a battle is in progress in room {room}")
+            format!("{label} is not in the queue: a battle is in progress in room {room}")
         }
-        (true, None) => format!("{who} is not in the queue"),
+        (true, None) => format!("{label} is not in the queue"),
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! sled's own flush is not durable, so each one is followed by `fdatasync` of its file, through a separate handle. sled
 //! orders all writes of a database in that file, so a crash leaves a prefix of what was written. It stores large values
-//! in separate files, which it never syncs. Writers therefore split values into pieces (`pieces.rs`), and any such file
+//! in separate files, which it never syncs. Writers therefore split values into pieces (`chunks.rs`), and any such file
 //! is an error.
 //!
 //! Related writes never use a sled batch or transaction. They are ordered so that every prefix is a state that recovery

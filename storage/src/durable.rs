@@ -8,8 +8,8 @@
 //! The first error is fatal. The writes of that batch, all later writes and all waiters receive it, and the thread
 //! exits. After a failed `fsync` the contents of the disk are unknown, and a retry may falsely succeed.
 //!
-//! *Lazy* writes have no waiter. They are added to the next batch, or written after [`LAZY_WRITE_DELAY`] if there is none.
-//! Only the newest one is kept.
+//! *Lazy* writes have no waiter. They are added to the next batch, or written after [`LAZY_WRITE_DELAY`] if there is
+//! none. Only the newest one is kept.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -51,7 +51,7 @@ struct Queue<W> {
     failed: Option<StorageError>,
 }
 
-struct Shared<W> {
+struct WriterState<W> {
     queue: Mutex<Queue<W>>,
     /// Notified when a write is queued or the queue is closed.
     filled: Condvar,
@@ -61,14 +61,14 @@ struct Shared<W> {
 
 /// Handle to the writer thread. Dropping it commits the queued writes and stops the thread.
 pub(crate) struct DurableWriter<W> {
-    shared: Arc<Shared<W>>,
+    shared: Arc<WriterState<W>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl<W: Send + 'static> DurableWriter<W> {
     /// Starts the writer thread.
     pub(crate) fn start(disk: impl WriteBackend<Write = W>) -> Result<Self, StorageError> {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(WriterState {
             queue: Mutex::new(Queue {
                 waiting: VecDeque::new(),
                 lazy: None,
@@ -143,7 +143,7 @@ fn stopped_by(error: &StorageError) -> StorageError {
     StorageError::Stopped(error.to_string())
 }
 
-fn write_until_closed<D: WriteBackend>(shared: &Shared<D::Write>, mut disk: D) {
+fn write_until_closed<D: WriteBackend>(shared: &WriterState<D::Write>, mut disk: D) {
     while let Some((batch, lazy)) = take_batch(shared) {
         let mut waiters = Vec::with_capacity(batch.len());
         let mut writes = Vec::with_capacity(batch.len() + 1);
@@ -177,7 +177,7 @@ fn write_until_closed<D: WriteBackend>(shared: &Shared<D::Write>, mut disk: D) {
 type WriteBatch<W> = (VecDeque<(W, Option<WriteCallback>)>, Option<W>);
 
 /// Waits for writes and takes them all. Returns `None` once the queue is closed and empty.
-fn take_batch<W>(shared: &Shared<W>) -> Option<WriteBatch<W>> {
+fn take_batch<W>(shared: &WriterState<W>) -> Option<WriteBatch<W>> {
     let mut queue = shared.queue.lock();
     while queue.waiting.is_empty() && !queue.closed {
         let waited = shared.filled.wait_for(&mut queue, LAZY_WRITE_DELAY);

@@ -53,14 +53,14 @@ pub enum StorageError {
         path: PathBuf,
     },
     /// The directory belongs to another node id. A data directory is permanently bound to one node id.
-    #[error("the data directory {path} belongs to node {owner}, not to node {asked}")]
+    #[error("the data directory {path} belongs to node {owner}, not to node {opened_by}")]
     OtherNode {
         /// The data directory.
         path: PathBuf,
         /// The id of the node that owns it.
         owner: u64,
         /// The id of the node that tried to open it.
-        asked: u64,
+        opened_by: u64,
     },
     /// The stored data is corrupt. The directory must not be used again.
     #[error("the data directory is damaged: {0}")]

@@ -124,7 +124,7 @@ impl DataDir {
             return Err(StorageError::OtherNode {
                 path: path.into(),
                 owner: header.node,
-                asked: node,
+                opened_by: node,
             });
         }
         if let Some(what) = what {

@@ -4,7 +4,7 @@
 //! that, the old log is only a leftover. The migration can therefore be interrupted at any point, and the next start
 //! resumes it.
 //!
-//! In format 1, entries are split into pieces (`pieces.rs`), with one table per 8192 indexes. Each entry's checksum is
+//! In format 1, entries are split into pieces (`chunks.rs`), with one table per 8192 indexes. Each entry's checksum is
 //! chained to the previous one. All other metadata is in one value, the [`Tail`].
 
 use std::collections::BTreeMap;

@@ -29,7 +29,7 @@
 //! control.sock, jwt-secret   not managed by this crate
 //! ```
 //!
-//! This is format 2. In format 1 the Raft log was a sled database in `log/`. The first start migrates it (`former.rs`).
+//! This is format 2. In format 1 the Raft log was a sled database in `log/`. The first start migrates it (`legacy.rs`).
 
 mod chunks;
 mod database;

@@ -2,15 +2,15 @@
 //!
 //! sled has no point-in-time snapshots, so the table on disk (the *base*) always holds the state at one position, and
 //! the caller keeps later changes in memory. The base advances by writing all changes up to a later position
-//! ([`RecordBase::redo`]). The caller keeps those changes in its own file until that is done, and repeats it after a crash,
-//! which is safe because changes are idempotent.
+//! ([`RecordBase::redo`]). The caller keeps those changes in its own file until that is done, and repeats it after a
+//! crash, which is safe because changes are idempotent.
 //!
 //! A base can be streamed consistently while it advances ([`RecordStream`]): old values that have not been read yet are
 //! saved before they are overwritten. There is one stream at a time, and it is cancelled if it would have to save too
 //! much.
 //!
-//! A base received from elsewhere is written to a new *generation* ([`GenerationWriter`]) alongside the active one. The caller
-//! names the active generation when it opens the store, and all others are dropped as leftovers.
+//! A base received from elsewhere is written to a new *generation* ([`GenerationWriter`]) alongside the active one. The
+//! caller names the active generation when it opens the store, and all others are dropped as leftovers.
 //!
 //! sled recovers what it can and does not report what it lost. A checksum of all records is therefore stored with the
 //! position, and verified on opening by reading all records. A missing or stale record is reported as corruption.
@@ -51,11 +51,11 @@ pub type RecordChange<'a> = (&'a [u8], Option<&'a [u8]>);
 
 /// The records of a data directory.
 pub struct RecordStore {
-    shared: Arc<Shared>,
+    shared: Arc<RecordsState>,
     active: Mutex<RecordBase>,
 }
 
-struct Shared {
+struct RecordsState {
     db: Database,
     meta: Table,
     /// Whether a generation is being filled. Only one can be at a time.
@@ -65,7 +65,7 @@ struct Shared {
 /// The records of one generation. Clones share them.
 #[derive(Clone)]
 pub struct RecordBase {
-    shared: Arc<Shared>,
+    shared: Arc<RecordsState>,
     table: Table,
     generation: u64,
     progress: Arc<Mutex<Progress>>,
@@ -91,7 +91,7 @@ impl RecordStore {
                 "{path} is truncated or belongs to another data directory"
             )));
         }
-        let shared = Arc::new(Shared { db, meta, filling: AtomicBool::new(false) });
+        let shared = Arc::new(RecordsState { db, meta, filling: AtomicBool::new(false) });
         let active = RecordBase::open(&shared, generation)?;
         active.verify().map_err(|error| error.in_database(&path))?;
         let active = Mutex::new(active);
@@ -149,7 +149,7 @@ impl RecordStore {
 }
 
 impl RecordBase {
-    fn open(shared: &Arc<Shared>, generation: u64) -> Result<Self, StorageError> {
+    fn open(shared: &Arc<RecordsState>, generation: u64) -> Result<Self, StorageError> {
         let table = shared.db.table(keys::generation_name(generation))?;
         let stored = shared.meta.get(keys::generation_position(generation))?;
         let progress = match stored {
@@ -360,10 +360,10 @@ impl GenerationWriter {
 }
 
 /// The exclusive permit to fill a generation.
-struct FillPermit(Arc<Shared>);
+struct FillPermit(Arc<RecordsState>);
 
 impl FillPermit {
-    fn try_acquire(shared: &Arc<Shared>) -> Option<Self> {
+    fn try_acquire(shared: &Arc<RecordsState>) -> Option<Self> {
         let was_taken = shared.filling.swap(true, Ordering::AcqRel);
         (!was_taken).then(|| Self(Arc::clone(shared)))
     }

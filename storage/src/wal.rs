@@ -5,8 +5,8 @@
 //! sync that does not change the file's length writes only the data.
 //!
 //! A crash leaves a prefix of the log, and every prefix is a valid earlier state. Recovery therefore undoes nothing: it
-//! reads up to the first frame whose checksum does not chain. The high-water mark ([`crate::high_water_mark`]) also counts
-//! frames, and detects a log that has lost its end.
+//! reads up to the first frame whose checksum does not chain. The high-water mark ([`crate::high_water_mark`]) also
+//! counts frames, and detects a log that has lost its end.
 //!
 //! A full segment is synced before the next one starts. Each segment starts with a summary of the preceding state, so
 //! segments whose entries are all purged are no longer needed. One of them is kept for reuse.

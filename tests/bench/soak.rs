@@ -49,7 +49,7 @@ struct Caller {
 
 /// State shared by the callers.
 #[derive(Default)]
-struct RenameLoad {
+struct SoakLoad {
     /// Each node's address, or `None` while it is down.
     nodes: [Mutex<Option<SocketAddr>>; 3],
     paused: AtomicBool,
@@ -58,7 +58,7 @@ struct RenameLoad {
 }
 
 #[derive(Debug, Default)]
-struct Counts {
+struct SoakCounts {
     kills: u64,
     kills_of_all: u64,
     unexpected_exits: u64,
@@ -80,7 +80,7 @@ async fn main() {
         options.env("RAFT_KEEP_ENTRIES", KEEP_ENTRIES)
     };
     let mut trio = TestCluster::start_with(frequent_snapshots).await;
-    let load = Arc::<RenameLoad>::default();
+    let load = Arc::<SoakLoad>::default();
     let mut callers = Vec::new();
     for at in 0..3 {
         *load.nodes[at].lock() = Some(trio.nodes[at].address());
@@ -96,7 +96,7 @@ async fn main() {
             tokio::spawn(call(caller, at, load.clone()));
         }
     }
-    let (started_at, mut counts, mut lines) = (Instant::now(), Counts::default(), 0);
+    let (started_at, mut counts, mut lines) = (Instant::now(), SoakCounts::default(), 0);
     while started_at.elapsed() < Duration::from_secs(seconds) {
         tokio::time::sleep(Duration::from_millis(rng.random_range(LOAD_PHASE_MS))).await;
         disturb(&mut trio, &load, &mut rng, &mut counts).await;
@@ -112,8 +112,8 @@ async fn main() {
 
 async fn print_progress(
     started_at: Instant,
-    load: &RenameLoad,
-    counts: &Counts,
+    load: &SoakLoad,
+    counts: &SoakCounts,
     trio: &TestCluster,
 ) {
     let status = Http::get(&trio.nodes[0], "/cluster/status").send().await.json();
@@ -132,7 +132,7 @@ async fn print_progress(
 }
 
 /// Sends renames back to back, pausing only after a failure.
-async fn call(caller: Arc<Caller>, node: usize, load: Arc<RenameLoad>) {
+async fn call(caller: Arc<Caller>, node: usize, load: Arc<SoakLoad>) {
     loop {
         caller.busy.store(true, Ordering::SeqCst);
         let address = *load.nodes[node].lock();
@@ -158,7 +158,12 @@ async fn call(caller: Arc<Caller>, node: usize, load: Arc<RenameLoad>) {
 }
 
 /// Kills zero, one or all nodes, then restarts every node that is down.
-async fn disturb(trio: &mut TestCluster, load: &RenameLoad, rng: &mut StdRng, counts: &mut Counts) {
+async fn disturb(
+    trio: &mut TestCluster,
+    load: &SoakLoad,
+    rng: &mut StdRng,
+    counts: &mut SoakCounts,
+) {
     let victims = match rng.random_range(0..8) {
         0 => vec![0, 1, 2],
         1 => Vec::new(),
@@ -186,7 +191,7 @@ async fn disturb(trio: &mut TestCluster, load: &RenameLoad, rng: &mut StdRng, co
 }
 
 /// Pauses the callers and checks that every node has all acknowledged renames.
-async fn check(trio: &TestCluster, load: &RenameLoad, callers: &[Arc<Caller>]) {
+async fn check(trio: &TestCluster, load: &SoakLoad, callers: &[Arc<Caller>]) {
     load.paused.store(true, Ordering::SeqCst);
     let any_busy = || async { callers.iter().any(|caller| caller.busy.load(Ordering::SeqCst)) };
     eventually("rest", any_busy, |any_busy| !any_busy).await;

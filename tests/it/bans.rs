@@ -31,8 +31,8 @@ async fn rename(server: &Server, player: &str) -> HttpResponse {
     Http::put(server, "/api/v1/auth/update-player-name").json(&body).send().await
 }
 
-async fn banned_player_forfeits_the_battle_and_is_rejected(kept: AccountStorage) {
-    let server = kept.start().await;
+async fn banned_player_forfeits_the_battle_and_is_rejected(storage: AccountStorage) {
+    let server = storage.start().await;
     let duel = Duel::started(&server).await;
     let ann = duel.a.id.clone();
     let command = ["ban", "player", &ann, "--for", "7d", "--reason", "a bot\u{7}\nis free"];

@@ -92,15 +92,15 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     idle.event("privateRoomEvent").await;
 
     let mut duel = Duel::started(&server).await;
-    let asked = duel.a.message("TURN_ACTION").await.sequence;
+    let prompt = duel.a.message("TURN_ACTION").await.sequence;
     for fighter in [&duel.a, &duel.b] {
         document.assert_event("joinMatchmaking", &fighter.team);
         document.assert_event("joinMatchmaking", &json!({"playerSchema": fighter.team}));
         for query in QUERIES {
             document.request(&fighter.client, query, None).await;
         }
-        let asked = json!({"playerId": fighter.id});
-        document.request(&fighter.client, "getPlayerTimerState", Some(asked)).await;
+        let body = json!({"playerId": fighter.id});
+        document.request(&fighter.client, "getPlayerTimerState", Some(body)).await;
         for choice in fighter.available().await {
             document.assert_event("submitPlayerSelection", &choice);
         }
@@ -118,7 +118,7 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     a.client.event("opponentReconnected").await;
     client.event("reconnectTest").await;
     duel = Duel { a, b: TestPlayer { id, session, team, client }, room };
-    duel.play(3, asked, true).await;
+    duel.play(3, prompt, true).await;
 
     for _ in 0..60 {
         idle.send(r#"42["getServerState"]"#.to_owned()).await;

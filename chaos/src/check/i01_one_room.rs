@@ -22,8 +22,8 @@ fn check_client_events(evidence: &Evidence, findings: &mut Findings) {
             ServerEvent::Matched { room, .. } => {
                 let before = current_room.insert(&event.socket, room);
                 if let Some(before) = before.filter(|before| before != room) {
-                    let who = event.key();
-                    let what = format!("{who} was matched into {room} while still in {before}");
+                    let client = event.key();
+                    let what = format!("{client} was matched into {room} while still in {before}");
                     findings.add_violation(event.at, what);
                 }
             }

@@ -15,7 +15,7 @@ use crate::record::{Call, OutcomeClass, ServerEvent};
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
     findings.add_replay_violations(evidence, &[ModelRule::TicketOnce]);
-    let is_private_room_op = |op: &&Op| matches!(op.call, Call::Party { .. });
+    let is_private_room_op = |op: &&Op| matches!(op.call, Call::PrivateRoom { .. });
     for (key, session) in sessions(evidence) {
         // Players in private rooms are matched without queueing.
         if session.ops.iter().any(is_private_room_op) {

@@ -88,8 +88,8 @@ fn check_notified(
     }
 }
 
-fn is_about(heard: &ServerEvent, room: &str) -> bool {
-    match heard {
+fn is_about(event: &ServerEvent, room: &str) -> bool {
+    match event {
         ServerEvent::Matched { room: of, .. }
         | ServerEvent::Resumed { room: of }
         | ServerEvent::RoomClosed { room: of }

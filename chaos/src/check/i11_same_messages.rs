@@ -41,8 +41,8 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
         }
         let before = last.insert((&event.socket, room), *sequence);
         if let Some(before) = before.filter(|before| before + 1 != *sequence) {
-            let who = event.key();
-            let what = format!("{who} received message {sequence} of {room} after {before}");
+            let client = event.key();
+            let what = format!("{client} received message {sequence} of {room} after {before}");
             findings.add_violation(event.at, what);
         }
     }

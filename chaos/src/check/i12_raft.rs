@@ -27,13 +27,13 @@ fn check_leaders(evidence: &Evidence, findings: &mut Findings) {
     let mut followed: BTreeMap<(usize, u64), u64> = BTreeMap::new();
     for (at, node, status) in &evidence.samples {
         let Some(leader) = status.leader else { continue };
-        let former = followed.entry((*node, status.term)).or_insert(leader);
-        if leader < *former {
+        let previous = followed.entry((*node, status.term)).or_insert(leader);
+        if leader < *previous {
             let (node, term) = (node + 1, status.term);
-            let what = format!("in term {term} node {node} followed {former}, and then {leader}");
+            let what = format!("in term {term} node {node} followed {previous}, and then {leader}");
             findings.add_violation(*at, what);
         }
-        *former = leader;
+        *previous = leader;
     }
 }
 
@@ -62,18 +62,18 @@ fn check_monotonic(evidence: &Evidence, node: usize, findings: &mut Findings) {
         let vote = votes.entry(status.vote.term).or_insert(status.vote);
         // Of two candidates in one term, the one with the higher id may take the other's votes.
         let is_taken_over = status.vote.node >= vote.node;
-        let former = std::mem::replace(vote, status.vote);
+        let previous = std::mem::replace(vote, status.vote);
         if !is_taken_over {
-            let what = format!("node {} voted {former:?} and then {:?}", node + 1, status.vote);
+            let what = format!("node {} voted {previous:?} and then {:?}", node + 1, status.vote);
             findings.add_violation(*at, what);
         }
         let applied_too_far = status.applied_index > status.committed_index;
         if applied_too_far || status.snapshot_index > status.applied_index {
             findings.add_violation(*at, format!("node {}: {status:?}", node + 1));
         }
-        if let Some((since, former)) = before {
+        if let Some((since, previous)) = before {
             let same_life = life_at(since) == life_at(*at);
-            let (was, is) = (raft_progress(former), raft_progress(status));
+            let (was, is) = (raft_progress(previous), raft_progress(status));
             let regressed = was.vote > is.vote
                 || (same_life
                     && (was.term > is.term

@@ -76,7 +76,7 @@ fn scope(call: &Call) -> String {
         | Call::Cancel { player, .. }
         | Call::Ready { player, .. }
         | Call::Submit { player, .. }
-        | Call::Party { player, .. } => player.clone(),
+        | Call::PrivateRoom { player, .. } => player.clone(),
         Call::Logout { family, .. } | Call::Refresh { family, .. } => family.clone(),
         _ => String::new(),
     }

@@ -26,11 +26,13 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
 fn hosts(evidence: &Evidence, findings: &mut Findings) -> BTreeMap<String, Vec<String>> {
     let mut hosts = BTreeMap::new();
     let last_update_at = |code: &str| {
-        let of_it = |heard: &ServerEvent| matches!(heard, ServerEvent::Party(private_room) if private_room.code == code);
-        evidence.events.iter().filter(|it| of_it(&it.event)).map(|it| it.at).max()
+        let is_update = |event: &ServerEvent| matches!(event, ServerEvent::PrivateRoom(private_room) if private_room.code == code);
+        evidence.events.iter().filter(|it| is_update(&it.event)).map(|it| it.at).max()
     };
     for op in evidence.ops.iter().filter(|op| op.is_ok()) {
-        let Call::Party { player, deed: PrivateRoomAction::Open, .. } = &op.call else { continue };
+        let Call::PrivateRoom { player, action: PrivateRoomAction::Open, .. } = &op.call else {
+            continue;
+        };
         let Some(code) = op.out["roomCode"].as_str() else { continue };
         let until = last_update_at(code).unwrap_or(op.returned);
         if evidence.ledger.overlaps_gap(op.invoked, until) {
@@ -61,20 +63,22 @@ fn check_client_events(evidence: &Evidence, findings: &mut Findings) {
     let mut last: BTreeMap<&str, (&str, bool)> = BTreeMap::new();
     for event in &evidence.events {
         let private_room = match &event.event {
-            ServerEvent::Party(private_room) => private_room,
-            ServerEvent::PartyNews { kind } if kind == "roomClosed" => {
+            ServerEvent::PrivateRoom(private_room) => private_room,
+            ServerEvent::PrivateRoomEvent { kind } if kind == "roomClosed" => {
                 last.entry(&event.socket).and_modify(|(_, is_closed)| *is_closed = true);
                 continue;
             }
             _ => continue,
         };
         findings.count_item();
-        let who = event.key();
+        let client = event.key();
         if last.insert(&event.socket, (&private_room.code, false))
             == Some((&private_room.code, true))
         {
-            let what =
-                format!("{who} received an update for {} after it was closed", private_room.code);
+            let what = format!(
+                "{client} received an update for {} after it was closed",
+                private_room.code
+            );
             findings.add_violation(event.at, what);
         }
         if !private_room
@@ -84,7 +88,7 @@ fn check_client_events(evidence: &Evidence, findings: &mut Findings) {
             .any(|member| *member == private_room.host)
         {
             let what = format!(
-                "{who} received non-member {} as the host of {private_room:?}",
+                "{client} received non-member {} as the host of {private_room:?}",
                 private_room.host
             );
             findings.add_violation(event.at, what);
@@ -96,7 +100,7 @@ fn check_client_events(evidence: &Evidence, findings: &mut Findings) {
             None => {
                 let (code, host) = (&private_room.code, &private_room.host);
                 let what = format!(
-                    "{who} received {host} as the host of {code}, but its hosts were {hosts:?}"
+                    "{client} received {host} as the host of {code}, but its hosts were {hosts:?}"
                 );
                 findings.add_violation(event.at, what);
             }
@@ -108,7 +112,7 @@ fn check_client_events(evidence: &Evidence, findings: &mut Findings) {
 fn check_acknowledged(evidence: &Evidence, findings: &mut Findings) {
     let mut requests: BTreeMap<(&str, &str), Vec<&Op>> = BTreeMap::new();
     for op in &evidence.ops {
-        if let Call::Party { player, request, .. } = &op.call {
+        if let Call::PrivateRoom { player, request, .. } = &op.call {
             requests.entry((player, request)).or_default().push(op);
         }
     }
@@ -144,11 +148,11 @@ fn changes(evidence: &Evidence) -> impl Iterator<Item = (Nanos, &str)> {
 
 /// Returns the prefix and a substring of the effect that an operation is expected to log.
 fn expected_effect(evidence: &Evidence, op: &Op) -> Option<(String, String)> {
-    let Call::Party { player, session, party: private_room, deed, .. } = &op.call else {
+    let Call::PrivateRoom { player, session, code: private_room, action, .. } = &op.call else {
         return None;
     };
     let changed = |what: String| Some((format!("{CHANGED}{private_room} "), what));
-    match deed {
+    match action {
         PrivateRoomAction::Join => changed(format!("joined={player}:{session}")),
         PrivateRoomAction::Watch => changed(format!("watches={player}:{session}")),
         PrivateRoomAction::Ready => {
@@ -162,7 +166,9 @@ fn expected_effect(evidence: &Evidence, op: &Op) -> Option<(String, String)> {
             let battle = op.out["battleRoomId"].as_str()?;
             Some((format!("{OPENED}{battle} "), String::new()))
         }
-        PrivateRoomAction::Open | PrivateRoomAction::HandOver | PrivateRoomAction::Leave => None,
+        PrivateRoomAction::Open | PrivateRoomAction::TransferHost | PrivateRoomAction::Leave => {
+            None
+        }
     }
 }
 
@@ -177,9 +183,9 @@ mod tests {
     /// Returns the violations of a history in which Ann creates a room and Bob joins it, with the given extra history
     /// lines and log.
     fn violations(more: &[Value], log: &[&str]) -> Vec<String> {
-        let op = |id: u64, player: &str, f: &str, deed: &str, out: Value| {
+        let op = |id: u64, player: &str, f: &str, action: &str, out: Value| {
             let invoke = json!({"ev": "invoke", "t": id * 10, "op": id, "actor": 1, "node": 0, "f": f, "player": player,
-                                "session": "1", "party": "p", "deed": deed, "request": format!("q{id}")});
+                                "session": "1", "party": "p", "deed": action, "request": format!("q{id}")});
             [invoke, json!({"ev": "return", "t": id * 10 + 9, "op": id, "class": "ok", "out": out})]
         };
         let lines = [

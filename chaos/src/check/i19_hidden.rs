@@ -44,8 +44,8 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
             let is_revealed = revealed_at.get(&(room, item)).is_some_and(|since| since <= sequence);
             let is_secret = !REVEALABLE_KINDS.iter().any(|kind| item.starts_with(kind));
             if is_secret || (!is_revealed && is_complete()) {
-                let who = event.key();
-                let what = format!("{who} was shown {item} in {room} at message {sequence}");
+                let client = event.key();
+                let what = format!("{client} was shown {item} in {room} at message {sequence}");
                 findings.add_violation(event.at, what);
             }
         }

@@ -72,7 +72,7 @@ fn difference(
     let mut counts = BTreeSet::from([0]);
     for (number, (kind, digest)) in report.iter().enumerate() {
         let matches_message =
-            |count: &&i64| received.get(count).is_none_or(|(_, heard)| heard == digest);
+            |count: &&i64| received.get(count).is_none_or(|(_, seen)| seen == digest);
         let mut next: BTreeSet<i64> =
             counts.iter().filter(matches_message).map(|count| count + 1).collect();
         if PRIVATE_MESSAGE_TYPES.contains(&kind.as_str()) {
@@ -113,11 +113,11 @@ mod tests {
             json!({"ev": "run", "seed": 1, "nodes": 3, "seconds": 1.0, "version": "", "plan": [], "redis": false,
                    "games": ["harbour"]}),
         ];
-        for (player, heard) in received {
-            lines.extend((0..).zip(*heard).map(|(place, (sequence, digest))| {
+        for (player, seen) in received {
+            lines.extend((0..).zip(*seen).map(|(index, (sequence, digest))| {
                 let kind = REPORT.iter().find(|(_, known)| known == digest).map_or("taken", |it| it.0);
                 // A gap in the numbers means that the player reconnected on a new socket.
-                let socket = format!("{player} {}", sequence - place);
+                let socket = format!("{player} {}", sequence - index);
                 json!({"ev": "heard", "t": 1, "actor": 1, "node": 0, "player": player, "session": "s",
                        "socket": socket, "what": "battle", "room": "r", "sequence": sequence, "kind": kind,
                        "story": digest, "winner": null})

@@ -45,8 +45,8 @@ pub(super) fn key(call: &Call) -> Option<String> {
         | Call::Cancel { player, session, .. }
         | Call::Ready { player, session, .. }
         | Call::Submit { player, session, .. }
-        | Call::Party { player, session, .. }
-        | Call::PartyInfo { player, session, .. }
+        | Call::PrivateRoom { player, session, .. }
+        | Call::PrivateRoomInfo { player, session, .. }
         | Call::Spectate { player, session, .. }
         | Call::State { player, session }
         | Call::Choices { player, session } => Some(format!("{player}:{session}")),

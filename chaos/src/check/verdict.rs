@@ -134,7 +134,7 @@ mod tests {
         let skipped =
             json!({"ev": "fault-ends", "t": 2, "fault": 1, "outcome": "skipped", "reason": "r"});
         let verdict =
-            |outcome: &Value, said: CheckResult| judge(&evidence(outcome), &[said]).verdict;
+            |outcome: &Value, result: CheckResult| judge(&evidence(outcome), &[result]).verdict;
         assert_eq!(verdict(&installed, result(1, 0)), Verdict::Valid);
         assert_eq!(verdict(&installed, result(0, 0)), Verdict::Unknown, "nothing was examined");
         assert_eq!(verdict(&skipped, result(1, 0)), Verdict::Unknown, "no fault was injected");

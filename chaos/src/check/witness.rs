@@ -61,7 +61,7 @@ fn event(call: &Call) -> Option<&'static str> {
         Call::Cancel { .. } => Some("cancelMatchmaking"),
         Call::Ready { .. } => Some("ready"),
         Call::Submit { .. } => Some("submitPlayerSelection"),
-        Call::Party { deed, .. } => Some(deed.event()),
+        Call::PrivateRoom { action, .. } => Some(action.event()),
         _ => None,
     }
 }

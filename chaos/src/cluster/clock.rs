@@ -48,8 +48,8 @@ impl NodeClock {
         self.write(0, seconds * SECOND)
     }
 
-    /// Makes all the node's clocks run at 1.5 times normal speed until [`Self::restore_speed`]. Returns false if the limit
-    /// on fast periods is reached.
+    /// Makes all the node's clocks run at 1.5 times normal speed until [`Self::restore_speed`]. Returns false if the
+    /// limit on fast periods is reached.
     pub(crate) fn speed_up(&self) -> Result<bool, HarnessError> {
         let period = self.periods.load(Ordering::Relaxed);
         if period >= PERIODS_MAX {

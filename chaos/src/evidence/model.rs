@@ -192,8 +192,8 @@ impl Replay {
         self.just_opened = Some(room.to_owned());
         let new =
             RoomHistory { opened: index, players, is_complete: true, ..RoomHistory::default() };
-        if let Some(former) = self.rooms.insert(room.to_owned(), new) {
-            let what = format!("{room} was already opened at {}", former.opened);
+        if let Some(previous) = self.rooms.insert(room.to_owned(), new) {
+            let what = format!("{room} was already opened at {}", previous.opened);
             self.add_violation(ModelRule::RoomIdOnce, index, what);
         }
     }
@@ -247,9 +247,9 @@ impl Replay {
 
     fn rebind_seat(&mut self, room: &str, seat: &str, session: &str) {
         let Some(known) = self.rooms.get_mut(room) else { return };
-        if let Some(former) = known.seats.get_mut(usize::from(seat == "B")) {
-            self.live_room.remove(former.as_str());
-            session.clone_into(former);
+        if let Some(previous) = known.seats.get_mut(usize::from(seat == "B")) {
+            self.live_room.remove(previous.as_str());
+            session.clone_into(previous);
             self.live_room.insert(session.to_owned(), room.to_owned());
         }
     }

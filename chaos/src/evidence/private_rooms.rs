@@ -51,26 +51,27 @@ impl PrivateRooms {
             value.to_owned()
         };
         while let Some(word) = words.next() {
-            let (what, who) = word.split_once('=').unwrap_or((word, ""));
+            let (what, member) = word.split_once('=').unwrap_or((word, ""));
             match what {
                 "joined" | "watches" => {
-                    let player = who.split(':').next().unwrap_or_default().to_owned();
+                    let player = member.split(':').next().unwrap_or_default().to_owned();
                     private_room.departed.remove(&player);
-                    private_room.sessions.insert(player, who.to_owned());
-                    let former = self.room_of_session.insert(who.to_owned(), code.to_owned());
-                    violations.extend(former.map(|other| format!("{who} joined while in {other}")));
+                    private_room.sessions.insert(player, member.to_owned());
+                    let previous = self.room_of_session.insert(member.to_owned(), code.to_owned());
+                    violations
+                        .extend(previous.map(|other| format!("{member} joined while in {other}")));
                 }
-                "left" => violations.extend(private_room.leave(who, &mut self.room_of_session)),
+                "left" => violations.extend(private_room.leave(member, &mut self.room_of_session)),
                 "kicked" => {
                     violations.extend(private_room.acts_as_host(&value(words.next())));
-                    violations.extend(private_room.leave(who, &mut self.room_of_session));
+                    violations.extend(private_room.leave(member, &mut self.room_of_session));
                 }
                 "configured" | "rules" => {
                     violations.extend(private_room.acts_as_host(&value(words.next())))
                 }
                 "host" => {
                     violations.extend(private_room.acts_as_host(&value(words.next())));
-                    private_room.set_host(who);
+                    private_room.set_host(member);
                     // Skip the `inherited` flag.
                     words.next();
                 }
@@ -96,31 +97,31 @@ impl PrivateRooms {
 impl PrivateRoom {
     /// Records that a player did something that only the host may do. Returns a violation if the host is known to be
     /// another player.
-    fn acts_as_host(&mut self, who: &str) -> Option<String> {
+    fn acts_as_host(&mut self, member: &str) -> Option<String> {
         let host = self.hosts.last().filter(|_| self.is_host_known);
-        if let Some(host) = host.filter(|host| *host != who) {
-            return Some(format!("{who} acted as the host, but the host is {host}"));
+        if let Some(host) = host.filter(|host| *host != member) {
+            return Some(format!("{member} acted as the host, but the host is {host}"));
         }
-        self.set_host(who);
+        self.set_host(member);
         None
     }
 
-    fn set_host(&mut self, who: &str) {
+    fn set_host(&mut self, member: &str) {
         self.is_host_known = true;
-        if self.hosts.last().is_none_or(|host| host != who) {
-            self.hosts.push(who.to_owned());
+        if self.hosts.last().is_none_or(|host| host != member) {
+            self.hosts.push(member.to_owned());
         }
     }
 
     fn leave(
         &mut self,
-        who: &str,
+        member: &str,
         room_of_session: &mut BTreeMap<String, String>,
     ) -> Option<String> {
-        if let Some(session) = self.sessions.remove(who) {
+        if let Some(session) = self.sessions.remove(member) {
             room_of_session.remove(&session);
         }
-        (!self.departed.insert(who.to_owned())).then(|| format!("{who} left twice"))
+        (!self.departed.insert(member.to_owned())).then(|| format!("{member} left twice"))
     }
 }
 

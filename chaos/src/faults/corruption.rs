@@ -97,11 +97,11 @@ pub(super) async fn bit_flip(injection: &mut Injection<'_>) -> Result<FaultOutco
     } else if !injection.cluster.node(victim).await.has_logged(FAILURE_MESSAGE) {
         injection.record_observation("refuses-without-a-reason", &error);
     }
-    let former = injection.cluster.id(victim);
+    let old_id = injection.cluster.id(victim);
     let via = (victim + 1) % injection.cluster.size();
     let new = injection.cluster.replace(victim, via).await?;
-    injection.cluster.command_with_retry(via, &["cluster", "remove", &former.to_string()]).await?;
-    let is_replaced_in = |members: &[u64]| members.contains(&new) && !members.contains(&former);
+    injection.cluster.command_with_retry(via, &["cluster", "remove", &old_id.to_string()]).await?;
+    let is_replaced_in = |members: &[u64]| members.contains(&new) && !members.contains(&old_id);
     let is_replaced = wait_for_members(injection, via, is_replaced_in).await;
     Ok(FaultOutcome::installed_if(
         killed && is_replaced,

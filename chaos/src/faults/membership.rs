@@ -31,13 +31,13 @@ pub(super) async fn replace_node(
         return Ok(FaultOutcome::skipped("a node is already missing"));
     }
     injection.record_start(&[follower]);
-    let former = injection.cluster.id(follower);
+    let old_id = injection.cluster.id(follower);
     injection
         .cluster
-        .command_with_retry(leader, &["cluster", "remove", &former.to_string()])
+        .command_with_retry(leader, &["cluster", "remove", &old_id.to_string()])
         .await?;
     let is_removed =
-        wait_for_members(injection, leader, |members| !members.contains(&former)).await;
+        wait_for_members(injection, leader, |members| !members.contains(&old_id)).await;
     // Leave the removed node running for a while.
     injection.hold().await;
     if !injection.cluster.stop(follower).await {
@@ -45,7 +45,7 @@ pub(super) async fn replace_node(
     }
     let new = injection.cluster.replace(follower, leader).await?;
     let is_added = wait_for_members(injection, leader, |members| members.contains(&new)).await;
-    injection.record_observation("exchanged", &format!("node {former} replaced by node {new}"));
+    injection.record_observation("exchanged", &format!("node {old_id} replaced by node {new}"));
     Ok(FaultOutcome::installed_if(
         is_removed && is_added,
         "the membership did not change as requested",

@@ -19,7 +19,8 @@ pub(crate) enum PrivateRoomAction {
     Ready,
     Start,
     /// Transfer the host role to another member.
-    HandOver,
+    #[serde(rename = "hand-over")]
+    TransferHost,
     Leave,
 }
 
@@ -31,7 +32,7 @@ impl PrivateRoomAction {
             Self::Watch => "party-watch",
             Self::Ready => "party-ready",
             Self::Start => "party-start",
-            Self::HandOver => "party-hand-over",
+            Self::TransferHost => "party-hand-over",
             Self::Leave => "party-leave",
         }
     }
@@ -44,7 +45,7 @@ impl PrivateRoomAction {
             Self::Watch => "joinPrivateRoomAsSpectator",
             Self::Ready => "togglePrivateRoomReady",
             Self::Start => "startPrivateRoomBattle",
-            Self::HandOver => "transferPrivateRoomHost",
+            Self::TransferHost => "transferPrivateRoomHost",
             Self::Leave => "leavePrivateRoom",
         }
     }
@@ -110,19 +111,24 @@ pub(crate) enum Call {
         session: String,
     },
     /// Perform an action in a private room.
-    Party {
+    #[serde(rename = "party")]
+    PrivateRoom {
         player: String,
         session: String,
         /// The room code. Empty when creating a room.
-        party: String,
-        deed: PrivateRoomAction,
+        #[serde(rename = "party")]
+        code: String,
+        #[serde(rename = "deed")]
+        action: PrivateRoomAction,
         request: String,
     },
     /// Read the state of a private room.
-    PartyInfo {
+    #[serde(rename = "party-info")]
+    PrivateRoomInfo {
         player: String,
         session: String,
-        party: String,
+        #[serde(rename = "party")]
+        code: String,
     },
     /// Spectate a battle.
     Spectate {
@@ -166,8 +172,8 @@ impl Call {
             Self::Submit { .. } => "submit",
             Self::State { .. } => "state",
             Self::Choices { .. } => "choices",
-            Self::Party { deed, .. } => deed.name(),
-            Self::PartyInfo { .. } => "party-info",
+            Self::PrivateRoom { action, .. } => action.name(),
+            Self::PrivateRoomInfo { .. } => "party-info",
             Self::Spectate { .. } => "spectate",
             Self::Verify { .. } => "verify",
             Self::Enter { .. } => "enter",
@@ -186,7 +192,7 @@ impl Call {
             | Self::Cancel { request, .. }
             | Self::Ready { request, .. }
             | Self::Submit { request, .. }
-            | Self::Party { request, .. }
+            | Self::PrivateRoom { request, .. }
             | Self::Logout { request, .. }
             | Self::Refresh { request, .. } => Some(request),
             _ => None,

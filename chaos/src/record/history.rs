@@ -110,21 +110,21 @@ mod tests {
             out: Value::Null,
         });
         let event = ServerEvent::Gone { dismissed: true, why: "said goodbye".into() };
-        history.write(|t| HistoryLine::Heard {
+        history.write(|t| HistoryLine::Received {
             t,
             actor: 3,
             node: 1,
             player: "p".into(),
             session: "s".into(),
             socket: "x".into(),
-            heard: event.clone(),
+            event: event.clone(),
         });
         history.flush().expect("written");
         let lines = read(dir.path()).expect("readable");
         let [
             HistoryLine::Invoke { t: first, call: read, .. },
             HistoryLine::Return { t: second, .. },
-            HistoryLine::Heard { heard: read_event, .. },
+            HistoryLine::Received { event: read_event, .. },
         ] = &lines[..]
         else {
             panic!("{lines:?}")

@@ -54,9 +54,11 @@ pub(crate) enum ServerEvent {
         open: Vec<String>,
     },
     /// An update of the viewer's private room.
-    Party(PrivateRoomState),
+    #[serde(rename = "party")]
+    PrivateRoom(PrivateRoomState),
     /// Any other private room event.
-    PartyNews {
+    #[serde(rename = "party-news")]
+    PrivateRoomEvent {
         kind: String,
     },
     /// The current state of a battle, sent to a reconnected player.
@@ -183,7 +185,8 @@ pub(crate) enum HistoryLine {
         #[serde(default, skip_serializing_if = "Value::is_null")]
         out: Value,
     },
-    Heard {
+    #[serde(rename = "heard")]
+    Received {
         t: Nanos,
         actor: ActorId,
         node: usize,
@@ -192,7 +195,7 @@ pub(crate) enum HistoryLine {
         /// The socket id assigned by the server.
         socket: String,
         #[serde(flatten)]
-        heard: ServerEvent,
+        event: ServerEvent,
     },
     FaultBegins {
         t: Nanos,
@@ -226,14 +229,16 @@ pub(crate) enum HistoryLine {
         node: usize,
         resident_kib: u64,
         open_files: u64,
-        folder_bytes: u64,
+        #[serde(rename = "folder_bytes")]
+        dir_bytes: u64,
     },
     /// Sample of the Redis mirror's progress.
     Mirror {
         t: Nanos,
         /// When the query was sent, if known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        asked: Option<Nanos>,
+        #[serde(rename = "asked")]
+        requested_at: Option<Nanos>,
         up: bool,
         cluster: String,
         applied: u64,

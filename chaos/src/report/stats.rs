@@ -49,7 +49,8 @@ pub(crate) struct RunStats {
     pub(crate) messages: usize,
     pub(crate) log_index: u64,
     pub(crate) resident_mib_max: u64,
-    pub(crate) folder_mib_max: u64,
+    #[serde(rename = "folder_mib_max")]
+    pub(crate) dir_mib_max: u64,
 }
 
 impl RunStats {
@@ -103,7 +104,7 @@ impl RunStats {
                 .max()
                 .unwrap_or_default(),
             resident_mib_max: peak(|it| it.resident_kib) / 1024,
-            folder_mib_max: peak(|it| it.dir_bytes) / 1024 / 1024,
+            dir_mib_max: peak(|it| it.dir_bytes) / 1024 / 1024,
         }
     }
 }

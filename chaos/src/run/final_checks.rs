@@ -163,7 +163,7 @@ fn guests(world: &WorkloadContext) -> Result<BTreeSet<String>, HarnessError> {
     for line in crate::record::read(dir)? {
         match line {
             HistoryLine::Invoke { op, call: Call::Guest { .. }, .. } => {
-                drop(invoked.insert(op, ()))
+                invoked.insert(op, ());
             }
             HistoryLine::Return { op, class: OutcomeClass::Ok, out, .. }
                 if invoked.remove(&op).is_some() =>

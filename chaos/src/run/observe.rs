@@ -50,13 +50,7 @@ async fn sample_resources(cluster: Arc<Cluster>, node: usize) {
             Some((resident, files, dir_bytes(node.dir())))
         });
         if let Some((resident_kib, open_files, dir_bytes)) = seen {
-            let line = |t| HistoryLine::Footprint {
-                t,
-                node,
-                resident_kib,
-                open_files,
-                folder_bytes: dir_bytes,
-            };
+            let line = |t| HistoryLine::Footprint { t, node, resident_kib, open_files, dir_bytes };
             cluster.history.write(line);
         }
     }
@@ -82,13 +76,13 @@ async fn sample_mirror(cluster: Arc<Cluster>, address: SocketAddr) {
     command.arg(key).arg("cluster").arg("index");
     loop {
         interval.tick().await;
-        let asked = Some(cluster.history.now());
+        let requested_at = Some(cluster.history.now());
         let reply = redis::query::<(Option<String>, Option<u64>)>(address, &command).await;
         let (up, (cluster_id, index)) = (reply.is_ok(), reply.unwrap_or_default());
         let (cluster_id, applied) = (cluster_id.unwrap_or_default(), index.unwrap_or_default());
         cluster.history.write(|t| HistoryLine::Mirror {
             t,
-            asked,
+            requested_at,
             up,
             cluster: cluster_id,
             applied,

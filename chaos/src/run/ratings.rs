@@ -18,9 +18,9 @@ const CONCURRENT_READS: usize = 12;
 pub(super) async fn read(world: &WorkloadContext, phase: &str) -> Result<(), HarnessError> {
     let lines = crate::record::read(world.history.dir())?;
     let fought = lines.into_iter().filter_map(|line| match line {
-        HistoryLine::Heard {
+        HistoryLine::Received {
             player,
-            heard: ServerEvent::Matched { .. } | ServerEvent::Resumed { .. },
+            event: ServerEvent::Matched { .. } | ServerEvent::Resumed { .. },
             ..
         } => Some(player),
         _ => None,

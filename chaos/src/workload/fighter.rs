@@ -256,7 +256,7 @@ impl Fighter {
         let result =
             self.visit.emit(Call::State { player, session }, ("getState", None), read).await;
         let full_state = full_state.into_inner();
-        self.record_view(|sight| sight.apply_state(&full_state));
+        self.record_view(|view| view.apply_state(&full_state));
         result
     }
 
@@ -291,7 +291,7 @@ impl Fighter {
                 let room = text(&argument["roomId"]);
                 self.visit.record_event(ServerEvent::Resumed { room: room.clone() });
                 self.enter(room);
-                self.record_view(|sight| sight.apply_state(&argument["fullBattleState"]));
+                self.record_view(|view| view.apply_state(&argument["fullBattleState"]));
             }
             "roomClosed" => {
                 let room = text(&argument["roomId"]);

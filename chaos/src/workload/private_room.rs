@@ -82,15 +82,15 @@ impl PlayerSession {
     /// Performs a private room action.
     async fn act(
         &self,
-        deed: PrivateRoomAction,
+        action: PrivateRoomAction,
         private_room: &str,
         request: &str,
         payload: Option<&Value>,
     ) -> OpResult {
         let (player, session) = self.ids();
         let (private_room, request) = (private_room.to_owned(), request.to_owned());
-        let call = Call::Party { player, session, party: private_room, deed, request };
-        self.emit(call, (deed.event(), payload), Value::clone).await
+        let call = Call::PrivateRoom { player, session, code: private_room, action, request };
+        self.emit(call, (action.event(), payload), Value::clone).await
     }
 
     /// Fetches the state of the session's private room. If no room is known, checks whether the session is in one.
@@ -107,7 +107,8 @@ impl PlayerSession {
             *found.lock() = private_room;
             out
         };
-        let call = Call::PartyInfo { player, session, party: private_room.unwrap_or_default() };
+        let call =
+            Call::PrivateRoomInfo { player, session, code: private_room.unwrap_or_default() };
         let result = self.emit(call, (event, payload.as_ref()), read).await;
         if result.class != OutcomeClass::Info {
             // The server describes a room to any client that knows its code, so check for membership.

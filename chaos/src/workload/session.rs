@@ -142,11 +142,11 @@ impl PlayerSession {
         if kind == "roomUpdate"
             && let Some(private_room) = parse_private_room(&argument["data"])
         {
-            self.record_event(ServerEvent::Party(private_room.clone()));
+            self.record_event(ServerEvent::PrivateRoom(private_room.clone()));
             self.private_room = Some(private_room);
             return;
         }
-        self.record_event(ServerEvent::PartyNews { kind });
+        self.record_event(ServerEvent::PrivateRoomEvent { kind });
         if is_out {
             self.private_room = None;
         }
@@ -158,14 +158,14 @@ impl PlayerSession {
         let socket = self.socket.as_ref().map(|socket| socket.id().to_owned());
         let (actor, node) = (self.client.actor, self.node);
         let socket = socket.unwrap_or_default();
-        self.client.world.history.write(|t| HistoryLine::Heard {
+        self.client.world.history.write(|t| HistoryLine::Received {
             t,
             actor,
             node,
             player,
             session,
             socket,
-            heard: event,
+            event,
         });
     }
 }

@@ -6,7 +6,7 @@
 //! certificates are ignored, because nodes move. They prove their identity in the handshake that follows
 //! (`raft/src/transport/handshake.rs`).
 //!
-//! The files are checked for changes on every new connection (`reread.rs`).
+//! The files are checked for changes on every new connection (`certificates/reload.rs`).
 
 use std::fmt;
 use std::io;

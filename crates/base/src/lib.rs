@@ -1,5 +1,5 @@
-//! Utilities that the server's other crates share: text decoding, operating system access, TLS certificates, trace spans
-//! and the names of Socket.IO events.
+//! Utilities that the server's other crates share: text decoding, operating system access, TLS certificates, trace
+//! spans and the names of Socket.IO events.
 
 pub mod certificates;
 pub mod events;

@@ -242,8 +242,8 @@ impl Battle for BuiltinBattle {
         self.clocks.settle(call.now);
         let id = self.step(call, sink).random.id();
         let AnimationRequest { by, expected_ms, .. } = *animation;
-        let began = self.status == Status::On && self.clocks.start_animation(id, by, expected_ms);
-        let start = match began {
+        let started = self.status == Status::On && self.clocks.start_animation(id, by, expected_ms);
+        let start = match started {
             true => AnimationStart::Started { id: id.to_string() },
             false => AnimationStart::Disabled,
         };

@@ -35,7 +35,8 @@ pub(crate) struct Clocks {
     /// Seats whose turn clocks are reset and started when the last animation ends.
     deferred: [bool; 2],
     /// Number of animations that each seat has started this turn.
-    begun: [u32; 2],
+    #[serde(rename = "begun")]
+    animations_started: [u32; 2],
     /// Time for which animations have paused the clocks this turn.
     paused_ms: u64,
 }
@@ -64,7 +65,7 @@ impl Clocks {
             seats: [seat; 2],
             animations: Vec::new(),
             deferred: [false; 2],
-            begun: [0; 2],
+            animations_started: [0; 2],
             paused_ms: 0,
         }
     }
@@ -117,7 +118,7 @@ impl Clocks {
 
     /// Resets the per-turn animation limits.
     pub(crate) fn new_turn(&mut self) {
-        self.begun = [0; 2];
+        self.animations_started = [0; 2];
         self.paused_ms = 0;
     }
 
@@ -152,14 +153,14 @@ impl Clocks {
     /// Starts an animation. Returns `false` if a limit is reached. Call `settle` first.
     pub(crate) fn start_animation(&mut self, id: NanoId, by: Seat, expected_ms: u32) -> bool {
         let left_ms = PAUSE_PER_TURN_MAX_MS.saturating_sub(self.paused_ms);
-        let begun = &mut self.begun[by.index()];
+        let animations_started = &mut self.animations_started[by.index()];
         if self.animations.len() >= ANIMATIONS_MAX
-            || *begun >= ANIMATIONS_PER_TURN_MAX
+            || *animations_started >= ANIMATIONS_PER_TURN_MAX
             || left_ms == 0
         {
             return false;
         }
-        *begun += 1;
+        *animations_started += 1;
         let longest_ms =
             u64::from(expected_ms.min(self.limits.animation_max_ms)) + ANIMATION_GRACE_MS;
         let ends = self.settled.plus_ms(longest_ms.min(left_ms));

@@ -32,7 +32,7 @@ pub enum Delta<'a> {
         new: &'a BattleView,
     },
     /// Delta for scripted rules.
-    Scripted(json::Delta<'a>),
+    Scripted(json::JsonDelta<'a>),
 }
 
 impl<'a> Delta<'a> {
@@ -51,9 +51,9 @@ impl<'a> Delta<'a> {
             (_, View::Pets(new)) => Self::between(None, new),
             (Some(View::Own(old)), View::Own(new)) if Arc::ptr_eq(&old.state, &new.state) => None,
             (Some(View::Own(old)), View::Own(new)) => {
-                json::Delta::between(Some(&old.state), &new.state).map(Self::Scripted)
+                json::JsonDelta::between(Some(&old.state), &new.state).map(Self::Scripted)
             }
-            (_, View::Own(new)) => json::Delta::between(None, &new.state).map(Self::Scripted),
+            (_, View::Own(new)) => json::JsonDelta::between(None, &new.state).map(Self::Scripted),
         }
     }
 }

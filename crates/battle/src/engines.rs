@@ -92,8 +92,8 @@ impl Engines {
         Self::load_with(packs_dir, false)
     }
 
-    /// Like `load`. If `skip_broken_rules` is set, scripted rules that fail to load are skipped, because their author is
-    /// still editing them.
+    /// Like `load`. If `skip_broken_rules` is set, scripted rules that fail to load are skipped, because their author
+    /// is still editing them.
     pub fn load_with(
         packs_dir: Option<&Path>,
         skip_broken_rules: bool,
@@ -146,8 +146,8 @@ impl Engines {
                 }
             };
             let reference = pack.reference();
-            let (ignored, former) = (pack.ignored(), pack.legacy());
-            let before = former.as_ref().map(|former| former.reference().to_string());
+            let (ignored, legacy) = (pack.ignored(), pack.legacy());
+            let before = legacy.as_ref().map(|legacy| legacy.reference().to_string());
             info!(
                 pack = pack.id,
                 version = pack.version,
@@ -162,13 +162,13 @@ impl Engines {
             if !engines.ids.iter().any(|(_, existing)| *existing == reference) {
                 engines.ids.push((pack.id.clone(), reference));
             }
-            let priority = if former.is_some() {
+            let priority = if legacy.is_some() {
                 AnnouncePriority::NewerClusters
             } else {
                 AnnouncePriority::AllClusters
             };
             for (priority, pack) in
-                [(priority, Some(pack)), (AnnouncePriority::AllClusters, former)]
+                [(priority, Some(pack)), (AnnouncePriority::AllClusters, legacy)]
             {
                 let Some(pack) = pack.map(Arc::new) else { continue };
                 let engine: Arc<dyn BattleEngine> = Arc::new(BuiltinEngine::new(pack.clone()));
@@ -358,9 +358,9 @@ mod tests {
     #[test]
     fn starter_pack_is_loaded_without_packs_dir() {
         let engines = Engines::load(None).unwrap();
-        let [starter, former] = engines.packs() else { panic!("{:?}", engines.packs()) };
+        let [starter, legacy] = engines.packs() else { panic!("{:?}", engines.packs()) };
         assert_eq!(engines.find("starter"), Ok(starter));
-        for pack in [starter, former] {
+        for pack in [starter, legacy] {
             assert!(engines.get(pack).is_some());
             let digest = pack.digest.to_string();
             assert_eq!(engines.find(&digest[..DIGEST_DIGITS_MIN]), Ok(pack));
@@ -409,8 +409,8 @@ mod tests {
         let engines = Engines::load(Some(dir.path())).unwrap();
         let packs = pack_dirs(dir.path()).unwrap();
         let packs: Vec<Pack> = packs.iter().map(|pack| Pack::from_dir(pack).unwrap()).collect();
-        let former = packs.iter().map(|pack| pack.legacy().unwrap().reference());
-        let expected: Vec<_> = std::iter::once(packs[0].reference()).chain(former).collect();
+        let legacy = packs.iter().map(|pack| pack.legacy().unwrap().reference());
+        let expected: Vec<_> = std::iter::once(packs[0].reference()).chain(legacy).collect();
         assert_eq!(engines.packs(), expected);
         // Battles pinned to the references that are not announced can still be played.
         assert!(packs.iter().all(|pack| engines.is_loaded(&pack.reference())));

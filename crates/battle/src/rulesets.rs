@@ -2,8 +2,8 @@
 //! system and team restrictions.
 //!
 //! A rule set is defined by a TOML file (`file.rs`). The two that clients know are built in. A pack can add more or
-//! override them (`folder.rs`). Battles do not depend on a rule set lookup: what they need from it is in the Raft log,
-//! starting with the ticket of a player who queues.
+//! override them (`rulesets/dir.rs`). Battles do not depend on a rule set lookup: what they need from it is in the Raft
+//! log, starting with the ticket of a player who queues.
 
 pub mod dir;
 mod file;

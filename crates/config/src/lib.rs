@@ -1,6 +1,6 @@
 //! Loading and validation of the server's settings.
 //!
-//! Each setting is one row in `config/table.rs`, the only place that defines its name, flag, default, range and
+//! Each setting is one row in `table.rs`, the only place that defines its name, flag, default, range and
 //! description, so `--help`, error messages and parsing cannot disagree. The order of precedence is: flag, environment,
 //! the `--config` file, default.
 //!
@@ -9,7 +9,7 @@
 //! misspelt limit is not silently ignored.
 //!
 //! An empty value is treated as unset, because Compose files pass such values. Surrounding whitespace and quotes are
-//! stripped (`typed.rs`). Settings that were given but have no effect are reported in [`Settings::warnings`].
+//! stripped (`normalise.rs`). Settings that were given but have no effect are reported in [`Settings::warnings`].
 
 use std::collections::BTreeMap;
 use std::fmt;

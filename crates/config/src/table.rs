@@ -1,5 +1,5 @@
-//! The table of all settings. To add a setting, add a field to [`Settings`] and a row here or in `table/services.rs`.
-//! Unless it is a number, also add its boundary values to `tests/ranges.rs`.
+//! The table of all settings. To add a setting, add a field to [`Settings`](crate::Settings) and a row here or in
+//! `table/services.rs`. Unless it is a number, also add its boundary values to `tests/ranges.rs`.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -117,8 +117,8 @@ impl ControlSocket {
     }
 
     /// Accepts connections for as long as the future is polled, and serves each with the latest routes. Connections
-    /// outlive the future, until [`ControlConnections::close_all`]: a client detects the exit of this process by its connection
-    /// closing.
+    /// outlive the future, until [`ControlConnections::close_all`]: a client detects the exit of this process by its
+    /// connection closing.
     pub async fn serve(
         self,
         routes: watch::Receiver<Router>,

@@ -1,5 +1,5 @@
-//! A complete node: the REST API, the operator API, metrics and browser pages. [`server`] starts all parts and shuts them
-//! down in order.
+//! A complete node: the REST API, the operator API, metrics and browser pages. [`server`] starts all parts and shuts
+//! them down in order.
 
 pub mod balance;
 pub mod control;

@@ -218,8 +218,8 @@ impl MailDelivery {
         timeout(self.timeout, sending).await.unwrap_or(Err(MailError::TimedOut))
     }
 
-    /// Retries after each of these delays. `is_current` returns whether the email is still the newest for its recipient, and
-    /// is called with `true` when retrying ends.
+    /// Retries after each of these delays. `is_current` returns whether the email is still the newest for its
+    /// recipient, and is called with `true` when retrying ends.
     async fn retry(self, delays: &[Duration], is_current: impl Fn(bool) -> bool) {
         let mut last = None;
         for delay in delays {

@@ -87,25 +87,25 @@ const BLOCKED_PLAYERS: u32 = 200;
 fn time_match(waiting: u32, pairing: Pairing) -> Duration {
     let (is_rated, now) = (pairing != Pairing::FirstCome, LogTime(1));
     let mut queue = CandidatePool::default();
-    for place in 0..waiting {
-        let player = player(if is_rated { place } else { place % BLOCKED_PLAYERS });
-        let (rating, since) = (2_000 + place % 1_000, LogTime(0));
-        queue.add(place.into(), Candidate { player, rating, since });
+    for position in 0..waiting {
+        let player = player(if is_rated { position } else { position % BLOCKED_PLAYERS });
+        let (rating, since) = (2_000 + position % 1_000, LogTime(0));
+        queue.add(position.into(), Candidate { player, rating, since });
     }
     let eligibility = |one: &Candidate, other: &Candidate| {
         if is_rated || one.rating == other.rating { Eligibility::Now } else { Eligibility::Never }
     };
-    let enqueue = |queue: &mut CandidatePool, place: u32| {
-        let waiter = Candidate { player: player(place), rating: 1_200, since: now };
-        queue.add(place.into(), waiter);
-        queue.find_opponent(place.into(), pairing, now, eligibility)
+    let enqueue = |queue: &mut CandidatePool, position: u32| {
+        let waiter = Candidate { player: player(position), rating: 1_200, since: now };
+        queue.add(position.into(), waiter);
+        queue.find_opponent(position.into(), pairing, now, eligibility)
     };
     let started = Instant::now();
     for first in (waiting..).step_by(2).take(MATCHES as usize) {
         assert!(!matches!(enqueue(&mut queue, first), SearchResult::Opponent(_)));
         assert_eq!(enqueue(&mut queue, first + 1), SearchResult::Opponent(first.into()));
-        for place in [first, first + 1] {
-            queue.remove(place.into());
+        for position in [first, first + 1] {
+            queue.remove(position.into());
         }
     }
     started.elapsed() / MATCHES

@@ -44,14 +44,14 @@
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `queues`,
-//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `private_rooms`, `effect`, `applied`,
-//! `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `private_rooms`, `effect`,
+//! `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
-//! 1. Add its struct with `Display` and `CommandHandler` implementations to the relevant file in `commands/`. The `CommandHandler` defines
-//!    the command's behaviour and its constants: the next `POSITION`, a unique `KIND`, and the `LEVEL` that proposers
-//!    must wait for (a new one if older builds may run in the same cluster; see `levels.rs`).
+//! 1. Add its struct with `Display` and `CommandHandler` implementations to the relevant file in `commands/`. The
+//!    `CommandHandler` defines the command's behaviour and its constants: the next `POSITION`, a unique `KIND`, and the
+//!    `LEVEL` that proposers must wait for (a new one if older builds may run in the same cluster; see `levels.rs`).
 //! 2. Add a row with its reply type at the **end** of the table in `commands.rs`. Add a new kind of reply at the end of
 //!    [`Reply`] and to the list in `applied.rs`.
 //! 3. Add a script to `testscripts/`, a step to `tests/properties/`, and its encoding to `tests/golden/`.

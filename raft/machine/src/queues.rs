@@ -1,10 +1,10 @@
 //! Matchmaking queues. Each rule set has its own queue, and only players in the same queue are paired.
 //!
 //! A [`QueueConfig`] configures the pairing. Each ticket carries one, taken from the pack of the node that accepted the
-//! ticket, and the older ticket's applies. [`CandidatePool`] finds opponents in arrival order or by rating. With rating-based
-//! pairing, the range of ratings that a ticket accepts widens as it waits, and both tickets must accept each other, so
-//! no player gets an opponent outside their own range. A search that finds no opponent returns the time at which to
-//! retry.
+//! ticket, and the older ticket's applies. [`CandidatePool`] finds opponents in arrival order or by rating. With
+//! rating-based pairing, the range of ratings that a ticket accepts widens as it waits, and both tickets must accept
+//! each other, so no player gets an opponent outside their own range. A search that finds no opponent returns the time
+//! at which to retry.
 //!
 //! A search stops as soon as no later candidate can be the opponent, and skips few candidates before that. Compatible
 //! players are paired immediately, so neighbours that are still waiting must be incompatible. Each player has blocked

@@ -65,7 +65,8 @@ pub struct SnapshotV2 {
 pub struct SnapshotV3 {
     first: SnapshotV1,
     older_sockets: OlderSockets,
-    company: MatchmakingState,
+    #[serde(rename = "company")]
+    matchmaking: MatchmakingState,
 }
 
 /// Version 4.
@@ -115,12 +116,12 @@ impl Snapshot {
     fn build(machine: &Machine, records: Vec<(Vec<u8>, Vec<u8>)>) -> Self {
         let first = SnapshotV1 { machine: machine.clone(), records };
         let older_sockets = machine.sessions.older.clone();
-        let company = MatchmakingState::from_machine(machine);
+        let matchmaking = MatchmakingState::from_machine(machine);
         if !machine.queue.checks.is_empty() {
-            let third = SnapshotV3 { first, older_sockets, company };
+            let third = SnapshotV3 { first, older_sockets, matchmaking };
             Self::V4(SnapshotV4 { third, checks: machine.queue.checks.clone() })
-        } else if !company.is_empty() {
-            Self::V3(SnapshotV3 { first, older_sockets, company })
+        } else if !matchmaking.is_empty() {
+            Self::V3(SnapshotV3 { first, older_sockets, matchmaking })
         } else if older_sockets.is_empty() {
             Self::V1(first)
         } else {
@@ -165,22 +166,22 @@ impl Snapshot {
     /// Returns the state machine, ready to apply the next entry, and the snapshot's records.
     pub fn restore(self) -> (Machine, Vec<KeyValue>) {
         let mut checks = TicketChecks::default();
-        let (first, older_sockets, company) = match self {
+        let (first, older_sockets, matchmaking) = match self {
             Self::V1(first) => (first, OlderSockets::default(), MatchmakingState::default()),
             Self::V2(SnapshotV2 { first, older_sockets }) => {
                 (first, older_sockets, MatchmakingState::default())
             }
-            Self::V3(SnapshotV3 { first, older_sockets, company }) => {
-                (first, older_sockets, company)
+            Self::V3(SnapshotV3 { first, older_sockets, matchmaking }) => {
+                (first, older_sockets, matchmaking)
             }
             Self::V4(SnapshotV4 { third, checks: stored }) => {
                 checks = stored;
-                (third.first, third.older_sockets, third.company)
+                (third.first, third.older_sockets, third.matchmaking)
             }
         };
         let SnapshotV1 { mut machine, records } = first;
         machine.sessions.older = older_sockets;
-        let MatchmakingState { lines, terms, met, private_rooms } = company;
+        let MatchmakingState { lines, terms, met, private_rooms } = matchmaking;
         (machine.queue.lines, machine.rooms.terms) = (lines, terms);
         (machine.met, machine.private_rooms) = (met, private_rooms);
         machine.queue.checks = checks;
@@ -207,9 +208,9 @@ impl Machine {
         if !self.sessions.older.is_empty() {
             codec::write(&self.sessions.older, &mut hasher);
         }
-        let company = MatchmakingState::from_machine(self);
-        if !company.is_empty() {
-            codec::write(&company, &mut hasher);
+        let matchmaking = MatchmakingState::from_machine(self);
+        if !matchmaking.is_empty() {
+            codec::write(&matchmaking, &mut hasher);
         }
         if !self.queue.checks.is_empty() {
             codec::write(&self.queue.checks, &mut hasher);

@@ -143,10 +143,10 @@ impl Checker {
                         ));
                     }
                     if let Input::Select(_, text) = &input.input {
-                        let place = (*room, input.number);
-                        if let Some(before) = self.texts.insert(text.to_string(), place) {
+                        let position = (*room, input.number);
+                        if let Some(before) = self.texts.insert(text.to_string(), position) {
                             self.report_violation(format!(
-                                "{text} was appended twice: at {before:?} and at {place:?}"
+                                "{text} was appended twice: at {before:?} and at {position:?}"
                             ));
                         }
                     }

@@ -2,7 +2,7 @@
 //!
 //! Proposals wait in a bounded queue. Up to [`IN_FLIGHT_MAX`] entries are in flight at a time. When one is applied, the
 //! waiting proposals become the next entry, up to the state machine's entry limits. A single proposal is sent
-//! immediately unless it is part of a burst of session commands (`convoy.rs`), and under load the entries grow
+//! immediately unless it is part of a burst of session commands (`throttle.rs`), and under load the entries grow
 //! automatically. Entries are sent in proposal order, but a retried entry may be committed after later ones.
 //!
 //! Once queued, a proposal is independent of its caller. Dropping the caller does not withdraw it, and its request

@@ -6,8 +6,8 @@
 //! Followers then start elections with a pre-vote, in order of their ids. The other nodes have either observed the same
 //! or reject the pre-vote.
 //!
-//! A leader that is asked to stop transfers leadership first ([`transfer_leadership`]): the most up-to-date follower receives the
-//! rest of the Raft log and is elected immediately.
+//! A leader that is asked to stop transfers leadership first ([`transfer_leadership`]): the most up-to-date follower
+//! receives the rest of the Raft log and is elected immediately.
 //!
 //! If the leader hangs, or its host or network is down, the probe is not refused, and the normal election timeout
 //! applies. A false positive costs a pre-vote and changes nothing.

@@ -106,8 +106,8 @@ impl ReadFreshness {
         self.state.confirmed_at.borrow().map(|confirmed_at| confirmed_at.elapsed())
     }
 
-    /// Waits until the staleness is below [`STALENESS_MAX`]. Returns `false` after [`FRESHNESS_WAIT_MAX`] without a successful check,
-    /// and immediately from then on until one succeeds.
+    /// Waits until the staleness is below [`STALENESS_MAX`]. Returns `false` after [`FRESHNESS_WAIT_MAX`] without a
+    /// successful check, and immediately from then on until one succeeds.
     pub(crate) async fn wait_until_fresh(&self) -> bool {
         let waiting_since = *self.state.waiting_since.lock().get_or_insert_with(Instant::now);
         let mut confirmed_at = self.state.confirmed_at.subscribe();
@@ -153,8 +153,8 @@ pub(crate) async fn keep_fresh(freshness: Weak<ReadFreshness>) {
             _ = ticks.tick() => {
                 let Some(freshness) = freshness.upgrade() else { return };
                 if checks.len() < CHECKS_IN_FLIGHT_MAX {
-                    // A reply after `STALENESS_MAX` is already stale, but waiting longer keeps the connection to a distant
-                    // leader.
+                    // A reply after `STALENESS_MAX` is already stale, but waiting longer keeps the connection to a
+                    // distant leader.
                     let rtt = freshness.peers.as_ref().zip(forward::leader(&freshness.raft));
                     let rtt = rtt.map(|(peers, to)| peers.own.rtts.rtt(to));
                     let max_wait = STALENESS_MAX + 4 * rtt.unwrap_or_default();

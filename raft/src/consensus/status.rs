@@ -66,19 +66,19 @@ pub(crate) fn members(raft: &Raft, replica: &Replica, own: u64) -> MembersView {
     let members = config.nodes().map(|(id, member)| {
         let (is_live, incarnation, level) = announced.get(id).copied().unwrap_or_default();
         let last_heartbeat = metrics.heartbeat.as_ref().and_then(|all| all.get(id)?.as_ref());
-        let heard_ms =
+        let last_ack_ms =
             last_heartbeat.map(|at| u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX));
         let matched = metrics.replication.as_ref().and_then(|all| *all.get(id)?);
         let is_own = *id == own;
         MemberView {
             node: *id,
             address: member.address.clone(),
-            folder: DataDirId(member.dir).to_string(),
+            dir_id: DataDirId(member.dir).to_string(),
             is_voter: voters.contains(id),
             is_live,
             incarnation,
             level,
-            heard_ms: if is_own { Some(0) } else { heard_ms },
+            last_ack_ms: if is_own { Some(0) } else { last_ack_ms },
             has: if is_own { metrics.last_log_index } else { matched.map(|matched| matched.index) },
         }
     });

@@ -4,12 +4,12 @@
 //! distant peer or too long for a nearby one. Instead, this module sends the leader's heartbeats, and starts an
 //! election on a follower that has received nothing from the leader for longer than their round-trip time explains
 //! ([`PeerRtts`]). openraft's leader lease is long enough for the most distant peer. A follower whose timeout has
-//! expired releases the lease early, as it does when the leader's process has exited (`succession.rs`).
+//! expired releases the lease early, as it does when the leader's process has exited (`failover.rs`).
 //!
 //! The same timer advances the log clock, so log time does not advance while the process is paused
 //! (`state/log_clock.rs`).
 //!
-//! [`PeerRtts`]: crate::transport::distance::Distances
+//! [`PeerRtts`]: crate::transport::rtt::PeerRtts
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -75,12 +75,12 @@ fn view() -> impl Strategy<Value = MembersView> {
         let member = |(node, text, is, known)| MemberView {
             node,
             address: text,
-            folder: String::new(),
+            dir_id: String::new(),
             is_voter: is,
             is_live: !is,
             incarnation: node,
             level: 1,
-            heard_ms: known,
+            last_ack_ms: known,
             has: known,
         };
         MembersView {

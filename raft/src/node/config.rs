@@ -18,7 +18,7 @@ use crate::types::error::StartError;
 const PAYLOAD_ENTRIES_MAX: u64 = 4096;
 const INSTALL_SNAPSHOT_TIMEOUT_MS: u64 = 30_000;
 /// Timeout for a heartbeat reply from the most distant peer, in milliseconds. openraft has one timeout for all peers,
-/// so this crate applies shorter ones to nearby peers (`consensus/network.rs`, `consensus/pace.rs`).
+/// so this crate applies shorter ones to nearby peers (`consensus/network.rs`, `consensus/timers.rs`).
 const HEARTBEAT_TIMEOUT_MS: u64 = 1_500;
 /// Timeout for a vote from the most distant peer, including connecting to it.
 const VOTE_TIMEOUT_MS: u64 = 1_950;
@@ -139,7 +139,7 @@ impl NodeConfig {
             replication_lag_threshold: self.keep_entries.max(self.snapshot_entries + 1),
             // Followers write an entry in parallel with the leader.
             broadcast_submitted_on_append: Some(true),
-            // This crate drives heartbeats and elections (`consensus/pace.rs`).
+            // This crate drives heartbeats and elections (`consensus/timers.rs`).
             enable_tick: false,
             ..Config::default()
         };

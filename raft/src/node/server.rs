@@ -129,7 +129,7 @@ impl PeerServer {
     async fn authenticate(&self, stream: Stream) -> Option<(Stream, u64)> {
         let handshaking = async {
             let mut stream = match &self.tls {
-                Some(armour) => tls::accept(armour.as_ref(), stream).await?,
+                Some(tls_config) => tls::accept(tls_config.as_ref(), stream).await?,
                 None => stream,
             };
             let peer = handshake::accept(&mut stream, &self.identity).await?;

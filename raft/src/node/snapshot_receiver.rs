@@ -4,8 +4,8 @@
 //! transfer, so that it need not wait for that one to time out.
 //!
 //! openraft must not be given a snapshot while it is installing another. It would immediately purge the entries that
-//! the second one covers, and then panic when it has to apply them between the two. The [`InstallPermit`] is therefore held
-//! until an installation finishes, even if the connection's task is cancelled.
+//! the second one covers, and then panic when it has to apply them between the two. The [`InstallPermit`] is therefore
+//! held until an installation finishes, even if the connection's task is cancelled.
 
 use std::io;
 use std::sync::Arc;

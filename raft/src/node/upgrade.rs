@@ -145,8 +145,8 @@ impl SimNode {
     }
 }
 
-/// Raises the feature level of a new cluster as soon as its nodes are live. If that takes long, [`run_maintenance`] does it
-/// instead.
+/// Raises the feature level of a new cluster as soon as its nodes are live. If that takes long, [`run_maintenance`]
+/// does it instead.
 pub(crate) async fn upgrade_new_cluster(node: Weak<SimNode>) {
     for _ in 0..INITIAL_CHECKS {
         let Some(node) = node.upgrade() else { return };

@@ -67,8 +67,8 @@ pub fn restore(
     let metadata = metadata.map_err(|reason| OfflineError::Backup(file.into(), reason))?;
     // A former member continues its incarnation numbers. Otherwise its requests would be treated as stale.
     let boots = boot_count(file, node)?;
-    let begun = DataDir::begin_operation(dir, node.0, OfflineOperation::Restore)?;
-    let (stores, _) = Stores::from_dir(begun, boots)?;
+    let data_dir = DataDir::begin_operation(dir, node.0, OfflineOperation::Restore)?;
+    let (stores, _) = Stores::from_dir(data_dir, boots)?;
     let last = metadata.last();
     let meta = meta(
         last,

@@ -6,7 +6,7 @@
 //! cannot affect log time, and players are not charged for a full cluster stop or for time without a leader.
 //!
 //! Nor are they charged for other periods in which they could not act: the leader's clock advances only on ticks
-//! (`consensus/pace.rs`), which stop while the process is paused (a paused container, a VM migration) and while the
+//! (`consensus/timers.rs`), which stop while the process is paused (a paused container, a VM migration) and while the
 //! leader has no majority.
 
 use std::time::{Duration, Instant};
@@ -39,7 +39,7 @@ impl LogClockState {
         let passed = if self.leading {
             now.saturating_duration_since(since).min(TICK_ADVANCE_MAX)
         } else {
-            let until = self.last_leader_contact.map(|heard| heard.min(now));
+            let until = self.last_leader_contact.map(|contact| contact.min(now));
             until.map_or(Duration::ZERO, |until| until.saturating_duration_since(since))
         };
         u64::try_from(passed.as_millis()).unwrap_or(u64::MAX)

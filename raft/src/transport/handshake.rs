@@ -128,8 +128,8 @@ pub(crate) async fn connect(
     role: PeerRole,
     first: &[u8],
 ) -> Result<PeerInfo, HandshakeError> {
-    let card = own.new_hello();
-    let hello = codec::encode(&card);
+    let own_hello = own.new_hello();
+    let hello = codec::encode(&own_hello);
     let sent_at = Instant::now();
     frame::write(stream, FrameKind::Hello, &hello).await?;
     let received = receive(stream, FrameKind::Welcome).await?;
@@ -169,9 +169,9 @@ pub(crate) async fn is_self_connection(
     stream: &mut Stream,
     own: &NodeIdentity,
 ) -> io::Result<bool> {
-    let card = own.new_hello();
-    *own.self_probe_nonce.lock() = Some(card.nonce);
-    frame::write(stream, FrameKind::Hello, &codec::encode(&card)).await?;
+    let own_hello = own.new_hello();
+    *own.self_probe_nonce.lock() = Some(own_hello.nonce);
+    frame::write(stream, FrameKind::Hello, &codec::encode(&own_hello)).await?;
     // If the other end is this process, it closes the connection. Any other response is irrelevant.
     let _ = frame::read(stream, HANDSHAKE_BYTES_MAX).await;
     Ok(own.self_probe_nonce.lock().take().is_none())
@@ -185,8 +185,8 @@ pub(crate) async fn accept(
     let (hello, _) = wanted(receive(stream, FrameKind::Hello).await?)?;
     let check = |peer: Hello| own.check(&peer, PeerRole::Member).map(|()| peer);
     let peer_hello = decode(&hello);
-    if let Ok(card) = &peer_hello
-        && own.self_probe_nonce.lock().take_if(|nonce| *nonce == card.nonce).is_some()
+    if let Ok(own_hello) = &peer_hello
+        && own.self_probe_nonce.lock().take_if(|nonce| *nonce == own_hello.nonce).is_some()
     {
         return Err(io::Error::other("this node connected to itself").into());
     }
@@ -308,8 +308,8 @@ impl NodeIdentity {
 }
 
 impl From<Hello> for PeerInfo {
-    fn from(card: Hello) -> Self {
-        Self { node: card.node, dir: card.dir, in_cluster: card.cluster.is_some() }
+    fn from(own_hello: Hello) -> Self {
+        Self { node: own_hello.node, dir: own_hello.dir, in_cluster: own_hello.cluster.is_some() }
     }
 }
 
@@ -359,8 +359,8 @@ async fn receive(stream: &mut Stream, wanted: FrameKind) -> Result<HandshakeFram
             if length > rest.len() {
                 return Err(frame::invalid("Welcome frame truncated").into());
             }
-            let (card, proof) = rest.split_at(length);
-            Ok(HandshakeFrame::Expected(card.to_vec(), proof.to_vec()))
+            let (own_hello, proof) = rest.split_at(length);
+            Ok(HandshakeFrame::Expected(own_hello.to_vec(), proof.to_vec()))
         }
         (kind, body) if kind == wanted => Ok(HandshakeFrame::Expected(body, Vec::new())),
         (kind, _) => {

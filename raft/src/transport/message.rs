@@ -30,7 +30,7 @@ pub(crate) enum PeerRequest {
     Forward(Entry),
     /// Requests the index that must be applied before a linearizable read.
     ReadIndex,
-    /// Starts a snapshot transfer. The chunks follow (`disk/pieces.rs`).
+    /// Starts a snapshot transfer. The chunks follow (`disk/transfer.rs`).
     Snapshot {
         vote: Vote,
         meta: Vec<u8>,

@@ -1,5 +1,5 @@
-//! TLS between nodes. The code that starts a node supplies the implementation ([`PeerEncryption`]), and this module applies it
-//! to connections.
+//! TLS between nodes. The code that starts a node supplies the implementation ([`PeerEncryption`]), and this module
+//! applies it to connections.
 //!
 //! A running cluster can switch to TLS. Until TLS is required, the client tries it first and falls back to plaintext if
 //! the peer does not support it, and the server detects the protocol from the first byte. The fallback costs a second

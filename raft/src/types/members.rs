@@ -134,7 +134,8 @@ pub struct MemberView {
     /// Peer address according to the membership. Empty if unknown.
     pub address: String,
     /// Id of the node's data directory.
-    pub folder: String,
+    #[serde(rename = "folder")]
+    pub dir_id: String,
     /// Whether the node is a voter rather than a learner.
     pub is_voter: bool,
     /// Whether the node is live according to the Raft log: it has announced itself and is not marked dead.
@@ -144,7 +145,8 @@ pub struct MemberView {
     /// Highest feature level that the node supports. 0 if it has never been live.
     pub level: u32,
     /// Milliseconds since the node last acknowledged the leader.
-    pub heard_ms: Option<u64>,
+    #[serde(rename = "heardMs")]
+    pub last_ack_ms: Option<u64>,
     /// Last log index known to be replicated to the node.
     pub has: Option<u64>,
 }

@@ -1,6 +1,6 @@
 //! Takes the place of the crate `base2histogram`, in which openraft counts sizes and times for reports that this server
-//! never asks for. That crate makes tables for each of its sixteen resolutions at the first use, 27 MB of them, of which
-//! openraft uses one.
+//! never asks for. That crate makes tables for each of its sixteen resolutions at the first use, 27 MB of them, of
+//! which openraft uses one.
 //!
 //! It has what openraft names, and counts nothing. `docs/design/consensus.md` says when it can go.
 

@@ -26,13 +26,13 @@ struct NodeRecoveryResult {
     /// The rules without deltas (`plain`), with a view for each message (`views`) and with `changes`.
     files: BTreeMap<String, String>,
     players: Box<RawValue>,
-    battle: Battle,
+    battle: RecordedBattle,
     /// Milliseconds, by row.
     times: BTreeMap<String, f64>,
 }
 
 #[derive(Deserialize)]
-struct Battle {
+struct RecordedBattle {
     seed: String,
     steps: Vec<Step>,
 }
@@ -147,7 +147,7 @@ fn longest_wait(
         let mut longest = Duration::ZERO;
         while !rebuilding.is_finished() {
             let start = Instant::now();
-            call(&mut live, &node.seed(), 1, &RulesCommand::Look, &PLAYERS[..1])?;
+            call(&mut live, &node.seed(), 1, &RulesCommand::View, &PLAYERS[..1])?;
             longest = longest.max(start.elapsed());
         }
         rebuilding.join().map_err(|_| "the rebuild panicked")??;

@@ -231,7 +231,7 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &BattleFile) -> Verdict {
         Some(Verdict::DifferentMessages { step, description })
     };
     let mut different = differs(0, &battle);
-    let leaver = record.steps.last().filter(|step| matches!(step.deed, StepAction::Leave(_)));
+    let leaver = record.steps.last().filter(|step| matches!(step.action, StepAction::Leave(_)));
     let before = || match outcome {
         Some(outcome) => describe_outcome(outcome.end.as_ref(), leaver.map(|step| step.seat)),
         None => "unfinished".into(),

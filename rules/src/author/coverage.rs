@@ -24,8 +24,8 @@ pub(super) struct Coverage {
 impl Coverage {
     pub(super) fn add(&mut self, steps: &[Step]) {
         self.battles += 1;
-        self.has_timeout |= steps.iter().any(|step| matches!(step.deed, StepAction::Timeout(_)));
-        let last = steps.last().map(|step| &step.deed);
+        self.has_timeout |= steps.iter().any(|step| matches!(step.action, StepAction::Timeout(_)));
+        let last = steps.last().map(|step| &step.action);
         let has_left = matches!(last, Some(StepAction::Leave(_)));
         self.has_leave |= has_left;
         let has_given_up = matches!(last, Some(StepAction::Choose(choice)) if gives_up(choice));

@@ -37,8 +37,8 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Replays the first `steps` steps of a battle and returns the outcome. Calls `on_step` with each step number and its
-    /// reply. Step 0 is the start.
+    /// Replays the first `steps` steps of a battle and returns the outcome. Calls `on_step` with each step number and
+    /// its reply. Step 0 is the start.
     pub(super) fn replay(
         pool: &Arc<Pool>,
         record: &Record,

@@ -44,7 +44,7 @@ pub(super) fn step_through(
     printer: &mut BattlePrinter<'_>,
 ) -> io::Result<ReplayResult> {
     let (table, stopped) = match LocalBattle::replay(pool.clone(), record) {
-        Ok(begun) => begun,
+        Ok(started) => started,
         Err(fault) => {
             printer.step(0, None, true)?;
             let problem = BattleProblem::Fault(fault);
@@ -111,8 +111,8 @@ impl InteractiveReplay<'_, '_> {
             let Some((_, StepRejection::Fault(fault))) = &self.stopped else { return None };
             return Some(BattleProblem::Fault(fault.clone()));
         };
-        let step = at.checked_sub(1).and_then(|place| self.table.record().steps.get(place));
-        let has_left = step.is_some_and(|step| matches!(step.deed, StepAction::Leave(_)));
+        let step = at.checked_sub(1).and_then(|index| self.table.record().steps.get(index));
+        let has_left = step.is_some_and(|step| matches!(step.action, StepAction::Leave(_)));
         let is_endless = at >= STEPS_MAX && answer.end.is_none() && !has_left;
         check_reply(answer, &self.table.record().players, has_left)
             .or_else(|| is_endless.then_some(BattleProblem::Endless))
@@ -132,9 +132,9 @@ impl InteractiveReplay<'_, '_> {
         let problem = self.problem_at(self.at);
         let step = match self.at.checked_sub(1) {
             None => None,
-            Some(place) => {
+            Some(index) => {
                 let refused = self.stopped.as_ref().map(|(step, _)| step);
-                self.table.record().steps.get(place).or(refused)
+                self.table.record().steps.get(index).or(refused)
             }
         };
         self.printer.step(self.at, step, problem.is_some())?;
@@ -142,8 +142,9 @@ impl InteractiveReplay<'_, '_> {
             let before = self.at.checked_sub(1).map(|before| &self.table.replies()[before].views);
             self.printer.messages(answer)?;
             self.printer.view_changes(before, &answer.views)?;
-            let left =
-                step.filter(|step| matches!(step.deed, StepAction::Leave(_))).map(|step| step.seat);
+            let left = step
+                .filter(|step| matches!(step.action, StepAction::Leave(_)))
+                .map(|step| step.seat);
             if answer.end.is_some() || left.is_some() {
                 self.printer.end(answer.end.as_ref(), left)?;
             }
@@ -218,9 +219,9 @@ impl InteractiveReplay<'_, '_> {
                     return self.print_notice("There is nothing to choose.");
                 }
                 for seat in seats {
-                    for (place, choice) in answer.choices[seat].iter().enumerate() {
+                    for (index, choice) in answer.choices[seat].iter().enumerate() {
                         let command =
-                            self.printer.palette.seat(seat, &format!("c {seat} {:<3}", place + 1));
+                            self.printer.palette.seat(seat, &format!("c {seat} {:<3}", index + 1));
                         writeln!(
                             self.printer.out,
                             "  {command} {}",
@@ -231,7 +232,7 @@ impl InteractiveReplay<'_, '_> {
                 Ok(())
             }
             [Some(seat @ (0 | 1)), Some(number)] => {
-                let offer = number.checked_sub(1).and_then(|place| answer.choices[seat].get(place));
+                let offer = number.checked_sub(1).and_then(|index| answer.choices[seat].get(index));
                 let choice = offer.and_then(|offer| serde_json::from_str(offer.get()).ok());
                 match choice {
                     Some(choice) => self.play(seat, choice),
@@ -272,7 +273,7 @@ impl InteractiveReplay<'_, '_> {
             at: last.at.saturating_add(1_000),
         };
         self.stopped = refused.map(|reason| {
-            (Step { moment, seat, deed: StepAction::Choose(choice), reason: None }, reason)
+            (Step { moment, seat, action: StepAction::Choose(choice), reason: None }, reason)
         });
         (self.table, self.extra_failure) = (table, None);
         self.go_to(self.at + 1)

@@ -164,18 +164,18 @@ impl FuzzPolicy {
     pub(super) fn step(&mut self, table: &LocalBattle) -> Option<Step> {
         let record = table.record();
         let bias = Some(self.bias).filter(|_| record.steps.len() < BIASED_STEPS_MAX);
-        let (seat, deed) = action(table.offers(), table.pool().info(), bias, &mut self.rng)?;
+        let (seat, action) = action(table.offers(), table.pool().info(), bias, &mut self.rng)?;
         let last = record.steps.last().map_or(record.start, |step| step.moment);
-        let waited = match deed {
+        let waited = match action {
             StepAction::Timeout(_) => 30_000,
             _ => 500 + self.rng.below(5_000),
         };
         let moment =
             StepTime { draw: last.draw.wrapping_add(1), at: last.at.saturating_add(waited) };
-        let reason = matches!(deed, StepAction::Leave(_)).then(|| {
+        let reason = matches!(action, StepAction::Leave(_)).then(|| {
             LEAVE_REASONS[usize::try_from(self.rng.below(3)).unwrap_or_default()].to_owned()
         });
-        Some(Step { moment, seat, deed, reason })
+        Some(Step { moment, seat, action, reason })
     }
 }
 
@@ -256,7 +256,7 @@ impl CheckedBattle {
         if self.is_over() {
             return Err(StepError::NotOffered);
         }
-        let leaves = matches!(step.deed, StepAction::Leave(_));
+        let leaves = matches!(step.action, StepAction::Leave(_));
         let before = self.is_strict.then(|| self.table.last().views.clone());
         let started = Instant::now();
         let taken = self.table.apply(step.clone());

@@ -93,9 +93,9 @@ impl BattlePrinter<'_> {
 
     /// Prints lines under one label, followed by the number of lines omitted.
     fn lines(&mut self, label: &str, seat: Option<usize>, lines: &[String]) -> io::Result<()> {
-        for (place, text) in lines.iter().take(LINES_MAX).enumerate() {
+        for (index, text) in lines.iter().take(LINES_MAX).enumerate() {
             for (part, line) in wrapped(text, TEXT_WIDTH, WRAPPED_MAX).iter().enumerate() {
-                self.line(if place + part == 0 { label } else { "" }, seat, line)?;
+                self.line(if index + part == 0 { label } else { "" }, seat, line)?;
             }
         }
         match lines.len().checked_sub(LINES_MAX) {
@@ -180,15 +180,15 @@ impl BattlePrinter<'_> {
         writeln!(self.out, "{}", self.palette.success(&text))
     }
 
-    /// Prints a problem with an excerpt of the author's source. `place` is appended to the title.
+    /// Prints a problem with an excerpt of the author's source. `location` is appended to the title.
     pub(super) fn problem(
         &mut self,
         problem: &BattleProblem,
-        place: &str,
+        location: &str,
         bundle: &Bundle,
     ) -> io::Result<()> {
         let title = self.palette.bold(&problem.title());
-        writeln!(self.out, "{} {title}{place}\n", self.palette.error("✗"))?;
+        writeln!(self.out, "{} {title}{location}\n", self.palette.error("✗"))?;
         self.reason(problem, bundle)
     }
 
@@ -213,21 +213,21 @@ impl BattlePrinter<'_> {
         }
         let trace = bundle.trace();
         let frames = trace.frames(stack);
-        for place in frames.iter().take(FRAMES_MAX) {
-            writeln!(self.out, "    at {}", truncate(&place.to_string(), WIDTH - 7))?;
+        for position in frames.iter().take(FRAMES_MAX) {
+            writeln!(self.out, "    at {}", truncate(&position.to_string(), WIDTH - 7))?;
         }
         let own = frames
             .iter()
-            .find(|place| !place.file.contains("node_modules"))
+            .find(|position| !position.file.contains("node_modules"))
             .or_else(|| frames.first());
-        let Some(place) = own else { return Ok(()) };
-        self.excerpt(place, &trace.excerpt(place))
+        let Some(position) = own else { return Ok(()) };
+        self.excerpt(position, &trace.excerpt(position))
     }
 
-    fn excerpt(&mut self, place: &SourcePosition, lines: &[(u32, String)]) -> io::Result<()> {
-        let column = usize::try_from(place.column).unwrap_or(usize::MAX);
+    fn excerpt(&mut self, position: &SourcePosition, lines: &[(u32, String)]) -> io::Result<()> {
+        let column = usize::try_from(position.column).unwrap_or(usize::MAX);
         let contains_column = |(number, line): &(u32, String)| {
-            *number == place.line && column <= line.chars().count() + 1
+            *number == position.line && column <= line.chars().count() + 1
         };
         // Skip the excerpt if the column is beyond the available text, as on a very long line.
         if !lines.iter().any(contains_column) {
@@ -236,7 +236,7 @@ impl BattlePrinter<'_> {
         writeln!(self.out)?;
         for (number, line) in lines {
             let text = truncate(line, WIDTH - 12);
-            if *number != place.line {
+            if *number != position.line {
                 writeln!(
                     self.out,
                     "  {}",
@@ -269,8 +269,8 @@ impl BattlePrinter<'_> {
         if !suspects.is_empty() {
             writeln!(self.out, "  Possible causes:")?;
         }
-        for (place, line) in suspects {
-            writeln!(self.out, "    {}  {}", self.palette.dim(&place), truncate(&line, 60))?;
+        for (position, line) in suspects {
+            writeln!(self.out, "    {}  {}", self.palette.dim(&position), truncate(&line, 60))?;
         }
         Ok(())
     }
@@ -292,7 +292,7 @@ pub fn print_load_error(
 
 /// Describes a player's action. The choice is truncated to `width` columns.
 fn describe_action(step: &Step, width: usize) -> String {
-    match &step.deed {
+    match &step.action {
         StepAction::Choose(choice) => format!("chooses {}", abbreviate_value(choice, width)),
         StepAction::Timeout(_) => "runs out of time".into(),
         StepAction::Leave(_) => "leaves the battle and loses".into(),

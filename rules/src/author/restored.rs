@@ -20,7 +20,7 @@ pub(super) fn check_restore(pool: &Arc<Pool>, record: &Record) -> Option<FailedB
     let mut is_restored = false;
     for taken in 0..=record.steps.len() {
         let mut twin_result = Ok(());
-        if let Some(step) = taken.checked_sub(1).map(|place| &record.steps[place]) {
+        if let Some(step) = taken.checked_sub(1).map(|index| &record.steps[index]) {
             usual.apply(step.clone()).ok()?;
             twin_result = twin.apply(step.clone());
             usual.drop_history();

@@ -211,7 +211,7 @@ impl LiveBattle {
     pub(super) fn compute_views(&mut self) -> Result<StepViews, RulesError> {
         let viewers = [Viewer::Seat(0), Viewer::Seat(1), Viewer::Report];
         let WorkbenchReply { choices, end, mut views, .. } =
-            self.execute(&RulesCommand::Look, self.last, &viewers)?;
+            self.execute(&RulesCommand::View, self.last, &viewers)?;
         let [first, second, report] = viewers.map(|viewer| views.remove(viewer.name()));
         let seats = [first, second].into_iter().zip(choices);
         let seats = seats.filter_map(|(view, choices)| Some(SeatView { view: view?, choices }));

@@ -27,7 +27,7 @@ pub struct Scene {
     pub steps: Vec<Arc<SceneStep>>,
     /// The current views.
     #[serde(flatten)]
-    pub sight: Arc<StepViews>,
+    pub views: Arc<StepViews>,
     /// The error, if any.
     pub fault: Option<SceneError>,
     /// The step at which the replay stopped, because the new rules do not allow it.
@@ -115,7 +115,7 @@ pub struct SceneError {
     pub message: String,
     /// File, line and column.
     #[serde(rename = "where")]
-    pub place: Option<String>,
+    pub location: Option<String>,
     /// The stack trace, innermost frame first.
     pub stack: Vec<String>,
     /// The source lines around the error.
@@ -160,7 +160,7 @@ pub struct ReplayStats {
 impl SceneError {
     /// Creates an error without a source position.
     pub(super) fn from_message(message: String, step: Option<usize>) -> Self {
-        Self { message, place: None, stack: Vec::new(), excerpt: None, step, log: Vec::new() }
+        Self { message, location: None, stack: Vec::new(), excerpt: None, step, log: Vec::new() }
     }
 
     /// Converts an error of the rules, resolving its stack trace to the author's sources.
@@ -181,12 +181,12 @@ impl SceneError {
         let trace = bundle.trace();
         let frames = trace.frames(&stack);
         let excerpt =
-            frames.first().map(|place| trace.excerpt(place)).filter(|lines| !lines.is_empty());
+            frames.first().map(|frame| trace.excerpt(frame)).filter(|lines| !lines.is_empty());
         Self {
             message,
-            place: frames
+            location: frames
                 .first()
-                .map(|place| format!("{}:{}:{}", place.file, place.line, place.column)),
+                .map(|frame| format!("{}:{}:{}", frame.file, frame.line, frame.column)),
             stack: frames.iter().map(ToString::to_string).collect(),
             excerpt: excerpt.map(|lines| {
                 lines.into_iter().map(|(line, text)| SourceLine { line, text }).collect()

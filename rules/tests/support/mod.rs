@@ -70,7 +70,7 @@ impl Battle {
     }
 
     pub(crate) fn execute(&mut self, order: &RulesCommand<'_>) -> Result<RulesReply, RulesError> {
-        self.input += u32::from(!matches!(order, RulesCommand::Look));
+        self.input += u32::from(!matches!(order, RulesCommand::View));
         self.with_context(|battle_handle, context| battle_handle.execute(order, context))
     }
 

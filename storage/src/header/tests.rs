@@ -44,8 +44,8 @@ fn data_dir_with_newer_format_is_rejected() {
 fn unfinished_offline_operation_blocks_opening() {
     let dir = tempfile::tempdir().unwrap();
     ready(dir.path());
-    let begun = DataDir::begin_operation(dir.path(), 1, OfflineOperation::Recovery).unwrap();
-    drop(begun);
+    let interrupted = DataDir::begin_operation(dir.path(), 1, OfflineOperation::Recovery).unwrap();
+    drop(interrupted);
     let unfinished = |result: Result<DataDir, StorageError>, what: OfflineOperation| matches!(result, Err(StorageError::Unfinished { what: found, .. }) if found == what);
     assert!(unfinished(DataDir::open(dir.path(), 1), OfflineOperation::Recovery));
     let restore = DataDir::begin_operation(dir.path(), 1, OfflineOperation::Restore);

@@ -320,8 +320,8 @@ fn checksum_counts_each_record_once_for_any_key_distribution() {
     add(vec![vec![0xff; RECORD_KEY_MAX], vec![0; RECORD_KEY_MAX], vec![0xff]]);
 }
 
-fn open_shared(dir: &DataDir) -> Arc<Shared> {
+fn open_shared(dir: &DataDir) -> Arc<RecordsState> {
     let db = Database::open(&dir.records_path(), DatabaseKind::Records).unwrap();
     let meta = db.table(keys::META).unwrap();
-    Arc::new(Shared { db, meta, filling: AtomicBool::new(false) })
+    Arc::new(RecordsState { db, meta, filling: AtomicBool::new(false) })
 }

@@ -148,8 +148,8 @@ impl PlayerPair {
         let [first, second] = &mut self.both;
         let (mine, theirs) = if seat == 0 { (first, second) } else { (second, first) };
         let (mut acked, mut answer, mut here) = (None, Value::Null, None);
-        let both_received = |at: Instant, heard: &mut PlayerEvent| {
-            match heard {
+        let both_received = |at: Instant, received: &mut PlayerEvent| {
+            match received {
                 PlayerEvent::Ack(of, value) if *of == ack => {
                     (acked, answer) = (Some(at), value.take())
                 }
@@ -161,8 +161,8 @@ impl PlayerPair {
         mine.until(both_received).await?;
         let (acked, here) = (acked.unwrap_or(started_at), here.unwrap_or(started_at));
         mine.record_ack(SUBMIT, started_at, acked, &answer);
-        let event = |at: Instant, heard: &mut PlayerEvent| {
-            matches!(heard, PlayerEvent::Event(_)) && at >= started_at
+        let event = |at: Instant, received: &mut PlayerEvent| {
+            matches!(received, PlayerEvent::Event(_)) && at >= started_at
         };
         let there = theirs.until(event).await?;
         self.recorder

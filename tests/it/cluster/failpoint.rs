@@ -11,8 +11,8 @@ use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
 /// The request id that triggers the failpoint.
 const CRASH_REQUEST_ID: &str = "doomed";
 
-/// Starts a cluster whose first node is the leader, and will die between committing the request [`CRASH_REQUEST_ID`] and replying
-/// to it.
+/// Starts a cluster whose first node is the leader, and will die between committing the request [`CRASH_REQUEST_ID`]
+/// and replying to it.
 async fn start_with_crashing_leader() -> TestCluster {
     let trio = TestCluster::start_with(|at, options: Options| match at {
         0 => options.env("FAILPOINTS", &format!("committed=return({CRASH_REQUEST_ID})")),

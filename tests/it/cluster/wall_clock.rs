@@ -75,26 +75,26 @@ async fn leader_clock_jump_does_not_affect_player_time() {
     let b = TestPlayer::new(&trio.nodes[third], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
-    let mut asked = -1;
+    let mut prompt = -1;
     for jump in [120, -120] {
         set_clock(dir.path(), leader, jump);
         let off = ahead(&trio.nodes[leader], &trio.nodes[second]).await;
         assert!((off - jump).abs() <= 2, "its clock is {off} s ahead");
         // The leader stamps these entries. By its wall clock, the 100 s turn limit and the 110 s total would both have
         // expired.
-        asked = duel.attack_once(asked).await;
-        for (player, asked) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
-            let left = left(player, asked).await;
+        prompt = duel.attack_once(prompt).await;
+        for (player, opponent) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
+            let left = left(player, opponent).await;
             assert!(left > 60.0, "{left} s of 110 remain");
         }
     }
     // The next leader continues from the same log time.
     trio.nodes[leader].kill9();
-    asked = duel.attack_once(asked).await;
+    prompt = duel.attack_once(prompt).await;
     for (player, via) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
         let left = left(player, via).await;
         assert!(left > 60.0, "{left} s of 110 remain");
     }
     let chosen: Vec<Value> = duel.b.available().await;
-    assert!(!chosen.is_empty() && asked > 0, "the battle continues");
+    assert!(!chosen.is_empty() && prompt > 0, "the battle continues");
 }

@@ -53,7 +53,8 @@ impl Options {
         self
     }
 
-    /// Tolerates panics whose message contains one of these strings. The caller checks for them with [`Server::has_logged`].
+    /// Tolerates panics whose message contains one of these strings. The caller checks for them with
+    /// [`Server::has_logged`].
     pub(crate) fn may_panic(mut self, pattern: &'static [&'static str]) -> Self {
         self.may_panic = pattern;
         self

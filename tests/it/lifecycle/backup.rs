@@ -101,7 +101,7 @@ async fn backup_of_running_cluster_restores_with_battles_intact() {
     duel.a.client.resume().await;
     duel.b.attack().await;
     let turn = duel.b.message("TURN_END").await.sequence;
-    let asked = duel.b.wait_for_prompt(turn).await;
+    let prompt = duel.b.wait_for_prompt(turn).await;
     duel.a.wait_for_prompt(turn).await;
     waiting.reconnect(&server).await;
     waiting.join().await;
@@ -118,7 +118,7 @@ async fn backup_of_running_cluster_restores_with_battles_intact() {
     duel.b.client.resume().await;
     duel.a.attack().await;
     duel.b.attack().await;
-    duel.a.message_after(asked, "TURN_END").await;
+    duel.a.message_after(prompt, "TURN_END").await;
     Duel::paired(&trio.nodes[0]).await.ready().await;
 }
 
@@ -139,8 +139,8 @@ async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
     let report = Http::get(&trio.nodes[0], &battles).send().await.json()["data"][0].clone();
     assert_eq!(report["battle_result"], "player_b_wins", "{report}");
 
-    let place = tempfile::tempdir().expect("create a temporary directory");
-    let file = place.path().join("one.backup");
+    let backups = tempfile::tempdir().expect("create a temporary directory");
+    let file = backups.path().join("one.backup");
     success_output(&run_cli(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
     drop(trio);
     let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
@@ -152,9 +152,9 @@ async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
     let peers = |id: usize| format!("1={},{id}={}", at(1), at(id));
     let mut nodes = [5, 6].map(|id| node(id).env("PEERS", &peers(id)).launch());
     for (joining, id) in nodes.iter_mut().zip(5..) {
-        let place = format!("{id}={}", at(id));
-        wait_until_listening(&place).await;
-        cluster(&first, &["add", &place]).await;
+        let peer = format!("{id}={}", at(id));
+        wait_until_listening(&peer).await;
+        cluster(&first, &["add", &peer]).await;
         joining.until_ready().await;
         cluster(&first, &["promote", &id.to_string()]).await;
     }

@@ -32,7 +32,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
     let b = TestPlayer::new(&trio.nodes[2], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
-    let mut asked = duel.attack_once(-1).await;
+    let mut prompt = duel.attack_once(-1).await;
     let text = failure_output(&run_cli(&trio.nodes[2], &["cluster", "upgrade"]).await);
     assert!(text.contains("supports feature level"), "{text}");
     assert!(text.contains(", not 7: upgrade it first"), "{text}");
@@ -49,14 +49,14 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
         duel.b.client.resume().await;
         duel.a.attack().await;
         duel.b.attack().await;
-        let turn = duel.b.message_after(asked, "TURN_END").await.sequence;
-        asked = duel.b.wait_for_prompt(turn).await;
+        let turn = duel.b.message_after(prompt, "TURN_END").await.sequence;
+        prompt = duel.b.wait_for_prompt(turn).await;
         duel.a.wait_for_prompt(turn).await;
     }
     let leader = trio.leader(2).await;
     let due = || async { trio.nodes[leader].has_logged("`serverv2 cluster upgrade` to enable it") };
     eventually("log line that an upgrade is available", due, |logged| *logged).await;
-    let (end, same) = duel.play(3, asked, true).await;
+    let (end, same) = duel.play(3, prompt, true).await;
     assert_eq!(end.data, same.data);
     trio
 }

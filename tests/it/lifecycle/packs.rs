@@ -46,7 +46,7 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
     let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
-    let mut asked = duel.attack_once(-1).await;
+    let mut prompt = duel.attack_once(-1).await;
     let before = hit_points(&duel.a).await;
     let activate = ["cluster", "activate-pack", "spring"];
     for at in 0..3 {
@@ -65,8 +65,8 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
         duel.b.client.resume().await;
         duel.a.attack().await;
         duel.b.attack().await;
-        let turn = duel.b.message_after(asked, "TURN_END").await.sequence;
-        asked = duel.b.wait_for_prompt(turn).await;
+        let turn = duel.b.message_after(prompt, "TURN_END").await.sequence;
+        prompt = duel.b.wait_for_prompt(turn).await;
         duel.a.wait_for_prompt(turn).await;
     }
     let text = success_output(&run_cli(&trio.nodes[1], &activate).await);
@@ -75,7 +75,7 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
     let new = Duel::paired(&trio.nodes[2]).await;
     new.ready().await;
     assert!(hit_points(&new.a).await > before, "a new battle must use the new pack");
-    let (end, same) = duel.play(5, asked, true).await;
+    let (end, same) = duel.play(5, prompt, true).await;
     assert_eq!(end.data, same.data);
 
     // A node without the active pack is not admitted.

@@ -30,9 +30,9 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     kill_all(&mut trio);
 
     let dir = trio.nodes[survivor].dir().to_owned();
-    let asked = run_on_dir(&dir, &RECOVER[..2]).await;
-    assert_eq!(asked.status.code(), Some(2));
-    let text = String::from_utf8_lossy(&asked.stdout).into_owned();
+    let unconfirmed = run_on_dir(&dir, &RECOVER[..2]).await;
+    assert_eq!(unconfirmed.status.code(), Some(2));
+    let text = String::from_utf8_lossy(&unconfirmed.stdout).into_owned();
     assert!(text.contains("members 1 2 3") && text.contains("Nothing was changed"), "{text}");
     let text = success_output(&run_on_dir(&dir, &RECOVER).await);
     assert!(text.contains(&format!("members {}; last index", survivor + 1)), "{text}");
@@ -46,7 +46,7 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     duel.a.client.resume().await;
     duel.b.attack().await;
     let turn = duel.b.message("TURN_END").await.sequence;
-    let asked = duel.b.wait_for_prompt(turn).await;
+    let prompt = duel.b.wait_for_prompt(turn).await;
     duel.a.wait_for_prompt(turn).await;
     waiting.reconnect(alone).await;
     waiting.join().await;
@@ -58,7 +58,7 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     trio.nodes[other].start_again();
     let is_rejected = || async { trio.nodes[other].has_logged("it belongs to another cluster") };
     eventually("rejection of the old member", is_rejected, |logged| *logged).await;
-    duel.attack_once(asked).await;
+    duel.attack_once(prompt).await;
     let status = Http::get(&trio.nodes[survivor], "/cluster/status").send().await.json();
     assert_eq!(status["raft"]["leader"], survivor as u64 + 1);
 }

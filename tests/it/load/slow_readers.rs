@@ -47,8 +47,8 @@ async fn non_reading_websocket_is_disconnected_before_outbox_is_full() {
     assert!(!server.has_logged("reads too slowly"), "the outbox must not have been full");
 }
 
-/// Runs a player who replies to every heartbeat and sends up to `requests` requests, slowly enough for any reasonable host,
-/// but never reads. Only the failure to read can cause the disconnect.
+/// Runs a player who replies to every heartbeat and sends up to `requests` requests, slowly enough for any reasonable
+/// host, but never reads. Only the failure to read can cause the disconnect.
 async fn never_read(requests: usize) -> Server {
     let server = server_with_high_rate_limits().await;
     let honest = TestPlayer::new(&server, 0).await;

@@ -44,8 +44,8 @@ async fn play_battle(duel: &Duel) {
         fighter.client.ok("ready", &[]).await;
     }
     for turn in 0..2 {
-        let asked = both.map(|fighter| message(fighter, &duel.room, after, "TURN_ACTION"));
-        after = join_all(asked).await[0];
+        let prompt = both.map(|fighter| message(fighter, &duel.room, after, "TURN_ACTION"));
+        after = join_all(prompt).await[0];
         let choosing = both.map(|fighter| async move {
             match turn {
                 0 => fighter.attack().await,
@@ -123,12 +123,12 @@ async fn lagging_worker_delivers_all_events_once_and_in_order() {
 async fn reconnect_with_lagging_worker_resumes_after_sent_state() {
     let server = slow_workers(40).await;
     let mut duel = Duel::started(&server).await;
-    let asked = duel.attack_once(-1).await;
+    let prompt = duel.attack_once(-1).await;
     duel.a.reconnect(&server).await;
     duel.b.attack().await;
     duel.a.client.resume().await;
     duel.a.attack().await;
-    let turn = duel.a.message_after(asked, "TURN_END").await;
+    let turn = duel.a.message_after(prompt, "TURN_END").await;
     duel.a.message_after(turn.sequence, "TURN_ACTION").await;
     duel.a.assert_state_in_sync().await;
     for fighter in [&duel.a, &duel.b] {

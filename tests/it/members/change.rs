@@ -15,20 +15,20 @@ async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
     let b = TestPlayer::new(&trio.nodes[2], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
-    let mut asked = duel.attack_once(-1).await;
+    let mut prompt = duel.attack_once(-1).await;
 
     let four = join(&mut trio, 4, 1).await;
     assert_eq!(voters(&four).await, [1, 2, 3], "node 4 must be a learner");
     // A learner serves players, their commands and their battles.
     duel.a.reconnect(&four).await;
     assert_eq!(duel.a.client.resume().await["status"], "On");
-    asked = duel.attack_once(asked).await;
+    prompt = duel.attack_once(prompt).await;
     let five = join(&mut trio, 5, 2).await;
     cluster(&four, &["promote", "4"]).await;
     cluster(&trio.nodes[0], &["promote", "5"]).await;
     assert!(cluster(&five, &["promote", "5"]).await.contains("nothing to do"));
     assert_eq!(voters(&trio.nodes[1]).await, [1, 2, 3, 4, 5]);
-    asked = duel.attack_once(asked).await;
+    prompt = duel.attack_once(prompt).await;
     callers.wait_for_more(20).await;
 
     // A leader that is removed transfers leadership first.
@@ -37,7 +37,7 @@ async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
     cluster(&five, &["remove", "2"]).await;
     assert_eq!(voters(&trio.nodes[2]).await, [3, 4, 5]);
     assert_eq!(status(&four).await["removed"], serde_json::json!([1, 2]));
-    let (end, same) = duel.play(5, asked, true).await;
+    let (end, same) = duel.play(5, prompt, true).await;
     assert_eq!(end.data, same.data, "both players must see the same end");
     let acknowledged = callers.stop().await;
     assert_eq!(missing(&[four, five], &acknowledged).await, Vec::<String>::new());

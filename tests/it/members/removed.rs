@@ -24,7 +24,7 @@ async fn node_removed_while_paused_does_not_disrupt_cluster() {
     let a = TestPlayer::new(&trio.nodes[leader], 0).await;
     let duel = Duel::pair(a, TestPlayer::new(&trio.nodes[other], 1).await).await;
     duel.ready().await;
-    let asked = duel.attack_once(-1).await;
+    let prompt = duel.attack_once(-1).await;
     let term = status(&trio.nodes[leader]).await["term"].clone();
 
     trio.nodes[gone].pause();
@@ -38,14 +38,14 @@ async fn node_removed_while_paused_does_not_disrupt_cluster() {
         503,
         "a removed node must accept no clients"
     );
-    let asked = duel.attack_once(asked).await;
+    let prompt = duel.attack_once(prompt).await;
     assert!(trio.nodes[gone].terminate().await.success());
 
     trio.nodes[gone].start_again();
     let logged = || async { trio.nodes[gone].has_logged(REMOVED_MESSAGE) };
     eventually("removal log line after the restart", logged, |logged| *logged).await;
     assert!(!trio.nodes[gone].has_logged("READY"));
-    duel.attack_once(asked).await;
+    duel.attack_once(prompt).await;
     assert_eq!(status(&trio.nodes[leader]).await["term"], term, "no election may have occurred");
     assert!(
         trio.nodes[gone].terminate().await.success(),

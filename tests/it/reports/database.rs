@@ -48,22 +48,22 @@ async fn battles_ended_during_an_outage_are_written_afterwards() {
     let mut postgres = Postgres::start().await;
     let database = postgres.database();
     let server = database.configure(Options::default()).start().await;
-    let begun = Duel::started(&server).await;
-    let id = only_report(&server, &begun.a.id).await["id"].as_str().expect("an id").to_owned();
+    let running = Duel::started(&server).await;
+    let id = only_report(&server, &running.a.id).await["id"].as_str().expect("an id").to_owned();
     // This pair's battle starts and ends during the outage.
     let (a, b) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
 
     postgres.kill();
-    surrender(&begun.a, &begun.b).await;
+    surrender(&running.a, &running.b).await;
     let during_outage = Duel::pair(a, b).await;
     during_outage.ready().await;
     surrender(&during_outage.a, &during_outage.b).await;
     for path in [
         "/battles".to_owned(),
         format!("/battles/{id}"),
-        format!("/players/{}", begun.a.id),
-        format!("/players/{}/battles", begun.a.id),
-        format!("/players/{}/stats", begun.a.id),
+        format!("/players/{}", running.a.id),
+        format!("/players/{}/battles", running.a.id),
+        format!("/players/{}/stats", running.a.id),
         "/players?search=a".to_owned(),
         "/statistics".to_owned(),
     ] {
@@ -86,7 +86,7 @@ async fn battles_ended_during_an_outage_are_written_afterwards() {
     eventually("the database", reachable, |reachable| *reachable == json!(true)).await;
     until_written(&server).await;
     assert_eq!(gauge(&server, "serverv2_database_away").await, 0);
-    for duel in [&begun, &during_outage] {
+    for duel in [&running, &during_outage] {
         assert_reported(&server, duel).await;
     }
     assert_rows(&database, 2);

@@ -79,15 +79,16 @@ pub(super) fn tear(
         let of_file = writes[..number].iter().filter(|before| before.file == write.file);
         let with_former = rng.random_bool(0.5);
         let file = File::options().write(true).open(dir.join(&write.file))?;
-        let mut former = 0;
+        let mut earlier_writes = 0;
         for before in of_file.filter(|_| with_former) {
             file.write_all_at(&before.bytes, before.at)?;
-            former += 1;
+            earlier_writes += 1;
         }
         file.write_all_at(&write.bytes[..cut], write.at)?;
         let (name, at, whole) = (write.file.display(), write.at, write.bytes.len());
-        let description =
-            format!("{cut} of {whole} bytes at {at} of {name}, after {former} earlier writes");
+        let description = format!(
+            "{cut} of {whole} bytes at {at} of {name}, after {earlier_writes} earlier writes"
+        );
         return Ok(Some(description));
     }
     Ok(None)

@@ -38,7 +38,7 @@ impl Fighter {
         let is_prompted = prompts_player(&kind, &message["data"], &self.visit.guest.player);
         let room = self.room.clone().unwrap_or_default();
         self.visit.record_event(battle_event(room, sequence, message));
-        self.record_view(|sight| sight.apply_message(message));
+        self.record_view(|view| view.apply_message(message));
         if is_prompted {
             self.visit.client.think(self.behaviour.thinks_ms.0..self.behaviour.thinks_ms.1).await;
             if self.visit.client.with_probability(self.behaviour.leaves_and_returns) {

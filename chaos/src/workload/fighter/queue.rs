@@ -53,13 +53,13 @@ impl Fighter {
 
     /// Repeats the join on a second connection of the same session, to another node.
     async fn join_through_another_node(&mut self, request: &str) {
-        let (node, former) = (self.visit.node, self.visit.socket.take());
+        let (node, previous) = (self.visit.node, self.visit.socket.take());
         self.visit.node = self.visit.client.other_node(node);
         if self.visit.connect().await {
             self.join(request).await;
         } else {
             self.visit.node = node;
-            self.visit.socket = former;
+            self.visit.socket = previous;
         }
     }
 

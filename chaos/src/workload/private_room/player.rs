@@ -108,7 +108,7 @@ impl RoomPlayer {
 
     async fn act(&mut self, action: PrivateRoomAction, private_room: &PrivateRoomState) {
         let request = match self.pending_action.take() {
-            Some((former, request)) if former == action => request,
+            Some((previous, request)) if previous == action => request,
             _ => self.fighter.visit.client.new_request_id(),
         };
         let payload = self.payload(action, private_room);
@@ -124,15 +124,16 @@ impl RoomPlayer {
             }
             OutcomeClass::Ok if action == PrivateRoomAction::Leave => {
                 let own = &visit.guest.player;
-                let begun = visit
+                let started = visit
                     .private_room
                     .as_ref()
                     .and_then(|private_room| battle_of(private_room, own));
-                let begun =
-                    begun.filter(|room| !self.finished_battles.contains(*room)).map(str::to_owned);
+                let started = started
+                    .filter(|room| !self.finished_battles.contains(*room))
+                    .map(str::to_owned);
                 visit.private_room = None;
                 // A battle that has already started must still be played after leaving the room.
-                if let Some(room) = begun {
+                if let Some(room) = started {
                     self.fighter.enter(room);
                 }
             }
@@ -162,7 +163,7 @@ impl RoomPlayer {
             }
             PrivateRoomAction::Ready => Some(json!({ "team": team() })),
             PrivateRoomAction::Start => Some(json!({ "hostTeam": team() })),
-            PrivateRoomAction::HandOver => {
+            PrivateRoomAction::TransferHost => {
                 let other = private_room.players.iter().find(|player| *player != own);
                 Some(json!({ "targetPlayerId": other }))
             }
@@ -206,7 +207,7 @@ fn next_action(
     } else if private_room.players.len() < 2 {
         None
     } else if transfers_host {
-        Some(PrivateRoomAction::HandOver)
+        Some(PrivateRoomAction::TransferHost)
     } else {
         others_are_ready.then_some(PrivateRoomAction::Start)
     }
@@ -241,7 +242,7 @@ mod tests {
         );
         assert_eq!(
             next_action(&ready, &"ann".to_owned(), false, true),
-            Some(PrivateRoomAction::HandOver)
+            Some(PrivateRoomAction::TransferHost)
         );
         assert_eq!(
             next_action(&ready, &"bob".to_owned(), true, false),

@@ -78,7 +78,7 @@ impl RoomSpectator {
 
     async fn act(&mut self, action: PrivateRoomAction, code: &str) {
         let request = match self.pending_action.take() {
-            Some((former, request)) if former == action => request,
+            Some((previous, request)) if previous == action => request,
             _ => self.visit.client.new_request_id(),
         };
         let payload = (action == PrivateRoomAction::Watch).then(|| json!({ "roomCode": code }));

@@ -1,8 +1,8 @@
 //! A server that runs as a child process of this program.
 //!
 //! A child never outlives its parent, however the parent exits: the parent holds the write end of the child's standard
-//! input, and a child started with [`EXIT_WITH_STDIN_FLAG`] stops when the kernel closes it. Each line of the child's output is
-//! forwarded whole and in order, except for the READY line, which the parent consumes.
+//! input, and a child started with [`EXIT_WITH_STDIN_FLAG`] stops when the kernel closes it. Each line of the child's
+//! output is forwarded whole and in order, except for the READY line, which the parent consumes.
 
 use std::io;
 use std::process::{ExitStatus, Stdio};
@@ -52,8 +52,8 @@ pub fn command(subcommand: &str) -> io::Result<Command> {
 }
 
 impl ChildServer {
-    /// Starts a [`command`] and passes its output lines to `on_line`, one at a time per stream. If `on_line` fails, that
-    /// stream is no longer read and the child's writes to it fail.
+    /// Starts a [`command`] and passes its output lines to `on_line`, one at a time per stream. If `on_line` fails,
+    /// that stream is no longer read and the child's writes to it fail.
     pub fn start<H, F>(mut command: Command, on_line: H) -> io::Result<Self>
     where
         H: Fn(ChildStream, String) -> F + Send + Sync + 'static,

@@ -12,7 +12,8 @@ const RESERVED_FILES: usize = 256;
 /// Default connection limit, if the open file limit allows it.
 pub const CONNECTIONS_DEFAULT: usize = 20_000;
 
-/// Raises the soft limit to the hard limit, and returns the connection limit. `configured` is the configured value, if any.
+/// Raises the soft limit to the hard limit, and returns the connection limit. `configured` is the configured value, if
+/// any.
 pub fn connections_max(configured: Option<usize>) -> usize {
     let Rlimit { current: before, maximum } = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {

@@ -9,19 +9,19 @@ use serde_json::{Map, Value};
 
 /// The difference between two JSON values.
 #[derive(Clone, Copy, Debug)]
-pub struct Delta<'a> {
+pub struct JsonDelta<'a> {
     old: Option<&'a Value>,
     new: &'a Value,
 }
 
-impl<'a> Delta<'a> {
+impl<'a> JsonDelta<'a> {
     /// Returns `None` if the values are equal. A missing `old` stands for the empty object.
     pub(super) fn between(old: Option<&'a Value>, new: &'a Value) -> Option<Self> {
         (old != Some(new)).then_some(Self { old, new })
     }
 }
 
-impl Serialize for Delta<'_> {
+impl Serialize for JsonDelta<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match (self.old, self.new) {
             (None, Value::Object(new)) => diff_objects(&Map::new(), new, serializer),
@@ -43,7 +43,7 @@ fn diff_objects<S: Serializer>(
         match old.get(key) {
             None => map.serialize_entry(key, &[new])?,
             Some(old) if old == new => {}
-            old => map.serialize_entry(key, &Delta { old, new })?,
+            old => map.serialize_entry(key, &JsonDelta { old, new })?,
         }
     }
     for (key, old) in old.iter().filter(|(key, _)| !new.contains_key(*key)) {
@@ -61,7 +61,7 @@ fn diff_arrays<S: Serializer>(
     map.serialize_entry("_t", "a")?;
     for (index, (old, new)) in old.iter().zip(new).enumerate().filter(|(_, (old, new))| old != new)
     {
-        map.serialize_entry(&index.to_string(), &Delta { old: Some(old), new })?;
+        map.serialize_entry(&index.to_string(), &JsonDelta { old: Some(old), new })?;
     }
     for (index, new) in new.iter().enumerate().skip(old.len()) {
         map.serialize_entry(&index.to_string(), &[new])?;
@@ -102,7 +102,7 @@ mod tests {
         fn applying_delta_yields_new_state(old in state(), new in state()) {
             let mut client = json!({});
             for (old, new) in [(None, &old), (Some(&old), &new)] {
-                match Delta::between(old, new) {
+                match JsonDelta::between(old, new) {
                     Some(delta) => patch(&mut client, &serde_json::to_value(delta).unwrap()),
                     None => prop_assert_eq!(old, Some(new)),
                 }

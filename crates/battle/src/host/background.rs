@@ -93,7 +93,7 @@ impl Worker {
         let job = Box::new(move || {
             let room = catch_unwind(AssertUnwindSafe(replay_fn));
             let room = room.unwrap_or_else(|_| Err("the engine panicked".to_owned()));
-            mailbox.hand_back(Replayed { id, room, work: pending });
+            mailbox.return_replayed(Replayed { id, room, work: pending });
         });
         // If the thread could not be started, run the replay inline.
         if let Err(SendError(job)) = self.replays.get_or_insert_with(start_thread).send(job) {

@@ -331,7 +331,7 @@ impl Mailbox {
     }
 
     /// Returns a replayed room to the worker.
-    pub(super) fn hand_back(&self, replayed: Replayed) {
+    pub(super) fn return_replayed(&self, replayed: Replayed) {
         self.waiting.lock().delivery.replayed.push(replayed);
         self.wake();
     }

@@ -39,7 +39,7 @@ const SURRENDER: &str = "surrender";
 
 /// Lifecycle state of a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Status {
+enum Lifecycle {
     Unstarted,
     On,
     Ended,
@@ -58,7 +58,7 @@ pub(super) struct ScriptedBattle {
     /// Multiplier for the CPU limit of a call.
     cpu_factor: u32,
     clocks: Clocks,
-    status: Status,
+    status: Lifecycle,
     offers: [Vec<Arc<str>>; 2],
     chosen: [u32; 2],
     outcome: Option<Outcome>,
@@ -99,7 +99,7 @@ impl ScriptedBattle {
             rule_set: Box::default(),
             cpu_factor: 1,
             clocks: Clocks::new(setup.clocks, setup.at),
-            status: Status::Unstarted,
+            status: Lifecycle::Unstarted,
             offers: Default::default(),
             chosen: [0; 2],
             outcome: None,
@@ -122,7 +122,7 @@ impl ScriptedBattle {
 
     /// Returns the seats that have to choose.
     fn pending(&self) -> impl Iterator<Item = Seat> {
-        let is_active = self.status == Status::On && self.fault.is_none();
+        let is_active = self.status == Lifecycle::On && self.fault.is_none();
         Seat::BOTH
             .into_iter()
             .filter(move |seat| is_active && !self.offers[seat.index()].is_empty())
@@ -140,7 +140,7 @@ impl ScriptedBattle {
         if self.outcome.is_some() {
             return;
         }
-        let started = self.status == Status::On;
+        let started = self.status == Lifecycle::On;
         let outcome = Outcome { winner: Some(seat.opponent()), reason };
         sink.ending(ActualEnd {
             reason: actual_reason,
@@ -161,7 +161,7 @@ impl ScriptedBattle {
         if let Some(fault) = self.fault.take() {
             tracing::warn!(fault, "the rules were in a failed state when a player lost");
         }
-        self.status = Status::Ended;
+        self.status = Lifecycle::Ended;
         self.clocks.stop();
         self.offers = Default::default();
         // The rules may already have ended the battle and emitted the message.
@@ -173,9 +173,9 @@ impl ScriptedBattle {
 
 impl Battle for ScriptedBattle {
     fn start(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
-        if self.status == Status::Unstarted {
+        if self.status == Lifecycle::Unstarted {
             self.clocks.settle(call.now);
-            self.status = Status::On;
+            self.status = Lifecycle::On;
             let (players, rule_set) = (self.setup.clone(), self.rule_set.clone());
             self.play(
                 &RulesCommand::Start { players: &players, rule_set: &rule_set },
@@ -214,7 +214,7 @@ impl Battle for ScriptedBattle {
     }
 
     fn tick(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
-        if self.status != Status::On {
+        if self.status != Lifecycle::On {
             return self.progress();
         }
         self.clocks.settle(call.now);
@@ -224,7 +224,7 @@ impl Battle for ScriptedBattle {
             return self.progress();
         }
         for seat in Seat::BOTH {
-            if self.clocks.is_turn_over(seat) && self.pending().any(|asked| asked == seat) {
+            if self.clocks.is_turn_over(seat) && self.pending().any(|pending| pending == seat) {
                 let order = RulesCommand::Timeout { seat: seat.index() };
                 self.play(&order, call, Some((seat, true)), sink);
             }
@@ -242,7 +242,8 @@ impl Battle for ScriptedBattle {
         let hash = Sha256::new().chain_update(self.seed).chain_update(call.input.to_le_bytes());
         let id = NanoId::from_entropy(&hash.finalize().into());
         let AnimationRequest { by, expected_ms, .. } = *animation;
-        let started = self.status == Status::On && self.clocks.start_animation(id, by, expected_ms);
+        let started =
+            self.status == Lifecycle::On && self.clocks.start_animation(id, by, expected_ms);
         let start = match started {
             true => AnimationStart::Started { id: id.to_string() },
             false => AnimationStart::Disabled,
@@ -271,7 +272,7 @@ impl Battle for ScriptedBattle {
     }
 
     fn progress(&self) -> Progress {
-        let is_running = self.status == Status::On && self.fault.is_none();
+        let is_running = self.status == Lifecycle::On && self.fault.is_none();
         let wake_at = self.clocks.wake_at().filter(|_| is_running);
         Progress { pending: self.pending().collect(), wake_at, result: self.outcome }
     }
@@ -327,7 +328,7 @@ impl Battle for ScriptedBattle {
         self.clocks.settle(call.now);
         // The id is derived from the secret seed, so that no client can end the pause with `endAnimation`.
         let hash = Sha256::new().chain_update(self.seed).chain_update(format!("pause {seat}"));
-        if self.status == Status::On {
+        if self.status == Lifecycle::On {
             self.clocks.pause(NanoId::from_entropy(&hash.finalize().into()), ms);
         }
     }

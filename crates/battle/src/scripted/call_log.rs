@@ -28,13 +28,13 @@ impl CallLog {
             }
             RulesCommand::Timeout { seat } => (*seat, StepAction::Timeout(true)),
             RulesCommand::Leave { seat, .. } => (*seat, StepAction::Leave(true)),
-            RulesCommand::Look | RulesCommand::Team { .. } => return,
+            RulesCommand::View | RulesCommand::Team { .. } => return,
         };
         let reason = match order {
             RulesCommand::Leave { reason, .. } => Some((*reason).to_owned()),
             _ => None,
         };
-        self.steps.push(Step { moment, seat, deed: action, reason });
+        self.steps.push(Step { moment, seat, action, reason });
     }
 
     /// Returns the complete record, or `None` if the battle has not started.

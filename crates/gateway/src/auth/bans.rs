@@ -95,7 +95,7 @@ pub async fn put(cluster: &Cluster, order: BanRequest) -> Result<u32, BanError> 
         let ms = u64::try_from(duration.min(BAN_DURATION_MAX).as_millis()).unwrap_or(u64::MAX);
         WallTime(random::wall_ms().saturating_add(ms))
     });
-    let ban = PutBan { whom: target, until, reason: reason.into(), by: by.into() };
+    let ban = PutBan { target, until, reason: reason.into(), by: by.into() };
     Ok(cluster.propose(ban, None).await?.reply.sessions)
 }
 
@@ -104,7 +104,7 @@ pub async fn lift(cluster: &Cluster, target: BanTarget) -> Result<bool, ProposeE
     let now = WallTime(random::wall_ms());
     let was_banned =
         cluster.read(|_, records| BansView::new(records).get(target, now).is_some()).value;
-    cluster.propose(LiftBan { whom: target }, None).await?;
+    cluster.propose(LiftBan { target }, None).await?;
     Ok(was_banned)
 }
 

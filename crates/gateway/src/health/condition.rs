@@ -72,9 +72,9 @@ impl NodeCondition {
         self.health == Health::Healthy && self.connections < self.connections_max
     }
 
-    /// Returns the cost of one more client, given `pending` clients that are about to connect: the resulting fraction of
-    /// the connection limit, divided by the idle CPU. A half-idle node therefore gets half as many clients as an idle
-    /// node of the same size.
+    /// Returns the cost of one more client, given `pending` clients that are about to connect: the resulting fraction
+    /// of the connection limit, divided by the idle CPU. A half-idle node therefore gets half as many clients as an
+    /// idle node of the same size.
     pub fn cost(&self, pending: usize) -> f64 {
         let share = self.connections.saturating_add(pending).saturating_add(1) as f64
             / self.connections_max.max(1) as f64;

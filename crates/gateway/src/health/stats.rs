@@ -30,7 +30,7 @@ pub struct Stats {
     pub matchmaking: Matchmaking,
     /// Number of live rooms that this node coordinates.
     #[serde(skip)]
-    pub home_rooms: usize,
+    pub coordinated_rooms: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, ToSchema)]
@@ -104,7 +104,7 @@ impl Stats {
                 queue_size: counts.tickets,
                 average_wait_time: waited / (counts.tickets as u64).max(1),
             },
-            home_rooms: coordinator_rooms,
+            coordinated_rooms: coordinator_rooms,
         }
     }
 }

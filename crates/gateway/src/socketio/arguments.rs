@@ -179,15 +179,15 @@ impl<'de> Visitor<'de> for TeamKeyFilter<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Json, A::Error> {
         self.charge(0)?;
-        let mut kept = Map::new();
+        let mut retained = Map::new();
         while let Some(key) = map.next_key::<std::borrow::Cow<'de, str>>()? {
             if key == REQUEST_ID || team::KEYS.contains(&&*key) {
-                kept.insert(key.into_owned(), map.next_value_seed(self)?);
+                retained.insert(key.into_owned(), map.next_value_seed(self)?);
             } else {
                 map.next_value::<IgnoredAny>()?;
             }
         }
-        Ok(Json::Object(kept))
+        Ok(Json::Object(retained))
     }
 }
 

@@ -1,8 +1,8 @@
 //! Generates the `AsyncAPI` document, which describes the Socket.IO events in both directions.
 //!
-//! Event names come from [`crate::events`], and exhaustive matches require every event to be documented. The schemas of
-//! server messages are derived from the serialised types. `tests/it/docs.rs` validates all messages of complete battles
-//! against the document.
+//! Event names come from [`serverv2_base::events`], and exhaustive matches require every event to be documented. The
+//! schemas of server messages are derived from the serialised types. `tests/it/docs.rs` validates all messages of
+//! complete battles against the document.
 
 mod private_rooms;
 mod texts;

@@ -233,8 +233,8 @@ impl Gateway {
         self.commit(Command::AppendInput(command), req, answer).await;
     }
 
-    /// Runs `query` on the battle's worker, in order with the battle's messages. It receives `None` if the battle is over
-    /// and has no replica. If a live battle has no replica here yet, retries until the deadline `until`, which is
+    /// Runs `query` on the battle's worker, in order with the battle's messages. It receives `None` if the battle is
+    /// over and has no replica. If a live battle has no replica here yet, retries until the deadline `until`, which is
     /// extended while the battle is being replayed.
     async fn query_replica<T: Send + 'static>(
         &self,

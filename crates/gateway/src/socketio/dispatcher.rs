@@ -2,8 +2,8 @@
 //! the ack, if the request came from this node, and then the effects. `QUEUED` therefore arrives before `matchSuccess`.
 //!
 //! The dispatcher never blocks on a socket, a worker or the disk. Each socket has a bounded outbox and is disconnected
-//! when that is full, and work for a worker is queued (`battle/host/mailbox.rs`). After a gap in the effect feed,
-//! sockets are reconciled with the state machine (`dispatcher/reconcile.rs`).
+//! when that is full, and work for a worker is queued (`crates/battle/src/host/mailbox.rs`). After a gap in the effect
+//! feed, sockets are reconciled with the state machine (`dispatcher/reconcile.rs`).
 
 mod acks;
 mod private_rooms;
@@ -293,9 +293,9 @@ impl Dispatcher {
     /// the current state and then all messages. An ended battle stays readable for a while, on this node as on those
     /// where it was played.
     fn seat(&self, session: &SessionKey, local: &Arc<LocalSocket>) {
-        let place = self.cluster.read(|machine, _| reconcile::seat_info(machine, session)).value;
+        let info = self.cluster.read(|machine, _| reconcile::seat_info(machine, session)).value;
         let Some(SeatInfo { room, seat, opponent, opponent_name, ended, was_ready, grace_left_ms }) =
-            place
+            info
         else {
             return;
         };

@@ -169,7 +169,7 @@ impl TransportFrontend {
         let (library, request) = (self.library.clone(), initial_request(request));
         tokio::spawn(async move {
             if let Some(stream) = stream(upgrade).await {
-                hand_over(library, ReplayStream::opening(stream), request).await;
+                pass_to_library(library, ReplayStream::opening(stream), request).await;
             }
         });
         accepted
@@ -206,8 +206,12 @@ impl TransportFrontend {
                     if let Some(connection) = request.extensions().get::<Connection>() {
                         connection.adopt_session(&sid);
                     }
-                    hand_over(library, ReplayStream::upgraded(stream, buffered, trial), request)
-                        .await;
+                    pass_to_library(
+                        library,
+                        ReplayStream::upgraded(stream, buffered, trial),
+                        request,
+                    )
+                    .await;
                 }
                 Ok(Err(error)) => {
                     debug!(socket.id = sid, %error, "WebSocket upgrade failed: continuing with polling");
@@ -252,7 +256,7 @@ async fn stream(upgrade: OnUpgrade) -> Option<TokioIo<Upgraded>> {
     upgrade.await.ok().map(TokioIo::new)
 }
 
-async fn hand_over(
+async fn pass_to_library(
     mut library: SocketIoService<Router>,
     stream: ReplayStream<TokioIo<Upgraded>>,
     request: Request,

@@ -148,7 +148,7 @@ impl Gateway {
                 PrivateRoomChange::Configure { config, again: resets_ready }
             }
             Event::TransferPrivateRoomHost => {
-                PrivateRoomChange::HandOver { to: target(event, payload)? }
+                PrivateRoomChange::TransferHost { to: target(event, payload)? }
             }
             _ => PrivateRoomChange::Kick { player: target(event, payload)? },
         };

@@ -1,10 +1,10 @@
 //! Disconnects clients whose token was revoked by another service.
 //!
 //! This cluster's own revocations arrive immediately as effects. Redis gives no notification of other services'
-//! revocations, so a background task looks up the tokens of all open sockets about every [`SCAN_INTERVAL`], one page at a time
-//! with [`PAGE_DELAY`] in between. A socket whose token is found is dismissed immediately, and the revocation is proposed to
-//! the Raft log so that it holds on all nodes and without Redis. No socket is disconnected because Redis is down: as in
-//! the handshake, only the Raft log is consulted then.
+//! revocations, so a background task looks up the tokens of all open sockets about every [`SCAN_INTERVAL`], one page at
+//! a time with [`PAGE_DELAY`] in between. A socket whose token is found is dismissed immediately, and the revocation is
+//! proposed to the Raft log so that it holds on all nodes and without Redis. No socket is disconnected because Redis is
+//! down: as in the handshake, only the Raft log is consulted then.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

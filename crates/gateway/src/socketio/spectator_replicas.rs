@@ -46,8 +46,8 @@ pub(crate) struct SpectatorView {
 }
 
 enum SpectatorCommand {
-    /// Adds a spectator, and replies on `reply` whether that succeeded. With `resend_state`, a socket that is already spectating
-    /// gets the state again.
+    /// Adds a spectator, and replies on `reply` whether that succeeded. With `resend_state`, a socket that is already
+    /// spectating gets the state again.
     Watch {
         room: RoomId,
         view: SpectatorView,

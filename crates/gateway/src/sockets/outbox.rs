@@ -51,7 +51,7 @@ enum OutboxMessage {
 enum Event {
     /// A game event with its single argument.
     Game(&'static str, Box<RawValue>),
-    Other(Box<str>, EventArguments),
+    Other(Box<str>, RawArguments),
 }
 
 impl Event {
@@ -64,9 +64,9 @@ impl Event {
 }
 
 /// An event's arguments, serialised as separate values.
-struct EventArguments(Vec<Box<RawValue>>);
+struct RawArguments(Vec<Box<RawValue>>);
 
-impl Serialize for EventArguments {
+impl Serialize for RawArguments {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut tuple = serializer.serialize_tuple(self.0.len())?;
         self.0.iter().try_for_each(|argument| tuple.serialize_element(argument))?;
@@ -78,8 +78,8 @@ impl Serialize for EventArguments {
 struct OutboxBuffer {
     /// Buffered messages in send order. At most [`BUFFERED_MAX`].
     messages: Vec<OutboxMessage>,
-    /// Events held by the current pause, all older than the buffered messages. At most [`BUFFERED_MAX`]. `None` if there
-    /// is no pause.
+    /// Events held by the current pause, all older than the buffered messages. At most [`BUFFERED_MAX`]. `None` if
+    /// there is no pause.
     paused: Option<Vec<OutboxMessage>>,
     /// The time by which the client will have processed its queue ack.
     pause_until: Option<Instant>,
@@ -145,7 +145,7 @@ impl Outbox {
     pub(super) fn emit_args<T: Serialize>(self: &Arc<Self>, event: &str, arguments: &T) {
         let later = || {
             let arguments = serde_json::from_str(to_raw_json(arguments)?.get()).ok()?;
-            Some(OutboxMessage::Event(Event::Other(event.into(), EventArguments(arguments))))
+            Some(OutboxMessage::Event(Event::Other(event.into(), RawArguments(arguments))))
         };
         self.send_event(|io| io.emit(event, arguments), later);
     }
@@ -159,9 +159,9 @@ impl Outbox {
         if let Some(ack) = ack {
             let mut buffer = self.buffer.lock();
             let before = self.flush_locked(&mut buffer);
-            let said = before.and_then(|()| ack.send(answer));
+            let sent = before.and_then(|()| ack.send(answer));
             drop(buffer);
-            self.handle_result(said);
+            self.handle_result(sent);
         }
     }
 
@@ -240,12 +240,12 @@ impl Outbox {
         // The lock keeps concurrent senders in order. Sending only enqueues, so it is held briefly.
         let mut buffer = self.buffer.lock();
         let before = self.flush_locked(&mut buffer);
-        let said = before.and_then(|()| match &mut buffer.paused {
-            Some(paused) => later().map_or(Ok(()), |said| hold(paused, said)),
+        let sent = before.and_then(|()| match &mut buffer.paused {
+            Some(paused) => later().map_or(Ok(()), |packet| hold(paused, packet)),
             None => now(&self.io),
         });
         drop(buffer);
-        self.handle_result(said);
+        self.handle_result(sent);
     }
 
     fn flush(self: &Arc<Self>) {

@@ -1,6 +1,6 @@
 //! Socket.IO wire types (contract 3.3-3.6). The event names are in `events.rs`.
 //!
-//! All other code uses [`Event`], [`Push`](crate::events::Push) and typed acks.
+//! All other code uses [`Event`], [`Push`](serverv2_base::events::Push) and typed acks.
 
 use serde::{Deserialize, Serialize};
 use serverv2_base::events::Event;

@@ -174,8 +174,8 @@ impl ControlClient {
             .map_err(|error| connection_error(&error))
     }
 
-    /// Downloads a file and writes it to `to` as it arrives. `time_limit` applies to the response head and to each chunk.
-    /// `on_progress` is called with the number of bytes received so far.
+    /// Downloads a file and writes it to `to` as it arrives. `time_limit` applies to the response head and to each
+    /// chunk. `on_progress` is called with the number of bytes received so far.
     pub async fn download(
         &mut self,
         path: &str,

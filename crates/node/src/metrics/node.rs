@@ -122,8 +122,8 @@ impl NodeSample {
         self.consensus(page)?;
         self.cluster(page)?;
         self.gateway(page)?;
-        page.gauge(names::COORDINATOR_ROOMS, self.stats.home_rooms)?;
-        page.gauge(contract::ROOMS, self.stats.home_rooms)?;
+        page.gauge(names::COORDINATOR_ROOMS, self.stats.coordinated_rooms)?;
+        page.gauge(contract::ROOMS, self.stats.coordinated_rooms)?;
         page.gauge(names::REPLICAS, self.replicas)?;
         page.counter(names::RULES_CALLS, self.rules.calls)?;
         page.counter(names::RULES_CPU, self.rules.cpu.as_secs_f64())?;

@@ -118,7 +118,7 @@ pub(super) async fn block(
     if player.id == other.id {
         return Err(OperatorError::new("SAME_PLAYER", "a player cannot block themselves"));
     }
-    let command = BlockPlayer { by: player.id, whom: other.id, blocked };
+    let command = BlockPlayer { by: player.id, target: other.id, blocked };
     state.app.cluster.propose(command, None).await.map_err(|error| match error {
         ProposeError::Rejected(full @ Rejection::BlocksFull) => {
             let text = format!("{} has blocked {BLOCKS_MAX} players: unblock one first", player.id);

@@ -26,7 +26,7 @@ pub struct BanSubject {
 pub struct PutBanRequest {
     /// The player or network to ban.
     #[serde(flatten)]
-    pub whom: BanSubject,
+    pub subject: BanSubject,
     /// Reason for the ban. May be empty.
     #[serde(default)]
     pub reason: String,
@@ -83,7 +83,7 @@ pub(super) async fn put(
     by: &Operator,
     body: PutBanRequest,
 ) -> Result<ActionResult, OperatorError> {
-    let PutBanRequest { whom: target, reason, seconds } = body;
+    let PutBanRequest { subject: target, reason, seconds } = body;
     let (target, name) = target.resolve(&state.app).await?;
     let duration = seconds.map(Duration::from_secs);
     let request = BanRequest { target, duration, reason, by: by.0.to_string() };
@@ -108,10 +108,10 @@ fn format_duration(seconds: u64) -> String {
 pub(super) async fn lift(
     state: &OperatorState,
     by: &Operator,
-    whom: &BanSubject,
+    subject: &BanSubject,
 ) -> Result<ActionResult, OperatorError> {
-    let (whom, name) = whom.resolve(&state.app).await?;
-    let lifted = bans::lift(&state.app.cluster, whom).await;
+    let (subject, name) = subject.resolve(&state.app).await?;
+    let lifted = bans::lift(&state.app.cluster, subject).await;
     if !lifted.map_err(|error| to_operator_error(BanError::Proposal(error)))? {
         return Err(OperatorError::new("NOT_BANNED", format!("{name} is not banned")));
     }

@@ -45,7 +45,8 @@ pub(crate) struct NodeRow {
     pub(crate) state: String,
     /// The node's peer address.
     pub(crate) address: String,
-    pub(crate) heard_ms: Option<u64>,
+    #[serde(rename = "heardMs")]
+    pub(crate) last_ack_ms: Option<u64>,
     /// Number of Raft log entries by which it is known to lag.
     pub(crate) behind: Option<u64>,
     pub(crate) level: u32,
@@ -54,7 +55,8 @@ pub(crate) struct NodeRow {
     pub(crate) connections_max: Option<usize>,
     /// CPU usage, as a percentage of all cores.
     pub(crate) load: Option<f64>,
-    pub(crate) home_rooms: usize,
+    #[serde(rename = "homeRooms")]
+    pub(crate) coordinated_rooms: usize,
     /// URL of the node's console.
     pub(crate) console: Option<String>,
 }
@@ -167,14 +169,14 @@ fn node(
         role: role.to_owned(),
         state: state.to_owned(),
         address: member.address.clone(),
-        heard_ms: member.heard_ms,
+        last_ack_ms: member.last_ack_ms,
         behind: member.has.map(|has| view.committed.saturating_sub(has)),
         level: member.level,
         health: condition.map(|it| it.health.name().to_owned()),
         connections: condition.map(|it| it.connections),
         connections_max: condition.map(|it| it.connections_max),
         load: condition.map(|it| it.load),
-        home_rooms: coordinator_rooms,
+        coordinated_rooms: coordinator_rooms,
         console: status.map(|status| {
             format!("http://{}:{}/console/", status.instance.host, status.instance.port)
         }),

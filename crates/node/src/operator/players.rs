@@ -21,13 +21,13 @@ pub struct PlayerList {
     /// Total number of matching players.
     pub total: usize,
     /// The listed players.
-    pub players: Vec<PlayerRow>,
+    pub players: Vec<PlayerSummary>,
 }
 
 /// A player in a list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct PlayerRow {
+pub struct PlayerSummary {
     pub player_id: String,
     pub player_name: String,
     pub is_online: bool,
@@ -141,7 +141,7 @@ pub(super) async fn list(app: &App, params: &ListQuery) -> Result<PlayerList, Op
         })
         .value;
     let names = app.records.names(online.clone()).await.unwrap_or_default();
-    let row = |player: PlayerId| PlayerRow {
+    let row = |player: PlayerId| PlayerSummary {
         player_id: player.as_str().to_owned(),
         player_name: names.get(&player).map(|name| name.to_string()).unwrap_or_default(),
         is_online: true,
@@ -161,7 +161,7 @@ async fn find(app: &App, term: &str, limit: usize) -> Result<PlayerList, Operato
     };
     let players: Vec<_> = found
         .into_iter()
-        .map(|player| PlayerRow {
+        .map(|player| PlayerSummary {
             is_online: is_online(&player.id),
             player_id: player.id,
             player_name: player.name,

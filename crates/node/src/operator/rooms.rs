@@ -33,7 +33,8 @@ pub struct RoomRow {
     /// `waiting` until both players are ready, then `active`, then `ended`.
     pub state: String,
     /// The room's coordinator.
-    pub home: u64,
+    #[serde(rename = "home")]
+    pub coordinator: u64,
     pub(crate) pack: String,
     /// Number of inputs so far.
     pub inputs: usize,
@@ -144,7 +145,7 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
     RoomRow {
         room_id: room.id.as_str().to_owned(),
         state: state.to_owned(),
-        home: room.coordinator.0,
+        coordinator: room.coordinator.0,
         pack: room.setup.pack.to_string(),
         inputs: room.inputs.len(),
         started_at: zulu(room.setup.wall),

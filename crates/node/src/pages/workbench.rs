@@ -1,13 +1,14 @@
 //! `/rules/`: the workbench page of `serverv2 dev`, on which authors try the rules in their packs directory.
 //!
-//! The page is in `web/rules/`, and `rules::workbench` runs its battle. This module watches the pack directory. When a
-//! file changes, the workbench battle continues with the new rules, and the server uses them for new battles.
+//! The page is in `web/rules/`, and `serverv2_rules::workbench` runs its battle. This module watches the pack
+//! directory. When a file changes, the workbench battle continues with the new rules, and the server uses them for new
+//! battles.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use axum::extract::{Path as Place, Query, State};
+use axum::extract::{Path as UrlPath, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
@@ -63,7 +64,7 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
         .nest("/rules/api", api)
         .route("/rules", get(async || Redirect::permanent("rules/")))
         .route("/rules/", get(async || page("index.html")))
-        .route("/rules/{*file}", get(async |Place(file): Place<String>| page(&file)));
+        .route("/rules/{*file}", get(async |UrlPath(file): UrlPath<String>| page(&file)));
     Some(router)
 }
 

@@ -72,7 +72,7 @@ impl BanSubjectParams {
 struct BanForm {
     #[serde(flatten)]
     #[schema(inline)]
-    whom: BanSubjectParams,
+    subject: BanSubjectParams,
     /// Shown to the banned player and to other admins. At most 1,000 bytes.
     #[serde(default)]
     #[schema(required = false)]
@@ -112,8 +112,7 @@ async fn list(
 /// The result of a ban.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[schema(as = BanResult)]
-struct Done {
+struct BanResult {
     /// Number of sessions that the ban ended.
     ended_sessions: u32,
 }
@@ -126,7 +125,7 @@ struct Done {
     post, path = "/api/v1/bans", operation_id = "ban", tag = "Operation",
     request_body = BanForm,
     responses(
-        (status = 200, description = "The ban is in effect on every node.", body = Success<Done>),
+        (status = 200, description = "The ban is in effect on every node.", body = Success<BanResult>),
         (
             status = 400, body = ErrorBody<'static>,
             description = "`VALIDATION_ERROR`: a field is missing or invalid. `MALFORMED_BODY`: the body cannot be parsed. \
@@ -157,7 +156,7 @@ async fn ban(
     let (parts, body) = request.into_parts();
     let address = client::address(&parts, &app.settings.auth.trusted_proxies);
     let request = Request::from_parts(parts, body);
-    let BanForm { whom: target, reason, seconds } =
+    let BanForm { subject: target, reason, seconds } =
         body::json(&app, request, FORM_BYTES_MAX).await?;
     let target = target.parse_required()?;
     let is_self = match target {
@@ -175,7 +174,7 @@ async fn ban(
     let order = BanRequest { target, duration, reason, by: format!("admin {admin}") };
     let ended_sessions = bans::put(&app.cluster, order).await.map_err(to_api_error)?;
     tracing::info!(operator = %admin, sessions = ended_sessions, "{target} was banned");
-    Ok(Success::response(Some("封禁成功"), Done { ended_sessions }))
+    Ok(Success::response(Some("封禁成功"), BanResult { ended_sessions }))
 }
 
 /// Whether a ban existed.
@@ -208,21 +207,21 @@ struct Lifted {
 )]
 async fn lift(
     State(app): State<Arc<App>>,
-    whom: Result<Query<BanSubjectParams>, QueryRejection>,
+    subject: Result<Query<BanSubjectParams>, QueryRejection>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let admin = sessions::require_admin_id(&app, &headers).await?;
-    let whom = from_query(whom)?.parse_required()?;
-    let lifted = bans::lift(&app.cluster, whom).await;
+    let subject = from_query(subject)?.parse_required()?;
+    let lifted = bans::lift(&app.cluster, subject).await;
     let was_banned = lifted.map_err(|error| to_api_error(BanError::Proposal(error)))?;
-    tracing::info!(operator = %admin, "the ban of {whom} was lifted");
+    tracing::info!(operator = %admin, "the ban of {subject} was lifted");
     Ok(Success::response(Some("已解除封禁"), Lifted { was_banned }))
 }
 
 fn from_query(
     query: Result<Query<BanSubjectParams>, QueryRejection>,
 ) -> Result<BanSubjectParams, ApiError> {
-    query.map(|Query(whom)| whom).map_err(|_| ApiError::validation("查询参数格式不正确"))
+    query.map(|Query(subject)| subject).map_err(|_| ApiError::validation("查询参数格式不正确"))
 }
 
 fn to_api_error(error: BanError) -> ApiError {

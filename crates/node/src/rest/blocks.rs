@@ -203,10 +203,10 @@ fn other_unknown() -> ApiError {
 async fn set_blocked(
     app: &App,
     by: PlayerId,
-    whom: PlayerId,
+    target: PlayerId,
     blocked: bool,
 ) -> Result<Response, ApiError> {
-    let changed = app.cluster.propose(BlockPlayer { by, whom, blocked }, None).await;
+    let changed = app.cluster.propose(BlockPlayer { by, target, blocked }, None).await;
     changed.map_err(|error| match error {
         ProposeError::Rejected(full @ Rejection::BlocksFull) => {
             let text = format!("最多只能屏蔽{BLOCKS_MAX}名玩家");
@@ -221,6 +221,6 @@ async fn set_blocked(
     })?;
     let message = if blocked { "已屏蔽该玩家" } else { "已取消屏蔽该玩家" };
     let changed =
-        Changed { player_id: by.to_string(), other_id: whom.to_string(), is_blocked: blocked };
+        Changed { player_id: by.to_string(), other_id: target.to_string(), is_blocked: blocked };
     Ok(Success::response(Some(message), changed))
 }

@@ -46,7 +46,8 @@ const NOT_SENT: &str = "验证码发送失败，请稍后重试";
 
 /// A success response with only a message.
 #[derive(Serialize, ToSchema)]
-struct Done {
+#[schema(as = Done)]
+struct MessageResponse {
     #[schema(schema_with = responses::always_true)]
     success: bool,
     message: &'static str,
@@ -64,7 +65,7 @@ struct Done {
     post, path = "/api/v1/email/send-verification-code", tag = "Email",
     request_body(content((SendCodeForm = "application/json"), (SendCodeForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The email was sent.", body = Done),
+        (status = 200, description = "The email was sent.", body = MessageResponse),
         (
             status = 400, body = EmailRefusal,
             description = "A field is missing or invalid, or the email address belongs to another player. `PLAYER_ID_MISSING`: \
@@ -142,7 +143,7 @@ pub(super) async fn send_code(
     post, path = "/api/v1/email/verify-code", tag = "Email",
     request_body(content((VerifyCodeForm = "application/json"), (VerifyCodeForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The code is valid.", body = Done),
+        (status = 200, description = "The code is valid.", body = MessageResponse),
         (
             status = 400, body = EmailRefusal,
             description = "The code is wrong, used or expired (`valid` is false), or a field is missing or invalid. \
@@ -313,7 +314,7 @@ pub(super) async fn check_binding(
     post, path = "/api/v1/email/unbind", operation_id = "unbind_email", tag = "Email",
     request_body(content((UnbindForm = "application/json"), (UnbindForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The email address was unbound.", body = Done),
+        (status = 200, description = "The email address was unbound.", body = MessageResponse),
         (
             status = 400, body = EmailRefusal,
             description = "The player has no email address, or a field is missing or invalid. `PLAYER_ID_MISSING`: the body has \
@@ -368,7 +369,7 @@ async fn read_body(
 }
 
 fn done(message: &'static str, valid: Option<bool>) -> Response {
-    json(StatusCode::OK, &Done { success: true, message, valid })
+    json(StatusCode::OK, &MessageResponse { success: true, message, valid })
 }
 
 /// Converts an error from looking up an email address.

@@ -26,7 +26,7 @@ mod odds;
 mod rows;
 
 use odds::{Constants, Odds, WinRate};
-use rows::{BoardRow, GameRow, RatingRow, StatisticsRow};
+use rows::{BoardRow, GameRow, PlayerRating, RatingStatisticsRow};
 
 /// Default number of leaderboard entries per page.
 const LEADERBOARD_LIMIT_DEFAULT: usize = 50;
@@ -84,7 +84,7 @@ struct RuleSetInPath {
 /// An error of the rating routes.
 #[derive(Serialize, ToSchema)]
 #[schema(as = RatingRefusal)]
-struct RefusedBody {
+struct RatingErrorBody {
     error: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -96,19 +96,18 @@ struct RefusedBody {
 enum RatingStorageErrors {
     /// The ratings are temporarily unavailable: the database is unreachable, or the node is starting.
     #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]
-    Temporary(#[to_schema] Unavailable),
+    Temporary(#[to_schema] RatingsUnavailable),
     /// The database rejected the query; see the server logs.
     #[response(status = 500)]
-    Internal(#[to_schema] RefusedBody),
+    Internal(#[to_schema] RatingErrorBody),
 }
 
 /// The 503 response of a running node or of one that is starting.
 #[derive(ToSchema)]
-#[schema(as = RatingsUnavailable)]
 #[serde(untagged)]
 #[expect(dead_code, reason = "describes two different responses")]
-enum Unavailable {
-    Asked(RefusedBody),
+enum RatingsUnavailable {
+    Rejected(RatingErrorBody),
     Starting(super::error::ErrorBody<'static>),
 }
 
@@ -145,7 +144,7 @@ fn storage_error(error: &'static str) -> impl Fn(RecordsError) -> RatingRouteErr
 
 impl IntoResponse for RatingRouteError {
     fn into_response(self) -> Response {
-        let body = RefusedBody { error: self.error, message: self.message };
+        let body = RatingErrorBody { error: self.error, message: self.message };
         let mut response = json(self.status, &body);
         if self.status == StatusCode::SERVICE_UNAVAILABLE {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
@@ -171,7 +170,7 @@ fn limit(query: &QueryParams, default: usize) -> Result<usize, RatingRouteError>
     params(responses::PlayerInPath),
     responses(
         (
-            status = 200, body = Success<Vec<RatingRow>>,
+            status = 200, body = Success<Vec<PlayerRating>>,
             description = "The ratings, highest first. Empty for an unknown player."
         ),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
@@ -191,10 +190,10 @@ async fn ratings(
     app: &App,
     player: &str,
     failed: &'static str,
-) -> Result<Vec<RatingRow>, RatingRouteError> {
+) -> Result<Vec<PlayerRating>, RatingRouteError> {
     let Ok(player) = player.parse::<PlayerId>() else { return Ok(Vec::new()) };
     let ratings = app.reports.ratings.of_player(player).await.map_err(storage_error(failed))?;
-    Ok(ratings.into_iter().map(|rated| RatingRow::new(player, rated)).collect())
+    Ok(ratings.into_iter().map(|rated| PlayerRating::new(player, rated)).collect())
 }
 
 /// Get a player's rating in one rule set.
@@ -202,9 +201,9 @@ async fn ratings(
     get, path = "/api/v1/elo/player/{playerId}/{ruleSetId}", operation_id = "player_rating", tag = "Ratings",
     params(responses::PlayerInPath, RuleSetInPath),
     responses(
-        (status = 200, description = "The rating.", body = Success<RatingRow>),
+        (status = 200, description = "The rating.", body = Success<PlayerRating>),
         (status = 400, description = "The path is not valid UTF-8.", body = String),
-        (status = 404, description = "The player has no rating in this rule set.", body = RefusedBody),
+        (status = 404, description = "The player has no rating in this rule set.", body = RatingErrorBody),
         RatingStorageErrors,
     ),
     security(()),
@@ -232,7 +231,7 @@ async fn player_rating(
         (
             status = 400,
             description = "`limit` is too large. A plain-text response means that the path is not valid UTF-8.",
-            content((RefusedBody = "application/json"), (String = "text/plain"))
+            content((RatingErrorBody = "application/json"), (String = "text/plain"))
         ),
         RatingStorageErrors,
     ),
@@ -270,7 +269,7 @@ async fn rated_battles(
         (
             status = 400,
             description = "`limit` is too large. A plain-text response means that the path is not valid UTF-8.",
-            content((RefusedBody = "application/json"), (String = "text/plain"))
+            content((RatingErrorBody = "application/json"), (String = "text/plain"))
         ),
         RatingStorageErrors,
     ),
@@ -299,7 +298,7 @@ async fn leaderboard(
     params(RuleSetInPath),
     responses(
         (
-            status = 200, body = Success<StatisticsRow>,
+            status = 200, body = Success<RatingStatisticsRow>,
             description = "The statistics; all 0 for an unknown rule set. Without a database and with more than 1,000 rated \
              players, `average_elo` and `total_games` are estimates."
         ),
@@ -313,11 +312,11 @@ async fn statistics(
     Path(rule_set): Path<String>,
 ) -> Result<Response, RatingRouteError> {
     let Ok(rule_set) = rule_set.parse::<RuleSetId>() else {
-        return Ok(Success::response(None, StatisticsRow::new(&Default::default())));
+        return Ok(Success::response(None, RatingStatisticsRow::new(&Default::default())));
     };
     let statistics = app.reports.ratings.statistics(&rule_set).await;
     let statistics = statistics.map_err(storage_error("Failed to get ELO statistics"))?;
-    Ok(Success::response(None, StatisticsRow::new(&statistics)))
+    Ok(Success::response(None, RatingStatisticsRow::new(&statistics)))
 }
 
 /// Predict the outcome of a battle between two players.
@@ -372,7 +371,7 @@ async fn constants() -> Response {
         (
             status = 400,
             description = "The difference is not a number. A plain-text response means that the path is not valid UTF-8.",
-            content((RefusedBody = "application/json"), (String = "text/plain"))
+            content((RatingErrorBody = "application/json"), (String = "text/plain"))
         ),
     ),
     security(()),

@@ -29,7 +29,7 @@ pub(super) mod rows;
 mod tests;
 
 use query::{Pagination, QueryParams};
-use rows::{BattleRecord, FoundRow, Paged, PlayerBattle, StatisticsRow, StatsRow};
+use rows::{BattleRecord, BattleStatistics, FoundRow, Paged, PlayerBattle, StatsRow};
 
 const MS_PER_DAY: u64 = 86_400_000;
 
@@ -74,7 +74,7 @@ struct SearchParams {
 /// An error of the report routes.
 #[derive(Serialize, ToSchema)]
 #[schema(as = ReportRefusal)]
-struct RefusedBody<'a> {
+struct ReportErrorBody<'a> {
     error: &'static str,
     message: &'a str,
     /// Present only for database errors: `DATABASE_UNAVAILABLE` or `DATABASE_ERROR`.
@@ -89,18 +89,19 @@ enum ReportStorageErrors {
     /// The reports are temporarily unavailable. `DATABASE_UNAVAILABLE`: the database is unreachable.
     /// `CLUSTER_UNAVAILABLE`: the node is starting.
     #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]
-    Temporary(#[to_schema] Unavailable),
+    Temporary(#[to_schema] ReportsUnavailable),
     /// `DATABASE_ERROR`: the database rejected the query; see the server logs.
     #[response(status = 500)]
-    Internal(#[to_schema] RefusedBody<'static>),
+    Internal(#[to_schema] ReportErrorBody<'static>),
 }
 
 /// The 503 response of a running node or of one that is starting.
 #[derive(ToSchema)]
+#[schema(as = Unavailable)]
 #[serde(untagged)]
 #[expect(dead_code, reason = "describes two different responses")]
-enum Unavailable {
-    Asked(RefusedBody<'static>),
+enum ReportsUnavailable {
+    Rejected(ReportErrorBody<'static>),
     Starting(super::error::ErrorBody<'static>),
 }
 
@@ -148,7 +149,7 @@ fn storage_error(error: &RecordsError) -> ReportRouteError {
 
 impl IntoResponse for ReportRouteError {
     fn into_response(self) -> Response {
-        let body = RefusedBody { error: self.error, message: &self.message, code: self.code };
+        let body = ReportErrorBody { error: self.error, message: &self.message, code: self.code };
         let mut response = json(self.status, &body);
         if self.status == StatusCode::SERVICE_UNAVAILABLE {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
@@ -165,7 +166,7 @@ impl IntoResponse for ReportRouteError {
     params(PageParams),
     responses(
         (status = 200, description = "A page of battle records.", body = Paged<BattleRecord<'static>>),
-        (status = 400, description = "`limit` or `offset` is out of range.", body = RefusedBody<'static>),
+        (status = 400, description = "`limit` or `offset` is out of range.", body = ReportErrorBody<'static>),
         ReportStorageErrors,
     ),
     security(()),
@@ -205,7 +206,7 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Repo
         ),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
         (
-            status = 404, body = RefusedBody<'static>,
+            status = 404, body = ReportErrorBody<'static>,
             description = "No record has this ID: it never existed or has expired."
         ),
         ReportStorageErrors,
@@ -239,7 +240,7 @@ async fn battle(
             status = 400,
             description = "`limit` or `offset` is out of range. A plain-text response means that the ID in the path is not \
              valid UTF-8.",
-            content((RefusedBody<'static> = "application/json"), (String = "text/plain"))
+            content((ReportErrorBody<'static> = "application/json"), (String = "text/plain"))
         ),
         ReportStorageErrors,
     ),
@@ -266,7 +267,7 @@ async fn battles_of(
     responses(
         (status = 200, description = "The player, without their email address.", body = PlayerRow<'static>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
-        (status = 404, description = "No player has this ID.", body = RefusedBody<'static>),
+        (status = 404, description = "No player has this ID.", body = ReportErrorBody<'static>),
         ReportStorageErrors,
     ),
     security(()),
@@ -293,7 +294,7 @@ async fn player(
     responses(
         (status = 200, description = "The player's statistics over all battles.", body = StatsRow<'static>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
-        (status = 404, description = "The player has not finished any battle.", body = RefusedBody<'static>),
+        (status = 404, description = "The player has not finished any battle.", body = ReportErrorBody<'static>),
         ReportStorageErrors,
     ),
     security(()),
@@ -322,7 +323,7 @@ struct FoundPlayers<'a> {
     params(SearchParams),
     responses(
         (status = 200, description = "The matching players, most wins first.", body = FoundPlayers<'static>),
-        (status = 400, description = "`search` is missing, or `limit` is out of range.", body = RefusedBody<'static>),
+        (status = 400, description = "`search` is missing, or `limit` is out of range.", body = ReportErrorBody<'static>),
         ReportStorageErrors,
     ),
     security(()),
@@ -339,7 +340,7 @@ async fn search(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Repor
 #[utoipa::path(
     get, path = "/api/v1/statistics", operation_id = "battle_statistics", tag = "Battle reports",
     responses(
-        (status = 200, description = "Statistics over all ended battles whose reports are still stored.", body = StatisticsRow),
+        (status = 200, description = "Statistics over all ended battles whose reports are still stored.", body = BattleStatistics),
         ReportStorageErrors,
     ),
     security(()),
@@ -348,5 +349,5 @@ async fn statistics(State(app): State<Arc<App>>) -> Result<Response, ReportRoute
     let today = u32::try_from(random::wall_ms() / MS_PER_DAY).unwrap_or(u32::MAX);
     let statistics =
         reports(&app).statistics(today).await.map_err(|error| storage_error(&error))?;
-    Ok(json(StatusCode::OK, &StatisticsRow::new(&statistics)))
+    Ok(json(StatusCode::OK, &BattleStatistics::new(&statistics)))
 }

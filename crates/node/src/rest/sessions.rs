@@ -67,13 +67,12 @@ struct Session {
     expiry: u64,
     instance_id: String,
     is_expired: bool,
-    metadata: Metadata,
+    metadata: SessionMetadata,
 }
 
 /// Always empty.
 #[derive(Serialize, ToSchema)]
-#[schema(as = SessionMetadata)]
-struct Metadata {}
+struct SessionMetadata {}
 
 /// List a player's connected sessions.
 ///
@@ -115,7 +114,7 @@ async fn list(
         expiry: now.saturating_add(SESSION_MS),
         instance_id: instance(&app, view),
         is_expired: false,
-        metadata: Metadata {},
+        metadata: SessionMetadata {},
     };
     // A session may have just been opened through another node.
     let found = app

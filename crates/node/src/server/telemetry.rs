@@ -94,19 +94,19 @@ fn filter(settings: &Settings) -> EnvFilter {
 /// Logs a panic as an error, on any thread. The thread then unwinds as usual.
 fn log_panic(info: &PanicHookInfo<'_>, format: LogFormat) {
     let message = info.payload_as_str().unwrap_or("(no message)");
-    let place = info.location().map(ToString::to_string).unwrap_or_default();
+    let location = info.location().map(ToString::to_string).unwrap_or_default();
     let thread = std::thread::current();
     let thread = thread.name().unwrap_or("(unnamed)");
     let backtrace = Backtrace::capture();
     match format {
         LogFormat::Json => tracing::error!(
-            panic.place = place,
+            panic.place = location,
             panic.thread = thread,
             panic.backtrace = %backtrace,
             "panicked: {message}"
         ),
         LogFormat::Pretty => {
-            tracing::error!(panic.place = place, panic.thread = thread, "panicked: {message}");
+            tracing::error!(panic.place = location, panic.thread = thread, "panicked: {message}");
             if backtrace.status() == BacktraceStatus::Captured {
                 // The backtrace contains no user input, so keep its line breaks for readability.
                 output::print_error(&backtrace.to_string());

@@ -166,7 +166,7 @@ impl ServerRole {
         }
         let hello: RedisResult<HashMap<String, Value>> = cmd("HELLO").query_async(connection).await;
         match hello {
-            Ok(told) => Ok(Self::from_hello(told)),
+            Ok(hello) => Ok(Self::from_hello(hello)),
             Err(error) if RedisErrorClass::classify(&error).connection_lost => Err(error),
             Err(error) => {
                 let message = "Redis did not report its mode; assuming a standalone server until it redirects a command";

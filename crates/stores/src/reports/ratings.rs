@@ -141,8 +141,8 @@ impl Ratings {
         Ok(page.await.unwrap_or(empty))
     }
 
-    /// Returns statistics over all ratings of a rule set. Without a database and with more than [`SAMPLE_SIZE`] players, the
-    /// average and the number of games are estimated from a sample of that size.
+    /// Returns statistics over all ratings of a rule set. Without a database and with more than [`SAMPLE_SIZE`]
+    /// players, the average and the number of games are estimated from a sample of that size.
     pub async fn statistics(&self, rule_set: &RuleSetId) -> Result<RatingStatistics, RecordsError> {
         if let Some(database) = &self.database {
             let Some(unwritten) = self.unwritten(rule_set).await else {
@@ -249,7 +249,7 @@ fn unwritten(
 /// Returns whether the cluster rates battles. Ratings start at the same feature level as the command that records their
 /// write to the database.
 fn is_rated(machine: &Machine) -> bool {
-    let keep = Command::from(KeepRatings { kept: Vec::new(), found: Vec::new() });
+    let keep = Command::from(KeepRatings { stored: Vec::new(), found: Vec::new() });
     machine.level() >= keep.since_level()
 }
 

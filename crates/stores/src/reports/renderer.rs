@@ -1,8 +1,8 @@
 //! The low-priority thread that renders ended battles one at a time, from their recording or by replaying them.
 //!
-//! A battle's coordinator renders it. If the coordinator is dead or has not done so within [`COORDINATOR_TIMEOUT_MS`], the
-//! leader does. Both may render it, because only the first result is stored. Only a few reports are proposed at a time,
-//! and only one if it is large, so that they do not delay turns. A failure is stored as such and not retried.
+//! A battle's coordinator renders it. If the coordinator is dead or has not done so within [`COORDINATOR_TIMEOUT_MS`],
+//! the leader does. Both may render it, because only the first result is stored. Only a few reports are proposed at a
+//! time, and only one if it is large, so that they do not delay turns. A failure is stored as such and not retried.
 //!
 //! If players are stored in a database, the node that rendered a battle writes the report there and then removes it
 //! from the state machine. Both steps may happen twice; the database counts a battle only once. A report that the

@@ -21,7 +21,8 @@ use crate::state::{ApplyContext, Machine};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutBan {
     /// The player or network to ban.
-    pub whom: BanTarget,
+    #[serde(rename = "whom")]
+    pub target: BanTarget,
     /// The expiry, or `None` if the ban lasts until it is lifted.
     pub until: Option<WallTime>,
     /// The reason.
@@ -41,10 +42,10 @@ impl CommandHandler for PutBan {
         }
         let (reason, by) = (Arc::clone(&self.reason), Arc::clone(&self.by));
         let ban = Ban { since: ctx.wall, until: self.until, reason, by };
-        if !bans::set(ctx.records, self.whom, Some(&ban), ctx.wall) {
+        if !bans::set(ctx.records, self.target, Some(&ban), ctx.wall) {
             return Err(Rejection::BansFull);
         }
-        let sessions = match self.whom {
+        let sessions = match self.target {
             BanTarget::Player(player) => expel(machine, ctx, player),
             BanTarget::Network(network) => {
                 let is_in_network = |socket: &Session| {
@@ -68,8 +69,8 @@ impl CommandHandler for PutBan {
 impl fmt::Display for PutBan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.until {
-            Some(until) => write!(f, "ban {} until={}", self.whom, until.0),
-            None => write!(f, "ban {}", self.whom),
+            Some(until) => write!(f, "ban {} until={}", self.target, until.0),
+            None => write!(f, "ban {}", self.target),
         }
     }
 }
@@ -78,7 +79,8 @@ impl fmt::Display for PutBan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiftBan {
     /// The player or network.
-    pub whom: BanTarget,
+    #[serde(rename = "whom")]
+    pub target: BanTarget,
 }
 
 impl CommandHandler for LiftBan {
@@ -87,13 +89,13 @@ impl CommandHandler for LiftBan {
     const LEVEL: u32 = BANS_LEVEL;
 
     fn apply(&self, _machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        bans::set(ctx.records, self.whom, None, ctx.wall);
+        bans::set(ctx.records, self.target, None, ctx.wall);
         Ok(Done)
     }
 }
 
 impl fmt::Display for LiftBan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "lift-ban {}", self.whom)
+        write!(f, "lift-ban {}", self.target)
     }
 }

@@ -43,9 +43,9 @@ impl CommandHandler for JoinChecked {
     ) -> Result<Queued, Rejection> {
         let queued = self.join.apply(machine, ctx)?;
         let session = &self.join.join.session;
-        if let Some(place) = machine.queue.get(session).map(|ticket| ticket.position) {
+        if let Some(position) = machine.queue.get(session).map(|ticket| ticket.position) {
             let is_held = machine.active_pack() != Some(&self.pack);
-            machine.queue.checks.put(session, place, self.choice.clone(), is_held);
+            machine.queue.checks.put(session, position, self.choice.clone(), is_held);
             machine.refresh_ticket(session);
         }
         Ok(queued)
@@ -65,7 +65,8 @@ pub struct RecheckTicket {
     /// The ticket's session.
     pub session: SessionKey,
     /// The queue position of the ticket that was validated.
-    pub place: u64,
+    #[serde(rename = "place")]
+    pub position: u64,
     /// The pack against which it was validated.
     pub pack: PackRef,
     /// The ticket's new values, or the message for the player if it is dropped.
@@ -89,7 +90,7 @@ impl RecheckTicket {
     /// Creates the command, truncating a rejection message to [`REJECTION_BYTES_MAX`].
     pub fn new(
         session: SessionKey,
-        place: u64,
+        position: u64,
         pack: PackRef,
         verdict: Result<Readmission, String>,
     ) -> Self {
@@ -99,7 +100,7 @@ impl RecheckTicket {
             }
             text.into()
         };
-        Self { session, place, pack, verdict: verdict.map_err(truncate) }
+        Self { session, position, pack, verdict: verdict.map_err(truncate) }
     }
 }
 
@@ -109,9 +110,9 @@ impl CommandHandler for RecheckTicket {
     const LEVEL: u32 = CHECKS_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let Self { session, place, pack, verdict } = self;
-        let is_current = machine.queue.at_position(*place) == Some(session)
-            && machine.queue.checks.is_held(*place)
+        let Self { session, position, pack, verdict } = self;
+        let is_current = machine.queue.at_position(*position) == Some(session)
+            && machine.queue.checks.is_held(*position)
             && machine.active_pack() == Some(pack);
         if !is_current {
             return Ok(Done);
@@ -122,7 +123,7 @@ impl CommandHandler for RecheckTicket {
             }
             Ok(Readmission { team, clocks, line, known }) => {
                 let choice = machine.rule_set_choice(session);
-                machine.queue.checks.put(session, *place, choice, false);
+                machine.queue.checks.put(session, *position, choice, false);
                 machine.queue.replace_team(session, Arc::clone(team), *clocks);
                 let known = known.as_ref().filter(|_| machine.uses_external_database());
                 super::queue::import_rating(ctx.records, session.player, line, known);

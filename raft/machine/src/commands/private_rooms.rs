@@ -168,7 +168,8 @@ pub enum PrivateRoomChange {
         again: bool,
     },
     /// Makes another member the host.
-    HandOver {
+    #[serde(rename = "HandOver")]
+    TransferHost {
         /// The new host.
         to: PlayerId,
     },
@@ -291,7 +292,7 @@ impl ChangePrivateRoom {
                 private_room.players.iter_mut().for_each(|member| member.is_ready = false);
                 PrivateRoomNotice::RuleSetChanged { rule_set: rule_set.clone(), by: player }
             }
-            PrivateRoomChange::HandOver { to } => {
+            PrivateRoomChange::TransferHost { to } => {
                 check_host(private_room, player)?;
                 if *to == player {
                     return Err(PrivateRoomRejection::Oneself);
@@ -328,7 +329,7 @@ impl fmt::Display for ChangePrivateRoom {
             PrivateRoomChange::Watch => f.write_str("watch"),
             PrivateRoomChange::Play { .. } => f.write_str("play"),
             PrivateRoomChange::Configure { config, .. } => write!(f, "rules={}", config.rule_set),
-            PrivateRoomChange::HandOver { to } => write!(f, "host={to}"),
+            PrivateRoomChange::TransferHost { to } => write!(f, "host={to}"),
             PrivateRoomChange::Kick { player } => write!(f, "kick={player}"),
             PrivateRoomChange::Return => f.write_str("return"),
             PrivateRoomChange::SetRules { rule_set } => write!(f, "set-rules={rule_set}"),

@@ -179,7 +179,8 @@ pub struct BlockPlayer {
     /// The player who blocks.
     pub by: PlayerId,
     /// The blocked player, who is not notified.
-    pub whom: PlayerId,
+    #[serde(rename = "whom")]
+    pub target: PlayerId,
     /// `true` to block, `false` to unblock.
     pub blocked: bool,
 }
@@ -190,15 +191,15 @@ impl CommandHandler for BlockPlayer {
     const LEVEL: u32 = QUEUES_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let Self { by, whom, blocked } = *self;
+        let Self { by, target, blocked } = *self;
         let known = BlocksView::new(ctx.records).list(by);
-        if by == whom {
+        if by == target {
             return Err(Rejection::InputInvalid);
         }
-        if blocked && !known.contains(&whom) && known.len() >= BLOCKS_MAX {
+        if blocked && !known.contains(&target) && known.len() >= BLOCKS_MAX {
             return Err(Rejection::BlocksFull);
         }
-        blocks::set(ctx.records, by, whom, blocked);
+        blocks::set(ctx.records, by, target, blocked);
         if !blocked {
             machine.search_again(by);
         }
@@ -208,6 +209,6 @@ impl CommandHandler for BlockPlayer {
 
 impl fmt::Display for BlockPlayer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "block-player {} by {} blocked={}", self.whom, self.by, self.blocked)
+        write!(f, "block-player {} by {} blocked={}", self.target, self.by, self.blocked)
     }
 }

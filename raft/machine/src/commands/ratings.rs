@@ -16,7 +16,8 @@ use crate::state::{ApplyContext, Machine};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeepRatings {
     /// The stored ratings, as player, rule set and number of games. At most [`RATINGS_SYNCED_MAX`].
-    pub kept: Vec<(PlayerId, RuleSetId, u32)>,
+    #[serde(rename = "kept")]
+    pub stored: Vec<(PlayerId, RuleSetId, u32)>,
     /// Ratings found in the database for players who had none here when they first played, with the same limit. Their
     /// battles in this cluster are applied on top.
     pub found: Vec<(PlayerId, RuleSetId, Rating)>,
@@ -28,10 +29,10 @@ impl CommandHandler for KeepRatings {
     const LEVEL: u32 = QUEUES_LEVEL;
 
     fn apply(&self, _machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        if self.kept.len().max(self.found.len()) > RATINGS_SYNCED_MAX {
+        if self.stored.len().max(self.found.len()) > RATINGS_SYNCED_MAX {
             return Err(Rejection::InputInvalid);
         }
-        for (player, rule_set, games) in &self.kept {
+        for (player, rule_set, games) in &self.stored {
             RatingsWriter(ctx.records).mark_synced(*player, rule_set, *games);
         }
         for (player, rule_set, rating) in &self.found {
@@ -43,7 +44,7 @@ impl CommandHandler for KeepRatings {
 
 impl fmt::Display for KeepRatings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "keep-ratings {}", self.kept.len())?;
+        write!(f, "keep-ratings {}", self.stored.len())?;
         if self.found.is_empty() { Ok(()) } else { write!(f, " found={}", self.found.len()) }
     }
 }

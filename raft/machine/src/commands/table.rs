@@ -72,13 +72,13 @@ macro_rules! commands {
         )+
 
         /// Numbers the table's rows in the same way as the encoding does.
-        enum Place {
+        enum RowIndex {
             $($command,)+
         }
 
         $(
             const _: () = assert!(
-                Place::$command as u32 == $command::POSITION,
+                RowIndex::$command as u32 == $command::POSITION,
                 concat!("the POSITION of ", stringify!($command), " does not match its row in the table"),
             );
         )+

@@ -58,7 +58,7 @@ fn unerased_players(row: &ReportRow) -> impl Iterator<Item = (PlayerId, u64)> + 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DeleteOutcome {
     Deleted,
-    Kept,
+    Retained,
 }
 
 /// Extension trait for reading reports from the records.
@@ -225,9 +225,9 @@ impl ReportsWriter<'_> {
         can_delete: impl FnOnce(&ReportRow) -> bool,
     ) -> DeleteOutcome {
         let report = self.records().counter(Counter::FirstReport);
-        let Some(row) = self.records().report(report) else { return DeleteOutcome::Kept };
+        let Some(row) = self.records().report(report) else { return DeleteOutcome::Retained };
         if row.end.is_none() || !can_delete(&row) {
-            return DeleteOutcome::Kept;
+            return DeleteOutcome::Retained;
         }
         self.count_ended(&row, -1);
         for (player, sequence) in unerased_players(&row) {

@@ -1,4 +1,4 @@
-//! Matchmaking with one queue per rule set ([`crate::lines`]), from feature level 5 on.
+//! Matchmaking with one queue per rule set ([`crate::queues`]), from feature level 5 on.
 //!
 //! Each ticket stores the time of its next search for an opponent. This is replicated state, so all nodes run the same
 //! searches at the same Raft log positions, even if some of them have restored a snapshot.
@@ -25,13 +25,14 @@ use crate::records::Records;
 /// Per-rule-set queue state of all tickets. Serialized separately because snapshot version 1 has no field for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RuleSetQueues {
-    stands: BTreeMap<SessionKey, QueueEntry>,
+    #[serde(rename = "stands")]
+    entries: BTreeMap<SessionKey, QueueEntry>,
     /// Tickets that can be paired, by rule set.
     #[serde(skip)]
     candidates: BTreeMap<RuleSetId, CandidatePool>,
     /// Scheduled searches, as (time, ticket position).
     #[serde(skip)]
-    looks: BTreeSet<(LogTime, u64)>,
+    searches: BTreeSet<(LogTime, u64)>,
 }
 
 /// A ticket's entry in its rule set's queue.
@@ -40,16 +41,17 @@ pub(crate) struct QueueEntry {
     pub(crate) config: QueueConfig,
     pub(crate) rating: u32,
     /// Time of the next search; `None` if the ticket waits for another player to join.
-    look_at: Option<LogTime>,
+    #[serde(rename = "look_at")]
+    search_at: Option<LogTime>,
 }
 
 impl RuleSetQueues {
     pub(crate) fn is_empty(&self) -> bool {
-        self.stands.is_empty()
+        self.entries.is_empty()
     }
 
     pub(crate) fn get(&self, session: &SessionKey) -> Option<&QueueEntry> {
-        self.stands.get(session)
+        self.entries.get(session)
     }
 
     pub(crate) fn candidates(&self, rule_set: &RuleSetId) -> Option<&CandidatePool> {
@@ -57,12 +59,12 @@ impl RuleSetQueues {
     }
 
     pub(crate) fn put(&mut self, session: &SessionKey, config: QueueConfig, rating: u32) {
-        self.stands.insert(session.clone(), QueueEntry { config, rating, look_at: None });
+        self.entries.insert(session.clone(), QueueEntry { config, rating, search_at: None });
     }
 
     /// Removes the entry of a ticket that has already been excluded from pairing.
     pub(crate) fn remove(&mut self, session: &SessionKey) {
-        self.stands.remove(session);
+        self.entries.remove(session);
     }
 
     /// Makes a ticket available for pairing. `news` is the time for a new search if the ticket has just become
@@ -74,21 +76,21 @@ impl RuleSetQueues {
         since: LogTime,
         search_at: Option<LogTime>,
     ) {
-        let Some(entry) = self.stands.get_mut(session) else { return };
+        let Some(entry) = self.entries.get_mut(session) else { return };
         let waiting = self.candidates.entry(entry.config.rule_set.clone()).or_default();
         if waiting.contains(position) {
             return;
         }
         waiting.add(position, Candidate { player: session.player, rating: entry.rating, since });
-        entry.look_at = search_at.or(entry.look_at);
-        self.looks.extend(entry.look_at.map(|at| (at, position)));
+        entry.search_at = search_at.or(entry.search_at);
+        self.searches.extend(entry.search_at.map(|at| (at, position)));
     }
 
     /// Excludes a ticket from pairing. If that leaves exactly two players, returns the one who arrived first.
     fn exclude(&mut self, session: &SessionKey, position: u64) -> Option<PlayerId> {
-        let entry = self.stands.get_mut(session)?;
-        if let Some(at) = entry.look_at.take() {
-            self.looks.remove(&(at, position));
+        let entry = self.entries.get_mut(session)?;
+        if let Some(at) = entry.search_at.take() {
+            self.searches.remove(&(at, position));
         }
         let waiting = self.candidates.get_mut(&entry.config.rule_set)?;
         let was_removed = waiting.remove(position);
@@ -102,27 +104,27 @@ impl RuleSetQueues {
 
     /// Sets or clears the time of a pairable ticket's next search.
     fn schedule_search(&mut self, session: &SessionKey, position: u64, at: Option<LogTime>) {
-        let Some(entry) = self.stands.get_mut(session) else { return };
-        if let Some(before) = std::mem::replace(&mut entry.look_at, at) {
-            self.looks.remove(&(before, position));
+        let Some(entry) = self.entries.get_mut(session) else { return };
+        if let Some(before) = std::mem::replace(&mut entry.search_at, at) {
+            self.searches.remove(&(before, position));
         }
-        self.looks.extend(at.map(|at| (at, position)));
+        self.searches.extend(at.map(|at| (at, position)));
     }
 
     fn is_due(&self, now: LogTime) -> bool {
-        self.looks.first().is_some_and(|(at, _)| *at <= now)
+        self.searches.first().is_some_and(|(at, _)| *at <= now)
     }
 
-    /// Removes the earliest search and returns its ticket's position. Use [`Self::schedule_search`] to schedule the next
-    /// one.
+    /// Removes the earliest search and returns its ticket's position. Use [`Self::schedule_search`] to schedule the
+    /// next one.
     fn take_due(&mut self) -> Option<u64> {
-        self.looks.pop_first().map(|(_, position)| position)
+        self.searches.pop_first().map(|(_, position)| position)
     }
 
     /// Returns the time of the earliest future search. Searches that are already due are blocked by something other
     /// than time.
     pub(crate) fn next_search(&self, now: LogTime) -> Option<LogTime> {
-        self.looks.range((now.plus_ms(1), 0)..).next().map(|(at, _)| *at)
+        self.searches.range((now.plus_ms(1), 0)..).next().map(|(at, _)| *at)
     }
 }
 

@@ -193,16 +193,16 @@ impl Machine {
         }
     }
 
-    /// Edits a private room, notifies its members and resets its idle timeout. `former` is a removed member to notify
-    /// as well.
+    /// Edits a private room, notifies its members and resets its idle timeout. `former_member` is a removed member to
+    /// notify as well.
     pub(crate) fn change_private_room(
         &mut self,
         ctx: &mut ApplyContext<'_>,
         code: &PrivateRoomCode,
-        former: Option<SessionKey>,
+        former_member: Option<SessionKey>,
         change: impl FnOnce(&mut PrivateRoom) -> Result<EditResult, PrivateRoomRejection>,
     ) -> Result<(), Rejection> {
-        let changed = self.edit_private_room(ctx, code, former, change)?;
+        let changed = self.edit_private_room(ctx, code, former_member, change)?;
         if let Some(changed) = changed {
             ctx.emit(Effect::PrivateRoomChanged(changed));
         }
@@ -240,10 +240,10 @@ impl Machine {
         let code =
             self.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotIn)?.code.clone();
         let player = session.player;
-        let former = kicked_by.map(|_| session.clone());
+        let former_member = kicked_by.map(|_| session.clone());
         let mut is_closed = false;
         self.private_rooms.by_session.remove(session);
-        self.change_private_room(ctx, &code, former, |private_room| {
+        self.change_private_room(ctx, &code, former_member, |private_room| {
             private_room.players.retain(|member| member.session != *session);
             private_room.spectators.retain(|member| member.session != *session);
             let mut events = Vec::new();
@@ -339,7 +339,7 @@ impl Machine {
             let member = private_room.members().find(|member| can_replace(member))?;
             Some((private_room.code.clone(), member.session.clone()))
         });
-        let (code, former) = lost.ok_or(PrivateRoomRejection::NotIn)?;
+        let (code, former_member) = lost.ok_or(PrivateRoomRejection::NotIn)?;
         if self.queue.get(key).is_some() {
             return Err(PrivateRoomRejection::Queued.into());
         }
@@ -349,11 +349,12 @@ impl Machine {
             return Err(PrivateRoomRejection::Fighting.into());
         }
         self.change_private_room(ctx, &code, None, |private_room| {
-            let member = private_room.member_mut(&former).ok_or(PrivateRoomRejection::NotIn)?;
+            let member =
+                private_room.member_mut(&former_member).ok_or(PrivateRoomRejection::NotIn)?;
             (member.session, member.away) = (key.clone(), None);
             Ok(EditResult::Changed(Vec::new()))
         })?;
-        self.private_rooms.by_session.remove(&former);
+        self.private_rooms.by_session.remove(&former_member);
         self.private_rooms.by_session.insert(key.clone(), code);
         Ok(())
     }

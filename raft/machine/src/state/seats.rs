@@ -145,10 +145,10 @@ impl Machine {
             !lost.is_sibling(key) && (session.authenticated || lost.is_same_address(session))
         };
         let (id, seat) = self.newest_lost_seat(key, can_reclaim)?;
-        let former = self.rooms.get(id)?.seat(seat).session.clone();
+        let previous = self.rooms.get(id)?.seat(seat).session.clone();
         self.rooms.reseat(id, seat, key);
         self.rooms.edit(id)?.seat_mut(seat).bound = true;
-        self.refresh_ticket(&former);
+        self.refresh_ticket(&previous);
         self.refresh_ticket(key);
         ctx.emit(Effect::SeatBound { room: id, seat, session: key.clone() });
         Some((id, seat))

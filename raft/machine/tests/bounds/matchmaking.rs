@@ -77,7 +77,7 @@ fn change(session: &SessionKey, change: PrivateRoomChange) -> ChangePrivateRoom 
 fn blocks_per_player_are_limited() {
     let (mut world, keys) = world_with_players(BLOCKS_MAX + 2);
     let by = keys[0].player;
-    let block = |index: usize, blocked| BlockPlayer { by, whom: keys[index].player, blocked };
+    let block = |index: usize, blocked| BlockPlayer { by, target: keys[index].player, blocked };
     (1..=BLOCKS_MAX).for_each(|index| drop(world.ok(block(index, true))));
     world.assert_rejected(block(BLOCKS_MAX + 1, true), &Rejection::BlocksFull);
     world.ok(block(1, true));
@@ -101,8 +101,8 @@ fn rating_history_keeps_only_newest_battles() {
     let (view, rule_set) = (RatingsView::new(&world.records), QueueConfig::casual().rule_set);
     for key in &keys {
         let games = view.games(key.player, &rule_set, usize::MAX);
-        let kept = rooms.iter().rev().take(RATING_HISTORY_MAX as usize);
-        assert!(games.iter().map(|game| &game.room).eq(kept));
+        let stored = rooms.iter().rev().take(RATING_HISTORY_MAX as usize);
+        assert!(games.iter().map(|game| &game.room).eq(stored));
         assert_eq!(view.rating(key.player, &rule_set).unwrap().games(), battles);
     }
 }
@@ -111,11 +111,11 @@ fn rating_history_keeps_only_newest_battles() {
 fn synced_ratings_per_command_are_limited() {
     let (mut world, keys) = world_with_players(1);
     let (player, rule_set) = (keys[0].player, QueueConfig::casual().rule_set);
-    let kept = vec![(player, rule_set.clone(), 1); RATINGS_SYNCED_MAX + 1];
+    let stored = vec![(player, rule_set.clone(), 1); RATINGS_SYNCED_MAX + 1];
     let found = vec![(player, rule_set, Rating::new(WallTime(0))); RATINGS_SYNCED_MAX + 1];
-    world.ok(KeepRatings { kept: kept[1..].to_vec(), found: found[1..].to_vec() });
+    world.ok(KeepRatings { stored: stored[1..].to_vec(), found: found[1..].to_vec() });
     let too_many =
-        [KeepRatings { kept, found: Vec::new() }, KeepRatings { kept: Vec::new(), found }];
+        [KeepRatings { stored, found: Vec::new() }, KeepRatings { stored: Vec::new(), found }];
     for command in too_many {
         world.assert_rejected(command, &Rejection::InputInvalid);
     }

@@ -13,7 +13,7 @@ pub(crate) fn entries_of_level_6() -> Vec<(&'static str, Entry)> {
         ("ban-player", ban(BanTarget::Player(player("ann")), Some(9)).into()),
         ("ban-network", ban(network("192.0.2.0/24"), None).into()),
         ("ban-new-network", ban(network("2001:db8::/32"), None).into()),
-        ("lift-ban", LiftBan { whom: BanTarget::Player(player("ann")) }.into()),
+        ("lift-ban", LiftBan { target: BanTarget::Player(player("ann")) }.into()),
         ("erase-player", ErasePlayer { player: player("ann") }.into()),
     ];
     let named = |(number, (name, command))| {
@@ -45,5 +45,5 @@ fn network(text: &str) -> BanTarget {
 
 fn ban(target: BanTarget, days: Option<u64>) -> PutBan {
     let until = days.map(|days| WallTime(1_700_000_000_000 + days * 86_400_000));
-    PutBan { whom: target, until, reason: "cheäts".into(), by: "ops".into() }
+    PutBan { target, until, reason: "cheäts".into(), by: "ops".into() }
 }

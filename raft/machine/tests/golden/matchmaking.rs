@@ -31,7 +31,7 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
         (
             "keep-ratings",
             KeepRatings {
-                kept: vec![(player("ann"), "ranked".parse().unwrap(), 300)],
+                stored: vec![(player("ann"), "ranked".parse().unwrap(), 300)],
                 found: vec![(player("bob"), "ranked".parse().unwrap(), known(None))],
             }
             .into(),
@@ -56,7 +56,7 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
         ("party-watch", change(PrivateRoomChange::Watch)),
         ("party-play", change(PrivateRoomChange::Play { team: "[2]".into() })),
         ("party-configure", change(PrivateRoomChange::Configure { config: locked(), again: true })),
-        ("party-hand-over", change(PrivateRoomChange::HandOver { to: player("bob") })),
+        ("party-hand-over", change(PrivateRoomChange::TransferHost { to: player("bob") })),
         ("party-kick", change(PrivateRoomChange::Kick { player: player("bob") })),
         ("party-return", change(PrivateRoomChange::Return)),
         (
@@ -212,7 +212,7 @@ fn known(spread: Option<GlickoState>) -> Rating {
 }
 
 fn block(blocked: bool) -> BlockPlayer {
-    BlockPlayer { by: player("ann"), whom: player("kim"), blocked }
+    BlockPlayer { by: player("ann"), target: player("kim"), blocked }
 }
 
 fn config(rule_set: &str) -> PrivateRoomConfig {

@@ -39,9 +39,9 @@ pub(crate) fn command(step: BanStep, player: PlayerId, now: u64) -> Command {
     match step {
         BanStep::Put { is_network, for_ms } => {
             let until = for_ms.map(|ms| WallTime(now + ms));
-            PutBan { whom: target(is_network), until, reason: "x".into(), by: "y".into() }.into()
+            PutBan { target: target(is_network), until, reason: "x".into(), by: "y".into() }.into()
         }
-        BanStep::Lift { is_network } => LiftBan { whom: target(is_network) }.into(),
+        BanStep::Lift { is_network } => LiftBan { target: target(is_network) }.into(),
         BanStep::Erase => ErasePlayer { player }.into(),
     }
 }

@@ -100,13 +100,13 @@ pub(crate) fn command(
             JoinLine { join: join(TEAM_BYTES_MAX + 1), line: extreme_queue_config(), known: None }
                 .into()
         }
-        33 => BlockPlayer { by: session.player, whom: session.player, blocked: true }.into(),
-        34 => BlockPlayer { by: unknown_player, whom: session.player, blocked: true }.into(),
+        33 => BlockPlayer { by: session.player, target: session.player, blocked: true }.into(),
+        34 => BlockPlayer { by: unknown_player, target: session.player, blocked: true }.into(),
         35 => {
-            let kept = (session.player, extreme_queue_config().rule_set, u32::MAX);
-            let kept = vec![kept; RATINGS_SYNCED_MAX + usize::from(selector / 40 % 2)];
+            let stored = (session.player, extreme_queue_config().rule_set, u32::MAX);
+            let stored = vec![stored; RATINGS_SYNCED_MAX + usize::from(selector / 40 % 2)];
             let found = vec![(session.player, extreme_queue_config().rule_set, extreme_rating())];
-            KeepRatings { kept, found }.into()
+            KeepRatings { stored, found }.into()
         }
         36 => {
             let rule_set = extreme_queue_config().rule_set;

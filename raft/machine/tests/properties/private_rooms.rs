@@ -123,7 +123,7 @@ pub(crate) fn command(
                 PrivateRoomChange::Configure { config, again: step.is_authorised },
             )
         }
-        24 => (host().unwrap_or(session), PrivateRoomChange::HandOver { to: target }),
+        24 => (host().unwrap_or(session), PrivateRoomChange::TransferHost { to: target }),
         25 => (host().unwrap_or(session), PrivateRoomChange::Kick { player: target }),
         _ => (session, PrivateRoomChange::Return),
     };
@@ -137,8 +137,8 @@ fn team(is_invalid: bool) -> Arc<str> {
     "x".repeat(if is_invalid { TEAM_BYTES_MAX + 1 } else { 2 }).into()
 }
 
-/// Returns one of three configurations. One has a password and one is peer-to-peer. If `is_invalid` is set, the pack lock
-/// is oversized.
+/// Returns one of three configurations. One has a password and one is peer-to-peer. If `is_invalid` is set, the pack
+/// lock is oversized.
 fn config(variant: usize, is_invalid: bool) -> PrivateRoomConfig {
     let rule_set: RuleSetId = if variant == 1 { "ranked" } else { "casual" }.parse().unwrap();
     PrivateRoomConfig {

@@ -73,17 +73,18 @@ pub(crate) fn command(
         }
         QueueAction::Recheck { line: which } => {
             let held = machine.held_tickets().next().map(|it| (it.session.clone(), it.position));
-            let (session, place) = held.unwrap_or((session, 1));
+            let (session, position) = held.unwrap_or((session, 1));
             let keep =
                 |which| Readmission { team: "[]".into(), clocks, line: line(which), known: None };
-            RecheckTicket::new(session, place, active, which.map(keep).ok_or_else(String::new))
+            RecheckTicket::new(session, position, active, which.map(keep).ok_or_else(String::new))
                 .into()
         }
         QueueAction::Block { blocked } => {
-            BlockPlayer { by: session.player, whom: target, blocked }.into()
+            BlockPlayer { by: session.player, target, blocked }.into()
         }
         QueueAction::MarkSynced { games } => {
-            KeepRatings { kept: vec![(target, line(1).rule_set, games)], found: Vec::new() }.into()
+            KeepRatings { stored: vec![(target, line(1).rule_set, games)], found: Vec::new() }
+                .into()
         }
     }
 }

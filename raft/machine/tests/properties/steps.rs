@@ -158,18 +158,18 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         1 => (1..=NODES, 1..=NODES).prop_map(|(by, node)| Step::Gone { by, node }),
         1 => (0..5u8).prop_map(|player| Step::Create { player }),
         12 => (actor(), 0..3u8, 0..2u8, any::<bool>(), any::<bool>()).prop_map(
-            |(who, socket, address, chosen, authenticated)| {
-                Step::Open { actor: who, socket, address, chosen, authenticated }
+            |(actor, socket, address, chosen, authenticated)| {
+                Step::Open { actor, socket, address, chosen, authenticated }
             }
         ),
         5 => (actor(), prop::option::weighted(0.3, 0..3u8), grace())
-            .prop_map(|(who, socket, grace_ms)| Step::Close { actor: who, socket, grace_ms }),
+            .prop_map(|(actor, socket, grace_ms)| Step::Close { actor, socket, grace_ms }),
         12 => (actor(), prop::option::weighted(0.1, 0..9u8))
-            .prop_map(|(who, key)| Step::Join { actor: who, key }),
-        1 => actor().prop_map(|who| Step::Leave { actor: who }),
-        3 => actor().prop_map(|who| Step::Abandon { actor: who }),
+            .prop_map(|(actor, key)| Step::Join { actor, key }),
+        1 => actor().prop_map(|actor| Step::Leave { actor }),
+        3 => actor().prop_map(|actor| Step::Abandon { actor }),
         10 => (actor(), any::<usize>(), 0..9u8)
-            .prop_map(|(who, room, kind)| Step::Input { actor: who, room, kind }),
+            .prop_map(|(actor, room, kind)| Step::Input { actor, room, kind }),
         2 => (any::<usize>(), prop::bool::weighted(0.2))
             .prop_map(|(room, late)| Step::TickBattle { room, late }),
         3 => (any::<usize>(), prop::bool::weighted(0.2), 0..3u8)
@@ -177,7 +177,7 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         1 => (any::<usize>(), prop::bool::weighted(0.2), any::<bool>())
             .prop_map(|(room, late, with_message)| Step::Abort { room, late, with_message }),
         1 => (actor(), any::<bool>(), grace())
-            .prop_map(|(who, all, grace_ms)| Step::EndSessions { actor: who, all, grace_ms }),
+            .prop_map(|(actor, all, grace_ms)| Step::EndSessions { actor, all, grace_ms }),
         1 => (4..12u8).prop_map(|player| Step::CreateGuest { player }),
         4 => (4..12u8, any::<usize>(), lifetime())
             .prop_map(|(player, token, remaining_ms)| Step::Refresh { player, token, remaining_ms }),
@@ -193,7 +193,7 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         2 => any::<usize>().prop_map(|which| Step::Repeat { which }),
         1 => (1..=NODES, 0..4u64).prop_map(|(node, back)| Step::Floor { node, back }),
         8 => (any::<u8>(), actor(), any::<usize>(), id_kind())
-            .prop_map(|(selector, who, room, id_kind)| Step::Hostile { selector, actor: who, room, id_kind }),
+            .prop_map(|(selector, actor, room, id_kind)| Step::Hostile { selector, actor, room, id_kind }),
     ]
 }
 
@@ -222,14 +222,14 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<TimedStep>> {
 /// Generates steps in which most players are connected and most activity is in queues and private rooms.
 pub(crate) fn matchmaking_steps() -> impl Strategy<Value = Vec<TimedStep>> {
     let open =
-        |who| Step::Open { actor: who, socket: 0, address: 0, chosen: true, authenticated: false };
+        |actor| Step::Open { actor, socket: 0, address: 0, chosen: true, authenticated: false };
     let step = prop_oneof![
         6 => step(),
         6 => actor().prop_map(open),
         10 => queues::step().prop_map(Step::Queue),
         24 => private_rooms::step().prop_map(Step::PrivateRoom),
         2 => (actor(), prop_oneof![Just(0), Just(5_000)])
-            .prop_map(|(who, grace_ms)| Step::Close { actor: who, socket: None, grace_ms }),
+            .prop_map(|(actor, grace_ms)| Step::Close { actor, socket: None, grace_ms }),
         5 => (any::<usize>(), 0..3u8)
             .prop_map(|(room, winner)| Step::End { room, late: false, winner }),
         1 => Just(Step::Tick),

@@ -64,7 +64,7 @@ impl World {
             "ban" | "lift" => {
                 let target = self.ban_target(positional(args)?);
                 if name == "lift" {
-                    return Ok(LiftBan { whom: target }.into());
+                    return Ok(LiftBan { target }.into());
                 }
                 let until = args.take_key("until").map(number::<u64>).transpose()?;
                 let until = until.map(|until| WallTime(1_700_000_000_000 + until));
@@ -72,7 +72,7 @@ impl World {
                     Some(length) => "x".repeat(number(length)?).into(),
                     None => args.take_key("reason").unwrap_or("cheats").into(),
                 };
-                PutBan { whom: target, until, reason, by: "ops".into() }.into()
+                PutBan { target, until, reason, by: "ops".into() }.into()
             }
             "erase" => ErasePlayer { player: self.player(positional(args)?) }.into(),
             "tick-battle" | "end" | "abort" | "fail" | "state-digest" | "checkpoint" | "pause" => {

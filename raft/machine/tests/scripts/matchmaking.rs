@@ -49,13 +49,13 @@ impl World {
         let first = positional(args)?;
         if let "block" | "unblock" = name {
             let (by, target) = (self.player(first), self.player(positional(args)?));
-            return Ok(BlockPlayer { by, whom: target, blocked: name == "block" }.into());
+            return Ok(BlockPlayer { by, target, blocked: name == "block" }.into());
         }
         if name == "keep-ratings" {
             let rule_set: RuleSetId = positional(args)?.parse()?;
             let games = number(positional(args)?)?;
-            let kept = vec![(self.player(first), rule_set, games)];
-            return Ok(KeepRatings { kept, found: Vec::new() }.into());
+            let stored = vec![(self.player(first), rule_set, games)];
+            return Ok(KeepRatings { stored, found: Vec::new() }.into());
         }
         if name == "found-rating" {
             let rule_set: RuleSetId = positional(args)?.parse()?;
@@ -64,7 +64,7 @@ impl World {
             // The creation time is earlier than that of any rating created here.
             let rating = Rating { value, highest: value, wins, ..Rating::new(WallTime(0)) };
             let found = vec![(self.player(first), rule_set, rating)];
-            return Ok(KeepRatings { kept: Vec::new(), found }.into());
+            return Ok(KeepRatings { stored: Vec::new(), found }.into());
         }
         let session = self.session(first)?;
         Ok(match name {
@@ -94,7 +94,7 @@ impl World {
             "recheck" => {
                 let pack = pack(args.take_key("for").ok_or("for=PACK is missing")?);
                 let current = self.machine.ticket(&session).map_or(0, |ticket| ticket.position);
-                let place = args.take_key("place").map_or(Ok(current), number)?;
+                let position = args.take_key("place").map_or(Ok(current), number)?;
                 let verdict = match positional(args)? {
                     "refused" => Err("no".to_owned()),
                     name => {
@@ -102,7 +102,7 @@ impl World {
                         Ok(Readmission { team, clocks: CLOCKS, line, known: None })
                     }
                 };
-                RecheckTicket::new(session, place, pack, verdict).into()
+                RecheckTicket::new(session, position, pack, verdict).into()
             }
             _ => {
                 let change = self.private_room_change(args)?;
@@ -144,7 +144,7 @@ impl World {
             "play" => PrivateRoomChange::Play { team: "[]".into() },
             "return" => PrivateRoomChange::Return,
             "rules" => PrivateRoomChange::SetRules { rule_set: positional(args)?.parse()? },
-            "host" => PrivateRoomChange::HandOver { to: self.player(positional(args)?) },
+            "host" => PrivateRoomChange::TransferHost { to: self.player(positional(args)?) },
             "kick" => PrivateRoomChange::Kick { player: self.player(positional(args)?) },
             "configure" => {
                 let config = PrivateRoomConfig { rule_set: rule_set.parse()?, ..config(args)? };

@@ -108,5 +108,5 @@ impl MembershipChanger {
 
 /// Whether the member has acknowledged a message sent after `since`.
 fn has_acked_since(member: &MemberView, since: Instant) -> bool {
-    member.heard_ms.is_some_and(|ms| u128::from(ms) < since.elapsed().as_millis())
+    member.last_ack_ms.is_some_and(|ms| u128::from(ms) < since.elapsed().as_millis())
 }

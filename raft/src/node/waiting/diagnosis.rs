@@ -18,8 +18,8 @@ pub(super) async fn reason(peers: &Peers, node: u64, at: &str, error: &CallError
         CallError::Connect(_, at, HandshakeError::Io(error)) => (at.as_str(), describe_io_error(error)),
         CallError::Connect(_, at, HandshakeError::RejectedByPeer(reason)) if reason.contains(NOT_A_MEMBER) => {
             let own = peers.own.node;
-            let place = peers.address_book.addresses(own).into_iter().next().unwrap_or_else(|| "HOST:PORT".to_owned());
-            return not_a_member_message(own, &place, node, at);
+            let own_address = peers.address_book.addresses(own).into_iter().next().unwrap_or_else(|| "HOST:PORT".to_owned());
+            return not_a_member_message(own, &own_address, node, at);
         }
         CallError::Connect(_, at, HandshakeError::Rejected(reason) | HandshakeError::RejectedByPeer(reason))
             if reason.contains(WRONG_SECRET) =>
@@ -39,10 +39,10 @@ pub(super) async fn reason(peers: &Peers, node: u64, at: &str, error: &CallError
 }
 
 /// Message for a node that is not in a cluster and has reached a peer that is.
-pub(super) fn not_a_member_message(own: u64, place: &str, node: u64, at: &str) -> String {
+pub(super) fn not_a_member_message(own: u64, own_address: &str, node: u64, at: &str) -> String {
     format!(
         "node {node} at {at}: its data directory is not empty, and its cluster does not include this node. To add \
-         this node, run `serverv2 cluster add {own}={place}` there"
+         this node, run `serverv2 cluster add {own}={own_address}` there"
     )
 }
 

@@ -34,8 +34,8 @@ impl LinkThrottles {
         let to = |rates: &BTreeMap<Link, u64>| rates.keys().map(|link| link.to).collect();
         let (before, after): (BTreeSet<Endpoint>, BTreeSet<Endpoint>) =
             (to(&self.rates), to(&wanted));
-        let former: Vec<Link> = self.rates.keys().copied().collect();
-        for link in former {
+        let previous: Vec<Link> = self.rates.keys().copied().collect();
+        for link in previous {
             // Save the counter, because it is deleted with the queue below.
             let throttled_packets = self.throttled_packets(link, namespaces)?;
             self.throttled_packets.insert(link, throttled_packets);
@@ -71,14 +71,14 @@ impl LinkThrottles {
         link: Link,
         namespaces: &BTreeMap<Endpoint, NetNamespace>,
     ) -> Result<u64, HarnessError> {
-        let former = self.throttled_packets.get(&link).copied().unwrap_or_default();
+        let previous = self.throttled_packets.get(&link).copied().unwrap_or_default();
         let (true, Some(namespace)) = (self.rates.contains_key(&link), namespaces.get(&link.to))
         else {
-            return Ok(former);
+            return Ok(previous);
         };
         let output =
             run(tool("tc").args(["-s", "class", "show", "dev", &namespace.interface]), "")?;
-        Ok(former + over_limit(&output, &class_id(link.from)))
+        Ok(previous + over_limit(&output, &class_id(link.from)))
     }
 }
 

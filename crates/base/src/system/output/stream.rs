@@ -30,8 +30,8 @@ const LOSS_REPORT_INTERVAL: Duration = Duration::from_secs(10);
 type LossReporter = fn(u64, &str);
 static LOSS_REPORTER: OnceLock<LossReporter> = OnceLock::new();
 
-/// Sets the callback that reports dropped lines. Whatever `reporter` writes becomes the report. Without a callback, there
-/// is no report.
+/// Sets the callback that reports dropped lines. Whatever `reporter` writes becomes the report. Without a callback,
+/// there is no report.
 pub fn set_loss_reporter(reporter: LossReporter) {
     // A second call would set the same callback.
     let _ = LOSS_REPORTER.set(reporter);

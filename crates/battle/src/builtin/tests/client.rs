@@ -62,8 +62,8 @@ impl Client {
         read.as_object_mut().unwrap().remove("sequenceId");
         for (seat, team) in teams.iter().enumerate() {
             let last = self.last.as_ref().map_or(&[][..], |last| &last.players[seat].team);
-            let pets = team.iter().enumerate().map(|(place, pet)| match last.get(place) {
-                Some(same) if same == pet => previous["players"][seat]["team"][place].take(),
+            let pets = team.iter().enumerate().map(|(index, pet)| match last.get(index) {
+                Some(same) if same == pet => previous["players"][seat]["team"][index].take(),
                 _ => json_round_trip(pet),
             });
             read["players"][seat]["team"] = pets.collect();

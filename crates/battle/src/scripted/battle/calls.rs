@@ -15,7 +15,7 @@ use serverv2_rules::{
 
 use super::super::describe_error;
 use super::views::{BattleAtMessage, IntermediateViews, rules_viewer};
-use super::{ScriptedBattle, Status};
+use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{CallContext, Sink, reason_on_wire};
 use crate::message::{AnyEvent, Message, Recipients};
 
@@ -136,7 +136,7 @@ impl ScriptedBattle {
             return;
         }
         if let Some(end) = &end {
-            self.status = Status::Ended;
+            self.status = Lifecycle::Ended;
             self.clocks.stop();
             let winner = end.winner.map(|seat| Seat::BOTH[seat.min(1)]);
             self.outcome = Some(Outcome { winner, reason: parse_end_reason(&end.reason) });

@@ -11,7 +11,7 @@ use serverv2_rules::rng::input_seed;
 use super::super::call_log::CallLog;
 use super::super::describe_error;
 use super::calls::call_context;
-use super::{ScriptedBattle, Status};
+use super::{Lifecycle, ScriptedBattle};
 use crate::clocks::Clocks;
 
 /// Minimum CPU time that the rules use between two checkpoints. A rebuild repeats less work than this, because it
@@ -36,7 +36,7 @@ struct SavedBattle {
 impl ScriptedBattle {
     /// See [`Battle::save_if_due`](super::Battle::save_if_due).
     pub(super) fn saved(&mut self) -> Option<Box<RawValue>> {
-        let is_running = self.status == Status::On && self.fault.is_none();
+        let is_running = self.status == Lifecycle::On && self.fault.is_none();
         let battle_handle = self.battle_handle.get_mut();
         let before = battle_handle.cpu();
         if !is_running
@@ -89,7 +89,7 @@ impl ScriptedBattle {
             );
         }
         self.saved_at = battle_handle.cpu();
-        self.status = Status::On;
+        self.status = Lifecycle::On;
         (self.clocks, self.offers, self.chosen) = (clocks, offers, chosen);
         (self.next_sequence, self.hidden_counts) = (next_sequence, unheard);
         (self.last, self.call_log) = (last, diary);

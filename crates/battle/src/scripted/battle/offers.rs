@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 use serverv2_machine::Seat;
 
-use super::{SURRENDER, ScriptedBattle, Status};
+use super::{Lifecycle, SURRENDER, ScriptedBattle};
 use crate::engine::{Selection, Verdict, Viewer, Visible};
 use crate::selection;
 use crate::view::View;
@@ -22,7 +22,7 @@ impl ScriptedBattle {
         selection: &Selection,
     ) -> Result<Option<Arc<str>>, Verdict> {
         let Selection::Own(choice) = selection else { return Err(Verdict::NotLegal) };
-        if self.status != Status::On || self.fault.is_some() {
+        if self.status != Lifecycle::On || self.fault.is_some() {
             return Err(Verdict::NotLegal);
         }
         if let Some(offer) = find(&self.offers[seat.index()], choice) {
@@ -34,7 +34,8 @@ impl ScriptedBattle {
         if is_surrender { Ok(None) } else { Err(Verdict::NotLegal) }
     }
 
-    /// See [`Battle::resolve`](super::Battle::resolve). The Raft log gets the offer's own text, which every build accepts.
+    /// See [`Battle::resolve`](super::Battle::resolve). The Raft log gets the offer's own text, which every build
+    /// accepts.
     pub(super) fn resolve_choice(
         &self,
         seat: Seat,

@@ -12,7 +12,7 @@ use serverv2_rules::{
 
 use super::super::describe_error;
 use super::calls::call_context;
-use super::{ScriptedBattle, Status};
+use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{Viewer, Visible};
 use crate::view::{ScriptedView, View};
 
@@ -60,8 +60,8 @@ pub(super) struct IntermediateViews {
     last: Vec<(RulesViewer, usize)>,
 }
 
-/// A view that is edited message by message. The previous version stays in use until the next delta is computed, so edits
-/// alternate between two copies instead of cloning the view each time.
+/// A view that is edited message by message. The previous version stays in use until the next delta is computed, so
+/// edits alternate between two copies instead of cloning the view each time.
 struct DoubleBuffer {
     front: Arc<Json>,
     /// The previous version, and the changes that turn it into `front`.
@@ -167,7 +167,7 @@ impl ScriptedBattle {
             .filter(|rules_viewer| !current.contains_key(rules_viewer.name()));
         let missing: Vec<RulesViewer> = missing.collect();
         if missing.len() > 1
-            && let Ok(reply) = self.call_rules(&RulesCommand::Look, &missing)
+            && let Ok(reply) = self.call_rules(&RulesCommand::View, &missing)
         {
             self.views.get_mut().add(reply.views);
         }
@@ -188,11 +188,11 @@ impl ScriptedBattle {
             }
         };
         let mut view = battle_handle
-            .execute(&RulesCommand::Look, &call_context(&seed, now, &[rules_viewer]))?
+            .execute(&RulesCommand::View, &call_context(&seed, now, &[rules_viewer]))?
             .views
             .remove(rules_viewer.name());
         if let Some(Json::Object(view)) = &mut view {
-            let status = if self.status == Status::Ended { "Ended" } else { "Unstarted" };
+            let status = if self.status == Lifecycle::Ended { "Ended" } else { "Unstarted" };
             view.insert("status".into(), status.into());
             view.insert("currentTurn".into(), 0.into());
             if let Some(phase) = view.get_mut("currentPhase").filter(|_| status == "Ended") {
@@ -222,7 +222,7 @@ impl Visible for ScriptedBattle {
         }
         let state = match has_started {
             true => self
-                .call_rules(&RulesCommand::Look, &[rules_viewer])
+                .call_rules(&RulesCommand::View, &[rules_viewer])
                 .map(|mut it| it.views.remove(rules_viewer.name())),
             false => self.preview(rules_viewer),
         };

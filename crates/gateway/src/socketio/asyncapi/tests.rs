@@ -58,14 +58,14 @@ fn edge_values() -> impl Strategy<Value = Value> {
 /// Replaces or removes values at some positions in a payload.
 fn mutate(form: &Value, mutations: &[(prop::sample::Index, Option<Value>)]) -> Value {
     let mut form = form.clone();
-    for (place, value) in mutations {
+    for (pointer, value) in mutations {
         let mut all = Vec::new();
         collect_pointers(&form, "", &mut all);
-        let path = place.get(&all).clone();
+        let path = pointer.get(&all).clone();
         match (value, path.rsplit_once('/')) {
             (Some(value), _) => {
-                if let Some(place) = form.pointer_mut(&path) {
-                    *place = value.clone();
+                if let Some(slot) = form.pointer_mut(&path) {
+                    *slot = value.clone();
                 }
             }
             (None, Some((parent, key))) => {

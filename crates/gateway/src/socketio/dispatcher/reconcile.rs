@@ -2,7 +2,7 @@
 //!
 //! The state is read once, atomically. Effects up to that index are reflected in it and are no longer delivered, so
 //! nothing is sent twice. Any of them that concern a socket are replaced by the notifications sent here. Battles catch
-//! up by input number (`battle/host/worker.rs`).
+//! up by input number (`crates/battle/src/host/worker.rs`).
 
 use std::sync::Arc;
 

@@ -12,8 +12,7 @@ use crate::rest::reports::rows::round_two_decimals;
 
 /// A player's rating in one rule set.
 #[derive(Serialize, ToSchema)]
-#[schema(as = PlayerRating)]
-pub(super) struct RatingRow {
+pub(super) struct PlayerRating {
     player_id: String,
     pub(super) rule_set_id: String,
     pub(super) elo_rating: u32,
@@ -29,7 +28,7 @@ pub(super) struct RatingRow {
     rank: u64,
 }
 
-impl RatingRow {
+impl PlayerRating {
     pub(super) fn new(
         player: PlayerId,
         RankedRating { rule_set, rating, rank }: RankedRating,
@@ -89,7 +88,7 @@ fn win_rate(rating: &Rating) -> f64 {
 /// Statistics over all ratings of one rule set.
 #[derive(Serialize, ToSchema)]
 #[schema(as = RatingStatistics)]
-pub(super) struct StatisticsRow {
+pub(super) struct RatingStatisticsRow {
     total_players: u64,
     average_elo: f64,
     highest_elo: u32,
@@ -98,7 +97,7 @@ pub(super) struct StatisticsRow {
     total_games: u64,
 }
 
-impl StatisticsRow {
+impl RatingStatisticsRow {
     pub(super) fn new(statistics: &RatingStatistics) -> Self {
         Self {
             total_players: statistics.players,

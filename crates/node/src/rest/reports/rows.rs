@@ -217,8 +217,7 @@ impl<'a> FoundRow<'a> {
 /// Statistics over all ended battles whose reports are still stored.
 // The result of `get_battle_statistics`.
 #[derive(Serialize, ToSchema)]
-#[schema(as = BattleStatistics)]
-pub(super) struct StatisticsRow {
+pub(super) struct BattleStatistics {
     total_battles: u64,
     total_players: u64,
     battles_today: u64,
@@ -226,7 +225,7 @@ pub(super) struct StatisticsRow {
     avg_battle_duration: f64,
 }
 
-impl StatisticsRow {
+impl BattleStatistics {
     pub(super) fn new(statistics: &ReportStatistics) -> Self {
         let average = statistics.seconds as f64 / statistics.battles.max(1) as f64;
         Self {

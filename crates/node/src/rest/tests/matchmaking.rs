@@ -212,8 +212,8 @@ async fn explain_reports_reason_and_time_until_match() {
         assert!(explanation.contains(part), "{part}: {explanation}");
     }
 
-    let whom = format!("/api/v1/players/{bob}/blocks/{ann}");
-    assert_eq!(node.request(Method::PUT, &whom).await.status, 200);
+    let block_path = format!("/api/v1/players/{bob}/blocks/{ann}");
+    assert_eq!(node.request(Method::PUT, &block_path).await.status, 200);
     assert_eq!(node.explain(&ann).await["tickets"][0]["reason"], "nobody_allowed");
     let leave = LeaveQueue { session: session(&bob) };
     node.app().cluster.propose(leave, None).await.unwrap();
@@ -262,8 +262,8 @@ async fn player_can_block_and_unblock() {
         let mut entropy = [0; 32];
         // Each ID character takes six bits of a byte.
         (entropy[0], entropy[1]) = ((number & 63) as u8, (number >> 6) as u8);
-        let whom = PlayerId(NanoId::from_entropy(&entropy));
-        let block = BlockPlayer { by: ann.parse().unwrap(), whom, blocked: true };
+        let target = PlayerId(NanoId::from_entropy(&entropy));
+        let block = BlockPlayer { by: ann.parse().unwrap(), target, blocked: true };
         node.app().cluster.propose(block, None).await.unwrap();
     }
     put(&bob).await.assert_error(409, "最多只能屏蔽100名玩家", "BLOCKS_FULL");

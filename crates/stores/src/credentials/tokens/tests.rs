@@ -222,12 +222,12 @@ fn oversized_token_is_rejected() {
 proptest! {
     /// Changing any byte invalidates a token. This includes the unused bits in the last character of the signature.
     #[test]
-    fn tampered_token_is_rejected(place in any::<usize>(), byte in 1..=127u8) {
+    fn tampered_token_is_rejected(index in any::<usize>(), byte in 1..=127u8) {
         let keys = keys("secret");
         let text = keys.sign(&issued(Some("a@b.co"))).access;
         let mut bytes = text.clone().into_bytes();
-        let place = place % bytes.len();
-        bytes[place] = byte;
+        let index = index % bytes.len();
+        bytes[index] = byte;
         let other = String::from_utf8(bytes).unwrap();
         prop_assert_eq!(keys.access(&other, NOW_MS).is_ok(), other == text);
     }

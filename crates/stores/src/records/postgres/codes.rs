@@ -5,8 +5,8 @@
 //! rate limit counters have no column there and are stored in separate tables. A plain-text code written by the Node
 //! server stays valid until it expires. All operations on the code of one email address are serialised.
 //!
-//! `maybe_committed` means that the response to an earlier attempt was lost: the operation may have committed and must not take
-//! effect twice.
+//! `maybe_committed` means that the response to an earlier attempt was lost: the operation may have committed and must
+//! not take effect twice.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! Accounts, stored in the `players` table.
 //!
-//! `maybe_committed` means that the response to an earlier attempt was lost: the operation may have committed and must not take
-//! effect twice.
+//! `maybe_committed` means that the response to an earlier attempt was lost: the operation may have committed and must
+//! not take effect twice.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -129,12 +129,12 @@ impl PgPool {
 
     /// Starts a transaction on the given idle connection.
     async fn probe(&self, connection: &PgConnection, deadline: Instant) -> ProbeOutcome {
-        let to_outcome = |begun: Result<(), _>| {
-            if begun.is_ok() { ProbeOutcome::Alive } else { ProbeOutcome::Dead }
+        let to_outcome = |result: Result<(), _>| {
+            if result.is_ok() { ProbeOutcome::Alive } else { ProbeOutcome::Dead }
         };
         let mut beginning = std::pin::pin!(connection.client.batch_execute(BEGIN));
-        if let Ok(begun) = timeout(LIVENESS_TIMEOUT, &mut beginning).await {
-            return to_outcome(begun);
+        if let Ok(result) = timeout(LIVENESS_TIMEOUT, &mut beginning).await {
+            return to_outcome(result);
         }
         let another = async {
             match self.begin_on_new().await {
@@ -143,7 +143,7 @@ impl PgPool {
             }
         };
         tokio::select! {
-            begun = beginning => to_outcome(begun),
+            result = beginning => to_outcome(result),
             connection = another => ProbeOutcome::Replaced(connection),
             () = sleep_until(deadline) => ProbeOutcome::TimedOut,
         }

@@ -42,13 +42,15 @@ impl From<io::Error> for PgTlsError {
 }
 
 /// Builds a connector. Reads the certificates each time, because they may have changed.
-pub(super) fn connector(wish: &PostgresTlsOptions) -> Result<PgTlsConnector, PgTlsError> {
-    let file = match &wish.authorities {
+pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, PgTlsError> {
+    let file = match &options.authorities {
         None | Some(RootCertificates::System) => None,
         Some(RootCertificates::Inline(text)) => Some(text.clone().into_bytes()),
         Some(RootCertificates::File(path)) => match std::fs::read(path) {
             Ok(text) => Some(text),
-            Err(error) if error.kind() == io::ErrorKind::NotFound && !wish.mode.must_verify() => {
+            Err(error)
+                if error.kind() == io::ErrorKind::NotFound && !options.mode.must_verify() =>
+            {
                 None
             }
             Err(error) => return Err(read_error("sslrootcert", &error)),
@@ -63,11 +65,11 @@ pub(super) fn connector(wish: &PostgresTlsOptions) -> Result<PgTlsConnector, PgT
         // A certificate that is not a CA certificate may still be the server's own.
         roots.add_parsable_certificates(own.iter().cloned());
     } else {
-        roots = default_roots(wish.authorities == Some(RootCertificates::System)).clone();
+        roots = default_roots(options.authorities == Some(RootCertificates::System)).clone();
     }
-    let check = match wish.mode {
+    let check = match options.mode {
         SslMode::VerifyFull => VerifyMode::Name,
-        _ if wish.mode.must_verify() || file.is_some() => VerifyMode::Authority,
+        _ if options.mode.must_verify() || file.is_some() => VerifyMode::Authority,
         _ => VerifyMode::Skip,
     };
     let provider = crypto_provider();
@@ -78,7 +80,7 @@ pub(super) fn connector(wish: &PostgresTlsOptions) -> Result<PgTlsConnector, PgT
         .with_custom_certificate_verifier(Arc::new(ServiceCertVerifier::new(
             provider, roots, own, check,
         )));
-    let mut config = match &wish.client {
+    let mut config = match &options.client {
         None => config.with_no_client_auth(),
         Some((certificate, key)) => {
             let read = |name, path: &str| match path.trim_start().starts_with("-----BEGIN") {
@@ -95,7 +97,7 @@ pub(super) fn connector(wish: &PostgresTlsOptions) -> Result<PgTlsConnector, PgT
                 .map_err(|error| PgTlsError::new(format!("sslcert and sslkey: {error}")))?
         }
     };
-    if wish.is_direct {
+    if options.is_direct {
         config.alpn_protocols = vec![b"postgresql".to_vec()];
     }
     Ok(PgTlsConnector { config: Arc::new(config), needs_name: check == VerifyMode::Name })

@@ -1,8 +1,8 @@
 //! Ratings, stored in `player_elo_ratings`. They are read for all players, and written for those who have played on
 //! this cluster.
 //!
-//! The table is updated shortly after a battle ends. Callers therefore pass the ratings that it lacks ([`UnwrittenRatings`]), and
-//! each query overlays them on the stored rows.
+//! The table is updated shortly after a battle ends. Callers therefore pass the ratings that it lacks
+//! ([`UnwrittenRatings`]), and each query overlays them on the stored rows.
 
 use std::sync::Arc;
 
@@ -67,7 +67,8 @@ impl UnwrittenRatings {
     }
 }
 
-/// SQL that turns the arrays of a [`UnwrittenRatings`], from parameter 2 on, into table rows. Parameter 1 is the rule set.
+/// SQL that turns the arrays of a [`UnwrittenRatings`], from parameter 2 on, into table rows. Parameter 1 is the rule
+/// set.
 macro_rules! overlay_rows {
     () => {
         "select id as player_id, elo::integer as elo_rating, (wins + losses + draws)::integer as games_played, \

@@ -73,9 +73,11 @@ async fn write_batch(
     let is_written = |player: PlayerId, rule_set: &RuleSetId| {
         !found.iter().any(|(other, by, _)| *other == player && by == rule_set)
     };
-    let kept = unwritten.into_iter().filter(|(player, rule_set, _)| is_written(*player, rule_set));
-    let kept = kept.map(|(player, rule_set, rating)| (player, rule_set, rating.games())).collect();
-    match cluster.propose(KeepRatings { kept, found }, None).await {
+    let stored =
+        unwritten.into_iter().filter(|(player, rule_set, _)| is_written(*player, rule_set));
+    let stored =
+        stored.map(|(player, rule_set, rating)| (player, rule_set, rating.games())).collect();
+    match cluster.propose(KeepRatings { stored, found }, None).await {
         Ok(_) => Ok(has_more),
         Err(ProposeError::Stopped) => Err(RatingWriteError::Stopped),
         Err(error) => {

@@ -36,7 +36,7 @@ fn add_ticket(machine: &mut Machine, name: &str, position: u64, search_at: Optio
     machine.queue.put(&session, ticket);
     let config = QueueConfig { rule_set: name.parse().unwrap(), ..QueueConfig::casual() };
     machine.queue.lines.put(&session, config, RATING_START);
-    machine.queue.lines.stands.get_mut(&session).unwrap().look_at = search_at;
+    machine.queue.lines.entries.get_mut(&session).unwrap().search_at = search_at;
 }
 
 #[test]
