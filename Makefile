@@ -92,7 +92,7 @@ test-clients: ## Tests with socket.io-client, python-socketio and a browser.
 
 mixed: ## Play a battle during a rolling upgrade from the commit PREVIOUS to this version.
 	SERVERV2_PREVIOUS="$$(bash tests/setup/previous.sh "$(PREVIOUS)" "$(abspath $(TARGET_DIR))/previous")" \
-		cargo test --locked --workspace --test it -- --ignored a_real_older_build
+		cargo test --locked --workspace --test it -- --ignored real_older_build
 
 compose-test: ## Kill and partition the containers of docker-compose.yml during battles. Needs root on Debian.
 	@bash tests/setup/debian.sh

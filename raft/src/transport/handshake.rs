@@ -185,8 +185,8 @@ pub(crate) async fn accept(
     let (hello, _) = wanted(receive(stream, FrameKind::Hello).await?)?;
     let check = |peer: Hello| own.check(&peer, PeerRole::Member).map(|()| peer);
     let peer_hello = decode(&hello);
-    if let Ok(own_hello) = &peer_hello
-        && own.self_probe_nonce.lock().take_if(|nonce| *nonce == own_hello.nonce).is_some()
+    if let Ok(hello) = &peer_hello
+        && own.self_probe_nonce.lock().take_if(|nonce| *nonce == hello.nonce).is_some()
     {
         return Err(io::Error::other("this node connected to itself").into());
     }
@@ -308,8 +308,8 @@ impl NodeIdentity {
 }
 
 impl From<Hello> for PeerInfo {
-    fn from(own_hello: Hello) -> Self {
-        Self { node: own_hello.node, dir: own_hello.dir, in_cluster: own_hello.cluster.is_some() }
+    fn from(hello: Hello) -> Self {
+        Self { node: hello.node, dir: hello.dir, in_cluster: hello.cluster.is_some() }
     }
 }
 
@@ -359,8 +359,8 @@ async fn receive(stream: &mut Stream, wanted: FrameKind) -> Result<HandshakeFram
             if length > rest.len() {
                 return Err(frame::invalid("Welcome frame truncated").into());
             }
-            let (own_hello, proof) = rest.split_at(length);
-            Ok(HandshakeFrame::Expected(own_hello.to_vec(), proof.to_vec()))
+            let (payload, proof) = rest.split_at(length);
+            Ok(HandshakeFrame::Expected(payload.to_vec(), proof.to_vec()))
         }
         (kind, body) if kind == wanted => Ok(HandshakeFrame::Expected(body, Vec::new())),
         (kind, _) => {
