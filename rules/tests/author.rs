@@ -82,10 +82,10 @@ fn run_replay(
 ) -> (Option<BattleProblem>, String) {
     let options = ReplayOptions { interactive: typed.is_some(), colours: false };
     let mut out = Vec::new();
-    let run_replay =
+    let result =
         replay(pool, recorded, &options, &mut typed.unwrap_or_default().as_bytes(), &mut out)
             .unwrap();
-    (run_replay.problem, String::from_utf8(out).unwrap())
+    (result.problem, String::from_utf8(out).unwrap())
 }
 
 /// Records a battle in which both players take three coins each turn.

@@ -13,9 +13,8 @@ async fn queried(server: &Server, command: &[&str]) -> Value {
 
 /// Creates a console token. Returns the console's URL and the `Authorization` header value.
 async fn console_token(server: &Server, extra_args: &[&str]) -> (String, String) {
-    let console_token =
-        queried(server, &[&["console", "--name", "Ann"], extra_args].concat()).await;
-    let url = console_token["url"].as_str().expect("the output has a URL");
+    let output = queried(server, &[&["console", "--name", "Ann"], extra_args].concat()).await;
+    let url = output["url"].as_str().expect("the output has a URL");
     let (console, token) = url.split_once("#token=").expect("the URL has a token");
     (console.to_owned(), format!("Bearer {token}"))
 }

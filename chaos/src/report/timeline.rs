@@ -104,7 +104,7 @@ fn lives(evidence: &Evidence, node: usize) -> Vec<(f64, f64)> {
 
 /// Returns a node's Raft status at each point where it changes.
 fn standing(evidence: &Evidence, node: usize) -> Vec<(f64, u64, bool, bool)> {
-    let of_node = evidence.samples.iter().filter(|(_, event_node, _)| *event_node == node);
+    let of_node = evidence.samples.iter().filter(|(_, sampled_node, _)| *sampled_node == node);
     let mut standing: Vec<(f64, u64, bool, bool)> = Vec::new();
     for (at, _, status) in of_node {
         let leads = status.leader == Some(evidence.id_at(node, *at));

@@ -94,14 +94,14 @@ impl SnapshotScheduler {
                 let newest = metrics.snapshot.map(|at| at.index);
                 let applied = metrics.last_applied.map_or(0, |at| at.index);
                 let grown = applied.saturating_sub(newest.unwrap_or(0));
-                let is_requested = requested_at.is_some_and(|at| at == newest);
+                let is_triggered = requested_at.is_some_and(|at| at == newest);
                 let is_postponed = || {
                     let (last, max_lag) = (metrics.last_log_index.unwrap_or(0), self.keep / 2);
                     let progress = metrics.replication.as_ref();
                     grown < self.entries.saturating_mul(POSTPONE_FACTOR_MAX)
                         && self.receivers.need_log(progress, last, max_lag, environment::now())
                 };
-                (grown >= self.entries && !is_requested && !is_postponed()).then_some(newest)
+                (grown >= self.entries && !is_triggered && !is_postponed()).then_some(newest)
             };
             if let Some(newest) = due {
                 requested_at = Some(newest);

@@ -254,13 +254,13 @@ impl PeerServer {
         let failed = |error: &dyn std::fmt::Display| PeerResponse::Failed(error.to_string());
         match request {
             PeerRequest::Append(request) => {
-                let last_received = environment::now();
-                let _heartbeat_guard = self.election_timer.record_message(peer, last_received);
+                let received_at = environment::now();
+                let _heartbeat_guard = self.election_timer.record_message(peer, received_at);
                 match self.raft.append_entries(request).await {
                     Ok(response) => {
                         if !matches!(response, openraft::raft::AppendEntriesResponse::HigherVote(_))
                         {
-                            self.clock.record_leader_contact(last_received);
+                            self.clock.record_leader_contact(received_at);
                         }
                         PeerResponse::Append(response)
                     }

@@ -281,9 +281,8 @@ pub(super) fn find_leak(
     };
     let name = viewer.name();
     let view_label = "their view";
-    if let Some(check_player_leak) = answer.views.get(name).and_then(|view| found(view, view_label))
-    {
-        return Some(check_player_leak);
+    if let Some(leak) = answer.views.get(name).and_then(|view| found(view, view_label)) {
+        return Some(leak);
     }
     let mut message = answer
         .messages

@@ -155,8 +155,8 @@ async fn password_is_used_and_never_logged() {
         "+@all",
     ]));
     let url = format!("redis://game:game-password@127.0.0.1:{}", redis.port());
-    let own_prefix = Options::default().env("REDIS_KEY_PREFIX", "arcadia:b:");
-    let named = own_prefix.env("REDIS_URL", &url).start().await;
+    let prefixed = Options::default().env("REDIS_KEY_PREFIX", "arcadia:b:");
+    let named = prefixed.env("REDIS_URL", &url).start().await;
     wait_for_status(&named, "healthy").await;
     for node in [&wrong, &server, &named] {
         assert!(

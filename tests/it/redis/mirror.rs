@@ -89,15 +89,15 @@ async fn mirrored_connection_is_newest_open_socket_of_session() {
     let server = Options::default().env("REDIS_URL", redis.url()).start().await;
     let older = TestPlayer::new(&server, 0).await;
     let newer = ClientBuilder::player(&server, &older.id).session(&older.session).open().await;
-    let is_mirrored = async |socket: String| {
+    let wait_until_mirrored = async |socket: String| {
         let seen = || async { MirrorSnapshot::read(&redis).connections.remove(&older.id) };
         let has_socket =
             |fields: &Option<Fields>| fields.as_ref().is_some_and(|it| it["socketId"] == socket);
         eventually("this socket in the mirror", seen, has_socket).await
     };
-    is_mirrored(newer.socket_id()).await;
+    wait_until_mirrored(newer.socket_id()).await;
     newer.leave().await;
-    is_mirrored(older.client.socket_id()).await;
+    wait_until_mirrored(older.client.socket_id()).await;
 }
 
 #[tokio::test]

@@ -168,15 +168,11 @@ fn escaped(
     if !text.contains(is_control) {
         return Cow::Borrowed(text);
     }
-    let mut escape_controls = String::with_capacity(text.len() + 16);
+    let mut result = String::with_capacity(text.len() + 16);
     for character in text.chars() {
-        if is_control(character) {
-            escape_controls += &escape(character)
-        } else {
-            escape_controls.push(character)
-        }
+        if is_control(character) { result += &escape(character) } else { result.push(character) }
     }
-    Cow::Owned(escape_controls)
+    Cow::Owned(result)
 }
 
 /// Returns whether a terminal or an editor interprets the character instead of displaying it.

@@ -69,9 +69,9 @@ mod tests {
             (Purpose::Bind, "绑定邮箱验证码 - 阿卡迪亚永恒"),
             (Purpose::Recover, "恢复玩家ID验证码 - 阿卡迪亚永恒"),
         ] {
-            let code_email = code_email("123456", purpose, None);
-            assert_eq!(code_email.subject, subject);
-            for part in [&code_email.text, &code_email.html] {
+            let email = code_email("123456", purpose, None);
+            assert_eq!(email.subject, subject);
+            for part in [&email.text, &email.html] {
                 assert!(part.contains("123456") && part.contains(purpose_text(purpose)), "{part}");
             }
         }
@@ -79,9 +79,9 @@ mod tests {
 
     #[test]
     fn player_name_is_never_treated_as_markup_or_placeholder() {
-        let code_email = code_email("123456", Purpose::Bind, Some("<b>{code}&\"'"));
-        assert!(code_email.text.contains("您好，<b>{code}&\"'："));
-        assert!(code_email.html.contains("您好，&lt;b&gt;{code}&amp;&quot;&#39;："));
-        assert!(!code_email.html.contains("<b>{"));
+        let email = code_email("123456", Purpose::Bind, Some("<b>{code}&\"'"));
+        assert!(email.text.contains("您好，<b>{code}&\"'："));
+        assert!(email.html.contains("您好，&lt;b&gt;{code}&amp;&quot;&#39;："));
+        assert!(!email.html.contains("<b>{"));
     }
 }

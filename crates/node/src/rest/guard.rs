@@ -158,8 +158,8 @@ pub(super) fn signed_claims(app: &App, headers: &HeaderMap) -> Result<Claims, Ap
 
 async fn verify_token(app: &App, text: &str) -> Result<Claims, ApiError> {
     let blacklist = app.blacklist.as_deref();
-    let verify_token = access::accept_shared(&app.tokens, &app.cluster, blacklist, text).await;
-    verify_token.map_err(|error| match error {
+    let verified = access::accept_shared(&app.tokens, &app.cluster, blacklist, text).await;
+    verified.map_err(|error| match error {
         TokenRejection::Invalid | TokenRejection::Revoked => token_invalid(),
         TokenRejection::Stale => ApiError::unavailable(),
     })

@@ -251,7 +251,7 @@ pub(crate) async fn serve_http<S>(
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let serve_http = service_fn(move |request: hyper::Request<Incoming>| {
+    let handler = service_fn(move |request: hyper::Request<Incoming>| {
         let (service, handle) = (service.clone(), handle.clone());
         handle.start_request(request.headers());
         async move {
@@ -269,7 +269,7 @@ pub(crate) async fn serve_http<S>(
         // The stream has its own timeout, which distinguishes slow headers from an idle connection.
         .header_read_timeout(None)
         .max_buf_size(HEADER_BYTES_MAX)
-        .serve_connection(TokioIo::new(stream), serve_http)
+        .serve_connection(TokioIo::new(stream), handler)
         .with_upgrades();
     let mut connection = pin!(connection);
     let ended = tokio::select! {

@@ -344,8 +344,8 @@ impl Machine {
         let socket_nodes: Vec<NodeId> = socket_nodes.collect();
         let best = |is_eligible: &dyn Fn(NodeId) -> bool| {
             let all = self.nodes.iter().map(|(id, _)| id).filter(|id| is_eligible(*id));
-            let socket_nodes = socket_nodes.iter().copied().find(|id| is_eligible(*id));
-            socket_nodes.or_else(|| all.min_by_key(|id| (load(*id), *id)))
+            let preferred = socket_nodes.iter().copied().find(|id| is_eligible(*id));
+            preferred.or_else(|| all.min_by_key(|id| (load(*id), *id)))
         };
         best(&|id| self.nodes.is_active(id)).or_else(|| best(&|id| self.nodes.is_live(id)))
     }

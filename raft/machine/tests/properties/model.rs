@@ -98,11 +98,8 @@ impl EffectModel {
         prop_assert!(pair.access != pair.refresh);
         prop_assert_eq!(pair.access.family(), pair.refresh.family());
         for token in [pair.access, pair.refresh] {
-            let issued_tokens = (player.id, *pair);
-            prop_assert_eq!(
-                self.issued_tokens.entry(token).or_insert(issued_tokens),
-                &issued_tokens
-            );
+            let issued = (player.id, *pair);
+            prop_assert_eq!(self.issued_tokens.entry(token).or_insert(issued), &issued);
         }
         Ok(())
     }

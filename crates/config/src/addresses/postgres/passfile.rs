@@ -16,8 +16,7 @@ pub(super) fn password(
     [user, database]: [Option<&str>; 2],
     warnings: &mut Vec<String>,
 ) -> Option<String> {
-    let default_file =
-        || std::env::var_os("HOME").map(|default_file| PathBuf::from(default_file).join(".pgpass"));
+    let default_file = || std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".pgpass"));
     let file = file.map(PathBuf::from).or_else(default_file)?;
     let metadata = std::fs::metadata(&file).ok().filter(std::fs::Metadata::is_file)?;
     if metadata.permissions().mode() & 0o077 != 0 {

@@ -119,8 +119,8 @@ impl<'a> BattleRecord<'a> {
             player_b_id: &b.player,
             player_b_name: &b.name,
             started_at: time::as_stored(report.started),
-            ended_at: report.end.as_ref().map(|json_suffix| time::as_stored(json_suffix.at)),
-            duration_seconds: report.end.as_ref().map(|json_suffix| json_suffix.seconds),
+            ended_at: report.end.as_ref().map(|end| time::as_stored(end.at)),
+            duration_seconds: report.end.as_ref().map(|end| end.seconds),
             winner_id: report.winner.map(|side| &*report.sides[side].player),
             battle_result: &report.result,
             end_reason: &report.reason,
@@ -162,8 +162,8 @@ impl<'a> PlayerBattle<'a> {
             is_winner: report.winner.map(|winner| winner == *own_side),
             battle_result: &report.result,
             started_at: time::as_stored(report.started),
-            ended_at: report.end.as_ref().map(|json_suffix| time::as_stored(json_suffix.at)),
-            duration_seconds: report.end.as_ref().map(|json_suffix| json_suffix.seconds),
+            ended_at: report.end.as_ref().map(|end| time::as_stored(end.at)),
+            duration_seconds: report.end.as_ref().map(|end| end.seconds),
         }
     }
 }

@@ -186,8 +186,8 @@ async fn migrate(client: &Client) -> Result<(), DatabaseError> {
     let lock = LOCK_KEY_FACTOR * i64::from(crc32fast::hash(name.unwrap_or_default().as_bytes()));
     let sql = "select pg_advisory_xact_lock($1) is null";
     scalar::<bool>(client, sql, &[lock.into()]).await?;
-    let schema_exists = "select to_regnamespace('serverv2') is not null";
-    let schema_exists = scalar(client, schema_exists, &[]).await? == Some(true);
+    let sql = "select to_regnamespace('serverv2') is not null";
+    let schema_exists = scalar(client, sql, &[]).await? == Some(true);
     // `create schema if not exists` requires the privilege even if the schema exists.
     let from = if schema_exists {
         CREATE_MIGRATIONS_TABLE.find("create table").unwrap_or_default()

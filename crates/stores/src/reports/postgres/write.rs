@@ -187,23 +187,23 @@ fn replace_nul(json: &str) -> String {
     if !json.contains(NUL_ESCAPE) {
         return json.to_owned();
     }
-    let mut replace_nul = String::with_capacity(json.len());
+    let mut replaced = String::with_capacity(json.len());
     let mut rest = json;
     while let Some(at) = rest.find('\\') {
         let (before, escape) = rest.split_at(at);
-        replace_nul.push_str(before);
+        replaced.push_str(before);
         rest = if let Some(after) = escape.strip_prefix(NUL_ESCAPE) {
-            replace_nul.push_str("\\ufffd");
+            replaced.push_str("\\ufffd");
             after
         } else {
             // Copy both characters of the escape, because the second may be a backslash.
             let mut characters = escape.chars();
-            replace_nul.extend(characters.by_ref().take(2));
+            replaced.extend(characters.by_ref().take(2));
             characters.as_str()
         };
     }
-    replace_nul.push_str(rest);
-    replace_nul
+    replaced.push_str(rest);
+    replaced
 }
 
 #[cfg(test)]
