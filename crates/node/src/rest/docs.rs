@@ -36,7 +36,7 @@ const TAGS: [(&str, &str); 9] = [
     ("Operation", "Node and cluster status, node assignment for clients, and announcements."),
     ("Players", "Accounts: create guests, look up players and rename them."),
     ("Tokens", "Access tokens of registered players: refresh, verify and revoke them."),
-    ("Email", "Register with an email address and recover an account by email."),
+    ("E-mail", "Register with an email address and recover an account by email."),
     ("Sessions", "A player's connected clients."),
     ("Rule sets", "The conditions under which players are matched."),
     ("Matchmaking", "Queue status and block lists."),

@@ -62,7 +62,7 @@ struct MessageResponse {
 /// owns the address. A code is valid for 10 minutes and replaces the previous one. The next code can be requested after
 /// 60 seconds.
 #[utoipa::path(
-    post, path = "/api/v1/email/send-verification-code", tag = "Email",
+    post, path = "/api/v1/email/send-verification-code", tag = "E-mail",
     request_body(content((SendCodeForm = "application/json"), (SendCodeForm = "application/x-www-form-urlencoded"))),
     responses(
         (status = 200, description = "The email was sent.", body = MessageResponse),
@@ -140,7 +140,7 @@ pub(super) async fn send_code(
 
 /// Check a verification code without consuming it.
 #[utoipa::path(
-    post, path = "/api/v1/email/verify-code", tag = "Email",
+    post, path = "/api/v1/email/verify-code", tag = "E-mail",
     request_body(content((VerifyCodeForm = "application/json"), (VerifyCodeForm = "application/x-www-form-urlencoded"))),
     responses(
         (status = 200, description = "The code is valid.", body = MessageResponse),
@@ -180,7 +180,7 @@ pub(super) async fn verify_code(
 ///
 /// The player becomes registered. From then on, acting as this player requires the access token in the response.
 #[utoipa::path(
-    post, path = "/api/v1/email/bind", operation_id = "bind_email", tag = "Email",
+    post, path = "/api/v1/email/bind", operation_id = "bind_email", tag = "E-mail",
     request_body(content((BindForm = "application/json"), (BindForm = "application/x-www-form-urlencoded"))),
     responses(
         (status = 200, description = "The registered player and their tokens. Store the tokens.", body = LoggedIn<'static>),
@@ -226,7 +226,7 @@ pub(super) async fn bind(
 ///
 /// For a new device: exchanges a code with the purpose `recover` for the player's ID and tokens.
 #[utoipa::path(
-    post, path = "/api/v1/email/recover", tag = "Email",
+    post, path = "/api/v1/email/recover", tag = "E-mail",
     request_body(content((RecoverForm = "application/json"), (RecoverForm = "application/x-www-form-urlencoded"))),
     responses(
         (status = 200, description = "The player and their tokens. Store the tokens.", body = LoggedIn<'static>),
@@ -278,7 +278,7 @@ struct Bound<'a> {
 
 /// Look up the player to whom an email address is bound.
 #[utoipa::path(
-    get, path = "/api/v1/email/check-binding", tag = "Email",
+    get, path = "/api/v1/email/check-binding", tag = "E-mail",
     params(CheckBindingQuery),
     responses(
         (
@@ -311,7 +311,7 @@ pub(super) async fn check_binding(
 ///
 /// The player becomes a guest again, and the address can be bound to another player.
 #[utoipa::path(
-    post, path = "/api/v1/email/unbind", operation_id = "unbind_email", tag = "Email",
+    post, path = "/api/v1/email/unbind", operation_id = "unbind_email", tag = "E-mail",
     request_body(content((UnbindForm = "application/json"), (UnbindForm = "application/x-www-form-urlencoded"))),
     responses(
         (status = 200, description = "The email address was unbound.", body = MessageResponse),
