@@ -135,7 +135,7 @@ bugs: ## Check that chaos detects each planted bug. BUGS="--only a,b" or "--rota
 		--server "$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(PLANTED_TREE)/serverv2)"
 
 sim: ## Run one simulated cluster per seed: SEEDS=A..B (default 1 to 100), SEED=N, or FOR=1h.
-	cargo build --locked --workspace --bin sim
+	cargo build --locked --workspace --profile test --bin sim
 	"$(abspath $(TARGET_DIR))/debug/sim" --seeds $(SEEDS) $(if $(SEED),--seed $(SEED)) \
 		$(if $(filter command% environment%,$(origin FOR)),--for $(FOR)) $(if $(SHOW),--show) $(if $(PLANTED),--planted $(PLANTED))
 

@@ -284,15 +284,16 @@ mod tests {
         readiness.set_ready(true);
         let it = LocalCondition::new(instance, &node.cluster, &readiness, &Arc::default(), 100);
         let healths = || (it.now().health, it.steady().health);
-        // The readiness task marks the node ready again ten times per second, so retry until a check falls in between.
         let becomes = |healthy_at: Option<Instant>, expected| {
-            (0..20).any(|_| {
-                readiness.set_ready(false);
-                *it.healthy_at.lock() = healthy_at;
-                healths() == expected
-            })
+            readiness.set_ready(false);
+            *it.healthy_at.lock() = healthy_at;
+            healths() == expected
         };
-        assert_eq!(healths(), (Health::Healthy, Health::Healthy));
+        let deadline = Instant::now() + Duration::from_secs(20);
+        while healths() != (Health::Healthy, Health::Healthy) {
+            assert!(Instant::now() < deadline, "the node becomes healthy");
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
         let now = Instant::now();
         assert!(becomes(Some(now), (Health::Unhealthy, Health::Healthy)));
         let long_ago = now.checked_sub(ELECTION_MAX);

@@ -125,7 +125,8 @@ async fn errors_describe_the_failure_without_naming_the_recipient() {
         let error = send(&mailer(address.port()), "ann@x.example").await.unwrap_err();
         let text = error.to_string();
         assert!(text.contains(expected), "{text}");
-        assert!(!format!("{text} {error:?}").contains("ann"), "{error:?}");
+        let printed = format!("{text} {error:?}").replace("cannot", "");
+        assert!(!printed.contains("ann"), "{error:?}");
         task.abort();
     }
     let (address, task) = relay(RelayBehaviour::Hang).await;

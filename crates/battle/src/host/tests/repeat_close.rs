@@ -26,7 +26,8 @@ async fn closed(receiver: &Receiver<Received>) {
             }
         }
     };
-    timeout(DEADLINE, closing).await.expect("the room is closed in time");
+    // The repeated event comes after 16 s.
+    timeout(3 * DEADLINE, closing).await.expect("the room is closed in time");
 }
 
 /// Both players rejoin a battle, B's client reports that it has loaded, and the battle ends.
@@ -51,6 +52,9 @@ async fn end_after_rejoin(fixture: &HostFixture, sockets: [&Arc<Socket>; 2]) {
     // Wait for the query first. If it were pending together with the end, it would run after the end.
     is_loaded.await.unwrap();
     append(fixture, room, &setup, &inputs[2..]).await;
+    // The players are free only once the end is in the replicated state.
+    let end = crate::host::room::abort(room, inputs.last().unwrap().number);
+    fixture.node.cluster.submit(fixture.node.cluster.next_request(), end, None).await.unwrap();
     inputs[2..].iter().for_each(|input| fixture.host.input(room, input.clone(), CAUSE));
     fixture.host.ended(room, CommittedEnd { digest: None, audience: Vec::new(), before: None });
 }
