@@ -1,13 +1,13 @@
-/* Clocks that jump, or run too fast, when the file $CLOCK_OFFSET says so.
+/* Makes clocks jump or run fast, as controlled by the file $CLOCK_OFFSET.
  *
- * Preloaded into a process (LD_PRELOAD), it adds the file's first eight bytes, a number of nanoseconds, to
- * whatever the process is told of the time of day. The file is mapped: whoever writes to it moves the clock of
- * a process that runs, from its next look on. Monotonic clocks go on as they are, as they do when somebody
- * sets a real clock.
+ * When preloaded (LD_PRELOAD), adds the file's first eight bytes, an offset in nanoseconds, to every
+ * wall-clock reading. The file is memory-mapped, so writing to it moves the clock of a running process
+ * from its next reading. The offset does not affect monotonic clocks, just as setting a real clock
+ * does not.
  *
- * Behind that number are periods, each two numbers of nanoseconds by the machine's monotonic clock: from the one to
- * the other all clocks of the process run half as fast again. What they have gained they keep, since a monotonic
- * clock never goes back. Time-outs that the kernel counts are not touched.
+ * The offset is followed by periods, each a start and an end in nanoseconds of the host's monotonic clock. During
+ * a period, all clocks of the process run at 1.5 times normal speed. They keep the time gained, since a monotonic
+ * clock never goes back. Timeouts measured by the kernel are unaffected.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -47,7 +47,7 @@ static int runs(clockid_t clock) {
            clock == CLOCK_BOOTTIME || of_day(clock);
 }
 
-/* What was gained up to a moment of the machine's monotonic clock. */
+/* Returns the time gained up to `now` on the host's monotonic clock. */
 static int64_t gained(int64_t now) {
     int64_t sum = 0;
     for (int i = 0; i < PERIODS_MAX && set->fast[i].from; i++) {

@@ -1,12 +1,12 @@
-/* A disk that fails, or is slow, or full, when the file $DISK_CONTROL says so:
+/* Simulates a failing, slow or full disk, as controlled by the file $DISK_CONTROL:
  *
- *   ok         as if this were not here
+ *   ok         no fault
  *   eio        fsync, fdatasync and sync_file_range fail with EIO
- *   slow <ms>  they take so much longer
- *   enospc     writes, longer files and new names fail with ENOSPC
+ *   slow <ms>  those calls take <ms> longer
+ *   enospc     writing, growing, creating and renaming files fail with ENOSPC
  *
- * It concerns the files under $DISK_DIR alone. The control is read in each call; whoever changes it
- * renames another file to its name, so a call sees the one or the other.
+ * Only files under $DISK_DIR are affected. The control file is read on every call. Replace it with a
+ * rename, so that a call reads either the old or the new contents.
  */
 #include "watched.h"
 
@@ -83,7 +83,7 @@ ssize_t pwritev64(int fd, const struct iovec *parts, int count, off64_t from) {
     return no_room(is_watched_fd(fd)) ? -1 : REAL(pwritev64)(fd, parts, count, from);
 }
 
-/* A file that gets shorter needs no room. */
+/* Shrinking a file needs no space. */
 int ftruncate64(int fd, off64_t length) {
     struct stat about;
     int is_ours = is_watched_fd(fd) && !fstat(fd, &about) && length > about.st_size;

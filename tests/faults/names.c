@@ -1,7 +1,7 @@
-/* The name $SHARED_NAME leads to the addresses $SHARED_ADDRESSES, which stand there with commas between them.
+/* Resolves the host name $SHARED_NAME to the comma-separated IP addresses in $SHARED_ADDRESSES.
  *
- * Preloaded into a process (LD_PRELOAD), it stands for a name server that knows several machines by one name. They are
- * given in this order. All other names lead where they do anyway.
+ * When preloaded (LD_PRELOAD), simulates a DNS server with several records for one name. The addresses are
+ * returned in the given order. All other names resolve as usual.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -21,7 +21,7 @@ int getaddrinfo(const char *restrict name, const char *restrict service, const s
     struct addrinfo **end = found;
     int problem = EAI_NONAME;
     for (char *one = strtok_r(addresses, ",", &rest); one; one = strtok_r(NULL, ",", &rest)) {
-        /* The library frees such a list piece by piece, so pieces can be put together. */
+        /* libc frees the list entry by entry, so lists can be concatenated. */
         problem = real(one, service, hints, end);
         if (problem) break;
         while (*end) end = &(*end)->ai_next;

@@ -1,21 +1,21 @@
-/* Keeps an image of what a power cut would leave of a folder: only what was synced.
+/* Keeps an image of a directory as a power cut would leave it: with only the synced data.
  *
- * Preloaded into a process (LD_PRELOAD), it watches the files under $POWERCUT_DIR and writes to
+ * When preloaded (LD_PRELOAD), watches the files under $POWERCUT_DIR and writes to
  * $POWERCUT_IMAGE, which must be on the same file system:
  *
  *   files/<inode>   a file's bytes as of its last fsync or fdatasync
- *   pending/<inode> a sync that was under way, to be finished first
- *   lists/<inode>   a folder's names as of its last fsync: a line "<inode> <d or f> <name>" each
+ *   pending/<inode> a sync in progress, to be completed first
+ *   lists/<inode>   a directory's entries as of its last fsync, one "<inode> <d or f> <name>" per line
  *   kept/<n>        hard links to removed files, so that no inode is used twice
- *   writes/order    what was written and synced, one after the other: inode, offset and length, u64 each;
- *                   length 0: this inode was synced. It tells which writes a torn one may be.
+ *   writes/order    writes and syncs in order: inode, offset and length, u64 each;
+ *                   length 0 marks a sync of the inode. Identifies the writes that may be torn.
  *
- * Whoever ends the process puts the folder together again from the image. What was there when the
+ * After killing the process, the test rebuilds the directory from the image. Files present when the
  * process started counts as synced. sync_file_range makes nothing durable. With $POWERCUT_LIES set,
- * fsync and fdatasync succeed and do nothing: a disk that lies.
+ * fsync and fdatasync succeed without making anything durable.
  *
- * One lock serves all: a write waits while a sync copies, so the image never holds more than was
- * promised. Nothing here is meant to be fast.
+ * There is one global lock: a write waits while a sync copies, so the image never holds more than was
+ * synced. Performance is not a goal.
  */
 #include "watched.h"
 
@@ -27,10 +27,10 @@ struct range {
     struct range *next;
 };
 
-/* A file with changes that are not synced. */
+/* A file with unsynced changes. */
 struct dirty {
     ino_t inode;
-    off_t shortest; /* the least length since the last sync; -1: never cut */
+    off_t shortest; /* minimum length since the last sync; -1 if never truncated */
     struct range *ranges;
     struct dirty *next;
 };
@@ -47,7 +47,7 @@ static void broken(const char *what) {
     abort();
 }
 
-/* Whether a descriptor is of a file (or folder) that is watched, and what it is. */
+/* Returns whether `fd` is a watched file or directory of type `kind`, and fills in `about`. */
 static int watched_fd(int fd, struct stat *about, mode_t kind) {
     return is_watched_fd(fd) && !fstat(fd, about) && (about->st_mode & S_IFMT) == kind;
 }
@@ -77,7 +77,7 @@ static void note_length(ino_t inode, off_t length) {
     if (file->shortest < 0 || length < file->shortest) file->shortest = length;
 }
 
-/* Writes down what comes after what. */
+/* Appends a write or sync to writes/order. */
 static void in_order(ino_t inode, off_t from, size_t count) {
     unsigned long line[3] = {inode, from, count};
     if (order >= 0 && REAL(write)(order, line, sizeof line) != sizeof line) broken("write the order");
@@ -118,9 +118,9 @@ static void apply(int pending, ino_t inode) {
     close(to);
 }
 
-/* Brings a file's image up to the file, all of it or nothing: what is to be changed is written to
- * pending/<inode> first, which whoever rolls back applies. A record is offset i64, length i64, bytes;
- * a negative offset cuts the file to that length. */
+/* Updates a file's image atomically: the changes are first written to pending/<inode>, which the
+ * rollback applies. A record is offset i64, length i64, bytes;
+ * a negative offset truncates the file to that length. */
 static void sync_file(int fd, const struct stat *about) {
     char pending[PATH], temporary[PATH], self[64];
     unsigned long inode = about->st_ino;
@@ -149,7 +149,7 @@ static void sync_file(int fd, const struct stat *about) {
     REAL(unlink)(pending);
 }
 
-/* Writes down the names in a folder. */
+/* Records the entries of a directory. */
 static void sync_folder(const char *path, ino_t inode) {
     char name[PATH], temporary[PATH];
     snprintf(name, sizeof name, "%s/lists/%lu", image, (unsigned long)inode);
@@ -167,7 +167,7 @@ static void sync_folder(const char *path, ino_t inode) {
     if (REAL(rename)(temporary, name)) broken("list a folder");
 }
 
-/* What is there when the process starts is on the disk. */
+/* Records everything present at process start as synced. */
 static void take_over(const char *path) {
     struct stat about;
     if (lstat(path, &about)) return;
@@ -209,7 +209,7 @@ __attribute__((constructor)) static void begin(void) {
     if (mkdir(path, 0700) && errno != EEXIST) broken("end the first image");
 }
 
-/* Keeps a file that is about to lose its name. */
+/* Hard-links a file that is about to be unlinked or replaced. */
 static void keep(const char *path) {
     char name[PATH];
     struct stat about;

@@ -1,8 +1,8 @@
-/* Connections within this machine come from the address $SOURCE_ADDRESS, such as 127.0.77.1.
+/* Makes loopback connections originate from the IP address $SOURCE_ADDRESS, such as 127.0.77.1.
  *
- * Preloaded into a process (LD_PRELOAD), it lets whoever is called know who calls, where all processes share one
- * machine. Any address of 127.0.0.0/8 is there without being set up. Sockets that are bound already, and
- * connections to elsewhere, stay as they are.
+ * When preloaded (LD_PRELOAD), lets a server identify the connecting process although all processes share one
+ * host. Every address in 127.0.0.0/8 is available without setup. Sockets that are already bound and
+ * non-loopback connections are unaffected.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -36,11 +36,11 @@ int connect(int fd, const struct sockaddr *to, socklen_t length) {
     if (source.s_addr != INADDR_ANY && is_loopback(to, length) &&
         !getsockname(fd, (struct sockaddr *)&own, &size) && own.sin_family == AF_INET &&
         own.sin_addr.s_addr == INADDR_ANY && own.sin_port == 0) {
-        /* The port is chosen with the connection: one port can then serve many of them. */
+        /* Defer choosing the port until connect, so that one port can serve many connections. */
         int yes = 1;
         setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &yes, sizeof yes);
         own.sin_addr = source;
-        /* It goes on without: that is for whoever is called to notice. */
+        /* If bind fails, connect anyway; the server must detect the wrong source address. */
         bind(fd, (struct sockaddr *)&own, size);
         errno = 0;
     }
