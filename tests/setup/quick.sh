@@ -37,5 +37,7 @@ for name in "${!libs[@]}"; do
     packages+=(-p "serverv2-$name")
     targets[--lib]=1
 done
+# The long randomised tests are left to "make test".
 set -x
-exec cargo test --locked --quiet "${packages[@]}" "${!targets[@]}" -- --test-threads="${TEST_THREADS:-6}"
+exec cargo test --locked --quiet "${packages[@]}" "${!targets[@]}" -- --test-threads="${TEST_THREADS:-6}" \
+    --skip fuzz:: --skip tests::random::

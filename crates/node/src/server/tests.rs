@@ -231,7 +231,9 @@ async fn reconnect_sends_last_skill_ends_then_state_then_clock_on_ready() {
     a.choose().await;
     let choices = b.emit_with_ack("getAvailableSelection", None).await;
     b.emit("submitPlayerSelection", Some(choices["data"][0].clone())).await;
-    let (payload, _) = b.until("timerSnapshot").await;
+    // The ack of a later query follows all messages of the turn.
+    b.emit("getState", None).await;
+    let payload = [b.until("ack").await.0, b.until("ack").await.0].concat();
     let is_end = |(_, it): &(_, Value)| it["type"] == "SKILL_USE_END";
     let mut ends: Vec<(String, Value)> = Vec::new();
     for (name, end) in payload.into_iter().filter(is_end) {
