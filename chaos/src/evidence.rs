@@ -249,10 +249,10 @@ impl Evidence {
                     evidence.faults.push(Fault::started(fault, kind, lane, nodes, t));
                 }
                 HistoryLine::FaultEnds { t, fault, outcome } => {
-                    evidence.fault_ends(t, fault, outcome)
+                    evidence.fault_ends(t, fault, outcome);
                 }
                 HistoryLine::Node { t, node, life } => {
-                    evidence.lifecycle_events.push((t, node, life))
+                    evidence.lifecycle_events.push((t, node, life));
                 }
                 HistoryLine::Sample { t, node, status } => evidence.samples.push((t, node, status)),
                 HistoryLine::Footprint { t: at, node, resident_kib, open_files, dir_bytes } => {

@@ -218,7 +218,7 @@ impl ControlServer {
     ) -> Self {
         let (dir, readiness) = (settings.data_dir.clone(), readiness.clone());
         let (opened_tx, opened) = oneshot::channel();
-        let callers = ControlConnections::new();
+        let callers = ControlConnections::default();
         let task_callers = callers.clone();
         let serving = tokio::spawn(async move {
             readiness.waiting.wait_until_dir_open().await;

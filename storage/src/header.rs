@@ -237,7 +237,7 @@ fn lock(path: &Path) -> Result<File, StorageError> {
         match file.try_lock() {
             Ok(()) => return Ok(file),
             Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
-                thread::sleep(LOCK_RETRY_DELAY)
+                thread::sleep(LOCK_RETRY_DELAY);
             }
             Err(TryLockError::WouldBlock) => return Err(StorageError::InUse { path: path.into() }),
             Err(TryLockError::Error(error)) => {

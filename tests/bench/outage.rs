@@ -356,7 +356,7 @@ impl Report {
                 }
             }
             ResyncResult::Never => {
-                self.failures.push(format!("{name}: not resynchronised within {TIMEOUT:?}"))
+                self.failures.push(format!("{name}: not resynchronised within {TIMEOUT:?}"));
             }
         }
     }

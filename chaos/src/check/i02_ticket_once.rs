@@ -164,7 +164,7 @@ fn history(session: &SessionHistory<'_>) -> Vec<Operation<QueueModel>> {
                 }
             }
             ServerEvent::Gone { .. } => {
-                history.push(between(0, event.at, i64::MAX, SessionOp::Disconnected))
+                history.push(between(0, event.at, i64::MAX, SessionOp::Disconnected));
             }
             _ => {}
         }

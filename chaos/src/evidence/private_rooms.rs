@@ -67,7 +67,7 @@ impl PrivateRooms {
                     violations.extend(private_room.leave(member, &mut self.room_of_session));
                 }
                 "configured" | "rules" => {
-                    violations.extend(private_room.acts_as_host(&value(words.next())))
+                    violations.extend(private_room.acts_as_host(&value(words.next())));
                 }
                 "host" => {
                     violations.extend(private_room.acts_as_host(&value(words.next())));

@@ -57,7 +57,7 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
         match set(setting, &mut settings, value) {
             Ok(()) => warn_about_secret(setting, value, origin, &mut settings),
             Err(rejection) => {
-                problems.push(SettingError::value(setting, value, origin, &rejection))
+                problems.push(SettingError::value(setting, value, origin, &rejection));
             }
         }
     }

@@ -75,12 +75,13 @@ pub struct ControlConnections {
     shutdown: CancellationToken,
 }
 
-impl ControlConnections {
-    /// Creates a tracker with no clients.
-    pub fn new() -> Self {
+impl Default for ControlConnections {
+    fn default() -> Self {
         Self { permits: Arc::new(Semaphore::new(CLIENTS_MAX)), shutdown: CancellationToken::new() }
     }
+}
 
+impl ControlConnections {
     /// Closes each connection after its in-flight response. Call this once no more connections are accepted.
     pub async fn close_all(&self) {
         self.shutdown.cancel();
@@ -246,7 +247,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let socket = ControlSocket::bind(dir.path()).unwrap();
         let (_routes, routes) = watch::channel(Router::new().fallback(async || "heard"));
-        let connections = ControlConnections::new();
+        let connections = ControlConnections::default();
         let serving = tokio::spawn(socket.serve(routes, connections.clone()));
         let connect = || UnixStream::connect(dir.path().join(SOCKET));
         let mut served = Vec::new();

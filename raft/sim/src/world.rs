@@ -239,7 +239,7 @@ impl World<'_> {
             }
             if let Err(error) = self.sim.step() {
                 return self.shared.checker(|checker| {
-                    checker.report_violation(format!("a node stopped: {error}"))
+                    checker.report_violation(format!("a node stopped: {error}"));
                 });
             }
         }
@@ -253,7 +253,7 @@ impl World<'_> {
         let ordered = |a: u64, b: u64| (a.min(b), a.max(b));
         match change {
             FaultEvent::Crash(node, crash) if !self.down.contains_key(&node) => {
-                self.crash(node, crash)
+                self.crash(node, crash);
             }
             FaultEvent::Start(node) if self.down.contains_key(&node) => self.start(node),
             FaultEvent::Crash(..) | FaultEvent::Start(_) => return,

@@ -201,7 +201,7 @@ impl Batcher {
                     // The entry may still be committed. The request ids make a duplicate harmless.
                     ForwardOutcome::Unknown => {}
                     ForwardOutcome::Rejected => {
-                        batch.iter().for_each(|pending| pending.phase.mark_unsent())
+                        batch.iter().for_each(|pending| pending.phase.mark_unsent());
                     }
                 }
                 self.backoff(&mut pause, previous_leader).await;

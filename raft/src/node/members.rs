@@ -49,7 +49,7 @@ impl SimNode {
                 tracing::info!(%change, result = done.message, "membership change complete");
             }
             Err(not) => {
-                tracing::warn!(%change, code = not.code, why = not.message, "membership change failed")
+                tracing::warn!(%change, code = not.code, why = not.message, "membership change failed");
             }
         }
         if let (MembershipChange::Remove(node), Ok(_)) = (&change, &outcome) {

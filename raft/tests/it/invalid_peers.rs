@@ -141,7 +141,7 @@ fn send_invalid_handshake(address: SocketAddr, hello: &[u8], stage: usize, rng: 
     match stage {
         0 => client.send(&random_bytes(rng, 300)),
         1 => {
-            client.send(&[&u32::MAX.to_be_bytes()[..], &[HELLO], &random_bytes(rng, 300)].concat())
+            client.send(&[&u32::MAX.to_be_bytes()[..], &[HELLO], &random_bytes(rng, 300)].concat());
         }
         2 => client.frame(rng.random_range(0..30), &random_bytes(rng, 300)),
         3 => client.frame(HELLO, &mutate(hello, rng)),

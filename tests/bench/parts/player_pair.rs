@@ -151,7 +151,7 @@ impl PlayerPair {
         let both_received = |at: Instant, received: &mut PlayerEvent| {
             match received {
                 PlayerEvent::Ack(of, value) if *of == ack => {
-                    (acked, answer) = (Some(at), value.take())
+                    (acked, answer) = (Some(at), value.take());
                 }
                 PlayerEvent::Event(_) if at >= started_at => drop(here.get_or_insert(at)),
                 _ => {}

@@ -57,7 +57,9 @@ impl SmtpRelay {
                 match line.strip_prefix("PORT ") {
                     Some(number) => *found.lock() = number.parse::<u16>().ok(),
                     None => {
-                        received.lock().push(serde_json::from_str(&line).expect("an email as JSON"))
+                        received
+                            .lock()
+                            .push(serde_json::from_str(&line).expect("an email as JSON"));
                     }
                 }
             }

@@ -108,7 +108,7 @@ impl Gateway {
             Ok(()) => return true,
             Err(TokenRejection::Stale) => socket.disconnect(DisconnectReason::Isolated),
             Err(TokenRejection::Revoked | TokenRejection::Invalid) => {
-                socket.dismiss(DisconnectReason::Revoked)
+                socket.dismiss(DisconnectReason::Revoked);
             }
         }
         false

@@ -157,7 +157,7 @@ impl Gateway {
                 self.propose_input(req, room, Input::Select(seat, selection.to_log().into())).await;
             }
             Ok(Some(Err(verdict))) => {
-                self.reject(req, rejection_with(verdict_details(verdict))).await
+                self.reject(req, rejection_with(verdict_details(verdict))).await;
             }
         }
     }

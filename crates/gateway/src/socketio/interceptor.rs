@@ -217,7 +217,7 @@ impl TransportFrontend {
                     debug!(socket.id = sid, %error, "WebSocket upgrade failed: continuing with polling");
                 }
                 Err(_) => {
-                    debug!(socket.id = sid, "WebSocket upgrade timed out: continuing with polling")
+                    debug!(socket.id = sid, "WebSocket upgrade timed out: continuing with polling");
                 }
             }
         });

@@ -276,10 +276,10 @@ impl Outbox {
         match result {
             Ok(()) => {}
             Err(SendError::Socket(SocketError::InternalChannelFull)) => {
-                self.disconnect(DisconnectReason::SlowReader)
+                self.disconnect(DisconnectReason::SlowReader);
             }
             Err(error) => {
-                debug!(socket.id = %self.id, %error, "message not sent: the socket is closing")
+                debug!(socket.id = %self.id, %error, "message not sent: the socket is closing");
             }
         }
     }

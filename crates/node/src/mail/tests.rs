@@ -43,7 +43,7 @@ async fn relay(behaviour: RelayBehaviour) -> (SocketAddr, JoinHandle<()>) {
                         while lines.next_line().await.unwrap_or(None).is_some() {}
                     }
                     RelayBehaviour::Garbage => {
-                        drop(write.write_all(b"hello\r\nwho are you?\r\n").await)
+                        drop(write.write_all(b"hello\r\nwho are you?\r\n").await);
                     }
                     RelayBehaviour::Endless(words) => {
                         while write.write_all(words.repeat(1_000).as_bytes()).await.is_ok() {}

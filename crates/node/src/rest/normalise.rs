@@ -58,7 +58,7 @@ fn canonical_path(route: &[PathSegment], path: &str) -> Option<String> {
         match part {
             PathSegment::Rest => return Some(canonical_path + rest),
             PathSegment::Literal(literal) if literal.eq_ignore_ascii_case(segment) => {
-                canonical_path.push_str(literal)
+                canonical_path.push_str(literal);
             }
             PathSegment::Parameter if !segment.is_empty() => canonical_path.push_str(segment),
             PathSegment::Literal(_) | PathSegment::Parameter => return None,

@@ -216,7 +216,7 @@ fn serve(
                 serve_http(stream, handle, redirect_to_tls(service), draining).await;
             }
             Ok(AcceptedStream::Plain(stream)) => {
-                serve_http(stream, handle, service, draining).await
+                serve_http(stream, handle, service, draining).await;
             }
             Ok(AcceptedStream::Tls(stream)) => serve_http(stream, handle, service, draining).await,
             Err(error) => debug!(%error, "a connection failed during its handshake"),

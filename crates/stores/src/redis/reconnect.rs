@@ -79,7 +79,7 @@ pub(super) async fn maintain_connection(inner: Weak<RedisInner>, initial_backoff
                         backoff = (backoff * 2).min(BACKOFF_MAX);
                     }
                     MonitorExit::Stale => {
-                        stale_backoff = (stale_backoff * 2).min(STALE_BACKOFF_MAX)
+                        stale_backoff = (stale_backoff * 2).min(STALE_BACKOFF_MAX);
                     }
                 }
             }

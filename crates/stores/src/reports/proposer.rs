@@ -98,7 +98,7 @@ async fn store(cluster: &Cluster, room: RoomId, rendered: Rendered) -> Result<bo
         Ok(reply) => match reply.outcome {
             Ok(_) => return Ok(true),
             Err(rejection) => {
-                debug!(room.id = %room, refused = %rejection, "a rendered report was rejected")
+                debug!(room.id = %room, refused = %rejection, "a rendered report was rejected");
             }
         },
         Err(ProposeError::Stopped) => return Err(NodeStopped),

@@ -166,7 +166,7 @@ impl PrivateRoomModel {
             match effect {
                 Effect::PrivateRoomChanged(changed) => self.record(changed),
                 Effect::BattleEnded { private_room, .. } => {
-                    private_room.iter().for_each(|it| self.record(it))
+                    private_room.iter().for_each(|it| self.record(it));
                 }
                 _ => {}
             }

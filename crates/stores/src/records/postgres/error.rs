@@ -321,7 +321,7 @@ mod tests {
         for (code, message, expected) in for_operator {
             match classify(code, message, true) {
                 ErrorClass::Operator(advice) => {
-                    assert!(advice.contains(expected), "{code} {advice}")
+                    assert!(advice.contains(expected), "{code} {advice}");
                 }
                 other => panic!("{code} {message}: {other:?}"),
             }

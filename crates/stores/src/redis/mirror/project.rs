@@ -73,7 +73,7 @@ pub(super) fn project(
         // Most players have no logins, and then there is nothing to remove either.
         MirrorEntity::LoginsIfAny(id) if mirrored_logins(machine, id).next().is_none() => {}
         MirrorEntity::Logins(id) | MirrorEntity::LoginsIfAny(id) => {
-            logins(machine, names, id, writes)
+            logins(machine, names, id, writes);
         }
         MirrorEntity::Login(id, family) => {
             if !mirrored_logins(machine, id).any(|login| login.family == family) {
