@@ -90,7 +90,9 @@ async fn redis_hang_does_not_affect_players_and_state_is_restored() {
     run_outage(Fault::Paused).await;
 }
 
-#[tokio::test]
+// The proxies between the nodes and Redis need their own threads: the test's synchronous Redis queries would stall them
+// beyond the nodes' 200 ms command timeout.
+#[tokio::test(flavor = "multi_thread")]
 async fn redis_partition_does_not_affect_players_and_state_is_restored() {
     run_outage(Fault::PartitionedFromLeader).await;
 }
