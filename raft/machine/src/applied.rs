@@ -116,7 +116,7 @@ pub struct Abandoned {
 pub struct Numbered {
     /// The room.
     pub room: RoomId,
-    /// The input's number, starting at 1.
+    /// The input's number, starting at 1. It is 0 for a surrender that aborted the battle before its start.
     pub number: u32,
 }
 

@@ -32,6 +32,7 @@ mod ratings;
 mod reports;
 mod scripted;
 mod sessions;
+mod spectators;
 mod table;
 mod tick;
 mod tokens;
@@ -51,6 +52,7 @@ pub use ratings::*;
 pub use reports::*;
 pub use scripted::*;
 pub use sessions::*;
+pub use spectators::*;
 pub use tick::*;
 pub use tokens::*;
 
@@ -111,6 +113,7 @@ table::commands! {
         JoinChecked => Queued,
         RecheckTicket => Done,
         StartCheckedPrivateRoom => InPrivateRoom,
+        Spectate => Done,
     }
 }
 

@@ -57,6 +57,8 @@ pub enum Input {
         /// Maximum duration in milliseconds; 0 ends this player's pause.
         ms: u32,
     },
+    /// A player gave up, which ends the battle immediately. Requires feature level 8.
+    Surrender(Seat),
 }
 
 impl fmt::Display for Input {
@@ -74,6 +76,7 @@ impl fmt::Display for Input {
             Self::Leave(seat, reason) => write!(f, "leave {seat} {reason}"),
             Self::Tick => f.write_str("tick"),
             Self::Pause { seat, ms } => write!(f, "pause {seat} {ms}ms"),
+            Self::Surrender(seat) => write!(f, "surrender {seat}"),
         }
     }
 }

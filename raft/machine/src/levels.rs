@@ -24,9 +24,12 @@
 //! | 5 | 0.1.0 | [`BlockPlayer`](crate::BlockPlayer): prevents two players from being paired |
 //! | 6 | 0.1.0 | [`PutBan`](crate::PutBan): bans |
 //! | 6 | 0.1.0 | [`ErasePlayer`](crate::ErasePlayer): erases a player's data |
-//! | 7 | 0.1.0 | [`SaveCheckpoint`](crate::SaveCheckpoint), [`PauseClocks`](crate::PauseClocks): scripted battles are rebuilt quickly and without using up clock time |
-//! | 7 | 0.1.0 | [`EndBattleBecause`](crate::EndBattleBecause), and reports store their [`ReportDetails`](crate::ReportDetails) |
-//! | 7 | 0.1.0 | [`JoinChecked`](crate::JoinChecked), [`RecheckTicket`](crate::RecheckTicket), [`StartCheckedPrivateRoom`](crate::StartCheckedPrivateRoom); activating a pack puts all tickets on hold ([`CHECKS_LEVEL`]) |
+//! | 7 | 0.3.0 | [`SaveCheckpoint`](crate::SaveCheckpoint), [`PauseClocks`](crate::PauseClocks): scripted battles are rebuilt quickly and without using up clock time |
+//! | 7 | 0.3.0 | [`EndBattleBecause`](crate::EndBattleBecause), and reports store their [`ReportDetails`](crate::ReportDetails) |
+//! | 7 | 0.3.0 | [`JoinChecked`](crate::JoinChecked), [`RecheckTicket`](crate::RecheckTicket), [`StartCheckedPrivateRoom`](crate::StartCheckedPrivateRoom); activating a pack puts all tickets on hold ([`CHECKS_LEVEL`]) |
+//! | 8 | 0.3.0 | [`Spectate`](crate::Spectate); tickets and spectators survive a disconnect, and absent members leave their private room ([`PRESENCE_LEVEL`]) |
+//! | 8 | 0.3.0 | [`Input::Surrender`](crate::Input::Surrender); a battle has no winner if both players stay away, or if a ready player leaves before the start |
+//! | 8 | 0.3.0 | an ended room is kept for a player who is away; a kicked player cannot rejoin at once |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -37,7 +40,7 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 7;
+pub const LATEST_LEVEL: u32 = 8;
 
 /// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
@@ -62,3 +65,7 @@ pub const SCRIPTED_LEVEL: u32 = 7;
 
 /// From this level on, a team is only used with the pack that it was validated against.
 pub(crate) const CHECKS_LEVEL: u32 = 7;
+
+/// From this level on, a session that reconnects gets back all that it was in, and no player waits for an absent one
+/// indefinitely.
+pub const PRESENCE_LEVEL: u32 = 8;

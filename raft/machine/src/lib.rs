@@ -23,7 +23,7 @@
 //! |---|---|
 //! | session | a player's login context: (player, session id). It exists while it is connected |
 //! | socket | a connection of a session; the newest open one is the session's current socket |
-//! | ticket | a session's entry in the queue; *suspended* after its node is lost; *held* until it is validated against a new pack |
+//! | ticket | a session's entry in the queue; *suspended* while the session is disconnected; *held* until it is validated against a new pack |
 //! | room | two seats, a battle's set-up and its inputs; *live* until an end is recorded |
 //! | seat | one side of a room; A is the older ticket. *Lost* during the grace period, *gone* after it |
 //! | bound | describes a seat whose session replaced a lost one |
@@ -103,7 +103,7 @@ pub use input::{
     BattleSetup, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason, NumberedInput, Outcome,
     PackRef, SetupSeat,
 };
-pub use levels::{FIRST_LEVEL, LATEST_LEVEL, SCRIPTED_LEVEL};
+pub use levels::{FIRST_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, SCRIPTED_LEVEL};
 pub use networks::{InvalidNetwork, Network};
 pub use packs::{PacksView, StoredPack};
 pub use private_rooms::{
@@ -123,7 +123,7 @@ pub use reports::{
     ERASED_NAME, MissingReason, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId,
     ReportMessages, ReportResult, ReportRow, ReportStatistics, ReportsView,
 };
-pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4};
+pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4, SnapshotV5};
 pub use state::accounts::RecordsLocation;
 pub use state::codes::{CodeLimits, Purpose};
 pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};

@@ -69,6 +69,9 @@ pub const LEFT_ROOM_LINGER_MS: u64 = 2_000;
 /// Minimum grace period after the loss of a *node*. It applies even if the configured grace period is zero, because the
 /// players are not at fault.
 pub const NODE_LOSS_GRACE_MIN_MS: u64 = 60_000;
+/// Minimum time for which a disconnected session keeps its ticket, its place in a private room and the battle that it
+/// watches. A longer grace period extends it.
+pub const ABSENCE_MIN_MS: u64 = 60_000;
 /// Longest grace period that a proposal may request.
 pub const GRACE_MAX_MS: u64 = 3_600_000;
 /// Maximum number of client-chosen request ids cached per player (or per IP address). The oldest is evicted.
@@ -145,6 +148,10 @@ pub const PRIVATE_ROOMS_MAX: usize = 50_000;
 pub const PRIVATE_ROOMS_PER_PLAYER_MAX: usize = 64;
 /// Maximum number of spectators per private room. Another is rejected.
 pub const PRIVATE_ROOM_SPECTATORS_MAX: usize = 100;
+/// Time for which a kicked player cannot join that private room again, in log time.
+pub const KICK_MS: u64 = 600_000;
+/// Maximum number of kicked players that a private room keeps out. The oldest entry is evicted.
+pub const KICKS_MAX: usize = 128;
 /// Time for which an idle private room is kept, in log time.
 pub const PRIVATE_ROOM_TTL_MS: u64 = 24 * 3_600_000;
 /// Maximum size of a private room's pack lock, and of its asset lock, as JSON. A larger one is rejected.
@@ -183,6 +190,7 @@ const _: () = assert!(PACK_PART_BYTES_MAX + 4096 <= PROPOSAL_BYTES_MAX);
 const _: () = assert!(TEAM_BYTES_MAX < PROPOSAL_BYTES_MAX);
 const _: () = assert!(CODE_RESEND_MS < CODE_TTL_MS && CODE_TTL_MS < CODE_WINDOW_MS);
 const _: () = assert!(LEFT_ROOM_LINGER_MS <= ENDED_ROOM_LINGER_MS);
+const _: () = assert!(ABSENCE_MIN_MS <= NODE_LOSS_GRACE_MIN_MS);
 const _: () = assert!(NODE_LOSS_GRACE_MIN_MS <= GRACE_MAX_MS);
 
 /// Truncates `text` to at most `max` bytes, at a character boundary.

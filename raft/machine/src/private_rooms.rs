@@ -224,7 +224,7 @@ pub struct PrivateRoomChanged {
     pub private_room: Arc<PrivateRoom>,
     /// The events that occurred.
     pub events: Vec<PrivateRoomNotice>,
-    /// A former member who also receives the events.
+    /// The member who has left or was kicked.
     pub former_member: Option<SessionKey>,
 }
 
@@ -330,6 +330,9 @@ pub enum PrivateRoomRejection {
     /// The limit on private rooms is reached.
     #[error("too many private rooms")]
     TooMany,
+    /// The player was recently kicked from this private room.
+    #[error("the player was kicked from this private room")]
+    Kicked,
 }
 
 impl PrivateRoomRejection {
@@ -356,6 +359,7 @@ impl PrivateRoomRejection {
             Self::NotReady => "NOT_READY",
             Self::OtherRules => "OTHER_RULES",
             Self::TooMany => "PARTIES_FULL",
+            Self::Kicked => "KICKED",
         }
     }
 }

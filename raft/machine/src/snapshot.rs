@@ -21,16 +21,20 @@ use crate::levels::LATEST_LEVEL;
 use crate::queues::BattleTerms;
 use crate::records::{KeyValue, Records};
 use crate::state::Machine;
+use crate::state::absences::Absences;
 use crate::state::checks::TicketChecks;
+use crate::state::kicks::Kicks;
 use crate::state::last_opponents::LastOpponents;
 use crate::state::lines::RuleSetQueues;
 use crate::state::private_rooms::PrivateRooms;
 use crate::state::sockets::OlderSockets;
+use crate::state::spectators::Spectators;
 
 const VERSION_1: u8 = 1;
 const VERSION_2: u8 = 2;
 const VERSION_3: u8 = 3;
 const VERSION_4: u8 = 4;
+const VERSION_5: u8 = 5;
 
 /// The replicated state at one Raft log position, with or without the records.
 #[derive(Clone, Debug)]
@@ -44,6 +48,8 @@ pub enum Snapshot {
     V3(SnapshotV3),
     /// Adds held tickets and rule set choices. Likewise written only if there are any.
     V4(SnapshotV4),
+    /// Adds absences, spectators and kicked players. Likewise written only if there are any.
+    V5(SnapshotV5),
 }
 
 /// Version 1.
@@ -74,6 +80,33 @@ pub struct SnapshotV3 {
 pub struct SnapshotV4 {
     third: SnapshotV3,
     checks: TicketChecks,
+}
+
+/// Version 5.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SnapshotV5 {
+    fourth: SnapshotV4,
+    presence: PresenceState,
+}
+
+/// The state added by feature level 8.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct PresenceState {
+    absences: Absences,
+    spectators: Spectators,
+    kicks: Kicks,
+}
+
+impl PresenceState {
+    /// Returns `None` if all parts are empty.
+    fn from_machine(Machine { absences, spectators, kicks, .. }: &Machine) -> Option<Self> {
+        let is_empty = absences.is_empty() && spectators.is_empty() && kicks.is_empty();
+        (!is_empty).then(|| Self {
+            absences: absences.clone(),
+            spectators: spectators.clone(),
+            kicks: kicks.clone(),
+        })
+    }
 }
 
 /// The state added by feature level 5.
@@ -117,9 +150,14 @@ impl Snapshot {
         let first = SnapshotV1 { machine: machine.clone(), records };
         let older_sockets = machine.sessions.older.clone();
         let matchmaking = MatchmakingState::from_machine(machine);
-        if !machine.queue.checks.is_empty() {
+        let presence = PresenceState::from_machine(machine);
+        if presence.is_some() || !machine.queue.checks.is_empty() {
             let third = SnapshotV3 { first, older_sockets, matchmaking };
-            Self::V4(SnapshotV4 { third, checks: machine.queue.checks.clone() })
+            let fourth = SnapshotV4 { third, checks: machine.queue.checks.clone() };
+            match presence {
+                Some(presence) => Self::V5(SnapshotV5 { fourth, presence }),
+                None => Self::V4(fourth),
+            }
         } else if !matchmaking.is_empty() {
             Self::V3(SnapshotV3 { first, older_sockets, matchmaking })
         } else if older_sockets.is_empty() {
@@ -136,6 +174,7 @@ impl Snapshot {
             Self::V2(snapshot) => codec::encode(VERSION_2, snapshot),
             Self::V3(snapshot) => codec::encode(VERSION_3, snapshot),
             Self::V4(snapshot) => codec::encode(VERSION_4, snapshot),
+            Self::V5(snapshot) => codec::encode(VERSION_5, snapshot),
         }
     }
 
@@ -145,6 +184,7 @@ impl Snapshot {
             Some(&VERSION_2) => Self::V2(codec::decode_snapshot(VERSION_2, bytes)?),
             Some(&VERSION_3) => Self::V3(codec::decode_snapshot(VERSION_3, bytes)?),
             Some(&VERSION_4) => Self::V4(codec::decode_snapshot(VERSION_4, bytes)?),
+            Some(&VERSION_5) => Self::V5(codec::decode_snapshot(VERSION_5, bytes)?),
             _ => Self::V1(codec::decode_snapshot(VERSION_1, bytes)?),
         };
         let level = snapshot.v1().machine.level;
@@ -159,13 +199,13 @@ impl Snapshot {
             Self::V1(first)
             | Self::V2(SnapshotV2 { first, .. })
             | Self::V3(SnapshotV3 { first, .. }) => first,
-            Self::V4(fourth) => &fourth.third.first,
+            Self::V4(fourth) | Self::V5(SnapshotV5 { fourth, .. }) => &fourth.third.first,
         }
     }
 
     /// Returns the state machine, ready to apply the next entry, and the snapshot's records.
     pub fn restore(self) -> (Machine, Vec<KeyValue>) {
-        let mut checks = TicketChecks::default();
+        let (mut checks, mut presence) = (TicketChecks::default(), PresenceState::default());
         let (first, older_sockets, matchmaking) = match self {
             Self::V1(first) => (first, OlderSockets::default(), MatchmakingState::default()),
             Self::V2(SnapshotV2 { first, older_sockets }) => {
@@ -178,12 +218,21 @@ impl Snapshot {
                 checks = stored;
                 (third.first, third.older_sockets, third.matchmaking)
             }
+            Self::V5(SnapshotV5 {
+                fourth: SnapshotV4 { third, checks: stored },
+                presence: added,
+            }) => {
+                (checks, presence) = (stored, added);
+                (third.first, third.older_sockets, third.matchmaking)
+            }
         };
         let SnapshotV1 { mut machine, records } = first;
         machine.sessions.older = older_sockets;
         let MatchmakingState { lines, terms, met, private_rooms } = matchmaking;
         (machine.queue.lines, machine.rooms.terms) = (lines, terms);
         (machine.met, machine.private_rooms) = (met, private_rooms);
+        let PresenceState { absences, spectators, kicks } = presence;
+        (machine.absences, machine.spectators, machine.kicks) = (absences, spectators, kicks);
         machine.queue.checks = checks;
         machine.keys.reindex();
         machine.sessions.reindex();
@@ -214,6 +263,9 @@ impl Machine {
         }
         if !self.queue.checks.is_empty() {
             codec::write(&self.queue.checks, &mut hasher);
+        }
+        if let Some(presence) = PresenceState::from_machine(self) {
+            codec::write(&presence, &mut hasher);
         }
         for (key, value) in records.all() {
             codec::write(&(&key[..], &value[..]), &mut hasher);

@@ -1,7 +1,7 @@
 //! The replicated state other than the records: the [`Machine`] and its parts.
 //!
 //! Each part has its own file, with the transitions that several commands share or that happen automatically. For
-//! example, closing a session removes its ticket and marks its seat as lost, a grace period expires, or two tickets
+//! example, closing a session suspends its ticket and marks its seat as lost, a grace period expires, or two tickets
 //! become a room. The logic of individual commands is in [`crate::commands`].
 //!
 //! Nothing here can fail: a rejection is a reply, and invalid values are rejected or clamped. The parts look up
@@ -17,12 +17,14 @@ use crate::ids::RequestId;
 use crate::levels::FIRST_LEVEL;
 use crate::records::Records;
 
+pub(crate) mod absences;
 pub(crate) mod accounts;
 pub(crate) mod battles;
 pub(crate) mod checks;
 pub(crate) mod codes;
 pub(crate) mod dedup;
 pub(crate) mod due;
+pub(crate) mod kicks;
 pub(crate) mod last_opponents;
 pub(crate) mod lines;
 pub(crate) mod nodes;
@@ -34,12 +36,15 @@ pub(crate) mod rooms;
 pub(crate) mod seats;
 pub(crate) mod sessions;
 pub(crate) mod sockets;
+pub(crate) mod spectators;
 pub(crate) mod tokens;
 
+use absences::Absences;
 use accounts::RecordsLocation;
 use codes::Codes;
 use dedup::{ClientKeys, DedupWindows, ScopedKey};
 use due::DueSet;
+use kicks::Kicks;
 use last_opponents::LastOpponents;
 use nodes::Nodes;
 use private_rooms::PrivateRooms;
@@ -47,6 +52,7 @@ use queue::Queue;
 use reports::Reports;
 use rooms::Rooms;
 use sessions::Sessions;
+use spectators::Spectators;
 use tokens::Tokens;
 
 /// All state that the cluster agrees on, except for the records. Cloning is cheap because rooms, the bulk of the state,
@@ -73,6 +79,14 @@ pub struct Machine {
     pub(crate) met: LastOpponents,
     #[serde(skip)]
     pub(crate) private_rooms: PrivateRooms,
+    /// Absent sessions, spectators and kicked players. All exist from feature level 8 on and are serialized separately
+    /// in snapshots.
+    #[serde(skip)]
+    pub(crate) absences: Absences,
+    #[serde(skip)]
+    pub(crate) spectators: Spectators,
+    #[serde(skip)]
+    pub(crate) kicks: Kicks,
     /// Scheduled actions and their deadlines, derived from the rest of the state.
     #[serde(skip)]
     pub(crate) due: DueSet,
@@ -137,6 +151,9 @@ impl Machine {
             reports: Reports::default(),
             met: LastOpponents::default(),
             private_rooms: PrivateRooms::default(),
+            absences: Absences::default(),
+            spectators: Spectators::default(),
+            kicks: Kicks::default(),
             due: DueSet::default(),
         }
     }

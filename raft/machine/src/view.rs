@@ -72,6 +72,11 @@ impl<'a> RoomView<'a> {
         self.inputs.last().map_or(0, |input| input.number)
     }
 
+    /// Returns whether the battle belongs to a private room.
+    pub fn is_private(&self) -> bool {
+        self.terms.is_some_and(|terms| terms.private_room.is_some())
+    }
+
     /// Returns one seat.
     pub fn seat(&self, seat: Seat) -> &SeatView<'a> {
         &self.seats[seat.index()]
@@ -117,7 +122,7 @@ pub struct TicketView<'a> {
     pub team: &'a Arc<str>,
     /// The ticket's clock limits.
     pub clocks: Clocks,
-    /// Whether the ticket is suspended until its session rejoins.
+    /// Whether the ticket is suspended until its session returns.
     pub suspended: bool,
     /// The ticket's queue configuration and the player's rating in that rule set, from feature level 5 on.
     pub line: Option<(&'a QueueConfig, u32)>,
@@ -147,6 +152,8 @@ pub struct ClusterCounts {
     pub online_players: usize,
     /// Tickets, including suspended ones.
     pub tickets: usize,
+    /// Tickets that are not suspended.
+    pub active_tickets: usize,
     /// Rooms, including ended ones.
     pub rooms: usize,
     /// Twice the number of live rooms.
@@ -328,6 +335,7 @@ impl Machine {
         ClusterCounts {
             online_players: self.sessions.players(),
             tickets: self.queue.len(),
+            active_tickets: self.queue.active(),
             rooms: self.rooms.len(),
             players_in_rooms: 2 * self.rooms.live(),
         }

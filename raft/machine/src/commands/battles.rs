@@ -4,8 +4,8 @@
 //! therefore names the last input that it saw, and is rejected (`Overtaken`) if another has been appended since. The
 //! first recorded end wins, whichever replica computed it.
 //!
-//! A `Leave` is always the last input. Rejecting later ones (`BattleOver`) stops an opponent from repeatedly overtaking
-//! the end.
+//! A `Leave` or a `Surrender` is always the last input. Rejecting later ones (`BattleOver`) stops an opponent from
+//! repeatedly overtaking the end.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::applied::{Abandoned, Done, Numbered, Rejection};
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat, SessionKey, SocketId};
 use crate::input::{Digest, EndReason, Input, LeaveReason, Outcome};
-use crate::levels::PACKS_LEVEL;
+use crate::levels::{PACKS_LEVEL, PRESENCE_LEVEL};
 use crate::limits::{ANIMATION_TEXT_MAX, FAILURE_BYTES_MAX, SELECTION_BYTES_MAX, truncated};
 use crate::reports::{ReportId, ReportReader as _, ReportsWriter};
 use crate::state::rooms::Room;
@@ -68,7 +68,7 @@ pub struct AppendInput {
     pub session: SessionKey,
     /// The battle's room.
     pub room: RoomId,
-    /// `Ready`, `Select`, `StartAnimation` or `EndAnimation`.
+    /// `Ready`, `Select`, `Surrender`, `StartAnimation` or `EndAnimation`.
     pub input: Input,
 }
 
@@ -76,6 +76,11 @@ impl CommandHandler for AppendInput {
     const POSITION: u32 = 11;
     const KIND: u8 = 11;
     const LEVEL: u32 = 1;
+
+    /// Older builds cannot decode `Input::Surrender`.
+    fn required_level(&self) -> u32 {
+        if matches!(self.input, Input::Surrender(_)) { PRESENCE_LEVEL } else { Self::LEVEL }
+    }
 
     fn apply(
         &self,
@@ -87,8 +92,12 @@ impl CommandHandler for AppendInput {
         if sender(&self.input)? != seat {
             return Err(Rejection::NotSeated);
         }
-        if room.has_player_left() {
+        if room.is_forfeited() {
             return Err(Rejection::BattleOver);
+        }
+        if self.input == Input::Surrender(seat) && room.is_kept_waiting(seat) {
+            machine.finish(ctx, self.room, None);
+            return Ok(Numbered { room: self.room, number: 0 });
         }
         if let Some(room) = machine.rooms.edit(self.room) {
             room.seat_mut(seat).bound = false;
@@ -107,7 +116,7 @@ impl fmt::Display for AppendInput {
 /// Returns the sender's seat, or rejects an input that a player may not send.
 fn sender(input: &Input) -> Result<Seat, Rejection> {
     match input {
-        Input::Ready(by) | Input::EndAnimation { by, .. } => Ok(*by),
+        Input::Ready(by) | Input::Surrender(by) | Input::EndAnimation { by, .. } => Ok(*by),
         Input::Select(by, selection) if selection.len() <= SELECTION_BYTES_MAX => Ok(*by),
         Input::StartAnimation { by, source, .. } if source.len() <= ANIMATION_TEXT_MAX => Ok(*by),
         _ => Err(Rejection::InputInvalid),
@@ -129,7 +138,7 @@ impl CommandHandler for TickBattle {
     const LEVEL: u32 = 1;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        if battle_after(machine, self.room, self.after)?.has_player_left() {
+        if battle_after(machine, self.room, self.after)?.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
         machine.append(ctx, self.room, Input::Tick)?;

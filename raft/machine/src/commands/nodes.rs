@@ -16,14 +16,17 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::CommandHandler;
+use super::sessions::close_session;
 use crate::applied::{Done, Rejection};
 use crate::effect::Effect;
 use crate::ids::{Incarnation, NodeId, RequestId, SessionId, SessionKey};
 use crate::input::PackRef;
+use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{
     GRACE_MAX_MS, NODE_LOSS_GRACE_MIN_MS, PACK_ENGINE_LEN_MAX, PACKS_PER_NODE_MAX,
 };
 use crate::packs::PacksView;
+use crate::state::absences::CloseCause;
 use crate::state::nodes::{Node, ProcessStatus};
 use crate::state::{ApplyContext, Machine};
 
@@ -156,11 +159,7 @@ impl CommandHandler for ForgetNode {
     const LEVEL: u32 = 2;
 
     /// The node's id belongs to a data directory that is no longer in the membership, so it cannot return.
-    fn apply(
-        &self,
-        machine: &mut Machine,
-        _turn: &mut ApplyContext<'_>,
-    ) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, _: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if !machine.nodes.is_live(self.node) && machine.nodes.remove(self.node) {
             machine.windows.close(self.node);
         }
@@ -221,18 +220,18 @@ impl CommandHandler for RaiseLevel {
     const LEVEL: u32 = 1;
 
     /// Never lowers the level. A request for a lower one succeeds without effect.
-    fn apply(
-        &self,
-        machine: &mut Machine,
-        _turn: &mut ApplyContext<'_>,
-    ) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if machine.nodes.live().any(|(_, node)| node.level < self.level) {
             return Err(Rejection::NotEverywhere);
         }
         let had_queues = machine.has_rule_set_queues();
+        let had_absences = machine.level >= PRESENCE_LEVEL;
         machine.level = machine.level.max(self.level);
         if machine.has_rule_set_queues() && !had_queues {
             machine.migrate_to_rule_set_queues();
+        }
+        if machine.level >= PRESENCE_LEVEL && !had_absences {
+            machine.migrate_to_absences(ctx.now);
         }
         Ok(Done)
     }
@@ -262,15 +261,7 @@ fn lose_sessions_at(
     let siblings: Vec<BTreeSet<SessionId>> =
         lost.iter().map(|session| machine.sessions.siblings(session)).collect();
     for (session, siblings) in lost.iter().zip(siblings) {
-        let Some(closed) = machine.sessions.close(session) else { continue };
-        ctx.emit(Effect::SessionClosed {
-            session: session.clone(),
-            socket: closed.socket.clone(),
-            node: closed.node,
-        });
-        machine.suspend_ticket(ctx.now.plus_ms(grace_ms), session);
-        machine.set_member_connection(ctx, session, Some(std::sync::Arc::clone(&closed.address)));
-        machine.lose_seat(ctx, session, &closed, siblings, grace_ms);
+        close_session(machine, ctx, (session, siblings), CloseCause::NodeLost, grace_ms);
     }
     machine.move_coordinators_from(ctx, node);
 }

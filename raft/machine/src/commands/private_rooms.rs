@@ -95,6 +95,9 @@ impl CommandHandler for JoinPrivateRoom {
         }
         machine.check_free(&self.session)?;
         self.check(private_room.ok_or(PrivateRoomRejection::Unknown)?)?;
+        if machine.kicks.contains(&self.code, self.session.player, ctx.now) {
+            return Err(PrivateRoomRejection::Kicked.into());
+        }
         machine.join_private_room(ctx, &self.code, &self.session, self.watches)?;
         Ok(InPrivateRoom { code: self.code.clone(), battle: None })
     }

@@ -105,7 +105,7 @@ impl CommandHandler for PauseClocks {
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let Self { room: id, seat, ms } = *self;
         let room = live_battle(machine, id)?;
-        if room.has_player_left() {
+        if room.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
         let pause_of_seat = |input: &Input| match *input {

@@ -13,6 +13,7 @@ use crate::effect::Effect;
 use crate::ids::{PlayerId, Seat, SessionId, SessionKey, SocketId};
 use crate::input::LeaveReason;
 use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, truncated};
+use crate::state::absences::CloseCause;
 use crate::state::sessions::Session;
 use crate::state::{ApplyContext, Machine};
 
@@ -88,7 +89,7 @@ impl OpenSession {
             socket: self.socket.clone(),
             node: ctx.request.node,
         });
-        machine.set_member_connection(ctx, &self.session, None);
+        machine.end_absence(ctx, &self.session);
         Ok(Opened { seat: machine.take_seat(ctx, &self.session, &session) })
     }
 }
@@ -123,7 +124,8 @@ impl CommandHandler for CloseSession {
             return Ok(Done);
         }
         let siblings = machine.sessions.siblings(&self.session);
-        close_session(machine, ctx, &self.session, siblings, self.grace_ms);
+        let cause = CloseCause::Disconnected;
+        close_session(machine, ctx, (&self.session, siblings), cause, self.grace_ms);
         Ok(Done)
     }
 }
@@ -182,7 +184,9 @@ pub(super) fn end_all(
     let mut sessions = 0;
     for (key, siblings) in keys.into_iter().zip(siblings) {
         let older = machine.sessions.older.take_all(&key);
-        if let Some(socket) = close_session(machine, ctx, &key, siblings, grace_ms) {
+        if let Some(socket) =
+            close_session(machine, ctx, (&key, siblings), CloseCause::Ended, grace_ms)
+        {
             let all = older.into_iter().map(|older| older.socket).chain([socket]);
             all.for_each(|socket| {
                 ctx.emit(Effect::SessionEnded { session: key.clone(), socket });
@@ -226,19 +230,26 @@ pub(super) fn leave_private_rooms(
     }
 }
 
-/// Closes a session, and gives up its ticket and, after the grace period, its seat. Returns the socket that it had.
-fn close_session(
+/// Closes a session, which starts the timeouts of all that it was in. `siblings` are the player's other sessions.
+/// Returns the socket that it had.
+pub(super) fn close_session(
     machine: &mut Machine,
     ctx: &mut ApplyContext<'_>,
-    key: &SessionKey,
-    siblings: BTreeSet<SessionId>,
+    (key, siblings): (&SessionKey, BTreeSet<SessionId>),
+    cause: CloseCause,
     grace_ms: u64,
 ) -> Option<SocketId> {
     let closed = machine.sessions.close(key)?;
     let (session, socket) = (key.clone(), closed.socket.clone());
     ctx.emit(Effect::SessionClosed { session, socket, node: closed.node });
-    machine.lose_ticket(ctx, key);
-    machine.set_member_connection(ctx, key, Some(Arc::clone(&closed.address)));
-    machine.lose_seat(ctx, key, &closed, siblings, grace_ms.min(GRACE_MAX_MS));
+    let grace_ms = grace_ms.min(GRACE_MAX_MS);
+    machine.begin_absence(ctx, (key, &closed), cause, grace_ms);
+    machine.lose_seat(ctx, key, &closed, siblings, grace_ms);
+    if cause == CloseCause::NodeLost
+        && let Some((room, _)) = machine.seat_of(key)
+    {
+        // The battle may have ended after the node was lost.
+        machine.keep_ended_room(room, ctx.now.plus_ms(grace_ms));
+    }
     Some(closed.socket)
 }

@@ -1,23 +1,41 @@
-//! The replicated part of a battle: its inputs, numbered consecutively from 1, and one recorded end. A `Leave` is
-//! always the last input, because engines end the battle there.
+//! The replicated part of a battle: its inputs, numbered consecutively from 1, and one recorded end. A `Leave` or a
+//! `Surrender` is always the last input, because engines end the battle there.
 
 use super::due::Due;
 use super::rooms::{Room, RoomEnd};
 use super::seats::Presence;
 use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
+use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat};
 use crate::input::{Digest, Input, LeaveReason, NumberedInput, Outcome};
+use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, ROOM_AGE_MAX_MS};
 use crate::private_rooms::PrivateRoomChanged;
 use crate::queues::BattleTerms;
 use crate::ratings::{self, EndedBattle};
 
 impl Room {
-    /// Returns whether a player has left, in which case the battle only waits for its end to be recorded.
-    pub(crate) fn has_player_left(&self) -> bool {
+    fn has_player_left(&self) -> bool {
         self.seats.iter().any(|seat| seat.is_gone())
+    }
+
+    /// Returns whether a player has left or surrendered, in which case the battle only waits for its end to be
+    /// recorded.
+    pub(crate) fn is_forfeited(&self) -> bool {
+        let last = self.inputs.last().map(|last| &last.input);
+        self.has_player_left() || matches!(last, Some(Input::Surrender(_)))
+    }
+
+    fn is_ready(&self, seat: Seat) -> bool {
+        self.inputs.iter().any(|numbered| numbered.input == Input::Ready(seat))
+    }
+
+    /// Returns whether this player is ready and waits for an opponent who is not. Such a player may leave without
+    /// losing.
+    pub(crate) fn is_kept_waiting(&self, seat: Seat) -> bool {
+        !self.is_forfeited() && self.is_ready(seat) && !self.is_ready(seat.opponent())
     }
 }
 
@@ -34,7 +52,10 @@ impl Machine {
         if !room.is_live() || room.seat(seat).is_gone() {
             return;
         }
-        let first = !room.has_player_left();
+        if self.level >= PRESENCE_LEVEL && room.is_kept_waiting(seat) {
+            return self.finish(ctx, id, None);
+        }
+        let first = !room.is_forfeited();
         let previous = std::mem::replace(&mut room.seat_mut(seat).presence, Presence::Gone(reason));
         if let Presence::LostSeat(lost) = previous {
             self.due.cancel(lost.deadline, Due::Grace(id, seat));
@@ -60,6 +81,18 @@ impl Machine {
         self.record_end(ctx, id, None, true);
     }
 
+    /// Postpones the removal of an ended room, so that a player who is away can still learn the result.
+    pub(crate) fn keep_ended_room(&mut self, id: RoomId, until: LogTime) {
+        if self.level >= PRESENCE_LEVEL
+            && let Some(end) = self.rooms.edit(id).and_then(|room| room.end.as_mut())
+            && end.remove_at < until
+        {
+            self.due.cancel(end.remove_at, Due::RoomRemoval(id));
+            end.remove_at = until;
+            self.due.add(until, Due::RoomRemoval(id));
+        }
+    }
+
     fn record_end(
         &mut self,
         ctx: &mut ApplyContext<'_>,
@@ -77,9 +110,13 @@ impl Machine {
         let short = result.is_none() || room.has_player_left();
         let linger_ms = if short { LEFT_ROOM_LINGER_MS } else { ENDED_ROOM_LINGER_MS };
         let remove_at = ctx.now.plus_ms(linger_ms);
+        let last_grace = room.seats.iter().filter_map(|seat| Some(seat.lost()?.deadline)).max();
         let sessions = [room.seats[0].session.clone(), room.seats[1].session.clone()];
         self.rooms.end(id, RoomEnd { result, at: ctx.now, remove_at });
         self.due.add(remove_at, Due::RoomRemoval(id));
+        if let Some(until) = last_grace {
+            self.keep_ended_room(id, until);
+        }
         let outcome = result.map(|(outcome, _)| outcome);
         let private_room = self.settle_result(ctx, id, outcome);
         for session in &sessions {

@@ -9,9 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::Machine;
+use super::queue::Ticket;
 use crate::ids::SessionKey;
 use crate::input::PackRef;
-use crate::levels::CHECKS_LEVEL;
+use crate::levels::{CHECKS_LEVEL, PRESENCE_LEVEL};
 use crate::queues::{QueueConfig, RuleSetChoice};
 
 /// Validation state of tickets, with at most one entry of each kind per ticket. Serialized separately because older
@@ -20,8 +21,8 @@ use crate::queues::{QueueConfig, RuleSetChoice};
 pub(crate) struct TicketChecks {
     /// The rule set that each client requested, which may resolve to a different queue with another pack.
     choices: BTreeMap<SessionKey, RuleSetChoice>,
-    /// Positions of the held tickets. Suspended tickets are never held, because they are replaced when their session
-    /// rejoins.
+    /// Positions of the held tickets. Below feature level 8, suspended tickets are never held, because they are
+    /// replaced when their session rejoins.
     held: BTreeSet<u64>,
 }
 
@@ -68,7 +69,13 @@ impl Machine {
         if self.level < CHECKS_LEVEL || before.as_ref() == Some(pack) {
             return;
         }
-        let waiting = self.queue.iter().filter(|(_, ticket)| ticket.suspended.is_none());
+        let can_resume = self.level >= PRESENCE_LEVEL;
+        self.hold_tickets(|ticket| can_resume || ticket.suspended.is_none());
+    }
+
+    /// Excludes the matching tickets from pairing until they are validated again.
+    pub(super) fn hold_tickets(&mut self, matches: impl Fn(&Ticket) -> bool) {
+        let waiting = self.queue.iter().filter(|(_, ticket)| matches(ticket));
         let tickets: Vec<_> = waiting.map(|(session, it)| (session.clone(), it.position)).collect();
         for (session, position) in tickets {
             self.queue.checks.held.insert(position);

@@ -1,5 +1,5 @@
-//! Actions scheduled by log time: the expiry of grace periods, rooms, suspended tickets, token families, revocations
-//! and private rooms, and the removal of ended rooms.
+//! Actions scheduled by log time: the expiry of grace periods, rooms, suspended tickets, token families,
+//! revocations, private rooms and absences, and the removal of ended rooms.
 //!
 //! The schedule is derived from the rest of the state and rebuilt after a restore. Actions with the same deadline run
 //! in the order of [`Due`]. No action schedules another that is due immediately.
@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use super::{ApplyContext, Machine};
 use crate::clock::LogTime;
 use crate::ids::{FamilyId, PrivateRoomCode, RoomId, Seat, SessionKey};
-use crate::input::LeaveReason;
 use crate::limits::ROOM_AGE_MAX_MS;
 
 /// A scheduled action.
@@ -29,6 +28,8 @@ pub(crate) enum Due {
     RevocationEnd(FamilyId),
     /// An idle private room expires.
     PrivateRoomEnd(PrivateRoomCode),
+    /// A disconnected session leaves its private room and stops watching.
+    Absence(SessionKey),
 }
 
 /// All scheduled actions, ordered by deadline.
@@ -61,21 +62,20 @@ impl Machine {
     pub(crate) fn run_due(&mut self, ctx: &mut ApplyContext<'_>) {
         while let Some(due) = self.due.pop_due(ctx.now) {
             match due {
-                Due::Grace(room, seat) => {
-                    self.leave_battle(ctx, room, seat, LeaveReason::GraceExpired);
-                }
+                Due::Grace(room, seat) => self.expire_grace(ctx, room, seat),
                 Due::RoomAge(room) => self.abort_expired(ctx, room),
                 Due::RoomRemoval(room) => self.remove_room(ctx, room),
-                Due::TicketDrop(session) => self.drop_ticket(ctx, &session),
+                Due::TicketDrop(session) => self.expire_ticket(ctx, &session),
                 Due::FamilyEnd(family) => drop(self.tokens.remove(family)),
                 Due::RevocationEnd(family) => self.tokens.end_revocation(family),
                 Due::PrivateRoomEnd(code) => self.expire_private_room(ctx, &code),
+                Due::Absence(session) => self.expire_absence(ctx, &session),
             }
         }
         self.pair(ctx);
     }
 
-    /// Rebuilds the schedule from tickets, tokens, private rooms and rooms.
+    /// Rebuilds the schedule from tickets, tokens, private rooms, absences and rooms.
     pub(crate) fn rebuild_due(&mut self) {
         self.due = DueSet::default();
         for (session, drop_at) in self.queue.suspended() {
@@ -89,6 +89,9 @@ impl Machine {
         }
         for (code, at) in self.private_rooms.expiries() {
             self.due.add(at, Due::PrivateRoomEnd(code));
+        }
+        for (session, at) in self.absences.iter() {
+            self.due.add(at, Due::Absence(session));
         }
         for (id, room) in self.rooms.iter() {
             if let Some(end) = &room.end {

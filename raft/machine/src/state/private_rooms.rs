@@ -1,10 +1,10 @@
 //! State transitions of private rooms.
 //!
 //! A session is in at most one private room, and must be neither queued nor in a battle when it joins. A member who
-//! disconnects stays in the room. Another session of the same player may replace them if it is authenticated by token
-//! or comes from the same IP address. When the host leaves, the longest-present player becomes host; if there is none,
-//! the room is closed. A room therefore always has exactly one host, who is a member. A room that is idle for a day is
-//! also closed.
+//! disconnects stays in the room for a while (`state/absences.rs`). Another session of the same player may replace them
+//! if it is authenticated by token or comes from the same IP address. When the host leaves, the longest-present player
+//! becomes host; if there is none, the room is closed. A room therefore always has exactly one host, who is a member. A
+//! room that is idle for a day is also closed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, SessionKey};
 use crate::input::Outcome;
+use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{
     PRIVATE_ROOM_SPECTATORS_MAX, PRIVATE_ROOM_TTL_MS, PRIVATE_ROOMS_MAX,
     PRIVATE_ROOMS_PER_PLAYER_MAX,
@@ -193,8 +194,8 @@ impl Machine {
         }
     }
 
-    /// Edits a private room, notifies its members and resets its idle timeout. `former_member` is a removed member to
-    /// notify as well.
+    /// Edits a private room, notifies its members and resets its idle timeout. `former_member` is a member whom the
+    /// edit removes.
     pub(crate) fn change_private_room(
         &mut self,
         ctx: &mut ApplyContext<'_>,
@@ -240,9 +241,12 @@ impl Machine {
         let code =
             self.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotIn)?.code.clone();
         let player = session.player;
-        let former_member = kicked_by.map(|_| session.clone());
+        let former_member = Some(session.clone());
         let mut is_closed = false;
         self.private_rooms.by_session.remove(session);
+        if kicked_by.is_some() && self.level >= PRESENCE_LEVEL {
+            self.kicks.insert(&code, player, ctx.now);
+        }
         self.change_private_room(ctx, &code, former_member, |private_room| {
             private_room.players.retain(|member| member.session != *session);
             private_room.spectators.retain(|member| member.session != *session);
@@ -293,6 +297,7 @@ impl Machine {
     }
 
     fn remove_private_room(&mut self, code: &PrivateRoomCode) {
+        self.kicks.remove_room(code);
         if let Some(private_room) = self.private_rooms.by_code.remove(code) {
             self.due.cancel(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));
             for member in private_room.members() {

@@ -7,8 +7,8 @@
 //!
 //! From feature level 5 on, there is one queue per rule set instead; see `state/lines.rs`.
 //!
-//! A ticket is removed with its session, unless the session was lost with its *node*. The ticket is then suspended, and
-//! keeps its position if the session rejoins within the grace period.
+//! The ticket of a session that may reconnect is suspended, and keeps its position (`state/absences.rs`). Reconnecting
+//! resumes it. Below feature level 8, only the loss of a node suspends a ticket, and the session must join again.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -26,6 +26,7 @@ use crate::clock::{LogTime, WallTime};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
 use crate::input::Clocks;
+use crate::levels::PRESENCE_LEVEL;
 use crate::limits::ROOMS_MAX;
 use crate::queues::QueueConfig;
 
@@ -37,6 +38,9 @@ pub(crate) struct Queue {
     joins: u64,
     #[serde(skip)]
     order: BTreeMap<u64, SessionKey>,
+    /// Number of suspended tickets.
+    #[serde(skip)]
+    suspended: usize,
     /// The pairable subset of `order`, below feature level 5.
     #[serde(skip)]
     pairable: BTreeMap<u64, SessionKey>,
@@ -59,7 +63,7 @@ pub(crate) struct Ticket {
     /// The join's client-chosen request id. It is removed from the deduplication cache when a lost connection undoes
     /// the join.
     pub(crate) key: Option<ScopedKey>,
-    /// Time at which the ticket is dropped; set while it is suspended after the loss of its node.
+    /// Time at which the ticket is dropped; set while it is suspended.
     pub(crate) suspended: Option<LogTime>,
 }
 
@@ -74,6 +78,11 @@ impl Queue {
 
     pub(crate) fn len(&self) -> usize {
         self.tickets.len()
+    }
+
+    /// Returns the number of tickets that are not suspended.
+    pub(crate) fn active(&self) -> usize {
+        self.tickets.len().saturating_sub(self.suspended)
     }
 
     /// Returns all tickets, oldest first.
@@ -104,6 +113,7 @@ impl Queue {
 
     pub(crate) fn take(&mut self, session: &SessionKey) -> Option<Ticket> {
         let ticket = self.tickets.remove(session)?;
+        self.suspended -= usize::from(ticket.suspended.is_some());
         self.order.remove(&ticket.position);
         self.pairable.remove(&ticket.position);
         self.lines.remove(session);
@@ -111,7 +121,9 @@ impl Queue {
         Some(ticket)
     }
 
+    /// Adds the ticket of a session that has none.
     pub(crate) fn put(&mut self, session: &SessionKey, ticket: Ticket) {
+        self.suspended += usize::from(ticket.suspended.is_some());
         self.order.insert(ticket.position, session.clone());
         self.tickets.insert(session.clone(), ticket);
     }
@@ -140,6 +152,15 @@ impl Queue {
         self.order =
             self.tickets.iter().map(|(key, ticket)| (ticket.position, key.clone())).collect();
         self.pairable = BTreeMap::new();
+        self.suspended = self.suspended().count();
+    }
+
+    /// Sets or clears the deadline of a ticket's suspension, and returns the previous one.
+    fn set_suspended(&mut self, session: &SessionKey, until: Option<LogTime>) -> Option<LogTime> {
+        let before = std::mem::replace(&mut self.tickets.get_mut(session)?.suspended, until);
+        self.suspended =
+            self.suspended + usize::from(until.is_some()) - usize::from(before.is_some());
+        before
     }
 }
 
@@ -183,8 +204,36 @@ impl Machine {
         }
     }
 
-    /// Suspends a ticket until its session rejoins, at most until `drop_at`.
+    /// Removes a suspended ticket whose session has not returned in time.
+    pub(crate) fn expire_ticket(&mut self, ctx: &mut ApplyContext<'_>, session: &SessionKey) {
+        if self.level >= PRESENCE_LEVEL {
+            self.remove_join_key(session);
+        }
+        self.drop_ticket(ctx, session);
+    }
+
+    /// Suspends a ticket until its session returns, at most until `drop_at`.
     pub(crate) fn suspend_ticket(&mut self, drop_at: LogTime, session: &SessionKey) {
+        if self.level < PRESENCE_LEVEL {
+            return self.suspend_until_next_join(drop_at, session);
+        }
+        if self.queue.get(session).is_some_and(|ticket| ticket.suspended.is_none()) {
+            self.queue.set_suspended(session, Some(drop_at));
+            self.due.add(drop_at, Due::TicketDrop(session.clone()));
+            self.refresh_ticket(session);
+        }
+    }
+
+    /// Makes a suspended ticket pairable again.
+    pub(crate) fn resume_ticket(&mut self, session: &SessionKey) {
+        if let Some(drop_at) = self.queue.set_suspended(session, None) {
+            self.due.cancel(drop_at, Due::TicketDrop(session.clone()));
+            self.refresh_ticket(session);
+        }
+    }
+
+    /// Suspends a ticket below feature level 8. This discards its validation, because only a new join can resume it.
+    fn suspend_until_next_join(&mut self, drop_at: LogTime, session: &SessionKey) {
         self.remove_join_key(session);
         let entry = self.queue.lines.get(session).map(|entry| (entry.config.clone(), entry.rating));
         if let Some(ticket) = self.take_ticket(session) {

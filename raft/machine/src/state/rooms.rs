@@ -283,7 +283,10 @@ impl Machine {
         };
         self.rooms.insert(id, room);
         self.rooms.terms.extend(terms.map(|terms| (id, terms)));
-        keys.iter().for_each(|key| self.refresh_tickets_of(key.player));
+        for key in &keys {
+            self.refresh_tickets_of(key.player);
+            self.spectators.remove(key);
+        }
         self.due.add(ctx.now.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
         self.open_report(ctx, id, &setup);
         ctx.emit(Effect::RoomOpened { room: id, setup: Arc::clone(&setup), coordinator });

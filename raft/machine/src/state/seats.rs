@@ -10,6 +10,9 @@
 //! * A session that was connected when the seat was lost, or was lost with it, never can: a second tab is not a
 //!   successor. These sessions are recorded with the loss.
 //!
+//! If a grace period ends while the opponent is away too, it is extended to the end of the opponent's. If neither has
+//! returned by then, the battle is aborted: an outage has no winner.
+//!
 //! A player who queues from a session that has *inherited* a battle is unaware of that battle, so queueing leaves it
 //! first. Once a bound session has sent an input, the player is aware of the battle and leaves it only by their own
 //! choice.
@@ -26,6 +29,7 @@ use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat, SessionId, SessionKey};
 use crate::input::LeaveReason;
+use crate::levels::PRESENCE_LEVEL;
 
 /// One side of a room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,6 +113,22 @@ impl Machine {
         ctx.emit(Effect::SeatLost { room: id, seat, player: key.player, opponent, grace_ms });
     }
 
+    /// Handles the end of a seat's grace period.
+    pub(crate) fn expire_grace(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId, seat: Seat) {
+        let Some(room) = self.rooms.edit(id) else { return };
+        let opponent = room.seat(seat.opponent()).lost().map(|lost| lost.deadline);
+        match opponent.filter(|_| self.level >= PRESENCE_LEVEL && !room.is_forfeited()) {
+            None => self.leave_battle(ctx, id, seat, LeaveReason::GraceExpired),
+            Some(deadline) if deadline <= ctx.now => self.finish(ctx, id, None),
+            Some(deadline) => {
+                if let Presence::LostSeat(lost) = &mut room.seat_mut(seat).presence {
+                    lost.deadline = deadline;
+                    self.due.add(deadline, Due::Grace(id, seat));
+                }
+            }
+        }
+    }
+
     /// Gives a connected session its lost seat back, or another session's if that is allowed. Returns its room and seat
     /// if it can still play there.
     pub(crate) fn take_seat(
@@ -147,6 +167,7 @@ impl Machine {
         let (id, seat) = self.newest_lost_seat(key, can_reclaim)?;
         let previous = self.rooms.get(id)?.seat(seat).session.clone();
         self.rooms.reseat(id, seat, key);
+        self.spectators.remove(key);
         self.rooms.edit(id)?.seat_mut(seat).bound = true;
         self.refresh_ticket(&previous);
         self.refresh_ticket(key);

@@ -30,7 +30,7 @@ pub struct WaitStatus<'a> {
 /// Reason why a ticket has not been matched yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitReason {
-    /// The ticket is suspended because its session's node was lost.
+    /// The ticket is suspended because its session is disconnected.
     Suspended,
     /// The session is playing in this room, or another session of the player is and the queue's battle limit is
     /// reached.

@@ -26,12 +26,14 @@ mod bans;
 mod checks;
 mod entries;
 mod matchmaking;
+mod presence;
 mod scripted;
 
 use bans::{entries_of_level_6, state_with_bans};
 use checks::{entries_with_checks, state_with_held_ticket};
 use entries::{entries, entries_of_level_4};
 use matchmaking::{entries_of_level_5, state_with_matchmaking};
+use presence::{entries_of_level_8, state_with_absent_spectator};
 use scripted::{entries_of_level_7, state_with_checkpoint};
 
 #[test]
@@ -59,7 +61,7 @@ fn released_commands_decode_to_equal_values() {
 }
 
 /// Each later feature level has its own file, so that older files never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 6] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 7] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
@@ -67,6 +69,7 @@ fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 6] {
         ("entries-1-level-6.txt", entries_of_level_6()),
         ("entries-1-level-7.txt", entries_of_level_7()),
         ("entries-1-level-7-checks.txt", entries_with_checks()),
+        ("entries-1-level-8.txt", entries_of_level_8()),
     ]
 }
 
@@ -80,7 +83,7 @@ fn every_command_has_golden_entry() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // Update this number when adding a command. It appears nowhere else.
-    assert_eq!(kinds.len(), 54);
+    assert_eq!(kinds.len(), 55);
 }
 
 #[test]
@@ -106,7 +109,7 @@ fn released_snapshots_decode_to_equal_state() {
 }
 
 /// Returns a state for each snapshot version, and states with records added by later feature levels.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 7] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 8] {
     [
         ("snapshot-1.txt", populated_state()),
         ("snapshot-2.txt", state_with_two_sockets()),
@@ -115,6 +118,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 7] {
         ("snapshot-1-level-6.txt", state_with_bans()),
         ("snapshot-3-level-7.txt", state_with_checkpoint()),
         ("snapshot-4.txt", state_with_held_ticket()),
+        ("snapshot-5.txt", state_with_absent_spectator()),
     ]
 }
 
@@ -221,7 +225,7 @@ fn player_encoding_matches_golden_file_and_round_trips() {
 #[test]
 fn invalid_encodings_are_rejected_with_specific_errors() {
     assert_eq!(decode_entry(&[9, 0, 0]), Err(CodecError::UnknownVersion(9)));
-    assert_eq!(Snapshot::decode(&[5, 0]).unwrap_err(), CodecError::UnknownVersion(5));
+    assert_eq!(Snapshot::decode(&[6, 0]).unwrap_err(), CodecError::UnknownVersion(6));
     assert!(matches!(decode_entry(&[]), Err(CodecError::Malformed(_))));
     let (_, entry) = entries().swap_remove(0);
     let mut bytes = encode_entry(&entry).unwrap();

@@ -215,7 +215,7 @@ fn block(blocked: bool) -> BlockPlayer {
     BlockPlayer { by: player("ann"), target: player("kim"), blocked }
 }
 
-fn config(rule_set: &str) -> PrivateRoomConfig {
+pub(crate) fn config(rule_set: &str) -> PrivateRoomConfig {
     PrivateRoomConfig {
         rule_set: rule_set.parse().unwrap(),
         is_private: false,

@@ -9,7 +9,7 @@ use serverv2_machine::{
     EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode, Incarnation, Input,
     JoinQueue, LeaveQueue, LeaveReason, LiftBan, NanoId, NodeGone, NodeUp, OpenSession, Outcome,
     PauseClocks, PutBan, RaiseLevel, RefreshTokens, RenamePlayer, RevokeToken, SaveCheckpoint,
-    Seat, SocketId, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
+    Seat, SocketId, Spectate, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -40,7 +40,9 @@ impl World {
                 }
             }
             "open" | "close" | "join" | "leave" | "abandon" => self.session_command(name, args)?,
-            "ready" | "select" | "animate" | "end-animation" | "forge" => self.input(name, args)?,
+            "ready" | "select" | "surrender" | "animate" | "end-animation" | "forge" => {
+                self.input(name, args)?
+            }
             "end-sessions" => {
                 let target = positional(args)?;
                 let grace_ms = args.take_key("grace").map_or(Ok(0), number)?;
@@ -53,6 +55,11 @@ impl World {
                         EndSessions { player: self.player(target), session: None, grace_ms }.into()
                     }
                 }
+            }
+            "spectate" => {
+                let session = self.session(positional(args)?)?;
+                let room = args.next_pos().map(|room| self.room(room)).transpose()?;
+                Spectate { session, room }.into()
             }
             "tick" => Tick.into(),
             "code" | "check" | "bind" | "recover" | "unbind" => self.code_command(name, args)?,
@@ -185,6 +192,7 @@ impl World {
         };
         let input = match name {
             "ready" => Input::Ready(by),
+            "surrender" => Input::Surrender(by),
             "select" => Input::Select(by, text("do-nothing")),
             "animate" => {
                 let source = text("pet_fox");

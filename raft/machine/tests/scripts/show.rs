@@ -60,6 +60,13 @@ impl World {
                     None => writeln!(out, "not connected")?,
                 }
             }
+            "watching" => {
+                let key = self.session(positional(args)?)?;
+                match self.machine.spectated_by(&key) {
+                    Some(room) => writeln!(out, "{room}")?,
+                    None => writeln!(out, "none")?,
+                }
+            }
             "seat" => {
                 let key = self.session(positional(args)?)?;
                 match self.machine.seat_of(&key) {

@@ -1,0 +1,125 @@
+//! What a session keeps while it is disconnected, and for how long. Applies from [`PRESENCE_LEVEL`] on.
+//!
+//! A disconnected session keeps its ticket, its place in a private room and the battle that it watches, for the grace
+//! period and at least [`ABSENCE_MIN_MS`]. Reconnecting to any node restores all of them. Seats have their own grace
+//! period (`state/seats.rs`).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::due::Due;
+use super::sessions::Session;
+use super::{ApplyContext, Machine};
+use crate::clock::LogTime;
+use crate::ids::SessionKey;
+use crate::levels::PRESENCE_LEVEL;
+use crate::limits::ABSENCE_MIN_MS;
+
+/// The deadlines of disconnected sessions that are in a private room or watch a battle. A suspended ticket stores its
+/// own deadline.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Absences(BTreeMap<SessionKey, LogTime>);
+
+impl Absences {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (SessionKey, LogTime)> {
+        self.0.iter().map(|(key, deadline)| (key.clone(), *deadline))
+    }
+}
+
+/// The reason why a session has closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CloseCause {
+    /// Its last socket disconnected.
+    Disconnected,
+    /// It was ended by force, and its client does not reconnect.
+    Ended,
+    /// Its node was lost.
+    NodeLost,
+}
+
+impl Machine {
+    /// Handles the ticket, the private room and the watched battle of a session that has just closed.
+    pub(crate) fn begin_absence(
+        &mut self,
+        ctx: &mut ApplyContext<'_>,
+        (key, closed): (&SessionKey, &Session),
+        cause: CloseCause,
+        grace_ms: u64,
+    ) {
+        let has_absences = self.level >= PRESENCE_LEVEL;
+        let deadline = ctx.now.plus_ms(grace_ms.max(ABSENCE_MIN_MS));
+        let keeps_ticket = match cause {
+            CloseCause::Disconnected => has_absences && closed.chosen,
+            CloseCause::Ended => false,
+            CloseCause::NodeLost => true,
+        };
+        if keeps_ticket {
+            self.suspend_ticket(deadline, key);
+        } else {
+            self.lose_ticket(ctx, key);
+        }
+        self.set_member_connection(ctx, key, Some(Arc::clone(&closed.address)));
+        if !has_absences {
+            return;
+        }
+        if !closed.chosen || cause == CloseCause::Ended || self.spectated_by(key).is_none() {
+            self.spectators.remove(key);
+        }
+        if self.private_rooms.of_session(key).is_some() || self.spectated_by(key).is_some() {
+            self.set_absence(key, deadline);
+        }
+    }
+
+    /// Restores what a session that has just opened has kept.
+    pub(crate) fn end_absence(&mut self, ctx: &mut ApplyContext<'_>, key: &SessionKey) {
+        self.set_member_connection(ctx, key, None);
+        if self.level >= PRESENCE_LEVEL {
+            self.cancel_absence(key);
+            self.resume_ticket(key);
+        }
+    }
+
+    /// Removes a session that has not reconnected in time from its private room and from the spectators.
+    pub(crate) fn expire_absence(&mut self, ctx: &mut ApplyContext<'_>, key: &SessionKey) {
+        self.cancel_absence(key);
+        // A player stays a member for as long as they may return to the room's battle.
+        let seat = self.rooms.live_seat(key);
+        let grace =
+            seat.and_then(|(id, seat)| Some(self.rooms.get(id)?.seat(seat).lost()?.deadline));
+        if let Some(deadline) = grace.filter(|deadline| *deadline > ctx.now) {
+            return self.set_absence(key, deadline);
+        }
+        self.spectators.remove(key);
+        // The session may have been kicked or replaced meanwhile.
+        let _ = self.leave_private_room(ctx, key, None);
+    }
+
+    /// Starts the timeout of the members who disconnected below [`PRESENCE_LEVEL`]. Tickets that were suspended then
+    /// may predate the active pack, so they are held.
+    pub(crate) fn migrate_to_absences(&mut self, now: LogTime) {
+        self.hold_tickets(|ticket| ticket.suspended.is_some());
+        let members = self.private_rooms.iter().flat_map(|private_room| private_room.members());
+        let absent = members.filter(|member| !member.is_connected());
+        for key in absent.map(|member| member.session.clone()).collect::<Vec<_>>() {
+            self.set_absence(&key, now.plus_ms(ABSENCE_MIN_MS));
+        }
+    }
+
+    fn set_absence(&mut self, key: &SessionKey, deadline: LogTime) {
+        self.cancel_absence(key);
+        self.absences.0.insert(key.clone(), deadline);
+        self.due.add(deadline, Due::Absence(key.clone()));
+    }
+
+    fn cancel_absence(&mut self, key: &SessionKey) {
+        if let Some(deadline) = self.absences.0.remove(key) {
+            self.due.cancel(deadline, Due::Absence(key.clone()));
+        }
+    }
+}

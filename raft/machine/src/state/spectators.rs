@@ -1,0 +1,48 @@
+//! The battles that sessions have asked to watch, so that any node can restore them after a reconnect.
+//!
+//! An entry is removed when its session stops watching, takes a seat or stays away, or disconnects after the battle has
+//! ended. The spectators of a private room need no entry.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::Machine;
+use crate::applied::Rejection;
+use crate::ids::{RoomId, SessionKey};
+use crate::limits::SESSIONS_MAX;
+
+/// The watched battle of each session.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Spectators(BTreeMap<SessionKey, RoomId>);
+
+impl Spectators {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn insert(&mut self, key: &SessionKey, room: RoomId) -> Result<(), Rejection> {
+        if self.0.len() >= SESSIONS_MAX && !self.0.contains_key(key) {
+            return Err(Rejection::SessionsFull);
+        }
+        self.0.insert(key.clone(), room);
+        Ok(())
+    }
+
+    pub(crate) fn remove(&mut self, key: &SessionKey) {
+        self.0.remove(key);
+    }
+}
+
+impl Machine {
+    /// Returns the battle that a session has asked to watch, even if it has ended since the session last disconnected.
+    pub fn last_spectated_by(&self, key: &SessionKey) -> Option<RoomId> {
+        self.spectators.0.get(key).copied()
+    }
+
+    /// Returns the live battle that a session has asked to watch.
+    pub fn spectated_by(&self, key: &SessionKey) -> Option<RoomId> {
+        let room = self.last_spectated_by(key)?;
+        self.rooms.get(room)?.is_live().then_some(room)
+    }
+}

@@ -1,0 +1,64 @@
+//! Fixtures for feature level 8: surrender, spectators, absent sessions and kicked players.
+
+use serverv2_machine::{
+    AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, Entry, Input,
+    JoinPrivateRoom, Machine, MemoryRecords, NodeUp, OpenPrivateRoom, OpenSession,
+    PrivateRoomChange, RaiseLevel, RoomId, Seat, Spectate,
+};
+
+use crate::matchmaking::config;
+use crate::{player, proposal, scripted_state_with, session};
+
+/// Returns an entry for every command and every variant of its fields.
+pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
+    let room: RoomId = "r".repeat(21).parse().unwrap();
+    let (session, input) = (session("ann", "1"), Input::Surrender(Seat::B));
+    let commands: [(&str, Command); 3] = [
+        ("surrender", AppendInput { session: session.clone(), room, input }.into()),
+        ("spectate", Spectate { session: session.clone(), room: Some(room) }.into()),
+        ("stop-spectating", Spectate { session, room: None }.into()),
+    ];
+    let named = |(number, (name, command))| {
+        let proposals = vec![proposal(number, None, command)];
+        (name, Entry { floors: Vec::new(), proposals })
+    };
+    (800..).zip(commands).map(named).collect()
+}
+
+/// Returns a state in which cat watches a battle, hosts a private room, has kicked dan and is disconnected.
+pub(crate) fn state_with_absent_spectator() -> (Machine, MemoryRecords) {
+    let up = NodeUp { packs: Vec::new(), level: 8, grace_ms: 0 };
+    let (cat, dan) = (session("cat", "1"), session("dan", "1"));
+    let (mut machine, mut records) =
+        scripted_state_with([up.into(), RaiseLevel { level: 8 }.into()], |room| {
+            let watch = Spectate { session: cat.clone(), room: Some(room) };
+            let host = OpenPrivateRoom { session: cat.clone(), config: config("casual") };
+            let connected = ["cat", "dan"].into_iter().flat_map(connect);
+            connected.chain([watch.into(), host.into()]).collect()
+        });
+    let code = machine.private_room_of(&cat).unwrap().code.clone();
+    let (password, packs, assets) = (None, None, None);
+    let change = PrivateRoomChange::Kick { player: dan.player };
+    let commands: [Command; 3] = [
+        JoinPrivateRoom { session: dan, code, password, packs, assets, watches: false }.into(),
+        ChangePrivateRoom { session: cat.clone(), change }.into(),
+        CloseSession { session: cat.clone(), socket: "cat".parse().unwrap(), grace_ms: 0 }.into(),
+    ];
+    let proposals =
+        (25..).zip(commands).map(|(number, command)| proposal(number, None, command)).collect();
+    let applied = machine.apply_entry(&mut records, 25, &Entry { floors: Vec::new(), proposals });
+    assert!(applied.iter().all(|applied| applied.outcome.is_ok()));
+    assert!(machine.spectated_by(&cat).is_some());
+    (machine, records)
+}
+
+fn connect(name: &str) -> [Command; 2] {
+    let open = OpenSession {
+        session: session(name, "1"),
+        socket: name.parse().unwrap(),
+        address: "192.0.2.7".into(),
+        chosen: true,
+        authenticated: false,
+    };
+    [CreatePlayer { player: player(name), name: name.into() }.into(), open.into()]
+}
