@@ -275,6 +275,19 @@ impl Battle for BuiltinBattle {
         self.progress()
     }
 
+    fn is_surrender(&self, _seat: Seat, selection: &Selection) -> bool {
+        *selection == Selection::Surrender
+    }
+
+    fn surrender(&mut self, seat: Seat, call: CallContext, sink: &mut dyn Sink) {
+        // If it is the last missing choice, the phase resolves with the messages of contract 5.7.
+        self.submit(seat, &Selection::Surrender, call, sink);
+        if self.status != Status::Ended {
+            let outcome = Outcome { winner: Some(seat.opponent()), reason: EndReason::Surrender };
+            self.end(outcome, &mut self.step(call, sink));
+        }
+    }
+
     fn progress(&self) -> Progress {
         let wake_at = self.clocks.wake_at().filter(|_| self.status == Status::On);
         Progress { pending: self.pending().collect(), wake_at, result: self.outcome }

@@ -340,6 +340,12 @@ pub trait Battle: Visible + Send {
         sink: &mut dyn Sink,
     ) -> Progress;
 
+    /// Whether a client's choice is a surrender, which is allowed at any time.
+    fn is_surrender(&self, seat: Seat, selection: &Selection) -> bool;
+
+    /// Ends the battle immediately because a player gives up, even if it has not started.
+    fn surrender(&mut self, seat: Seat, call: CallContext, sink: &mut dyn Sink);
+
     /// Returns the battle's status without advancing it.
     fn progress(&self) -> Progress;
 

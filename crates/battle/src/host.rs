@@ -37,6 +37,7 @@ use super::recording::Recordings;
 use super::replica::{OnInput, Replica};
 
 pub use self::mailbox::{CommittedEnd, InputCause, OpenReplica, Watcher};
+pub use self::repeat_close::is_busy;
 pub use self::room::PeerDigest;
 pub use super::replica::BattleSubscriber;
 
@@ -50,6 +51,8 @@ struct WorkerHandle {
 
 /// Handle to the worker threads that run this node's battle replicas.
 pub struct BattleHost {
+    cluster: Cluster,
+    runtime: tokio::runtime::Handle,
     workers: Vec<WorkerHandle>,
     errors: Arc<ReplicaErrorCounts>,
 }
@@ -78,7 +81,12 @@ impl BattleHost {
                 Ok(WorkerHandle { mailbox, replicas })
             })
             .collect::<std::io::Result<_>>()?;
-        Ok(Self { workers, errors })
+        Ok(Self {
+            cluster: cluster.clone(),
+            runtime: tokio::runtime::Handle::current(),
+            workers,
+            errors,
+        })
     }
 
     /// Builds the room's replica unless it exists, then attaches the given sockets.
@@ -104,6 +112,17 @@ impl BattleHost {
     /// Reports that the battle's end is committed. Its last messages are sent before the room is closed.
     pub fn ended(&self, room: RoomId, ending: CommittedEnd) {
         self.mailbox(room).write(room, |work| work.end(ending));
+    }
+
+    /// Sends the end of a battle to a socket that has connected since. Call this after [`Self::ended`].
+    pub fn repeat_end(&self, room: RoomId, seat: Seat, client: Arc<dyn BattleSubscriber>) {
+        let (cluster, runtime) = (self.cluster.clone(), self.runtime.clone());
+        self.visit(room, move |replica| {
+            if replica.is_some_and(|replica| replica.resend_end(seat, client.as_ref())) {
+                repeat_close::close_again(&cluster, &runtime, (room, seat), &client, None);
+            }
+            client.room_closed(room);
+        });
     }
 
     /// Compares this node's replica with a digest published by another node.

@@ -6,7 +6,9 @@
 //! between, so duplicates are harmless.
 
 mod checkpoint;
+mod clients;
 mod fanout;
+mod frozen;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -18,6 +20,7 @@ use serverv2_machine::{
 };
 
 use self::fanout::Fanout;
+pub use self::frozen::AfterReady;
 use super::engine::{
     AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ClockSnapshot, Progress,
     Selection, SetupError, TimerState, Verdict, Viewer,
@@ -79,6 +82,8 @@ pub struct Replica {
     setup: Arc<BattleSetup>,
     battle: Box<dyn Battle>,
     ready: [bool; 2],
+    /// Time at which the battle is aborted unless both players are ready.
+    ready_by: LogTime,
     /// Result of each input, indexed by input number minus one.
     results: Vec<InputResult>,
     waiting: BTreeMap<u32, Vec<OnInput>>,
@@ -99,13 +104,16 @@ impl Replica {
         engine: &dyn BattleEngine,
     ) -> Result<Self, SetupError> {
         let mut battle = engine.init(&setup)?;
-        battle.set_rule_set(engine.rule_sets().get_or_default(rule_set.map(RuleSetId::as_str)));
+        let rule_set = engine.rule_sets().get_or_default(rule_set.map(RuleSetId::as_str));
+        battle.set_rule_set(rule_set);
+        let ready_by = setup.at.plus_ms(rule_set.ready_ms());
         let progress = battle.progress();
         Ok(Self {
             room,
             setup,
             battle,
             ready: [false; 2],
+            ready_by,
             results: Vec::new(),
             waiting: BTreeMap::new(),
             optional: [0; 2],
@@ -124,6 +132,11 @@ impl Replica {
     /// Attaches an observer with this viewer's perspective, starting from the current state.
     pub fn observe_as(&mut self, viewer: Viewer, on_message: OnMessage) {
         self.stage.observe(viewer, on_message, self.battle.as_ref());
+    }
+
+    /// Sets whether the observer's prompts carry the full state as their delta, for clients that may have lost messages.
+    pub fn observe_full_prompts(&mut self, is_enabled: bool) {
+        self.stage.observe_full_prompts(is_enabled);
     }
 
     /// Removes the observer.
@@ -187,6 +200,11 @@ impl Replica {
     /// Whether this player has reported that they are ready.
     pub fn is_ready(&self, seat: Seat) -> bool {
         self.ready[seat.index()]
+    }
+
+    /// Returns the time by which both players must be ready, until they are.
+    pub fn ready_deadline(&self) -> Option<LogTime> {
+        (self.ready != [true; 2]).then_some(self.ready_by)
     }
 
     /// Whether another repeatable input may be proposed for this seat.
@@ -261,6 +279,10 @@ impl Replica {
                 self.battle.leave(*seat, *reason, call, stage);
                 InputResult::Done
             }
+            Input::Surrender(seat) => {
+                self.battle.surrender(*seat, call, stage);
+                InputResult::Choice(Verdict::Accepted)
+            }
             Input::Pause { seat, ms } => {
                 self.battle.pause(*seat, *ms, call);
                 InputResult::Done
@@ -278,74 +300,6 @@ impl Replica {
             Some(result) => waiter(Some(result)),
             None => self.waiting.entry(number).or_default().push(waiter),
         }
-    }
-
-    /// Attaches a socket to a seat, replacing the previous one. Does nothing if it is already attached. If `returned`
-    /// is set, the socket is sent the current state and the clocks at that time.
-    pub fn attach(
-        &mut self,
-        seat: Seat,
-        audience: Arc<dyn BattleSubscriber>,
-        returned: Option<(LogTime, WallTime)>,
-    ) {
-        if self.stage.is_watched_by(seat, audience.id()) {
-            return;
-        }
-        let returned = returned.map(|(now, wall)| (now, self.battle.clocks(now, wall)));
-        let last = self.last_input();
-        self.stage.attach((self.room, seat), audience, self.battle.as_ref(), last, returned);
-    }
-
-    /// Records that this socket's client has loaded or reloaded the battle. The client will process subsequent
-    /// messages, and has no clocks yet.
-    pub fn loaded(
-        &mut self,
-        seat: Seat,
-        client: &dyn BattleSubscriber,
-        now: LogTime,
-        wall: WallTime,
-    ) {
-        let is_running = self.ready == [true; 2] && self.progress.result.is_none();
-        let clocks = is_running.then(|| self.battle.clocks(now, wall));
-        self.stage.loaded(seat, client, clocks.map(|clocks| for_seat(clocks, seat)));
-    }
-
-    /// Resends the state, when due, to players who reconnected and whose clients may not have recovered.
-    pub fn resend_state(&mut self, now: LogTime) {
-        if !self.broken {
-            self.stage.resend_state(self.room, self.battle.as_ref(), now);
-        }
-    }
-
-    /// Returns the seats and sockets of the clients that may not have recovered.
-    pub fn frozen(&self) -> impl Iterator<Item = (Seat, &Arc<dyn BattleSubscriber>)> {
-        self.stage.frozen()
-    }
-
-    /// Whether any socket is attached.
-    pub fn is_watched(&self) -> bool {
-        self.stage.is_watched()
-    }
-
-    /// Takes over the sockets and input waiters of another replica of this battle. Must be called before the first
-    /// input. Messages that the sockets already have are not resent.
-    pub fn take_over_from(&mut self, other: &mut Self) {
-        self.stage.take_over_from(&mut other.stage);
-        self.waiting = std::mem::take(&mut other.waiting);
-    }
-
-    /// Detaches a socket.
-    pub fn detach(&mut self, seat: Seat, socket: &SocketId) {
-        self.stage.detach(seat, socket);
-    }
-
-    /// Notifies all attached sockets that the room is closed, and returns their ids. A second call notifies none.
-    pub fn close(&mut self) -> Vec<SocketId> {
-        let notified = self.stage.close(self.room);
-        for waiter in std::mem::take(&mut self.waiting).into_values().flatten() {
-            waiter(None);
-        }
-        notified
     }
 
     /// Marks the replica as unable to continue, because the engine failed on an input.

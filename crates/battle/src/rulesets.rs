@@ -2,8 +2,8 @@
 //! system and team restrictions.
 //!
 //! A rule set is defined by a TOML file (`file.rs`). The two that clients know are built in. A pack can add more or
-//! override them (`rulesets/dir.rs`). Battles do not depend on a rule set lookup: what they need from it is in the Raft
-//! log, starting with the ticket of a player who queues.
+//! override them (`rulesets/dir.rs`). Pairing and clocks do not depend on a rule set lookup: what they need is in the
+//! Raft log, starting with the ticket of a player who queues.
 
 pub mod dir;
 mod file;
@@ -50,6 +50,7 @@ pub struct RuleSet {
     pub tags: Vec<String>,
     queue: QueueConfig,
     clocks: Clocks,
+    ready_s: u32,
     team: TeamRules,
     has_team_rules: bool,
     is_built_in: bool,
@@ -70,6 +71,11 @@ impl RuleSet {
     /// Returns the time limits of its battles.
     pub fn clocks(&self) -> Clocks {
         self.clocks
+    }
+
+    /// Returns the time within which both players must be ready after a match, in milliseconds.
+    pub fn ready_ms(&self) -> u64 {
+        u64::from(self.ready_s) * 1_000
     }
 
     /// Returns what scripted rules receive: the id and the `[settings]` table.

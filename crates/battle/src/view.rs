@@ -28,6 +28,14 @@ pub enum View {
 }
 
 impl View {
+    /// Lowers the sequence id by one, so that a client that is sent this view still plays the last message.
+    pub fn before_last_message(mut self) -> Self {
+        let (Self::Pets(BattleView { sequence_id, .. })
+        | Self::Own(ScriptedView { sequence_id, .. })) = &mut self;
+        *sequence_id = sequence_id.and_then(|id| id.checked_sub(1));
+        self
+    }
+
     /// Returns the view if it belongs to a battle with the built-in rules.
     pub fn into_pets(self) -> Option<BattleView> {
         match self {

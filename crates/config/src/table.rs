@@ -278,7 +278,7 @@ const CORE: &[Setting] = &[
         "Time limit for all choices of one player in a battle. When it expires, the player loses."),
     row("DISCONNECT_GRACE_PERIOD_TTL", "disconnect-grace-period-ttl", GAME, Always("60"),
         number(SECONDS, 0, 3_600, |s, n| s.disconnect_grace = Duration::from_secs(n)),
-        "Grace period for reconnecting to a battle. With 0, a disconnected player loses immediately."),
+        "Grace period for reconnecting to a battle. With 0, a disconnected player loses immediately. Queue tickets, private room membership and spectating are kept for the same time, but at least 60 s."),
     row("PUBLIC_BATTLES", "public-battles", GAME, Always("true"),
         SettingKind::Switch { put: |s, v| s.public_battles = v },
         "Whether anyone may spectate matchmade battles. Spectators see of each player only what the opponent may see."),

@@ -54,6 +54,7 @@ use self::private_rooms::former_members::FormerMembers;
 pub use self::settings::GatewayAuth;
 pub use self::settings::GatewaySettings;
 use self::spectator_replicas::SpectatorReplicas;
+use self::spectators::Spectators;
 use serverv2_base::events::Event;
 use serverv2_base::traces::{self, TraceStage};
 use serverv2_battle::engines::Engines;
@@ -118,8 +119,8 @@ pub struct Gateway {
     codes: Arc<CodeKey>,
     /// Tracks lookups of private rooms that do not exist.
     guesses: RoomCodeGuesses,
-    legacy_rooms: Arc<FormerMembers>,
-    spectator_replicas: Arc<SpectatorReplicas>,
+    former_members: Arc<FormerMembers>,
+    spectators: Arc<Spectators>,
     /// Relays peer signals between browsers, once it has been set.
     announcer: OnceLock<Arc<Announcer>>,
 }
@@ -170,8 +171,9 @@ impl Gateway {
         let (sessions, acks) = (Arc::<LocalSessions>::default(), Arc::<Acks>::default());
         let (delivered_sender, delivered) = watch::channel(0);
         let counters = Arc::<SocketCounters>::default();
-        let legacy_rooms = Arc::<FormerMembers>::default();
-        let spectator_replicas = SpectatorReplicas::new(cluster.clone(), engines.clone());
+        let former_members = Arc::<FormerMembers>::default();
+        let replicas = SpectatorReplicas::new(cluster.clone(), engines.clone());
+        let spectators = Spectators::new(cluster.clone(), replicas, settings.public_battles);
         let dispatcher = Dispatcher {
             cluster: cluster.clone(),
             sessions: sessions.clone(),
@@ -181,8 +183,8 @@ impl Gateway {
             records: records.clone(),
             reports: reports.clone(),
             marks,
-            former_members: legacy_rooms.clone(),
-            spectator_replicas: spectator_replicas.clone(),
+            former_members: former_members.clone(),
+            spectators: spectators.clone(),
             delivered: delivered_sender,
         };
         tokio::spawn(dispatcher.run(feed));
@@ -224,8 +226,8 @@ impl Gateway {
             stopping: AtomicBool::new(false),
             codes,
             guesses: RoomCodeGuesses::default(),
-            legacy_rooms,
-            spectator_replicas,
+            former_members,
+            spectators,
             announcer: OnceLock::new(),
         });
         tokio::spawn(recheck::run(Arc::downgrade(&gateway), gateway.delivered.clone()));
@@ -304,7 +306,7 @@ impl Gateway {
             | Event::GetAllPlayerTimerStates
             | Event::GetTimerConfig => self.query_battle(req).await,
             Event::JoinSpectateBattle => self.watch_battle(req).await,
-            Event::LeaveSpectateBattle => self.stop_watching(req),
+            Event::LeaveSpectateBattle => self.stop_watching(req).await,
             _ => self.handle_private_room_event(req).await,
         }
     }

@@ -1,5 +1,5 @@
-//! Repeats `roomClosed` for frozen clients. A web client that has not recovered since its player reconnected does not
-//! process `BATTLE_END`, but returns to the lobby on a `roomClosed` that arrives well after the end.
+//! Ends a battle for frozen clients (`replica/frozen.rs`). Such a page does not process `BATTLE_END`. It shows a final
+//! state, and returns to the lobby on a `roomClosed` that arrives well after the end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,39 +10,48 @@ use tokio::runtime::Handle;
 use tokio::time::sleep;
 
 use super::BattleSubscriber;
+use crate::view::View;
 
 /// Number of checks of the player's state before repeating the event. Clients treat anything within 15 s as part of the
 /// battle's end.
 const CHECKS: u32 = 16;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Sends `roomClosed` to this client again after a delay, unless the player has moved on by then: the event would close
-/// any new battle that they are in.
+/// Sends this client the final state, if given, after its delay. Later, sends `roomClosed` again. Stops once the player
+/// has moved on, because both events would affect any new battle that they are in.
 pub(super) fn close_again(
     cluster: &Cluster,
     runtime: &Handle,
     (room, seat): (RoomId, Seat),
     client: &Arc<dyn BattleSubscriber>,
+    final_state: Option<(Duration, View)>,
 ) {
     let seat_session = |machine: &Machine| Some(machine.room(room)?.seat(seat).session.clone());
     let Some(session) = cluster.read(|machine, _| seat_session(machine)).value else { return };
     let (cluster, client) = (cluster.clone(), Arc::downgrade(client));
+    let idle_client = move || {
+        client.upgrade().filter(|_| !cluster.read(|machine, _| is_busy(machine, &session)).value)
+    };
     runtime.spawn(async move {
-        for _ in 0..CHECKS {
-            sleep(CHECK_INTERVAL).await;
-            if client.strong_count() == 0
-                || cluster.read(|machine, _| is_queued_or_playing(machine, &session)).value
-            {
-                return;
-            }
+        if let Some((delay, view)) = final_state {
+            sleep(delay).await;
+            let Some(client) = idle_client() else { return };
+            client.state(room, &view);
         }
-        if let Some(client) = client.upgrade() {
-            client.room_closed(room);
+        for check in 1..=CHECKS {
+            sleep(CHECK_INTERVAL).await;
+            let Some(client) = idle_client() else { return };
+            if check == CHECKS {
+                client.room_closed(room);
+            }
         }
     });
 }
 
-/// Whether a session is queued or in a battle.
-fn is_queued_or_playing(machine: &Machine, session: &SessionKey) -> bool {
-    machine.ticket(session).is_some() || machine.live_seat_of(session).is_some()
+/// Whether a session is queued, or plays or watches a battle.
+pub fn is_busy(machine: &Machine, session: &SessionKey) -> bool {
+    machine.ticket(session).is_some()
+        || machine.live_seat_of(session).is_some()
+        || machine.spectated_by(session).is_some()
+        || machine.private_room_of(session).is_some_and(|private_room| !private_room.is_waiting())
 }

@@ -90,7 +90,8 @@ impl HostedRoom {
             return None;
         }
         let due = self.replica.is_broken() || self.replica.end().is_some() || has_failed;
-        let until_due = if due { 0 } else { self.replica.progress().wake_at?.ms_since(now) };
+        let wake_at = self.replica.ready_deadline().or(self.replica.progress().wake_at);
+        let until_due = if due { 0 } else { wake_at?.ms_since(now) };
         if until_due > 0 {
             return Some(Duration::from_millis(until_due) + HEAD_START * rank);
         }
@@ -131,6 +132,7 @@ impl HostedRoom {
             }
             None => match self.replica.fault() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
+                None if self.replica.ready_deadline().is_some() => abort(room, after),
                 None => TickBattle { room, after }.into(),
             },
         })
@@ -178,8 +180,7 @@ impl HostedRoom {
     }
 }
 
-/// Returns the command that aborts a battle whose replica cannot continue. It only applies if `after` is still the last
-/// input.
+/// Returns the command that ends a battle without a winner. It only applies if `after` is still the last input.
 pub(super) fn abort(room: RoomId, after: u32) -> Command {
     AbortBattle { room, after }.into()
 }

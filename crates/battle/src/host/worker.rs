@@ -257,10 +257,10 @@ impl Worker {
             error!(room.id = %id, %recorded, %own, "replica diverged from the committed result, which takes precedence");
         }
         if room.replica.end().is_some() {
-            let schedule_close = |(seat, client)| {
-                repeat_close::close_again(&self.cluster, &self.runtime, (id, seat), client);
-            };
-            room.replica.frozen().for_each(schedule_close);
+            for (seat, client) in room.replica.frozen() {
+                let state = room.replica.final_state(seat, self.cluster.log_time());
+                repeat_close::close_again(&self.cluster, &self.runtime, (id, seat), client, state);
+            }
         }
         room.update_recorder(self.cluster.node(), &self.recordings);
         room.notified = room.replica.close();

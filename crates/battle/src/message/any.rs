@@ -49,6 +49,11 @@ impl AnyEvent {
         matches!(self.name(), "TURN_ACTION" | "FORCED_SWITCH" | "FAINT_SWITCH")
     }
 
+    /// Whether the event is the battle's last.
+    pub fn ends_battle(&self) -> bool {
+        self.name() == "BATTLE_END"
+    }
+
     /// Whether the event ends the execution of a skill. Newer clients buffer messages until they receive it.
     pub fn ends_skill(&self) -> bool {
         self.name() == "SKILL_USE_END"
@@ -80,7 +85,7 @@ impl Message {
         &mut self,
         ActualEnd { reason, contract_reasons_only }: ActualEnd,
     ) {
-        if self.event.name() != "BATTLE_END" {
+        if !self.event.ends_battle() {
             return;
         }
         let mut event_data = serde_json::to_value(&self.event).unwrap_or(Json::Null);

@@ -2,28 +2,24 @@
 //! engine calls.
 //!
 //! Clients count their clocks down locally, so a player is only sent their clocks when these deviate from that
-//! countdown. Some web clients do not recover from a lost connection, and process no messages until they are reloaded.
-//! A player who has reconnected and not sent `ready` since is therefore sent the full state whenever a player is
-//! prompted to choose. They see no animations, but can keep playing.
+//! countdown. Clients that may not be processing messages are also sent full states (`replica/frozen.rs`).
 
 use std::collections::VecDeque;
 use std::slice;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{Digest, Input, LogTime, NanoId, NumberedInput, RoomId, Seat, SocketId};
+use serverv2_machine::{Digest, LogTime, NanoId, NumberedInput, RoomId, Seat, SocketId};
 use sha2::digest::common::hazmat::SerializableState as _;
 use sha2::{Digest as _, Sha256};
 
+use super::frozen::{AfterReady, Frozen};
 use super::{BattleSubscriber, OnMessage, for_seat};
 use crate::delta::Delta;
 use crate::engine::{ActualEnd, ClockSnapshot, Sink, TimerPhase, Viewer, Visible};
 use crate::message::{self, AnyEvent, Message};
 use crate::view::View;
 
-/// Minimum interval between two full states for one client, in milliseconds. The client ignores a state until 1 s after
-/// it has handled the previous one, which takes three round trips.
-const RESEND_STATE_MS: u64 = 1_500;
 /// Maximum number of stored skill end messages, one per pet. The oldest is evicted first.
 const SKILL_ENDS_MAX: usize = 12;
 
@@ -32,6 +28,8 @@ struct Observer {
     on_message: OnMessage,
     /// The last view sent, or `None` before the battle's first message.
     last_view: Option<View>,
+    /// Whether the delta of a prompt is the full state.
+    full_prompts: bool,
 }
 
 struct SeatSubscription {
@@ -44,16 +42,8 @@ struct SeatSubscription {
     last_input: u32,
     /// The player's clocks as last sent.
     clock: Option<ClockSnapshot>,
-    /// Set from a reconnect until the client sends `ready`.
+    /// Set from a reconnect until the client has recovered.
     frozen: Option<Frozen>,
-}
-
-/// State of a client that may not be processing messages.
-struct Frozen {
-    /// Time at which the full state was last sent.
-    state_sent_at: LogTime,
-    /// Whether a player has been prompted since then.
-    needs_state: bool,
 }
 
 /// Sink that digests a replica's messages and sends them to the attached sockets and the observer.
@@ -61,12 +51,15 @@ struct Frozen {
 pub(super) struct Fanout {
     subscriptions: [Option<SeatSubscription>; 2],
     observer: Option<Observer>,
+    /// Digest of all messages so far.
     events: Sha256,
     messages: u64,
     /// The last skill end message of each pet, oldest first. At most [`SKILL_ENDS_MAX`].
     skill_ends: VecDeque<Message>,
     /// The actual end reason, set when the server ends the battle.
     actual_end: Option<ActualEnd>,
+    /// The `BATTLE_END` message, for clients that have missed it.
+    battle_end: Option<Message>,
 }
 
 /// The part of the fan-out state that is stored in a checkpoint.
@@ -101,7 +94,11 @@ impl Fanout {
 
     pub(super) fn observe(&mut self, viewer: Viewer, on_message: OnMessage, state: &dyn Visible) {
         let last_view = (self.messages > 0).then(|| state.view(viewer));
-        self.observer = Some(Observer { viewer, on_message, last_view });
+        self.observer = Some(Observer { viewer, on_message, last_view, full_prompts: false });
+    }
+
+    pub(super) fn observe_full_prompts(&mut self, is_enabled: bool) {
+        self.observer.iter_mut().for_each(|observer| observer.full_prompts = is_enabled);
     }
 
     pub(super) fn stop_observing(&mut self) {
@@ -145,7 +142,7 @@ impl Fanout {
         subscription.is_some_and(|subscription| subscription.audience.id() == socket)
     }
 
-    /// Attaches a socket to a seat, starting after input number `heard`. For a reconnect, `returned` holds its time and
+    /// Attaches a socket to a seat, starting after `last_input`. For a reconnect, `returned` holds its time and
     /// both players' clocks.
     pub(super) fn attach(
         &mut self,
@@ -164,9 +161,7 @@ impl Fanout {
             audience.rejoined(room, &view(), clocks);
         }
         let (frozen, clock) = match returned {
-            Some((state_sent_at, clocks)) => {
-                (Some(Frozen { state_sent_at, needs_state: false }), Some(for_seat(clocks, seat)))
-            }
+            Some((now, clocks)) => (Some(Frozen::new(now)), Some(for_seat(clocks, seat))),
             None => (None, None),
         };
         let last_view = (self.messages > 0).then(view);
@@ -194,9 +189,7 @@ impl Fanout {
 
     /// Called after all messages of an input have been sent, with the resulting clocks.
     pub(super) fn finish_input(&mut self, input: &NumberedInput, clocks: [ClockSnapshot; 2]) {
-        for ((seat, subscription), clock) in
-            Seat::BOTH.into_iter().zip(&mut self.subscriptions).zip(clocks)
-        {
+        for (subscription, clock) in self.subscriptions.iter_mut().zip(clocks) {
             // Skip sockets that already got this input from the replica that this one replaces.
             let Some(subscription) =
                 subscription.as_mut().filter(|it| it.last_input < input.number)
@@ -204,9 +197,6 @@ impl Fanout {
                 continue;
             };
             subscription.last_input = input.number;
-            if input.input == Input::Ready(seat) {
-                subscription.frozen = None;
-            }
             subscription.send_clock(clock);
         }
     }
@@ -217,32 +207,62 @@ impl Fanout {
         seat: Seat,
         client: &dyn BattleSubscriber,
         clock: Option<ClockSnapshot>,
+        (after_ready, now): (AfterReady, LogTime),
     ) {
         if let Some(clock) = &clock {
             client.clocks(slice::from_ref(clock));
         }
         let subscription = self.subscriptions[seat.index()].as_mut();
         if let Some(subscription) = subscription.filter(|it| it.audience.id() == client.id()) {
-            subscription.frozen = None;
+            subscription.frozen.iter_mut().for_each(|frozen| frozen.on_ready(after_ready, now));
+            subscription.frozen.take_if(|frozen| frozen.has_recovered());
             subscription.clock = clock.or_else(|| subscription.clock.take());
         }
     }
 
-    /// Resends the state to clients that may be frozen, if a player has been prompted and the minimum interval has
-    /// passed.
-    pub(super) fn resend_state(&mut self, room: RoomId, state: &dyn Visible, now: LogTime) {
+    /// Treats a seat's client as frozen from now on.
+    pub(super) fn freeze(&mut self, seat: Seat, now: LogTime) {
+        if let Some(subscription) = &mut self.subscriptions[seat.index()] {
+            subscription.frozen.get_or_insert_with(|| Frozen::new(now));
+        }
+    }
+
+    /// Resends the state to the frozen clients for which that is due.
+    pub(super) fn resend_state(
+        &mut self,
+        room: RoomId,
+        state: &dyn Visible,
+        ready: [bool; 2],
+        now: LogTime,
+    ) {
         for (seat, subscription) in Seat::BOTH.into_iter().zip(&mut self.subscriptions) {
             let Some(subscription) = subscription else { continue };
-            let is_due = |it: &&mut Frozen| {
-                it.needs_state && now.ms_since(it.state_sent_at) >= RESEND_STATE_MS
-            };
-            if let Some(frozen) = subscription.frozen.as_mut().filter(is_due) {
-                *frozen = Frozen { state_sent_at: now, needs_state: false };
+            if subscription.frozen.as_mut().is_some_and(|it| it.take_due(ready[seat.index()], now))
+            {
                 let view = state.view(Viewer::Player(seat));
                 subscription.audience.state(room, &view);
-                subscription.last_view = Some(view);
+                subscription.last_view = (self.messages > 0).then_some(view);
+                subscription.frozen.take_if(|frozen| frozen.has_recovered());
             }
         }
+    }
+
+    /// Returns the milliseconds until a frozen client accepts another state.
+    pub(super) fn state_wait_ms(&self, seat: Seat, now: LogTime) -> Option<u64> {
+        Some(self.subscriptions[seat.index()].as_ref()?.frozen.as_ref()?.wait_ms(now))
+    }
+
+    /// Sends `BATTLE_END` again, with a delta that sets the whole state. Returns whether there is such a message.
+    pub(super) fn resend_end(
+        &self,
+        seat: Seat,
+        client: &dyn BattleSubscriber,
+        state: &dyn Visible,
+    ) -> bool {
+        let Some(end) = &self.battle_end else { return false };
+        let view = state.view(Viewer::Player(seat));
+        let delta = Delta::between_views(None, &view);
+        end.for_seat(seat, delta.as_ref()).inspect(|end| client.battle_event(end)).is_some()
     }
 
     /// Returns the clients that may be frozen.
@@ -312,7 +332,7 @@ impl Sink for Fanout {
             subscription.last_view = Some(view);
             subscription.messages_sent = self.messages;
             if let Some(frozen) = &mut subscription.frozen {
-                frozen.needs_state |= message.event.is_prompt();
+                frozen.on_message(message.event.is_prompt());
             }
             // Simulates an engine failure in the middle of an input, when one player has received more than the other.
             #[cfg(feature = "failpoints")]
@@ -322,7 +342,9 @@ impl Sink for Fanout {
             && message.for_viewer(observer.viewer, None).is_some()
         {
             let view = state.view(observer.viewer);
-            let change = Delta::between_views(observer.last_view.as_ref(), &view);
+            let is_full = observer.full_prompts && message.event.is_prompt();
+            let change =
+                Delta::between_views(observer.last_view.as_ref().filter(|_| !is_full), &view);
             if let Some(message) = message.for_viewer(observer.viewer, change.as_ref()) {
                 (observer.on_message)(&message);
             }
@@ -330,6 +352,8 @@ impl Sink for Fanout {
         }
         if message.event.ends_skill() {
             self.remember_end(message);
+        } else if message.event.ends_battle() {
+            self.battle_end = Some(message);
         }
     }
 

@@ -9,7 +9,7 @@ use serverv2_machine::{
     BattleSetup, Input, LogTime, NumberedInput, RoomId, Seat, SocketId, WallTime,
 };
 
-use super::{BattleSubscriber, Replica, SEAT_OPTIONAL_INPUTS_MAX};
+use super::{AfterReady, BattleSubscriber, Replica, SEAT_OPTIONAL_INPUTS_MAX};
 use crate::Pack;
 use crate::builtin::testing::sample_setup;
 use crate::engine::{ClockSnapshot, TimerPhase, Viewer};
@@ -268,6 +268,23 @@ fn client_countdown_always_matches_player_clock() {
 }
 
 #[test]
+fn surrender_ends_the_battle_at_any_input() {
+    let engines = Engines::load(None).unwrap();
+    let inputs = whole_battle(&engines);
+    for at in 0..12 {
+        let (mut replica, client) = (replica(&engines), Client::new());
+        inputs[..at].iter().for_each(|input| replica.consume(input).unwrap());
+        assert_eq!(replica.ready_deadline().is_some(), at < 2);
+        let surrender = NumberedInput { input: Input::Surrender(Seat::B), ..inputs[at].clone() };
+        replica.consume(&surrender).unwrap();
+        assert_eq!(replica.end().unwrap().0.winner, Some(Seat::A), "after {at} inputs");
+        assert!(replica.resend_end(Seat::A, client.as_ref()));
+        let end = client.messages.lock().pop().or_else(|| client.skill_ends.lock().pop()).unwrap();
+        assert_eq!(end["stateDelta"]["status"], json!(["Ended"]));
+    }
+}
+
+#[test]
 fn reconnected_player_gets_state_each_turn_until_ready() {
     let engines = Engines::load(None).unwrap();
     let inputs = whole_battle(&engines);
@@ -299,7 +316,7 @@ fn reconnected_player_gets_state_each_turn_until_ready() {
 
     let (now, wall) = input_time(replica.last_input());
     let (sent, _) = client.clocks();
-    replica.loaded(Seat::A, client.as_ref(), now, wall);
+    replica.loaded(Seat::A, client.as_ref(), AfterReady::Recovers, (now, wall));
     assert_eq!(client.clocks().0, sent + 1, "a reloaded client is sent its clock");
     let states_before = states(&client);
     for input in after {
@@ -307,5 +324,9 @@ fn reconnected_player_gets_state_each_turn_until_ready() {
         replica.resend_state(input.at);
     }
     assert!(replica.end().is_some());
-    assert_eq!((states(&client), replica.frozen().count()), (states_before, 0));
+    assert_eq!(
+        (states(&client), replica.frozen().count()),
+        (states_before + 1, 0),
+        "one last state replaces the messages that the page lost while loading"
+    );
 }

@@ -90,17 +90,26 @@ struct RawClocks {
     turn: BoundedInt<1, 3_600>,
     total: BoundedInt<1, 14_400>,
     longest_animation: BoundedInt<1, 60>,
+    ready: BoundedInt<1, 3_600>,
 }
 
 impl Default for RawClocks {
     fn default() -> Self {
-        Self { turn: BoundedInt(60), total: BoundedInt(1_800), longest_animation: BoundedInt(20) }
+        Self {
+            turn: BoundedInt(60),
+            total: BoundedInt(1_800),
+            longest_animation: BoundedInt(20),
+            ready: BoundedInt(90),
+        }
     }
 }
 
 #[derive(Deserialize)]
 #[serde(try_from = "RawClocks")]
-struct ClockLimits(Clocks);
+struct ClockLimits {
+    battle: Clocks,
+    ready_s: u32,
+}
 
 impl Default for ClockLimits {
     fn default() -> Self {
@@ -111,7 +120,8 @@ impl Default for ClockLimits {
 impl ClockLimits {
     fn from_raw(raw: &RawClocks) -> Self {
         let animation_max_ms = raw.longest_animation.0 * 1_000;
-        Self(Clocks { turn_s: raw.turn.0, total_s: raw.total.0, animation_max_ms })
+        let battle = Clocks { turn_s: raw.turn.0, total_s: raw.total.0, animation_max_ms };
+        Self { battle, ready_s: raw.ready.0 }
     }
 }
 
@@ -218,7 +228,8 @@ pub(super) fn read(text: &str) -> Result<ParsedRuleSet, RuleSetFileError> {
                 rating,
                 battles_at_once: raw.battles_at_once.map_or(0, |it| it.0),
             },
-            clocks: raw.clocks.0,
+            clocks: raw.clocks.battle,
+            ready_s: raw.clocks.ready_s,
             has_team_rules: raw.team.is_some(),
             team: raw.team.unwrap_or_default(),
             is_built_in: false,

@@ -271,6 +271,20 @@ impl Battle for ScriptedBattle {
         self.progress()
     }
 
+    fn is_surrender(&self, seat: Seat, selection: &Selection) -> bool {
+        self.gives_up(seat, selection)
+    }
+
+    fn surrender(&mut self, seat: Seat, call: CallContext, sink: &mut dyn Sink) {
+        self.clocks.settle(call.now);
+        // If it is the last missing choice, the rules end the battle with their own messages.
+        let is_last = self.has_battle_wire() && self.pending().eq([seat]);
+        if let Some(offer) = self.offered_surrender(seat).filter(|_| is_last) {
+            self.submit(seat, &Selection::Own(offer), call, sink);
+        }
+        self.lose(seat, (EndReason::Surrender, SURRENDER), call, sink);
+    }
+
     fn progress(&self) -> Progress {
         let is_running = self.status == Lifecycle::On && self.fault.is_none();
         let wake_at = self.clocks.wake_at().filter(|_| is_running);

@@ -8,8 +8,9 @@
 //! battle is live, handlers wait for its replica, and queries or choices that arrive too late get an ack that the
 //! client tolerates.
 
+mod queries;
+
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -18,19 +19,19 @@ use serverv2_battle::engine::{
     AnimationStart, Selection, TimerConfig, TimerState, Verdict, Viewer,
 };
 use serverv2_battle::host::BattleHost;
-use serverv2_battle::replica::{InputResult, Replica};
+use serverv2_battle::replica::{AfterReady, InputResult, Replica};
 use serverv2_battle::selection;
 use serverv2_machine::limits::ANIMATION_TEXT_MAX;
 use serverv2_machine::{
-    AppendInput, Command, Input, Machine, Numbered, PlayerId, Rejection, Reply, RoomId, Seat,
-    WallTime,
+    AppendInput, Command, Input, Machine, Numbered, PRESENCE_LEVEL, PlayerId, Rejection, Reply,
+    RoomId, Seat, WallTime,
 };
 use serverv2_raft::log_limited;
-use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, timeout_at};
 
+use self::queries::{WorkerBusy, worker_deadline};
 use super::dispatcher::ProposalFailure;
-use super::{ACK_TIMEOUT, COMMIT_TIMEOUT, EventRequest, Gateway, OnOutcome};
+use super::spectators::Subscribe;
+use super::{EventRequest, Gateway, OnOutcome};
 use crate::sockets::socket::{LocalSocket, NO_ANIMATION, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
 
@@ -43,64 +44,15 @@ struct StartAnimation {
     owner_id: String,
 }
 
-/// Polling interval while waiting for the replica of a live battle.
-const REPLICA_POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// Timeout for a query while its battle is being replayed. The player's clock is paused during the replay.
-const REPLAY_TIMEOUT: Duration = Duration::from_secs(120);
-
-impl EventRequest {
-    /// Awaits a replica's reply. If the wait used up the commit deadline, as a replay can, the deadline is reset.
-    async fn await_replica<T>(&mut self, answer: impl Future<Output = T>) -> T {
-        let had_time = Instant::now() < self.deadline;
-        let answer = answer.await;
-        if had_time && Instant::now() >= self.deadline {
-            self.deadline = Instant::now() + COMMIT_TIMEOUT;
-        }
-        answer
-    }
-}
-
-/// Error returned when the battle's worker did not run a query in time, or has no replica yet.
-struct WorkerBusy;
-
-/// A query for a replica. It is returned to the caller if there is no replica or the worker's queue is full.
-struct ReplicaQuery<Query, Output> {
-    query: Option<Query>,
-    reply: Option<oneshot::Sender<Result<Output, Query>>>,
-}
-
-impl<Query, Output> ReplicaQuery<Query, Output> {
-    fn run(mut self, replica: Option<&mut Replica>)
-    where
-        Query: FnOnce(Option<&mut Replica>) -> Output,
-    {
-        if replica.is_some()
-            && let (Some(query), Some(reply)) = (self.query.take(), self.reply.take())
-        {
-            // The caller may have stopped waiting.
-            let _ = reply.send(Ok(query(replica)));
-        }
-    }
-}
-
-impl<Query, Output> Drop for ReplicaQuery<Query, Output> {
-    fn drop(&mut self) {
-        if let (Some(query), Some(reply)) = (self.query.take(), self.reply.take()) {
-            let _ = reply.send(Err(query));
-        }
-    }
-}
-
 impl Gateway {
-    /// Returns the room and seat of the socket's session, preferring live rooms, then newer ones. A room that ended
-    /// because a player left is ignored (contract 3.8); other ended rooms stay readable for a while.
+    /// Returns the room and seat of the socket's session, preferring live rooms, then newer ones. A room that was aborted
+    /// or ended because a player left is ignored (contract 3.8); other ended rooms stay readable for a while.
     fn room_of(&self, socket: &LocalSocket) -> Option<(RoomId, Seat)> {
         let found = self.cluster.read(|machine, _| {
             let (id, seat) = machine.seat_of(&socket.session)?;
             let room = machine.room(id)?;
             let left = room.seats.iter().any(|seat| seat.gone);
-            (room.is_live() || !left).then_some((id, seat))
+            room.end.is_none_or(|end| end.result.is_some() && !left).then_some((id, seat))
         });
         found.value
     }
@@ -109,17 +61,29 @@ impl Gateway {
         let Some((room, seat)) = self.room_of(&req.socket) else {
             return self.reject(req, AckError::new("ROOM_NOT_FOUND", "BATTLE_NOT_FOUND")).await;
         };
-        let is_ready = self
-            .query_replica(room, worker_deadline(), move |replica| Some(replica?.is_ready(seat)));
+        let is_private = |machine: &Machine| machine.room(room).is_some_and(|it| it.is_private());
+        let after_ready = match self.cluster.read(|machine, _| is_private(machine)).value {
+            true => AfterReady::StaysFrozen,
+            false => AfterReady::Recovers,
+        };
+        let (socket, cluster) = (req.socket.clone(), self.cluster.clone());
+        let loaded = move |replica: &mut Replica| {
+            replica.loaded(seat, socket.as_ref(), after_ready, (cluster.log_time(), wall_time()));
+        };
+        let first_loaded = loaded.clone();
+        let is_ready = self.query_replica(room, worker_deadline(), move |replica| {
+            let replica = replica?;
+            let is_ready = replica.is_ready(seat) || replica.end().is_some();
+            if !is_ready {
+                first_loaded(replica);
+            }
+            Some(is_ready)
+        });
         match req.await_replica(is_ready).await {
             Ok(Some(true)) => {
+                // The page needs the ack before its clocks.
                 req.responder.success(Status::READY);
-                let (socket, cluster) = (req.socket, self.cluster.clone());
-                self.host.visit(room, move |replica| {
-                    if let Some(replica) = replica {
-                        replica.loaded(seat, socket.as_ref(), cluster.log_time(), wall_time());
-                    }
-                });
+                self.host.visit(room, move |replica| replica.into_iter().for_each(loaded));
             }
             Ok(Some(false)) => self.propose_input(req, room, Input::Ready(seat)).await,
             Ok(None) => reject_too_late(req.responder),
@@ -141,21 +105,24 @@ impl Gateway {
         let Ok(selection) = selection else {
             return req.responder.error("INVALID_SELECTION_DATA");
         };
+        let can_surrender = self.cluster.read(|machine, _| machine.level()).value >= PRESENCE_LEVEL;
         let resolved = self.query_replica(room, worker_deadline(), move |replica| {
             let replica = replica?;
-            let awaited = replica.progress().pending.contains(&seat);
+            let (battle, progress) = (replica.battle(), replica.progress());
+            if can_surrender && progress.result.is_none() && battle.is_surrender(seat, &selection) {
+                return Some(Ok(Input::Surrender(seat)));
+            }
             // Replacing an earlier choice is an optional input, which the replica may decline.
-            Some(match awaited || replica.admits_optional(seat) {
-                true => replica.battle().resolve(seat, selection),
+            let resolved = match progress.pending.contains(&seat) || replica.admits_optional(seat) {
+                true => battle.resolve(seat, selection),
                 false => Err(Verdict::NotLegal),
-            })
+            };
+            Some(resolved.map(|selection| Input::Select(seat, selection.to_log().into())))
         });
         match req.await_replica(resolved).await {
             Err(WorkerBusy) => self.reject(req, unavailable_error(event)).await,
             Ok(None) => self.reject(req, rejection_with(TOO_LATE)).await,
-            Ok(Some(Ok(selection))) => {
-                self.propose_input(req, room, Input::Select(seat, selection.to_log().into())).await;
-            }
+            Ok(Some(Ok(input))) => self.propose_input(req, room, input).await,
             Ok(Some(Err(verdict))) => {
                 self.reject(req, rejection_with(verdict_details(verdict))).await;
             }
@@ -212,6 +179,9 @@ impl Gateway {
         let command = AppendInput { session: req.socket.session.clone(), room, input };
         let host = self.host.clone();
         let answer: OnOutcome = Box::new(move |responder, outcome| match outcome {
+            Ok(Reply::Numbered(Numbered { number: 0, .. })) => {
+                responder.success(Status::ACTION_ACCEPTED)
+            }
             Ok(Reply::Numbered(Numbered { room, number })) => host.on_input(
                 room,
                 number,
@@ -233,63 +203,24 @@ impl Gateway {
         self.commit(Command::AppendInput(command), req, answer).await;
     }
 
-    /// Runs `query` on the battle's worker, in order with the battle's messages. It receives `None` if the battle is
-    /// over and has no replica. If a live battle has no replica here yet, retries until the deadline `until`, which is
-    /// extended while the battle is being replayed.
-    async fn query_replica<T: Send + 'static>(
-        &self,
-        room: RoomId,
-        mut until: Instant,
-        mut query: impl FnOnce(Option<&mut Replica>) -> T + Send + 'static,
-    ) -> Result<T, WorkerBusy> {
-        let latest_deadline = until + REPLAY_TIMEOUT;
-        loop {
-            let (reply, mut replied) = oneshot::channel();
-            let pending_query = ReplicaQuery { query: Some(query), reply: Some(reply) };
-            self.host.visit(room, move |replica| pending_query.run(replica));
-            let replied = loop {
-                let replied =
-                    timeout_at(until.min(Instant::now() + REPLICA_POLL_INTERVAL), &mut replied)
-                        .await;
-                if replied.is_err() && self.host.is_replaying(room) {
-                    until = until.max(worker_deadline()).min(latest_deadline);
-                }
-                if replied.is_ok() || Instant::now() >= until {
-                    break replied;
-                }
-            };
-            match replied {
-                Ok(Ok(Ok(answer))) => return Ok(answer),
-                Ok(Ok(Err(back))) => query = back,
-                // A query that is already queued still runs when the worker reaches it.
-                Ok(Err(_)) | Err(_) => return Err(WorkerBusy),
-            }
-            let is_live = |machine: &Machine| machine.room(room).is_some_and(|room| room.is_live());
-            if !self.cluster.read(|machine, _| is_live(machine)).value {
-                return Ok(query(None));
-            }
-            if Instant::now() + REPLICA_POLL_INTERVAL > until {
-                return Err(WorkerBusy);
-            }
-            sleep(REPLICA_POLL_INTERVAL).await;
-        }
-    }
-
     /// Passes a query to the replica, which acks it in order with the battle's messages.
     pub(super) async fn query_battle(&self, req: EventRequest) {
         let player = req.payload().get("playerId").and_then(Json::as_str).map(str::to_owned);
         let EventRequest { socket, responder, deadline, acked, .. } = req;
+        let is_get_state = responder.event() == Event::GetState;
+        let subscribe = if is_get_state { Subscribe::Always } else { Subscribe::Never };
+        // A spectator may still have a seat in a battle that has ended.
+        if let Some(room) = self.spectators.update(&socket, subscribe) {
+            if !is_get_state {
+                return ack_without_battle(responder);
+            }
+            self.spectators.replicas.state(room, responder);
+            // Waiting for the ack bounds the spectator replicas' queue by the number of sockets, and keeps acks in order.
+            let _ = acked.await;
+            return;
+        }
         let Some((room, seat)) = self.room_of(&socket) else {
-            return match responder.event() {
-                // The session may be spectating a battle.
-                Event::GetState => {
-                    self.spectator_replicas.state(socket, responder);
-                    // Wait for the ack. This bounds the spectator replicas' queue by the number of sockets, and keeps
-                    // acks in order.
-                    let _ = acked.await;
-                }
-                _ => ack_without_battle(responder),
-            };
+            return ack_without_battle(responder);
         };
         let own = socket.session.player;
         let cluster = self.cluster.clone();
@@ -329,6 +260,9 @@ pub(super) fn ack_retry(host: &BattleHost, responder: Responder, reply: &Reply) 
     match (responder.event(), reply) {
         (Event::JoinMatchmaking, Reply::Queued(_)) => responder.success(Status::QUEUED),
         (Event::CancelMatchmaking, Reply::Done(_)) => responder.success(Status::CANCELED),
+        (Event::SubmitPlayerSelection, Reply::Numbered(Numbered { number: 0, .. })) => {
+            responder.success(Status::ACTION_ACCEPTED);
+        }
         (_, Reply::Numbered(Numbered { room, number })) => {
             let answer = move |result: Option<&InputResult>| match (result, responder.event()) {
                 (Some(result), _) => ack_input(responder, result),
@@ -396,11 +330,6 @@ fn reject_too_late(responder: Responder) {
 fn unavailable(responder: Responder) {
     let refusal = unavailable_error(responder.event());
     responder.reject(refusal);
-}
-
-/// Returns the deadline for waiting on a battle's worker, after which the player is asked to retry.
-fn worker_deadline() -> Instant {
-    Instant::now() + ACK_TIMEOUT
 }
 
 fn wall_time() -> WallTime {

@@ -8,6 +8,7 @@
 mod acks;
 mod private_rooms;
 mod reconcile;
+mod subscriptions;
 mod tickets;
 
 use std::sync::Arc;
@@ -18,8 +19,8 @@ use serverv2_battle::host::{
     BattleHost, BattleSubscriber, CommittedEnd, InputCause, OpenReplica, PeerDigest, Watcher,
 };
 use serverv2_machine::{
-    AppliedEntry, BattleSetup, Digest, Effect, Input, LeaveReason, NodeId, PlayerId,
-    PrivateRoomChanged, Reply, RoomId, Seat, SessionKey, SetupSeat, SocketId, TokenId,
+    AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PlayerId, PrivateRoomChanged, Reply,
+    RoomId, Seat, SessionKey, SocketId, TokenId,
 };
 use serverv2_raft::{Cluster, EffectFeed, FeedItem};
 use serverv2_stores::records::Records;
@@ -31,9 +32,9 @@ use tracing::{Span, debug, info, warn};
 
 pub(crate) use self::acks::{Acks, ProposalFailure};
 use self::private_rooms::MemberRole;
-use self::reconcile::SeatInfo;
+use self::subscriptions::Attachment;
 use super::private_rooms::former_members::FormerMembers;
-use super::spectator_replicas::SpectatorReplicas;
+use super::spectators::Spectators;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::LocalSocket;
@@ -81,7 +82,7 @@ pub(crate) struct Dispatcher {
     pub(crate) marks: Option<Arc<DirtySet>>,
     /// Former members of private rooms.
     pub(super) former_members: Arc<FormerMembers>,
-    pub(super) spectator_replicas: Arc<SpectatorReplicas>,
+    pub(super) spectators: Arc<Spectators>,
     /// Log index up to which everything has been delivered.
     pub(crate) delivered: watch::Sender<u64>,
 }
@@ -158,7 +159,7 @@ impl Dispatcher {
                     self.detach_from_seat(session, &previous.id);
                 }
                 if let Some(local) = self.sessions.opened(session, socket) {
-                    self.seat(session, &local);
+                    self.subscribe(&local, Attachment::Returned);
                 }
             }
             Effect::SessionClosed { session, socket, .. } => {
@@ -166,7 +167,7 @@ impl Dispatcher {
                 self.sessions.closed(session, socket);
             }
             Effect::RoomOpened { room, setup, coordinator } => {
-                let audience = self.audience(setup);
+                let audience = self.take_seats(*room, setup);
                 if *coordinator == self.me() {
                     self.reports.paired(*room);
                 }
@@ -187,7 +188,7 @@ impl Dispatcher {
             }
             Effect::SeatBound { session, .. } => {
                 if let Some(local) = self.sessions.current(session) {
-                    self.seat(session, &local);
+                    self.subscribe(&local, Attachment::Returned);
                 }
             }
             Effect::InputAppended { room, input } => {
@@ -273,6 +274,12 @@ impl Dispatcher {
     ) {
         let Some(local) = self.sessions.current(session) else { return };
         Span::current().record("room.id", display(room));
+        if local.chosen && !local.has_queued() {
+            let cluster = self.cluster.clone();
+            self.host.visit(room, move |replica| {
+                replica.into_iter().for_each(|replica| replica.remind(seat, cluster.log_time()));
+            });
+        }
         let name = name.clone();
         let send = move |local: &LocalSocket| {
             let data = Some(MatchSuccess {
@@ -281,34 +288,9 @@ impl Dispatcher {
             });
             local.push(Push::MatchSuccess, &Envelope::Success { data });
         };
-        let last = self.sessions.room(session).filter(|(last, _)| *last != room);
-        self.sessions.mark_match_notified(&local, room, seat);
-        match last {
-            Some((last, _)) => self.host.after(last, move || send(&local)),
+        match self.sessions.mark_match_notified(session) {
+            Some(previous) => self.host.after(previous, move || send(&local)),
             None => send(&local),
-        }
-    }
-
-    /// Attaches a socket that has just become its session's current one to the session's battle, if any: it receives
-    /// the current state and then all messages. An ended battle stays readable for a while, on this node as on those
-    /// where it was played.
-    fn seat(&self, session: &SessionKey, local: &Arc<LocalSocket>) {
-        let info = self.cluster.read(|machine, _| reconcile::seat_info(machine, session)).value;
-        let Some(SeatInfo { room, seat, opponent, opponent_name, ended, was_ready, grace_left_ms }) =
-            info
-        else {
-            return;
-        };
-        if let Some(digest) = ended {
-            self.open_room(room, NO_SOCKETS);
-            self.host.ended(room, CommittedEnd { digest, audience: Vec::new(), before: None });
-        } else if self.sessions.seated(local, room, seat) {
-            if !was_ready {
-                // The player may have missed `matchSuccess`, if their node died before sending it.
-                self.send_match_success(session, room, seat, opponent, &opponent_name);
-            }
-            self.open_room(room, single_seat(seat, local.clone(), true));
-            self.notify_presence_in_order(session, room, opponent, grace_left_ms);
         }
     }
 
@@ -364,19 +346,11 @@ impl Dispatcher {
         let audience = sessions.iter().filter_map(local_audience).collect();
         let before =
             private_room.map(|changed| self.deferred_notification(changed, MemberRole::Player));
-        self.spectator_replicas.over(
+        self.spectators.replicas.over(
             room,
             private_room.map(|changed| self.deferred_notification(changed, MemberRole::Spectator)),
         );
         self.host.ended(room, CommittedEnd { digest, audience, before });
-    }
-
-    /// Returns the local sockets of a new room's players.
-    fn audience(&self, setup: &BattleSetup) -> SeatSockets {
-        setup.players.each_ref().map(|SetupSeat { player, session, .. }| {
-            let key = SessionKey { player: *player, session: session.clone() };
-            Some(Watcher { audience: self.sessions.current(&key)?, returned: false })
-        })
     }
 
     /// Builds a room's replica from the current state. That may include inputs whose effects are still to be delivered;

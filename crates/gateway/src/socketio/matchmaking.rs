@@ -6,8 +6,8 @@ use serde_json::Value as Json;
 use serverv2_base::events::Event;
 use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_machine::{
-    AbandonBattle, Abandoned, Command, JoinChecked, JoinLine, JoinQueue, LeaveQueue,
-    PrivateRoomRejection, Rejection, RoomId,
+    AbandonBattle, Abandoned, Command, Input, JoinChecked, JoinLine, JoinQueue, LeaveQueue,
+    Machine, PrivateRoomRejection, Rejection, RoomId,
 };
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
@@ -37,6 +37,9 @@ impl Gateway {
             Err(error) => return req.responder.error(error.to_string()),
         };
         let (queue_key, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
+        if !socket.record_queued() && self.is_matched_by_inherited_ticket(socket) {
+            return req.responder.success(Status::QUEUED);
+        }
         self.abandon_inherited_battle(socket, req.deadline).await;
         let (session, socket) = (socket.session.clone(), socket.id.clone());
         let known = self.reports.ratings.stored_rating(session.player, &queue_key.rule_set).await;
@@ -49,6 +52,33 @@ impl Gateway {
             Err(failure) => ack_failure(responder, &failure),
         });
         self.commit(command, req, on_outcome).await;
+    }
+
+    /// Whether the session was matched and has not responded yet. A client that joins again after reconnecting races
+    /// with the ticket that it still had, and does not want a second battle.
+    fn is_matched_by_inherited_ticket(&self, socket: &LocalSocket) -> bool {
+        let is_matched = |machine: &Machine| {
+            let (id, seat) = machine.live_seat_of(&socket.session)?;
+            let room = machine.room(id)?;
+            let is_own = |input: &Input| matches!(*input, Input::Ready(by) | Input::Surrender(by) if by == seat);
+            let has_responded = room.inputs.iter().any(|numbered| is_own(&numbered.input));
+            let is_open = room.seats.iter().all(|seat| !seat.gone);
+            Some(is_open && !has_responded && !room.is_private() && !room.seat(seat).bound)
+        };
+        self.cluster.read(|machine, _| is_matched(machine)).value == Some(true)
+    }
+
+    /// Removes a ticket from before a reconnect. A page that was reloaded does not know about it, and could not cancel
+    /// it to enter a private room.
+    pub(super) async fn drop_inherited_ticket(&self, req: &EventRequest) {
+        let session = req.socket.session.clone();
+        if !req.socket.has_queued()
+            && self.cluster.read(|machine, _| machine.ticket(&session).is_some()).value
+        {
+            // If this fails, the next command is rejected because of the ticket.
+            let _ =
+                timeout_at(req.deadline, self.cluster.propose(LeaveQueue { session }, None)).await;
+        }
     }
 
     /// Abandons a battle that the session inherited but does not know about, so that `BATTLE_END` and `roomClosed` are

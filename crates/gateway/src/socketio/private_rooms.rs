@@ -58,6 +58,9 @@ impl Gateway {
                 Ok(command) => command,
                 Err(refusal) => return self.reject(req, refusal).await,
             };
+            if matches!(command, Command::OpenPrivateRoom(_) | Command::JoinPrivateRoom(_)) {
+                self.drop_inherited_ticket(&req).await;
+            }
             match self.commit_and_notify(&req, command).await {
                 Ok(reply) => {
                     self.ack_private_room_event(req.responder, &reply);
@@ -278,11 +281,17 @@ impl Gateway {
             Some(private_room) if private_room.member(session).is_some() => {
                 req.responder.success(PrivateRoomInfo::new(&private_room, Some(session)));
             }
+            // The page of a member who was removed while disconnected still shows the room, until it gets this event.
+            _ if self.former_members.take_unnoticed(session.player, &code) => {
+                let closed = PrivateRoomEvent::RoomClosed { reason: "你已不在该房间中" };
+                req.socket.push(Push::PrivateRoomEvent, &closed);
+                req.responder.success(Json::Null);
+            }
             Some(private_room) if !self.guesses.is_blocked(address) => {
                 req.responder.success(PrivateRoomInfo::new(&private_room, None));
             }
             // After an error a client keeps polling forever; after null it forgets the room.
-            None if self.legacy_rooms.was_in(session.player, &code) => {
+            None if self.former_members.was_in(session.player, &code) => {
                 req.responder.success(Json::Null);
             }
             _ => {

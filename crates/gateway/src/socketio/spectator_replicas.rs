@@ -4,6 +4,8 @@
 //! thread drives all of them, slightly behind their battles or with the delay that the operator has configured. Players
 //! therefore never wait for spectators, and spectators cannot affect a battle. All spectators of a battle share one
 //! view, which is computed and serialised once.
+//!
+//! `spectators.rs` decides which battle a socket watches. This thread checks that before it sends anything.
 
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,14 +15,16 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::Serialize;
+use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use serverv2_base::events::Push;
-use serverv2_battle::engine::Viewer;
+use serverv2_battle::delta::Delta;
+use serverv2_battle::engine::{Viewer, reason_on_wire};
 use serverv2_battle::engines::Engines;
 use serverv2_battle::host::BattleSubscriber as _;
 use serverv2_battle::replica::Replica;
 use serverv2_battle::view::View;
-use serverv2_machine::{Checkpoint, NumberedInput, RoomId, SocketId};
+use serverv2_machine::{Checkpoint, NumberedInput, Outcome, PlayerId, RoomId};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tracing::{debug, error};
@@ -35,6 +39,9 @@ pub const SPECTATORS_MAX: usize = 200;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Time slice for which one replica replays before the others get their turn.
 const TIME_SLICE: Duration = Duration::from_millis(20);
+/// Time for which prompts carry the full state after a private room's spectator has requested it. The web page loses the
+/// messages that arrive while it loads, and does not report when it has finished.
+const PAGE_LOAD_MAX: Duration = Duration::from_secs(120);
 
 /// The view that a battle's spectators get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,29 +50,26 @@ pub(crate) struct SpectatorView {
     pub(crate) viewer: Viewer,
     /// Delay relative to the players, in milliseconds.
     pub(crate) delay_ms: u64,
+    /// Whether the battle belongs to a private room, whose spectators may use the original game's web page.
+    pub(crate) is_private: bool,
 }
 
 enum SpectatorCommand {
-    /// Adds a spectator, and replies on `reply` whether that succeeded. With `resend_state`, a socket that is already
-    /// spectating gets the state again.
+    /// Adds a spectator and sends them the state. Dropping `admitted` rejects the request.
     Watch {
         room: RoomId,
         view: SpectatorView,
         socket: Arc<LocalSocket>,
-        resend_state: bool,
-        reply: ReplySender,
+        admitted: oneshot::Sender<()>,
     },
-    Leave(SocketId),
-    /// Requests the state of the battle that the socket is spectating.
-    State(Arc<LocalSocket>, Responder),
+    /// Requests the state of a battle that is being watched.
+    State(RoomId, Responder),
     /// The battle's end is committed. The callback runs after the spectators have received its last message.
     Over(RoomId, OnBattleEnd),
 }
 
 /// Optional callback to run at the end of a battle.
 type OnBattleEnd = Option<Box<dyn FnOnce() + Send>>;
-
-type ReplySender = oneshot::Sender<bool>;
 
 /// Handle to the thread that runs the spectator replicas. The thread is started on first use.
 pub(crate) struct SpectatorReplicas {
@@ -75,44 +79,25 @@ pub(crate) struct SpectatorReplicas {
 }
 
 impl SpectatorReplicas {
-    pub(crate) fn new(cluster: Cluster, engines: Engines) -> Arc<Self> {
-        Arc::new(Self { cluster, engines, commands: Mutex::new(None) })
+    pub(crate) fn new(cluster: Cluster, engines: Engines) -> Self {
+        Self { cluster, engines, commands: Mutex::new(None) }
     }
 
-    /// Adds a spectator, who first receives the current state. Returns whether that succeeded.
-    pub(super) async fn watch(
+    /// Adds a spectator. The receiver completes once they have been sent the current state.
+    pub(super) fn watch(
         &self,
         room: RoomId,
         view: SpectatorView,
         socket: Arc<LocalSocket>,
-    ) -> bool {
-        let (reply, result) = oneshot::channel();
-        self.command(SpectatorCommand::Watch { room, view, socket, resend_state: true, reply });
-        result.await.unwrap_or(false)
+    ) -> oneshot::Receiver<()> {
+        let (admitted, receiver) = oneshot::channel();
+        self.command(SpectatorCommand::Watch { room, view, socket, admitted });
+        receiver
     }
 
-    /// Adds a spectator without a request from the client, unless the socket is already spectating the battle.
-    pub(super) fn invite(&self, room: RoomId, view: SpectatorView, socket: Arc<LocalSocket>) {
-        let (reply, _) = oneshot::channel();
-        self.command(SpectatorCommand::Watch { room, view, socket, resend_state: false, reply });
-    }
-
-    /// Removes a spectator.
-    pub(super) fn leave(&self, socket: &SocketId) {
-        // If the thread has not started, there are no spectators.
-        if let Some(commands) = &*self.commands.lock() {
-            let _ = commands.send(SpectatorCommand::Leave(socket.clone()));
-        }
-    }
-
-    /// Acks with the state of the battle that the socket is spectating, or with an error if there is none.
-    pub(super) fn state(&self, socket: Arc<LocalSocket>, responder: Responder) {
-        match &*self.commands.lock() {
-            Some(commands) => {
-                let _ = commands.send(SpectatorCommand::State(socket, responder));
-            }
-            None => responder.error("BATTLE_NOT_FOUND"),
-        }
+    /// Acks with the state of a battle that is being watched.
+    pub(super) fn state(&self, room: RoomId, responder: Responder) {
+        self.command(SpectatorCommand::State(room, responder));
     }
 
     /// Reports that a battle's end is committed. The callback runs after the battle's last message and before
@@ -136,7 +121,7 @@ impl SpectatorReplicas {
                 engines: self.engines.clone(),
                 replicas: HashMap::new(),
             };
-            let thread = std::thread::Builder::new().name("galleries".to_owned());
+            let thread = std::thread::Builder::new().name("spectators".to_owned());
             if let Err(error) = thread.spawn(move || worker.run(&receiver)) {
                 error!(%error, "cannot start the spectator thread: spectating is unavailable");
                 return;
@@ -167,10 +152,9 @@ impl SpectatorWorker {
                 true => commands.recv().map_err(|_| RecvTimeoutError::Disconnected),
                 false => commands.recv_timeout(POLL_INTERVAL.saturating_sub(stepped.elapsed())),
             };
-            // Any client can trigger these commands, so advancing all replicas after each one could saturate this
+            // Any client can trigger this command, so advancing all replicas after each one could saturate this
             // thread.
-            let can_wait =
-                matches!(command, Ok(SpectatorCommand::State(..) | SpectatorCommand::Leave(_)));
+            let can_wait = matches!(command, Ok(SpectatorCommand::State(..)));
             match command {
                 Ok(command) => self.handle(command),
                 Err(RecvTimeoutError::Timeout) => {}
@@ -181,38 +165,28 @@ impl SpectatorWorker {
             }
             stepped = Instant::now();
             let cluster = &self.cluster;
-            self.replicas.retain(|room, spectator_replica| {
-                catch_panic(|| spectator_replica.advance(cluster, *room)).unwrap_or_else(|| {
-                    spectator_replica.close(*room);
-                    false
-                })
+            self.replicas.retain(|room, replica| {
+                let is_running = catch_panic(|| replica.advance(cluster, *room)) == Some(true);
+                if !is_running {
+                    replica.close(*room);
+                }
+                is_running
             });
         }
     }
 
     fn handle(&mut self, command: SpectatorCommand) {
         match command {
-            SpectatorCommand::Watch { room, view, socket, resend_state, reply } => {
-                if catch_panic(|| self.add_spectator(room, view, socket, resend_state, reply))
-                    .is_none()
-                {
-                    self.replicas.remove(&room).into_iter().for_each(|mut it| it.close(room));
+            SpectatorCommand::Watch { room, view, socket, admitted } => {
+                match self.replica_with_space(room, view, &socket) {
+                    Some(replica) => replica.waiting.push((socket, admitted)),
+                    None => socket.finish_watching(room, || ()),
                 }
             }
-            SpectatorCommand::Leave(socket) => {
-                self.replicas
-                    .values_mut()
-                    .for_each(|spectator_replica| spectator_replica.leave(&socket));
-            }
-            SpectatorCommand::State(socket, responder) => {
-                let mut replicas = self.replicas.values();
-                match replicas
-                    .find(|spectator_replica| spectator_replica.is_watched_by(socket.id()))
-                {
-                    Some(spectator_replica) => responder.success(spectator_replica.current_view()),
-                    None => responder.error("BATTLE_NOT_FOUND"),
-                }
-            }
+            SpectatorCommand::State(room, responder) => match self.replicas.get_mut(&room) {
+                Some(replica) => replica.state_requests.push(responder),
+                None => responder.error("BATTLE_NOT_FOUND"),
+            },
             SpectatorCommand::Over(room, on_end) => match self.replicas.get_mut(&room) {
                 Some(spectator_replica) => {
                     spectator_replica.over = true;
@@ -223,37 +197,25 @@ impl SpectatorWorker {
         }
     }
 
-    /// Adds a spectator. Dropping `reply` without a reply rejects the request.
-    fn add_spectator(
+    /// Returns the battle's replica without this socket, opening it if needed. Returns `None` if a limit is reached.
+    fn replica_with_space(
         &mut self,
         room: RoomId,
         view: SpectatorView,
-        socket: Arc<LocalSocket>,
-        resend_state: bool,
-        reply: ReplySender,
-    ) {
-        let watches = self
-            .replicas
-            .get(&room)
-            .is_some_and(|spectator_replica| spectator_replica.is_watched_by(socket.id()));
-        if watches && !resend_state {
-            let _ = reply.send(true);
-            return;
-        }
-        // A socket spectates at most one battle.
-        self.replicas
-            .values_mut()
-            .for_each(|spectator_replica| spectator_replica.leave(socket.id()));
+        socket: &LocalSocket,
+    ) -> Option<&mut SpectatorReplica> {
         if !self.replicas.contains_key(&room) && self.replicas.len() < SPECTATOR_REPLICAS_MAX {
-            let opened = SpectatorReplica::open(&self.cluster, &self.engines, room, view);
-            self.replicas.extend(opened.map(|spectator_replica| (room, spectator_replica)));
+            let open = || SpectatorReplica::open(&self.cluster, &self.engines, room, view);
+            self.replicas.insert(room, catch_panic(open)??);
         }
-        let Some(spectator_replica) = self.replicas.get_mut(&room) else { return };
-        if spectator_replica.spectators.len() + spectator_replica.waiting.len() < SPECTATORS_MAX {
-            spectator_replica.waiting.push((socket, reply));
-            spectator_replica.catch_up(&self.cluster, room);
-        }
+        let replica = self.replicas.get_mut(&room)?;
+        replica.retain(|other| other.id != socket.id && is_watching(other, room));
+        (replica.spectators.len() + replica.waiting.len() < SPECTATORS_MAX).then_some(replica)
     }
+}
+
+fn is_watching(socket: &LocalSocket, room: RoomId) -> bool {
+    !socket.is_closed() && socket.while_watching(room, || ())
 }
 
 struct SpectatorReplica {
@@ -270,16 +232,31 @@ struct SpectatorReplica {
     on_end: OnBattleEnd,
     spectators: Vec<Arc<LocalSocket>>,
     /// Spectators waiting for the replica to catch up.
-    waiting: Vec<(Arc<LocalSocket>, ReplySender)>,
+    waiting: Vec<(Arc<LocalSocket>, oneshot::Sender<()>)>,
+    /// Requests for the state, at most one per socket, which also wait for the replica to catch up.
+    state_requests: Vec<Responder>,
+    /// Time of the last such request.
+    state_requested: Option<Instant>,
     /// Whether inputs are due that did not fit into the last time slice.
     is_behind: bool,
 }
 
-/// The first message that a spectator receives, with the full state.
+/// The first message that a spectator receives, with the full state as its data and as its delta.
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct FullStateMessage<'a> {
     r#type: &'static str,
     data: &'a View,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    state_delta: Option<Delta<'a>>,
+}
+
+/// Sends a spectator a `BATTLE_END` with only the result. Without an outcome, the battle was aborted.
+pub(super) fn send_result(socket: &LocalSocket, players: [PlayerId; 2], outcome: Option<Outcome>) {
+    let winner = outcome.and_then(|outcome| outcome.winner).map(|seat| players[seat.index()]);
+    let reason = outcome.map_or("abandoned", |outcome| reason_on_wire(outcome.reason));
+    let data = json!({"winner": winner, "reason": reason});
+    socket.push(Push::BattleEvent, &json!({"type": "BATTLE_END", "data": data}));
 }
 
 impl SpectatorReplica {
@@ -308,7 +285,7 @@ impl SpectatorReplica {
         let replica =
             Replica::resume(room, &setup, rule_set.as_ref(), &*engine, checkpoint.as_ref()).ok()?;
         let (messages, delayed_inputs, spectators, waiting, on_end) = Default::default();
-        debug!(room.id = %room, sight = ?view, "opened a spectator replica");
+        debug!(room.id = %room, ?view, "opened a spectator replica");
         let last = replica.last_input();
         Some(Self {
             replica,
@@ -320,17 +297,15 @@ impl SpectatorReplica {
             on_end,
             spectators,
             waiting,
+            state_requests: Vec::new(),
+            state_requested: None,
             is_behind: false,
         })
     }
 
-    fn is_watched_by(&self, socket: &SocketId) -> bool {
-        self.spectators.iter().any(|spectator| spectator.id == *socket)
-    }
-
-    fn leave(&mut self, socket: &SocketId) {
-        self.spectators.retain(|spectator| spectator.id != *socket);
-        self.waiting.retain(|(spectator, _)| spectator.id != *socket);
+    fn retain(&mut self, keep: impl Fn(&LocalSocket) -> bool) {
+        self.spectators.retain(|spectator| keep(spectator));
+        self.waiting.retain(|(spectator, _)| keep(spectator));
     }
 
     fn current_view(&self) -> View {
@@ -338,7 +313,7 @@ impl SpectatorReplica {
     }
 
     /// Sends the current state to the waiting spectators. Views are only computed once there is a spectator.
-    fn admit_waiting(&mut self) {
+    fn admit_waiting(&mut self, room: RoomId) {
         if self.spectators.is_empty() && !self.waiting.is_empty() {
             let buffer = self.messages.clone();
             self.replica.observe_as(
@@ -346,14 +321,18 @@ impl SpectatorReplica {
                 Box::new(move |message| buffer.lock().extend(to_raw_value(message).ok())),
             );
         }
-        for (socket, reply) in std::mem::take(&mut self.waiting) {
-            socket.push(
-                Push::BattleEvent,
-                &FullStateMessage { r#type: "BATTLE_START", data: &self.current_view() },
-            );
+        for (socket, admitted) in std::mem::take(&mut self.waiting) {
+            let data = &self.current_view();
+            let state_delta = Delta::between_views(None, data);
+            let message = FullStateMessage { r#type: "BATTLE_START", data, state_delta };
+            socket.while_watching(room, || socket.push(Push::BattleEvent, &message));
             self.spectators.push(socket);
-            // The caller may have stopped waiting.
-            let _ = reply.send(true);
+            // The caller may not be waiting.
+            let _ = admitted.send(());
+        }
+        for responder in std::mem::take(&mut self.state_requests) {
+            self.state_requested = Some(Instant::now());
+            responder.success(self.current_view());
         }
     }
 
@@ -372,6 +351,8 @@ impl SpectatorReplica {
             // The room is gone, so the battle is over even if no `Over` command has arrived.
             None => self.over = true,
         }
+        let may_be_loading = self.state_requested.is_some_and(|at| at.elapsed() < PAGE_LOAD_MAX);
+        self.replica.observe_full_prompts(self.view.is_private && may_be_loading);
         let (now, started) = (cluster.log_time(), Instant::now());
         while let Some(input) = self.delayed_inputs.front()
             && now.ms_since(input.at) >= self.view.delay_ms
@@ -385,30 +366,38 @@ impl SpectatorReplica {
             self.delayed_inputs.pop_front();
             let messages = std::mem::take(&mut *self.messages.lock());
             for socket in &self.spectators {
-                messages.iter().for_each(|message| socket.push(Push::BattleEvent, message));
+                socket.while_watching(room, || {
+                    messages.iter().for_each(|message| socket.push(Push::BattleEvent, message));
+                });
             }
         }
         self.is_behind = false;
-        self.admit_waiting();
+        self.admit_waiting(room);
     }
 
     /// Advances the replica. Returns `false` once the battle is over or has no spectators.
     fn advance(&mut self, cluster: &Cluster, room: RoomId) -> bool {
-        self.spectators.retain(|socket| !socket.is_closed());
+        self.retain(|socket| is_watching(socket, room));
         if self.spectators.is_empty() && self.waiting.is_empty() {
             return false;
         }
         self.catch_up(cluster, room);
-        let is_running = !self.over || !self.delayed_inputs.is_empty();
-        if !is_running {
-            self.close(room);
-        }
-        is_running
+        !self.over || !self.delayed_inputs.is_empty()
     }
 
     fn close(&mut self, room: RoomId) {
+        let waiting = self.waiting.drain(..).map(|(socket, _)| socket);
+        let sockets: Vec<_> = self.spectators.drain(..).chain(waiting).collect();
+        // The web page ignores `roomClosed` while it watches, so it needs an end even if the battle was aborted.
+        if self.view.is_private && self.over && self.replica.end().is_none() {
+            let players = self.replica.setup().players.each_ref().map(|seat| seat.player);
+            for socket in &sockets {
+                socket.while_watching(room, || send_result(socket, players, None));
+            }
+        }
         self.on_end.take().into_iter().for_each(|callback| callback());
-        self.spectators.drain(..).for_each(|socket| socket.room_closed(room));
+        sockets.iter().for_each(|socket| socket.finish_watching(room, || socket.room_closed(room)));
+        self.state_requests.drain(..).for_each(|responder| responder.error("BATTLE_NOT_FOUND"));
     }
 }
 

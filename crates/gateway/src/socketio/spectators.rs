@@ -2,81 +2,224 @@
 //!
 //! With the built-in engine, members of a private room see everything in its battles, and spectators of a matchmaking
 //! battle see what both players know about each other. With scripted rules, every spectator gets the rules' `spectator`
-//! view. Players can see their own battle only from their seat.
+//! view. Players can see their own battle only from their seat, and a session with a seat watches no other battle.
+//!
+//! The battle that a session watches follows from the replicated state: it is the battle of the private room in which
+//! it is a spectator, or the one that it has asked for.
+
+use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Deserialize as _;
+use serverv2_base::system::random::wall_ms;
 use serverv2_battle::engine::Viewer;
-use serverv2_machine::{Machine, PrivateRoomStage, RoomId, SessionKey};
+use serverv2_battle::host::{BattleSubscriber as _, is_busy};
+use serverv2_machine::limits::ABSENCE_MIN_MS;
+use serverv2_machine::{
+    Machine, PRESENCE_LEVEL, PrivateRoomResult, PrivateRoomStage, RoomId, SessionKey, Spectate,
+};
+use serverv2_raft::Cluster;
+use tokio::sync::oneshot;
 
-use super::spectator_replicas::{SpectatorReplicas, SpectatorView};
+use super::spectator_replicas::{SpectatorReplicas, SpectatorView, send_result};
 use super::{EventRequest, Gateway};
-use crate::sockets::sessions::LocalSessions;
-use crate::sockets::wire::Status;
+use crate::sockets::socket::{LocalSocket, Spectating};
+use crate::sockets::wire::{Status, unavailable_error};
 
-const FULL_VIEW: SpectatorView = SpectatorView { viewer: Viewer::Observer, delay_ms: 0 };
+const PRIVATE_VIEW: SpectatorView =
+    SpectatorView { viewer: Viewer::Observer, delay_ms: 0, is_private: true };
+/// Time for which the result of a private room's battle is repeated to a spectator who reconnects, in milliseconds.
+const MISSED_END_MS: u64 = 2 * ABSENCE_MIN_MS;
 
-impl Gateway {
-    /// Handles `joinSpectateBattle`.
-    pub(super) async fn watch_battle(&self, request: EventRequest) {
-        let room =
-            request.payload().get("battleRoomId").and_then(|id| RoomId::deserialize(id).ok());
-        let allowed_view =
-            room.and_then(|room| Some((room, self.allowed_view(room, &request.socket.session)?)));
-        let watches = match allowed_view {
-            Some((room, allowed_view)) => {
-                self.spectator_replicas.watch(room, allowed_view, request.socket.clone()).await
+/// Whether to subscribe a socket to the battle that its session watches.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Subscribe {
+    /// No: only end a subscription that is no longer allowed.
+    Never,
+    /// Yes, unless this socket has stopped watching that battle.
+    UnlessStopped,
+    /// Yes: the client has asked for the battle's state.
+    Always,
+}
+
+/// Subscribes this node's sockets to the battles that they watch.
+pub(crate) struct Spectators {
+    pub(super) replicas: SpectatorReplicas,
+    cluster: Cluster,
+    /// The view of matchmaking battles, if they are open to spectators.
+    public: Option<SpectatorView>,
+}
+
+impl Spectators {
+    /// `public_delay` is the delay of matchmaking battles, or `None` if they cannot be watched.
+    pub(super) fn new(
+        cluster: Cluster,
+        replicas: SpectatorReplicas,
+        public_delay: Option<Duration>,
+    ) -> Arc<Self> {
+        let public = public_delay.map(|delay| SpectatorView {
+            viewer: Viewer::Spectator,
+            delay_ms: u64::try_from(delay.as_millis()).unwrap_or(u64::MAX),
+            is_private: false,
+        });
+        Arc::new(Self { replicas, cluster, public })
+    }
+
+    /// Brings a socket's subscription in line with the replicated state. Returns the battle that it watches.
+    pub(super) fn update(&self, socket: &Arc<LocalSocket>, subscribe: Subscribe) -> Option<RoomId> {
+        // The state cannot change during this read, so the dispatcher handles any later change afterwards.
+        let watched = self.cluster.read(|machine, _| {
+            let (session, mut spectating) = (&socket.session, socket.spectating.lock());
+            if let Spectating::Watching(room) = *spectating
+                && !self.may_continue(machine, room, session)
+            {
+                *spectating = Spectating::No;
             }
-            None => false,
-        };
-        match watches {
-            true => request.responder.success(Status::new("SPECTATING")),
-            false => request.responder.error("加入观战失败"),
+            let may_start = |room: &RoomId| match subscribe {
+                _ if *spectating == Spectating::Watching(*room) => false,
+                Subscribe::Never => false,
+                Subscribe::UnlessStopped => *spectating != Spectating::Stopped(*room),
+                Subscribe::Always => true,
+            };
+            if let Some(room) = battle_to_watch(machine, session).filter(may_start)
+                && let Some(view) = self.allowed_view(machine, room, session)
+            {
+                *spectating = Spectating::Watching(room);
+                drop(self.replicas.watch(room, view, socket.clone()));
+            }
+            *spectating
+        });
+        match watched.value {
+            Spectating::Watching(room) => Some(room),
+            Spectating::No | Spectating::Stopped(_) => None,
         }
     }
 
-    /// Handles `leaveSpectateBattle`.
-    pub(super) fn stop_watching(&self, request: EventRequest) {
-        self.spectator_replicas.leave(&request.socket.id);
-        request.responder.left_spectate();
-    }
-
-    fn allowed_view(&self, room: RoomId, session: &SessionKey) -> Option<SpectatorView> {
-        let delay = self.settings.public_battles;
-        let public = delay.map(|delay| SpectatorView {
-            viewer: Viewer::Spectator,
-            delay_ms: u64::try_from(delay.as_millis()).unwrap_or(u64::MAX),
+    /// Subscribes a socket to a battle, if that is allowed. The receiver completes once it has been sent the state.
+    fn start(&self, socket: &Arc<LocalSocket>, room: RoomId) -> Option<oneshot::Receiver<()>> {
+        let started = self.cluster.read(|machine, _| {
+            let view = self.allowed_view(machine, room, &socket.session)?;
+            *socket.spectating.lock() = Spectating::Watching(room);
+            Some(self.replicas.watch(room, view, socket.clone()))
         });
-        self.cluster.read(|machine, _| allowed_view(machine, room, session, public)).value
+        started.value
+    }
+
+    /// Tells a socket that has just connected about the end of the battle that its session was watching.
+    pub(super) fn send_missed_end(&self, socket: &LocalSocket) {
+        let session = &socket.session;
+        self.cluster.read(|machine, _| {
+            if is_busy(machine, session) {
+                return;
+            }
+            let private = recent_result(machine, session);
+            let Some(room) = private.map(|it| it.room).or(machine.last_spectated_by(session))
+            else {
+                return;
+            };
+            let public = || {
+                let room = machine.room(room)?;
+                let players = room.setup.players.each_ref().map(|seat| seat.player);
+                Some((players, Some(room.end?.result?.0)))
+            };
+            if let Some((players, outcome)) =
+                private.map(|it| (it.players, it.outcome)).or_else(public)
+            {
+                send_result(socket, players, outcome);
+            }
+            socket.room_closed(room);
+        });
+    }
+
+    /// Whether a spectator may go on watching. The last messages of a battle that has ended may still be on their way.
+    fn may_continue(&self, machine: &Machine, id: RoomId, session: &SessionKey) -> bool {
+        match machine.room(id) {
+            Some(room) if room.is_live() => self.allowed_view(machine, id, session).is_some(),
+            _ => machine.live_seat_of(session).is_none(),
+        }
+    }
+
+    /// Returns the view that this session may have of a battle.
+    fn allowed_view(
+        &self,
+        machine: &Machine,
+        id: RoomId,
+        session: &SessionKey,
+    ) -> Option<SpectatorView> {
+        let room = machine.room(id)?;
+        let plays = room.setup.players.iter().any(|seat| seat.player == session.player);
+        if plays || !room.is_live() || machine.live_seat_of(session).is_some() {
+            return None;
+        }
+        match room.terms.and_then(|terms| terms.private_room.as_ref()) {
+            Some(code) => machine.private_room(code)?.member(session).map(|_| PRIVATE_VIEW),
+            None => self.public,
+        }
     }
 }
 
-/// Returns the view that this session may have of a battle. `public` is the view of matchmaking battles, if they are
-/// open to spectators.
-fn allowed_view(
-    machine: &Machine,
-    id: RoomId,
-    session: &SessionKey,
-    public: Option<SpectatorView>,
-) -> Option<SpectatorView> {
-    let room = machine.room(id)?;
-    let plays = room.setup.players.iter().any(|seat| seat.player == session.player);
-    if plays || !room.is_live() {
-        return None;
-    }
-    match room.terms.and_then(|terms| terms.private_room.as_ref()) {
-        Some(code) => machine.private_room(code)?.member(session).map(|_| FULL_VIEW),
-        None => public,
+/// Returns the battle that a session watches according to the replicated state.
+fn battle_to_watch(machine: &Machine, session: &SessionKey) -> Option<RoomId> {
+    match machine.private_room_of(session).map(|private_room| private_room.stage) {
+        Some(PrivateRoomStage::Fights(room)) => Some(room),
+        _ => machine.spectated_by(session),
     }
 }
 
-/// Subscribes a private room's spectators on this node to its battle, without a request from them.
-pub(super) fn invite(
-    spectator_replicas: &SpectatorReplicas,
-    sessions: &LocalSessions,
-    private_room: &serverv2_machine::PrivateRoom,
-) {
-    let PrivateRoomStage::Fights(room) = private_room.stage else { return };
-    let here =
-        private_room.spectators.iter().filter_map(|member| sessions.current(&member.session));
-    here.for_each(|socket| spectator_replicas.invite(room, FULL_VIEW, socket));
+/// Returns the result of a battle that has just ended in the private room in which this session is a spectator.
+fn recent_result(machine: &Machine, session: &SessionKey) -> Option<PrivateRoomResult> {
+    let private_room = machine.private_room_of(session)?;
+    let member = private_room.spectators.iter().find(|member| member.session == *session)?;
+    private_room.last_result.filter(|result| {
+        member.joined <= result.at
+            && wall_ms().saturating_sub(result.at.0) < MISSED_END_MS
+            && !result.players.contains(&session.player)
+    })
+}
+
+impl Gateway {
+    /// Handles `joinSpectateBattle`.
+    pub(super) async fn watch_battle(&self, req: EventRequest) {
+        const REFUSED: &str = "加入观战失败";
+        let room = req.payload().get("battleRoomId").and_then(|id| RoomId::deserialize(id).ok());
+        let allowed = self.cluster.read(|machine, _| {
+            Some((room?, self.spectators.allowed_view(machine, room?, &req.socket.session)?))
+        });
+        let Some((room, view)) = allowed.value else { return req.responder.error(REFUSED) };
+        if !self.record_spectating(&req, Some(room).filter(|_| !view.is_private)).await {
+            let error = unavailable_error(req.responder.event());
+            return req.responder.reject(error);
+        }
+        if let Some(admitted) = self.spectators.start(&req.socket, room)
+            && admitted.await.is_ok()
+        {
+            return req.responder.success(Status::new("SPECTATING"));
+        }
+        self.record_spectating(&req, None).await;
+        req.responder.error(REFUSED);
+    }
+
+    /// Handles `leaveSpectateBattle`. It succeeds even without a leader, because this socket stops watching anyway.
+    pub(super) async fn stop_watching(&self, req: EventRequest) {
+        let spectating = *req.socket.spectating.lock();
+        if let Spectating::Watching(room) = spectating {
+            req.socket.finish_watching(room, || ());
+        }
+        self.record_spectating(&req, None).await;
+        req.responder.left_spectate();
+    }
+
+    /// Commits the battle that a session watches, if that is a change and the session can reconnect. Returns `false` if
+    /// the outcome is unknown.
+    async fn record_spectating(&self, req: &EventRequest, room: Option<RoomId>) -> bool {
+        let session = req.socket.session.clone();
+        let is_change = self.cluster.read(|machine, _| {
+            machine.level() >= PRESENCE_LEVEL && machine.last_spectated_by(&session) != room
+        });
+        if !is_change.value || !req.socket.chosen {
+            return true;
+        }
+        let (request, command) = (self.cluster.next_request(), Spectate { session, room }.into());
+        self.cluster.submit_with_deadline(req.deadline, request, command, None).await.is_ok()
+    }
 }

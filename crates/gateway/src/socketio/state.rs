@@ -9,7 +9,7 @@ pub(super) fn server_state(cluster: &Cluster) -> ServerState {
     let counts = cluster.read(|machine, _| machine.counts()).value;
     ServerState {
         online_players: counts.online_players as u64,
-        matchmaking_queue: counts.tickets as u64,
+        matchmaking_queue: counts.active_tickets as u64,
         rooms: counts.rooms as u64,
         players_in_rooms: counts.players_in_rooms as u64,
     }

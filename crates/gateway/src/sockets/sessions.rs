@@ -45,6 +45,8 @@ impl Drop for PendingSession {
 struct SeatBinding {
     room: RoomId,
     seat: Seat,
+    /// The session's room before this one.
+    previous: Option<RoomId>,
     /// The socket that follows the room.
     socket: SocketId,
     /// Whether this node has sent the session the match notification for the room.
@@ -136,6 +138,11 @@ impl LocalSessions {
         self.tables.read().current.get(session).cloned()
     }
 
+    /// Returns the session's sockets on this node that were opened in the Raft log.
+    pub(crate) fn of_session(&self, session: &SessionKey) -> Vec<Arc<LocalSocket>> {
+        self.tables.read().opened.get(session).cloned().unwrap_or_default()
+    }
+
     /// Returns all current sockets on this node.
     pub(crate) fn all_current(&self) -> Vec<Arc<LocalSocket>> {
         self.tables.read().current.values().cloned().collect()
@@ -213,9 +220,12 @@ impl LocalSessions {
             return false;
         }
         let match_notified = known.is_some_and(|seated| seated.match_notified);
+        let last = || rooms.get(&local.session).map(|seated| seated.room);
+        let previous = known.map_or_else(last, |seated| seated.previous);
         let seated = SeatBinding {
             room,
             seat,
+            previous,
             socket: local.id.clone(),
             match_notified,
             opponent_disconnected: false,
@@ -224,12 +234,12 @@ impl LocalSessions {
         true
     }
 
-    /// Records that the session was sent the match notification for this room.
-    pub(crate) fn mark_match_notified(&self, local: &LocalSocket, room: RoomId, seat: Seat) {
-        self.seated(local, room, seat);
-        if let Some(seated) = self.rooms.lock().get_mut(&local.session) {
-            seated.match_notified = true;
-        }
+    /// Records that the session was sent the match notification for its room, and returns its previous room.
+    pub(crate) fn mark_match_notified(&self, session: &SessionKey) -> Option<RoomId> {
+        let mut rooms = self.rooms.lock();
+        let seated = rooms.get_mut(session)?;
+        seated.match_notified = true;
+        seated.previous
     }
 
     /// Records whether the opponent in this room is disconnected. Returns the socket to notify if that is a change.

@@ -5,9 +5,10 @@
 //! reconnects and requests the state.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_base::events::{Event, Push};
 use serverv2_battle::engine::ClockSnapshot;
@@ -49,6 +50,15 @@ pub(crate) struct AdmittedClient {
     pub(crate) token: Option<HeldToken>,
 }
 
+/// The battle that a socket watches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Spectating {
+    No,
+    Watching(RoomId),
+    /// The subscription has ended, and is only renewed if the client asks.
+    Stopped(RoomId),
+}
+
 /// A socket held by this node.
 pub(crate) struct LocalSocket {
     /// The socket's ID, unique in the cluster.
@@ -61,6 +71,10 @@ pub(crate) struct LocalSocket {
     pub(crate) chosen: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
+    /// Locked while a spectator's messages are sent, so that none follows a change.
+    pub(crate) spectating: Mutex<Spectating>,
+    /// Whether the client has asked to join the queue over this socket.
+    has_queued: AtomicBool,
     outbox: Arc<Outbox>,
     heartbeat: Arc<HeartbeatTracker>,
 }
@@ -106,7 +120,34 @@ impl LocalSocket {
             io.id.to_string().parse().expect("the library's ids are short and printable");
         let AdmittedClient { session, address, chosen, token } = client;
         let outbox = Outbox::new(id.clone(), session.player, io, disconnector, closed);
-        Self { id, session, address, chosen, token, outbox, heartbeat }
+        let (spectating, has_queued) = (Mutex::new(Spectating::No), AtomicBool::new(false));
+        Self { id, session, address, chosen, token, spectating, has_queued, outbox, heartbeat }
+    }
+
+    /// Records a request to join the queue, and returns whether there was an earlier one.
+    pub(crate) fn record_queued(&self) -> bool {
+        self.has_queued.swap(true, Ordering::AcqRel)
+    }
+
+    /// Returns whether the client has asked to join the queue over this socket. If not, any ticket of its session is
+    /// from an earlier connection, and a page that was reloaded since does not know about it.
+    pub(crate) fn has_queued(&self) -> bool {
+        self.has_queued.load(Ordering::Acquire)
+    }
+
+    /// Runs `send` if the socket still watches this battle, and returns whether it does.
+    pub(crate) fn while_watching(&self, room: RoomId, send: impl FnOnce()) -> bool {
+        let spectating = self.spectating.lock();
+        (*spectating == Spectating::Watching(room)).then(send).is_some()
+    }
+
+    /// Runs `send` and unsubscribes the socket, if it still watches this battle.
+    pub(crate) fn finish_watching(&self, room: RoomId, send: impl FnOnce()) {
+        let mut spectating = self.spectating.lock();
+        if *spectating == Spectating::Watching(room) {
+            send();
+            *spectating = Spectating::Stopped(room);
+        }
     }
 
     /// Returns whether the connection is closed.

@@ -13,6 +13,7 @@ use super::{
 };
 use crate::builtin::testing::sample_setup;
 use crate::host::{CommittedEnd, OpenReplica, Watcher};
+use crate::replica::AfterReady;
 
 /// Waits for the next `roomClosed` without blocking other tasks.
 async fn closed(receiver: &Receiver<Received>) {
@@ -46,7 +47,12 @@ async fn end_after_rejoin(fixture: &HostFixture, sockets: [&Arc<Socket>; 2]) {
     let client = sockets[1].clone();
     let (loaded, is_loaded) = tokio::sync::oneshot::channel();
     fixture.host.visit(room, move |replica| {
-        replica.unwrap().loaded(Seat::B, client.as_ref(), LogTime(0), WallTime(0));
+        replica.unwrap().loaded(
+            Seat::B,
+            client.as_ref(),
+            AfterReady::Recovers,
+            (LogTime(0), WallTime(0)),
+        );
         loaded.send(()).unwrap();
     });
     // Wait for the query first. If it were pending together with the end, it would run after the end.

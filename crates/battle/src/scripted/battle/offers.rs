@@ -29,9 +29,27 @@ impl ScriptedBattle {
             let is_within_limit = self.chosen[seat.index()] < CHOICES_MAX;
             return if is_within_limit { Ok(Some(offer)) } else { Err(Verdict::NotLegal) };
         }
-        let is_surrender =
-            serde_json::from_str::<Json>(choice).is_ok_and(|it| it["type"] == SURRENDER);
-        if is_surrender { Ok(None) } else { Err(Verdict::NotLegal) }
+        if has_surrender_type(choice) { Ok(None) } else { Err(Verdict::NotLegal) }
+    }
+
+    /// Whether a choice gives up the battle. Rules with their own clients may offer a choice of that type with another
+    /// meaning, such as giving up one round.
+    pub(super) fn gives_up(&self, seat: Seat, selection: &Selection) -> bool {
+        let Selection::Own(choice) = selection else { return false };
+        if !choice.contains(SURRENDER) || !has_surrender_type(choice) {
+            return false;
+        }
+        if !self.has_battle_wire() {
+            return find(&self.offers[seat.index()], choice).is_none();
+        }
+        let payload: Json = serde_json::from_str(choice).unwrap_or_default();
+        payload == json!({"type": SURRENDER})
+            || selection::parse(&payload, self.players[seat.index()]).is_ok()
+    }
+
+    /// Returns the surrender among the choices that the rules offer.
+    pub(super) fn offered_surrender(&self, seat: Seat) -> Option<Arc<str>> {
+        self.offers[seat.index()].iter().find(|offer| has_surrender_type(offer)).cloned()
     }
 
     /// See [`Battle::resolve`](super::Battle::resolve). The Raft log gets the offer's own text, which every build
@@ -81,6 +99,10 @@ impl ScriptedBattle {
             _ => None,
         }
     }
+}
+
+fn has_surrender_type(choice: &str) -> bool {
+    serde_json::from_str::<Json>(choice).is_ok_and(|it| it["type"] == SURRENDER)
 }
 
 /// Finds the offer that equals this choice. Key order is ignored, and numbers compare as in JavaScript.

@@ -18,6 +18,7 @@ const JOIN_ERRORS: &[&str] = &[
     "PACK_LOCK_MISMATCH",
     "ASSET_LOCK_MISMATCH",
     "ROOM_FULL",
+    "KICKED_FROM_ROOM",
 ];
 
 /// Returns the documentation of a private room or spectator event.
@@ -202,7 +203,8 @@ fn event_text(event: Event) -> EventText {
         Event::JoinPrivateRoomAsSpectator => ("Join a private room as a spectator.", SPECTATORS),
         Event::LeavePrivateRoom => (
             "Leave the private room.",
-            "If the host leaves, the player who joined first becomes the host. If there is none, the room is closed.",
+            "If the host leaves, the player who joined first becomes the host. If there is none, the room is closed. \
+             A member who stays disconnected for the grace period or 60 seconds, whichever is longer, also leaves.",
         ),
         Event::TogglePrivateRoomReady => (
             "Get ready with a team, or cancel by omitting the team.",
@@ -245,14 +247,16 @@ fn event_text(event: Event) -> EventText {
         Event::TransferPrivateRoomHost => {
             ("Make another member the host.", "The new host may be a spectator.")
         }
-        Event::KickPlayerFromPrivateRoom => {
-            ("Remove a member from the room.", "The member may be a player or a spectator.")
-        }
+        Event::KickPlayerFromPrivateRoom => (
+            "Remove a member from the room.",
+            "The member may be a player or a spectator. They cannot join this room for 10 minutes.",
+        ),
         Event::JoinSpectateBattle => (
             "Spectate a battle.",
             "The spectator first receives a `battleEvent` of type `BATTLE_START` whose `data` is the full state, \
              and then the battle's messages. Members of a private room see everything. In any other battle, a \
-             spectator sees of each player only what the opponent may see.",
+             spectator sees of each player only what the opponent may see. `BATTLE_START` is sent again after a \
+             reconnect. A session that is playing a battle cannot spectate.",
         ),
         _ => ("Stop spectating.", "Also succeeds if the session is not spectating."),
     }

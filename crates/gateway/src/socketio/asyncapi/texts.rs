@@ -32,7 +32,9 @@ pub(super) fn for_event(event: Event) -> EventText {
         Event::JoinMatchmaking => (
             "Join the matchmaking queue with a team.",
             "The acknowledgement is sent before any match is made; `matchSuccess` follows once an opponent is \
-             found. Joining again replaces the entry and moves it to the end of the queue.\n\nThe request is \
+             found. Joining again replaces the entry and moves it to the end of the queue. A session with its own \
+             `sessionId` keeps its entry while it is disconnected, for the grace period or 60 seconds, whichever is \
+             longer. It is not paired until it reconnects.\n\nThe request is \
              rejected if the payload is not a valid team (`Invalid player data: …`), if the team has another \
              player's id (`PLAYER_ID_MISMATCH`), or if it uses unknown species, skills or marks (`Failed to \
              validate player data`).",
@@ -43,18 +45,20 @@ pub(super) fn for_event(event: Event) -> EventText {
         ),
         Event::Ready => (
             "Mark this player as ready for the battle.",
-            "The battle starts when both players are ready. Sending it again has no effect.",
+            "The battle starts when both players are ready. If they are not ready by the rule set's deadline (90 \
+             seconds by default), the battle is aborted without a winner. After the end, `ready` repeats `BATTLE_END`.",
         ),
         Event::SubmitPlayerSelection => (
             "Submit a choice: use a skill, switch, pass or surrender.",
             "A new choice replaces the previous one until all prompted players have chosen. The outcome is sent \
-             as `battleEvent`.\n\nA choice is rejected if it is malformed (`INVALID_SELECTION_DATA`) or not \
-             currently legal (`INVALID_SELECTION`).",
+             as `battleEvent`. A surrender is accepted at any time, also before the start, and ends the battle at \
+             once.\n\nA choice is rejected if it is malformed (`INVALID_SELECTION_DATA`) or not currently legal \
+             (`INVALID_SELECTION`).",
         ),
         Event::GetState => (
             "Get the battle state as this player may see it.",
             "Available from `matchSuccess` until 5 seconds after a regular end. The acknowledgement is delayed \
-             while the battle moves to another node.",
+             while the battle moves to another node. Fails for an aborted battle.",
         ),
         Event::GetAvailableSelection => (
             "List the choices that are currently legal.",
@@ -101,7 +105,8 @@ pub(super) fn for_push(push: Push) -> EventText {
         ),
         Push::MatchSuccess => (
             "An opponent was found.",
-            "The battle state is available from now on. The battle starts when both players are ready.",
+            "The battle state is available from now on. The battle starts when both players are ready. If the \
+             session joined the queue on an earlier socket, `battleReconnect` follows. Not sent in private rooms.",
         ),
         Push::BattleEvent => (
             "A battle message.",
@@ -110,7 +115,7 @@ pub(super) fn for_push(push: Push) -> EventText {
         ),
         Push::RoomClosed => (
             "The battle's room is closed.",
-            "Follows the `BATTLE_END` message. Without that message, the battle was abandoned and has no winner. \
+            "Follows the `BATTLE_END` message. Without that message, the battle was aborted and has no winner. \
              A player who reconnected to the battle and has not sent `ready` since then receives it again after 16 \
              seconds, unless they do something else first.",
         ),
@@ -123,8 +128,9 @@ pub(super) fn for_push(push: Push) -> EventText {
         Push::BattleReconnect => (
             "The state of the running battle, after a reconnect.",
             "Second of three events sent to a player who connects during their battle. The next `stateDelta` \
-             applies to this state. Until the player sends `ready`, it is sent again whenever a choice is \
-             requested.",
+             applies to this state. Until the player sends `ready` (in a private room: until the end), it is sent \
+             again whenever a choice is requested, and with the final state. Before the start, it is repeated about \
+             every 2 seconds until the player is ready.",
         ),
         Push::ReconnectTest => (
             "The reconnect is complete.",
@@ -132,7 +138,8 @@ pub(super) fn for_push(push: Push) -> EventText {
         ),
         Push::OpponentDisconnected => (
             "The opponent has disconnected.",
-            "An opponent who does not reconnect within `graceTimeRemaining` loses the battle.",
+            "An opponent who does not reconnect within `graceTimeRemaining` loses the battle. It is aborted instead \
+             if both players stay away, or if only the absent player was ready.",
         ),
         Push::OpponentReconnected => (
             "The opponent has reconnected.",

@@ -4,7 +4,6 @@ use serverv2_base::events::Push;
 use serverv2_machine::{PrivateRoomChanged, PrivateRoomNotice, SessionKey};
 
 use super::Dispatcher;
-use crate::socketio::spectators;
 use crate::sockets::private_rooms::events_for;
 use crate::sockets::sessions::LocalSessions;
 
@@ -18,13 +17,17 @@ pub(super) enum MemberRole {
 impl Dispatcher {
     /// Notifies the members who are connected to this node.
     pub(super) fn notify_private_room(&self, changed: &PrivateRoomChanged) {
-        self.former_members.on_change(changed);
-        let members = changed.private_room.members().map(|member| &member.session);
-        let all = members.chain(&changed.former_member);
+        self.former_members.on_change(changed, |session| {
+            self.cluster.read(|machine, _| machine.session(session).is_some()).value
+        });
+        let members = || changed.private_room.members().map(|member| &member.session);
+        let is_kick =
+            changed.events.iter().any(|it| matches!(it, PrivateRoomNotice::Kicked { .. }));
+        // Unsubscribe a former member before notifying them, and subscribe spectators after announcing the battle.
+        changed.former_member.iter().for_each(|session| self.update_spectator(session));
+        let all = members().chain(changed.former_member.iter().filter(|_| is_kick));
         all.for_each(|session| notify_session(&self.sessions, changed, session));
-        if changed.events.contains(&PrivateRoomNotice::Started) {
-            spectators::invite(&self.spectator_replicas, &self.sessions, &changed.private_room);
-        }
+        members().for_each(|session| self.update_spectator(session));
     }
 
     /// Returns a callback that notifies the members with the given role later, after the battle's last message. It

@@ -23,6 +23,7 @@ pub(super) fn from_rejection(event: Event, rejection: &Rejection) -> AckError {
             ("PLAYER_LIMIT_REACHED", "玩家数量已达上限")
         }
         PrivateRoomRejection::Full => ("ROOM_FULL", "房间已满"),
+        PrivateRoomRejection::Kicked => ("KICKED_FROM_ROOM", "你已被房主移出该房间，请稍后再试"),
         PrivateRoomRejection::NotHost => return not_host(event),
         PrivateRoomRejection::TargetUnknown => ("PLAYER_NOT_FOUND", "目标用户不在房间中"),
         PrivateRoomRejection::Oneself if event == Event::KickPlayerFromPrivateRoom => {

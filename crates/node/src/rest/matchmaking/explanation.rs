@@ -69,7 +69,7 @@ impl ExplainContext {
 enum Reason {
     /// No majority of the nodes is reachable, so no players are paired.
     NoMajority,
-    /// The player is disconnected.
+    /// The player is disconnected. The ticket expires unless they reconnect in time.
     Away,
     /// The player is still in a battle.
     Fighting,
@@ -196,7 +196,9 @@ impl Reason {
 fn english(why: Option<WaitReason>, now: LogTime) -> String {
     let Some(why) = why else { return "no majority of the nodes is reachable".into() };
     match why {
-        WaitReason::Suspended => "disconnected; the ticket resumes on reconnect".into(),
+        WaitReason::Suspended => {
+            "disconnected; the ticket expires unless the player returns".into()
+        }
         WaitReason::InBattle(_) => "still in a battle; matching resumes when it ends".into(),
         WaitReason::NoPack => "no pack is active, so there are no rules to play with".into(),
         WaitReason::TooManyBattles => "the cluster has reached its battle limit".into(),
@@ -219,7 +221,7 @@ fn english(why: Option<WaitReason>, now: LogTime) -> String {
 fn chinese(why: Option<WaitReason>, now: LogTime) -> String {
     let Some(why) = why else { return "集群暂时不可用，恢复后继续匹配".into() };
     match why {
-        WaitReason::Suspended => "连接已断开，重新连接后继续匹配".into(),
+        WaitReason::Suspended => "连接已断开，及时重新连接即可继续匹配，超时将退出队列".into(),
         WaitReason::InBattle(_) => "上一场对战尚未结束，结束后即可匹配".into(),
         WaitReason::NoPack => "服务器尚未启用对战规则".into(),
         WaitReason::TooManyBattles => "当前对战数量已达上限，请稍候".into(),

@@ -1,0 +1,136 @@
+//! Derives what a socket receives from the replicated state: the battle in which its session has a seat, or the one
+//! that it watches.
+//!
+//! The same code runs when a socket connects, when its session is given another session's seat, and after a gap in the
+//! effect feed. It does not matter which node the session was on before, or how that connection ended.
+
+use std::sync::Arc;
+
+use serverv2_battle::host::{CommittedEnd, Watcher, is_busy};
+use serverv2_machine::{BattleSetup, Digest, Input, Machine, PlayerId, RoomId, Seat, SessionKey};
+
+use super::{Dispatcher, NO_SOCKETS, SeatSockets, single_seat};
+use crate::socketio::spectators::Subscribe;
+use crate::sockets::socket::{LocalSocket, Spectating};
+
+/// What a socket has received of its session's battle so far.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Attachment {
+    /// Nothing: it has just become the session's current socket, or has just been given the seat.
+    Returned,
+    /// Everything up to a gap in the effect feed.
+    Stayed,
+}
+
+/// A session's room and seat, with the details that its socket needs.
+pub(super) struct SeatInfo {
+    room: RoomId,
+    seat: Seat,
+    opponent: PlayerId,
+    opponent_name: Arc<str>,
+    /// `Some` if the battle has ended, with its digest unless it was aborted.
+    ended: Option<Option<Digest>>,
+    /// Whether the player was matched and has not sent `ready`, and so may not know about this room.
+    is_unconfirmed: bool,
+    /// Whether the session is queued, or plays or watches a battle.
+    is_busy: bool,
+    /// The opponent's remaining grace period in milliseconds, or `None` if the opponent is connected.
+    grace_left_ms: Option<u64>,
+}
+
+impl Dispatcher {
+    /// Subscribes a session's current socket to all that the session is in.
+    pub(super) fn subscribe(&self, local: &Arc<LocalSocket>, attachment: Attachment) {
+        let info = self.cluster.read(|machine, _| seat_info(machine, &local.session)).value;
+        self.subscribe_to(local, info, attachment);
+    }
+
+    /// Like [`Self::subscribe`], with a seat that the caller has read.
+    pub(super) fn subscribe_to(
+        &self,
+        local: &Arc<LocalSocket>,
+        info: Option<SeatInfo>,
+        attachment: Attachment,
+    ) {
+        self.update_spectator(&local.session);
+        match info {
+            Some(info) => self.attach_to_seat(local, &info, attachment),
+            None if attachment == Attachment::Returned => self.spectators.send_missed_end(local),
+            None => {}
+        }
+    }
+
+    /// Sends a socket the current state of its battle and then all messages, or the end of a battle that is over.
+    fn attach_to_seat(&self, local: &Arc<LocalSocket>, info: &SeatInfo, attachment: Attachment) {
+        let SeatInfo { room, seat, opponent, ended, .. } = *info;
+        let (session, returned) = (&local.session, attachment == Attachment::Returned);
+        let is_new = self.sessions.seated(local, room, seat);
+        if returned && !is_new && ended.is_none() {
+            return;
+        }
+        // A socket that returns may have missed `matchSuccess`, if its node died before sending it.
+        let needs_match_success = info.is_unconfirmed
+            && match attachment {
+                Attachment::Returned => ended.is_none(),
+                Attachment::Stayed => !self.sessions.is_match_notified(session, room),
+            };
+        if needs_match_success {
+            self.send_match_success(session, room, seat, opponent, &info.opponent_name);
+        }
+        // After the end, only a socket that has missed the whole battle in a gap is attached.
+        let should_attach = ended.is_none() || (is_new && !returned);
+        let sockets = should_attach.then(|| single_seat(seat, local.clone(), returned));
+        self.open_room(room, sockets.unwrap_or(NO_SOCKETS));
+        let Some(digest) = ended else {
+            return self.notify_presence_in_order(session, room, opponent, info.grace_left_ms);
+        };
+        self.host.ended(room, CommittedEnd { digest, audience: Vec::new(), before: None });
+        // Clients apply an end to whatever they are doing, so it is not sent to a session that has moved on.
+        if returned && is_new && !info.is_busy {
+            self.host.repeat_end(room, seat, local.clone());
+        }
+    }
+
+    /// Seats the local sockets of a new room's players, who stop watching other battles, and returns them.
+    pub(super) fn take_seats(&self, room: RoomId, setup: &BattleSetup) -> SeatSockets {
+        Seat::BOTH.map(|seat| {
+            let player = &setup.players[seat.index()];
+            let session = SessionKey { player: player.player, session: player.session.clone() };
+            for socket in self.sessions.of_session(&session) {
+                *socket.spectating.lock() = Spectating::No;
+            }
+            let local = self.sessions.current(&session)?;
+            self.sessions.seated(&local, room, seat);
+            Some(Watcher { audience: local, returned: false })
+        })
+    }
+
+    /// Starts or stops sending a battle to a session's sockets, according to what it may watch now.
+    pub(super) fn update_spectator(&self, session: &SessionKey) {
+        let current = self.sessions.current(session);
+        for socket in self.sessions.of_session(session) {
+            let is_current = current.as_ref().is_some_and(|current| current.id == socket.id);
+            let subscribe = if is_current { Subscribe::UnlessStopped } else { Subscribe::Never };
+            self.spectators.update(&socket, subscribe);
+        }
+    }
+}
+
+/// Returns a session's seat in its live battle, or else in its most recently ended one.
+pub(super) fn seat_info(machine: &Machine, session: &SessionKey) -> Option<SeatInfo> {
+    let (id, seat) = machine.seat_of(session)?;
+    let room = machine.room(id)?;
+    let opponent = &room.setup.players[seat.opponent().index()];
+    let lost_until = room.seat(seat.opponent()).lost_until;
+    let was_ready = room.inputs.iter().any(|input| input.input == Input::Ready(seat));
+    Some(SeatInfo {
+        room: id,
+        seat,
+        opponent: opponent.player,
+        opponent_name: opponent.name.clone(),
+        ended: room.end.map(|end| end.result.map(|(_, digest)| digest)),
+        is_unconfirmed: !was_ready && !room.is_private(),
+        is_busy: is_busy(machine, session),
+        grace_left_ms: lost_until.map(|until| until.ms_since(machine.last_at())),
+    })
+}
