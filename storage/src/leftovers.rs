@@ -41,9 +41,9 @@ pub(crate) fn clear(dir: &Path) -> Result<(), StorageError> {
         let final_path = dir.join(name);
         let is_finished = is_complete(&bytes) && !final_path.exists();
         if is_finished {
-            // Copy instead of renaming, because the file's sync may have failed, and a second sync would not report
-            // that. The file cannot just be removed: an earlier version may have continued from it, so the previous
-            // page table may be too old.
+            // Keep this page table: an earlier version of this server may have opened the database with it, and the
+            // previous one would then be too old to recover from. Write a new copy instead of renaming the file,
+            // because sled's sync of it may have failed, and syncing it again would falsely succeed.
             files::replace_via(&dir.join(TEMP_FILE), &final_path, &bytes)?;
         }
         fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;

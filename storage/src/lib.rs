@@ -10,8 +10,8 @@
 //! * A data directory is bound to one node and records its format. One of another node or of an unsupported format is
 //!   rejected with an explanation ([`DataDir`]).
 //! * Corruption is detected by checksums and reported. Corrupt data is never returned, nor is the remainder after a
-//!   partial loss (`wal.rs`, `witness.rs`, `records.rs`). One case cannot be detected: a disk that confirms a sync,
-//!   then loses both the end of the Raft log and the last second's update of the high-water mark.
+//!   partial loss (`wal.rs`, `high_water_mark.rs`, `records.rs`). One case cannot be detected: a disk that confirms a
+//!   sync, then loses both the end of the Raft log and the last second's update of the high-water mark.
 //!
 //! A failed `fsync` is never retried: the kernel may have dropped the dirty pages, so a successful retry proves
 //! nothing. The first error is fatal. Every waiter receives it, and the node must be restarted.

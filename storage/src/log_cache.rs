@@ -112,9 +112,9 @@ impl<R: Clone> LogCache<R> {
 
     /// Returns the cached entries in a range, with their sizes, or 0 if not yet known.
     pub(crate) fn read(&self, range: Range<u64>) -> impl Iterator<Item = (&R, usize)> {
-        let here = self.range();
-        let start = range.start.clamp(here.start, here.end) - self.first;
-        let end = range.end.clamp(here.start, here.end) - self.first;
+        let cached = self.range();
+        let start = range.start.clamp(cached.start, cached.end) - self.first;
+        let end = range.end.clamp(cached.start, cached.end) - self.first;
         self.entries
             .range(start as usize..(end as usize).max(start as usize))
             .map(|cached| (&cached.record, cached.durable_bytes.unwrap_or(0)))
@@ -125,7 +125,7 @@ impl<R: Clone> LogCache<R> {
 mod tests {
     use super::*;
 
-    fn here(cache: &LogCache<u64>) -> Vec<u64> {
+    fn cached_indexes(cache: &LogCache<u64>) -> Vec<u64> {
         cache.read(0..u64::MAX).map(|(record, _)| *record).collect()
     }
 
@@ -134,14 +134,14 @@ mod tests {
         let mut cache = LogCache::new(5, 2, 1000);
         let stamps: Vec<_> = (5..10).map(|index| cache.push(index, index)).collect();
         cache.evict();
-        assert_eq!(here(&cache), [5, 6, 7, 8, 9]);
+        assert_eq!(cached_indexes(&cache), [5, 6, 7, 8, 9]);
         cache.set_durable(5, stamps[0], 10);
         cache.set_durable(7, stamps[2], 10);
         cache.evict();
-        assert_eq!(here(&cache), [6, 7, 8, 9], "6 is not durable, which blocks eviction");
+        assert_eq!(cached_indexes(&cache), [6, 7, 8, 9], "6 is not durable, which blocks eviction");
         cache.set_durable(6, stamps[1], 10);
         cache.evict();
-        assert_eq!(here(&cache), [8, 9]);
+        assert_eq!(cached_indexes(&cache), [8, 9]);
     }
 
     #[test]
@@ -152,7 +152,7 @@ mod tests {
             cache.set_durable(index, stamp, 10);
             cache.evict();
         }
-        assert_eq!(here(&cache), [2, 3]);
+        assert_eq!(cached_indexes(&cache), [2, 3]);
     }
 
     #[test]
@@ -163,10 +163,10 @@ mod tests {
         let new = cache.push(3, 31);
         cache.set_durable(3, old, 10);
         cache.evict();
-        assert_eq!(here(&cache), [31]);
+        assert_eq!(cached_indexes(&cache), [31]);
         cache.set_durable(3, new, 10);
         cache.evict();
-        assert!(here(&cache).is_empty());
+        assert!(cached_indexes(&cache).is_empty());
     }
 
     #[test]
@@ -176,7 +176,7 @@ mod tests {
             cache.push(index, index);
         }
         cache.purge(5);
-        assert_eq!(here(&cache), [6, 7]);
+        assert_eq!(cached_indexes(&cache), [6, 7]);
         assert_eq!(cache.read(0..3).count(), 0);
         assert_eq!(cache.read(9..12).count(), 0);
         #[expect(clippy::reversed_empty_ranges, reason = "a caller may pass such a range")]

@@ -107,7 +107,7 @@ fn middle(first: &[u8], last: &[u8]) -> Vec<u8> {
     let prefix = first.iter().zip(last).take_while(|(a, b)| a == b).count();
     let number = |key: &[u8]| {
         let mut bytes = [0; 8];
-        bytes.iter_mut().zip(&key[prefix..]).for_each(|(byte, of_key)| *byte = *of_key);
+        bytes.iter_mut().zip(&key[prefix..]).for_each(|(byte, key_byte)| *byte = *key_byte);
         u64::from_be_bytes(bytes)
     };
     let (low, high) = (number(first), number(last));
