@@ -67,7 +67,8 @@ impl Cluster {
     }
 
     /// Allocates a request id. It stays in this node's deduplication window until its submission completes or it is
-    /// passed to [`Self::forget`]. An id that is neither submitted nor released keeps the window from advancing.
+    /// passed to [`Self::release_request`]. An id that is neither submitted nor released keeps the window from
+    /// advancing.
     pub fn next_request(&self) -> RequestId {
         self.0.requests.next()
     }

@@ -57,9 +57,9 @@ impl Disk {
     }
 
     /// Returns the records as currently stored.
-    pub(crate) fn records(&self, broken: Arc<ReadFailure>) -> OverlayRecords {
+    pub(crate) fn records(&self, read_failure: Arc<ReadFailure>) -> OverlayRecords {
         match self {
-            Self::Dir(stores) => OverlayRecords::with_base(stores.records.active(), broken),
+            Self::Dir(stores) => OverlayRecords::with_base(stores.records.active(), read_failure),
             // A simulated disk's records are loaded with its snapshot.
             #[cfg(feature = "simulation")]
             Self::Simulated(_) => OverlayRecords::default(),

@@ -99,8 +99,9 @@ impl Write for ReasonHasher {
     }
 }
 
-/// Logs at the given level, unless this call site has recently logged the same reason: `seldom!(warn, error; %error,
-/// "text")`. The field `times` holds the number of occurrences since the previous line.
+/// Logs at the given level, unless this call site has recently logged the same reason:
+/// `log_limited!(warn, error; %error, "text")`. The field `times` holds the number of occurrences since the previous
+/// line.
 #[macro_export]
 macro_rules! log_limited {
     ($level:ident, $why:expr; $($line:tt)+) => {{

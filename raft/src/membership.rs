@@ -58,7 +58,7 @@ pub(crate) async fn request_change(
         if left.is_zero() {
             return Err(timeout_error(&changer.raft, &change, sent));
         }
-        let verdict = match leader(&changer.raft) {
+        let response = match leader(&changer.raft) {
             None => ChangeResponse::NotLeading,
             Some(leader) if leader == changer.peers.own.node => {
                 sent = true;
@@ -70,7 +70,7 @@ pub(crate) async fn request_change(
                 reply.unwrap_or(ChangeResponse::NotLeading)
             }
         };
-        match verdict {
+        match response {
             ChangeResponse::Done(done) => return Ok(done),
             ChangeResponse::Not(rejection) => return Err(rejection),
             ChangeResponse::NotLeading => sleep(RETRY_DELAY).await,
@@ -88,7 +88,7 @@ async fn request_from_peer(
     let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
     let request = PeerRequest::Change { change: change.clone(), timeout_ms };
     match peers.link(leader)?.call(&request, timeout + ROUND_TRIP_ALLOWANCE).await {
-        Ok(PeerResponse::Change(verdict)) => Some(verdict),
+        Ok(PeerResponse::Change(response)) => Some(response),
         Ok(_) => None,
         Err(error) => {
             tracing::debug!(%error, "no reply from the leader to a membership change");

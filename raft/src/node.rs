@@ -257,9 +257,9 @@ async fn build(
     // Each boot reserves a range of incarnations, for when the running process is marked dead and rejoins.
     let incarnation = Incarnation(disk.boots() << INCARNATION_BITS);
     let requests = Arc::new(RequestTracker::new(config.node, incarnation));
-    let broken = Arc::<ReadFailure>::default();
+    let read_failure = Arc::<ReadFailure>::default();
     // The number of accounts is restored when the snapshot is installed.
-    let replica = Replica::with_records(disk.records(Arc::clone(&broken)));
+    let replica = Replica::with_records(disk.records(Arc::clone(&read_failure)));
     let clock = Arc::<LogClock>::default();
     let feed = FeedSender::default();
     let gate = feed.gate();
@@ -310,7 +310,13 @@ async fn build(
     }
     let (stop_sender, stop) = channel(None);
     let stores = disk.stores();
-    tokio::spawn(supervise(raft.clone(), Arc::clone(&clock), broken, stores.clone(), stop_sender));
+    tokio::spawn(supervise(
+        raft.clone(),
+        Arc::clone(&clock),
+        read_failure,
+        stores.clone(),
+        stop_sender,
+    ));
     tokio::spawn(count_elections(raft.clone(), Arc::clone(&counters)));
     let schedule = SnapshotScheduler {
         raft: raft.clone(),
@@ -324,7 +330,7 @@ async fn build(
         peers.clone().map(|peers| MembershipChanger { raft: raft.clone(), peers, own_address });
     let notices = Arc::<Notices>::default();
     let election_timer = Arc::<LeaderContacts>::default();
-    let pulse = ConsensusTimer {
+    let timer = ConsensusTimer {
         raft: raft.clone(),
         own: identity.clone(),
         contacts: election_timer.clone(),
@@ -332,18 +338,18 @@ async fn build(
         heartbeat: Duration::from_millis(config.heartbeat_ms),
         election: config.election(),
     };
-    tokio::spawn(pulse.run(stop.clone()));
+    tokio::spawn(timer.run(stop.clone()));
     if let Some((changer, listener)) = changer.clone().zip(listener) {
         let (clock, notices) = (Arc::clone(&clock), Arc::clone(&notices));
         let peers = changer.peers.clone();
-        let succession = Failover::new(raft.clone(), peers);
+        let failover = Failover::new(raft.clone(), peers);
         let server = PeerServer {
             raft: raft.clone(),
             identity,
             tls: config.tls,
             disk,
             clock,
-            succession,
+            succession: failover,
             leading: changer,
             notices,
             election_timer,
@@ -358,8 +364,8 @@ async fn build(
     let freshness = Arc::new(ReadFreshness::new(raft.clone(), id, peers.clone(), replica.clone()));
     if let Some((waiting, peers)) = config.waiting.zip(peers.clone()) {
         let (raft, freshness) = (raft.clone(), Arc::downgrade(&freshness));
-        let lookout = WaitMonitor { raft, peers, waiting, freshness, bound: config.peer_bind };
-        tokio::spawn(lookout.run(stop.clone()));
+        let wait_monitor = WaitMonitor { raft, peers, waiting, freshness, bound: config.peer_bind };
+        tokio::spawn(wait_monitor.run(stop.clone()));
     }
 
     let (queue, proposals) = mpsc::channel(config.waiting_proposals_max);
@@ -412,15 +418,15 @@ type PeerListenResult = (Option<Box<dyn Listener>>, Option<StartError>);
 /// Binds the peer listener, if one is needed. For a single-node cluster that can run without it, returns the error
 /// instead of failing.
 fn listen(config: &NodeConfig) -> Result<PeerListenResult, StartError> {
-    let alone = config.peers.is_empty();
-    if alone && !config.is_joinable {
+    let is_single_node = config.peers.is_empty();
+    if is_single_node && !config.is_joinable {
         return Ok((None, None));
     }
     let bound = config.peer_listener.as_deref();
     let listening = Tcp::listen(config.peer_bind, bound);
     match listening.map_err(|error| StartError::PeerListener(config.peer_bind, error)) {
         Ok(listener) => Ok((Some(listener), None)),
-        Err(error) if alone && !config.must_listen => Ok((None, Some(error))),
+        Err(error) if is_single_node && !config.must_listen => Ok((None, Some(error))),
         Err(error) => Err(error),
     }
 }

@@ -33,7 +33,8 @@ use crate::state::log_clock::LogClock;
 use crate::state::requests::{RequestGuard, RequestTracker};
 use crate::types::error::{ProposeError, StopReason};
 
-/// Space reserved for an entry's overhead: the format version, lengths and one floor.
+/// Space reserved for an entry's overhead: the format version, lengths, and this node's floor (its lowest open request
+/// number, see `state/requests.rs`).
 const ENTRY_OVERHEAD_BYTES: usize = 256;
 /// Maximum number of entries in flight: enough that proposals do not wait under light load, and few enough that entries
 /// are large under heavy load.
@@ -275,11 +276,11 @@ impl ProposalQueue {
             }
         }
         let mut bytes = ENTRY_OVERHEAD_BYTES;
-        let together = self.buffered.iter().take_while(|pending| {
+        let batchable = self.buffered.iter().take_while(|pending| {
             bytes += pending.bytes;
             !pending.needs_own_entry && bytes <= ENTRY_BYTES_MAX
         });
-        let count = together.count().max(1);
+        let count = batchable.count().max(1);
         Some(self.buffered.drain(..count).collect())
     }
 }

@@ -133,8 +133,8 @@ impl Failover {
         }
         let before = successors.iter().filter(|id| **id < self.peers.own.node).count();
         // Allow for a pre-vote and a vote, each of which may need a new connection.
-        let distances = &self.peers.own.rtts;
-        let slot = ELECTION_SLOT + 4 * distances.max_rtt(successors.iter().copied());
+        let rtts = &self.peers.own.rtts;
+        let slot = ELECTION_SLOT + 4 * rtts.max_rtt(successors.iter().copied());
         let slots = |count: usize| slot.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
         sleep(FIRST_ELECTION_DELAY + slots(before)).await;
         for _ in 0..ROUNDS_MAX {

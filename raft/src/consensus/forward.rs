@@ -1,9 +1,9 @@
 //! Forwards a follower's proposals and read index requests to the leader.
 //!
-//! A batch is sent unchanged, with its request ids and the node's floor, and the leader stamps and proposes it. The
-//! leader's reply only reports whether the entry was committed; callers get their results from this node's own applier.
-//! If no reply arrives or the leader changes, the outcome is unknown and the same ids are sent again. The state machine
-//! applies each only once.
+//! A batch is sent unchanged, with its request ids and the node's floor (`state/requests.rs`), and the leader stamps
+//! and proposes it. The leader's reply only reports whether the entry was committed; callers get their results from
+//! this node's own applier. If no reply arrives or the leader changes, the outcome is unknown and the same ids are sent
+//! again. The state machine applies each only once.
 
 use std::time::Duration;
 

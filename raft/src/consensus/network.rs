@@ -311,8 +311,8 @@ impl PeerClient {
             self.reachability.log_result(self.link.peer(), &connected);
         }
         connected?;
-        let (peer, distances) = (self.link.peer(), &self.link.own().rtts);
-        let timeout = HEARTBEAT_TIMEOUT + 2 * distances.rtt(peer);
+        let (peer, rtts) = (self.link.peer(), &self.link.own().rtts);
+        let timeout = HEARTBEAT_TIMEOUT + 2 * rtts.rtt(peer);
         let sent_at = Instant::now();
         let result = self.call(request, timeout).await;
         if result.is_ok() {

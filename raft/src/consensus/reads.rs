@@ -168,7 +168,7 @@ pub(crate) async fn keep_fresh(freshness: Weak<ReadFreshness>) {
     }
 }
 
-/// Waits up to `patience` for these nodes to apply the entry at this index. Returns those that did.
+/// Waits up to `timeout` for these nodes to apply the entry at this index. Returns those that did.
 ///
 /// An unreachable node is also waited for until the timeout, because a missing reply does not prove that it is down. It
 /// may briefly keep serving from its old state, for example if its disk has failed or only its outgoing connections

@@ -132,12 +132,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         meta: &SnapshotMeta,
         snapshot: DiskSnapshot,
     ) -> Result<(), io::Error> {
-        let broken = self.replica.read().records.read_failure();
+        let read_failure = self.replica.read().records.read_failure();
         // Validate everything before replacing anything.
         let (state, is_own) = match &self.disk {
             Disk::Dir(stores) => {
                 let file = snapshot.into_file()?;
-                load_snapshot(stores, meta.clone(), file, broken).await?
+                load_snapshot(stores, meta.clone(), file, read_failure).await?
             }
             #[cfg(feature = "simulation")]
             Disk::Simulated(disk) => disk.load_snapshot(meta, snapshot).await?,
@@ -219,7 +219,7 @@ async fn load_snapshot(
     stores: &Arc<Stores>,
     meta: SnapshotMeta,
     file: SnapshotFile,
-    broken: Arc<ReadFailure>,
+    read_failure: Arc<ReadFailure>,
 ) -> Result<(ReplicatedState, bool), io::Error> {
     let task_stores = Arc::clone(stores);
     blocking(stores, move || {
@@ -236,7 +236,7 @@ async fn load_snapshot(
         } else {
             adopt(&task_stores, &meta, &file, &head, &changes)?
         };
-        let records = OverlayRecords::with_base(base, broken);
+        let records = OverlayRecords::with_base(base, read_failure);
         let members = meta.last_membership.clone();
         Ok((ReplicatedState { machine, records, applied: meta.last_log_id, members }, is_own))
     })
@@ -256,7 +256,7 @@ fn adopt(
         return Ok(stores.records.switch_to(head.generation)?);
     }
     // This file was not received from a peer, so it must contain all of its records.
-    let mut filling = stores
+    let mut generation_writer = stores
         .records
         .begin_generation()?
         .ok_or_else(|| corrupt(&"another snapshot is being received"))?;
@@ -265,11 +265,11 @@ fn adopt(
     }
     for (key, value) in changes {
         if let Some(value) = value {
-            filling.put(key, value)?;
+            generation_writer.put(key, value)?;
         }
     }
-    let generation = filling.generation();
-    filling.finish(position(meta))?;
+    let generation = generation_writer.generation();
+    generation_writer.finish(position(meta))?;
     let mut machine = Vec::new();
     CheckpointReader::open(file)?.machine().read_to_end(&mut machine)?;
     let body = checkpoint::encode(generation, position(meta), &machine, &[]);

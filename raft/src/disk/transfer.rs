@@ -1,7 +1,7 @@
 //! Snapshot transfer: the sender streams a snapshot in chunks, and the receiver reassembles it.
 //!
 //! ```text
-//! Request::Snapshot { vote, meta, head }
+//! PeerRequest::Snapshot { vote, meta, head }
 //! Chunk  bytes of the state machine      (repeated until all are sent)
 //! Chunk  records                         (repeated)
 //! End    crc32 of all chunks u32, number of records u64
@@ -153,7 +153,7 @@ pub(crate) fn receive(
     parts: mpsc::Receiver<SnapshotPart>,
 ) -> Result<SnapshotFile, String> {
     let started = stores.records.begin_generation().map_err(|error| error.to_string())?;
-    let mut filling = started.ok_or("another snapshot is still being received")?;
+    let mut generation_writer = started.ok_or("another snapshot is still being received")?;
     let mut parts =
         ChunkReader { parts, hash: crc32fast::Hasher::new(), rest: Vec::new(), consumed: 0 };
     let machine_bytes = head.machine_bytes;
@@ -161,7 +161,7 @@ pub(crate) fn receive(
         return Err("the announced state machine snapshot is too large".to_owned());
     }
     let own = CheckpointHeader {
-        generation: filling.generation(),
+        generation: generation_writer.generation(),
         from: position,
         changes: 0,
         ..head.clone()
@@ -180,7 +180,7 @@ pub(crate) fn receive(
                 while let Some((key, value)) =
                     checkpoint::read_record(&mut bytes).map_err(|error| error.to_string())?
                 {
-                    filling.put(&key, &value).map_err(|error| error.to_string())?;
+                    generation_writer.put(&key, &value).map_err(|error| error.to_string())?;
                     count += 1;
                 }
             }
@@ -188,7 +188,7 @@ pub(crate) fn receive(
                 if crc != parts.hash.finalize() {
                     return Err("the snapshot's checksum does not match".to_owned());
                 }
-                filling.finish(position).map_err(|error| error.to_string())?;
+                generation_writer.finish(position).map_err(|error| error.to_string())?;
                 return Ok(file);
             }
             Some(SnapshotPart::End { .. }) => {

@@ -45,8 +45,8 @@ async fn collect_members(peers: &Peers) -> Option<BTreeMap<u64, Member>> {
         let dir = if *id == own.node {
             own.dir
         } else {
-            let greeted = peers.link_to(*id, address.clone()).handshake().await;
-            let hello = match greeted {
+            let handshake = peers.link_to(*id, address.clone()).handshake().await;
+            let hello = match handshake {
                 Ok(hello) => hello,
                 Err(error) => {
                     tracing::debug!(%error, "not all listed nodes are reachable yet");

@@ -27,7 +27,7 @@ impl SimNode {
         change: MembershipChange,
         timeout: Duration,
     ) -> Result<ChangeApplied, ChangeError> {
-        let Some(leading) = self.changer.clone() else {
+        let Some(changer) = self.changer.clone() else {
             let text = "this node is standalone and does not listen for peers. Start it with `serverv2 run`, without \
              CLUSTER_ENABLED=false, and set PEER_BIND if its logs show that the peer port is in use";
             return Err(ChangeError::new(code::ALONE, text));
@@ -36,7 +36,7 @@ impl SimNode {
         let requested = change.clone();
         // Run on the consensus runtime, whose timers openraft uses.
         let request =
-            async move { request_change(leading, requested, Instant::now() + timeout).await };
+            async move { request_change(changer, requested, Instant::now() + timeout).await };
         let outcome = self.handle.spawn(request).await;
         let outcome = outcome.unwrap_or_else(|error| {
             Err(ChangeError::retryable(
@@ -76,7 +76,7 @@ impl SimNode {
 
     /// Whether this node was removed from its cluster.
     pub(crate) fn is_removed(&self) -> bool {
-        self.changer.as_ref().is_some_and(|leading| leading.peers.own.is_self_removed())
+        self.changer.as_ref().is_some_and(|changer| changer.peers.own.is_self_removed())
     }
 
     /// Marks a removed node dead, which closes its sessions sooner than the liveness timeout would. Waits first: a

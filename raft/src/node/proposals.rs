@@ -120,7 +120,7 @@ impl SimNode {
         let request = self.requests.next();
         loop {
             match self.submit(request, command.clone(), None).await {
-                Ok(answer) => return answer.outcome.map(|_| ()).map_err(StartError::Rejected),
+                Ok(applied) => return applied.outcome.map(|_| ()).map_err(StartError::Rejected),
                 Err(ProposeError::Busy | ProposeError::Unknown)
                     if deadline.is_none_or(|deadline| environment::now() < deadline) => {}
                 Err(ProposeError::Busy | ProposeError::Unknown) => {

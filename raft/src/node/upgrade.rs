@@ -26,8 +26,8 @@ use crate::types::versions::max_supported_level;
 /// Interval between the leader's checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Interval and number of the founder's initial checks in a new cluster. The interval is short because players may
-/// connect immediately.
+/// Interval and number of the first checks in a new cluster, made by the node that initialised it. The interval is
+/// short because players may connect immediately.
 const INITIAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 const INITIAL_CHECKS: u32 = 1_000;
 
@@ -110,9 +110,9 @@ impl SimNode {
             }
         }
         self.propose(RaiseLevel { level: wanted }, None).await?;
-        let in_force = self.levels().active;
-        tracing::info!(level = in_force, "raised the feature level");
-        Ok(in_force)
+        let active_level = self.levels().active;
+        tracing::info!(level = active_level, "raised the feature level");
+        Ok(active_level)
     }
 
     /// Makes this pack the one used for new battles.

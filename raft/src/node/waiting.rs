@@ -180,15 +180,15 @@ impl WaitMonitor {
         let voters: Vec<u64> = members.voter_ids().collect();
         let others = voters.iter().copied().filter(|id| *id != own.node);
         let probed = join_all(others.map(|id| self.probe(id))).await;
-        let here = voters.len() - probed.iter().filter(|probed| probed.is_err()).count();
+        let reachable = voters.len() - probed.iter().filter(|probed| probed.is_err()).count();
         let needed = voters.len() / 2 + 1;
         let missing = probed.into_iter().filter_map(Result::err);
-        if here >= needed {
-            let agreed = members.get_node(&own.node).map(|member| member.address.as_str());
+        if reachable >= needed {
+            let recorded = members.get_node(&own.node).map(|member| member.address.as_str());
             let listed = self.peers.address_book.listed(own.node).map(String::as_str);
-            return vec![match (agreed, listed) {
-                (Some(agreed), Some(listed)) if agreed != listed => format!(
-                    "no leader has connected. The other nodes expect this node at {agreed}, but PEERS lists \
+            return vec![match (recorded, listed) {
+                (Some(recorded), Some(listed)) if recorded != listed => format!(
+                    "no leader has connected. The other nodes expect this node at {recorded}, but PEERS lists \
                      {listed}. They are being notified; if that fails, run `serverv2 cluster add {}={listed}` on \
                      one of them",
                     own.node
@@ -197,7 +197,7 @@ impl WaitMonitor {
             }];
         }
         let text = format!(
-            "no leader: {needed} of {} voters are required, {here} reachable",
+            "no leader: {needed} of {} voters are required, {reachable} reachable",
             voters.len()
         );
         std::iter::once(text).chain(missing).collect()
@@ -218,8 +218,8 @@ impl WaitMonitor {
                 probed => probed,
             }
         }));
-        let (here, probed) = tokio::join!(self.check_own_address(), probing);
-        let mut reasons: Vec<String> = here.into_iter().collect();
+        let (own_problem, probed) = tokio::join!(self.check_own_address(), probing);
+        let mut reasons: Vec<String> = own_problem.into_iter().collect();
         reasons.extend(probed.into_iter().filter_map(Result::err));
         if reasons.is_empty() {
             let first = own.listed.first().copied().unwrap_or(own.node);

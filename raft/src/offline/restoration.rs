@@ -102,9 +102,10 @@ fn open<'a>(
     let backup_error = |reason| OfflineError::Backup(file.into(), reason);
     let opened = File::open(file).map_err(|error| backup_error(error.to_string()))?;
     let bytes = opened.metadata().map_err(|error| backup_error(error.to_string()))?.len();
-    let watched =
+    let progress_reader =
         ProgressReader { file: opened, done: passes_done * bytes, total: 2 * bytes, on_progress };
-    BackupReader::open(BufReader::with_capacity(BUFFER_BYTES, watched)).map_err(backup_error)
+    BackupReader::open(BufReader::with_capacity(BUFFER_BYTES, progress_reader))
+        .map_err(backup_error)
 }
 
 fn meta(last: LogId, node: NodeId, member: Member) -> Result<SnapshotMeta, StorageError> {

@@ -150,8 +150,8 @@ impl Applier {
             if applied.effects.iter().any(marks_self_dead) {
                 self.marked_dead.notify_one();
             }
-            let answer = CommandOutcome { index, outcome: applied.outcome.clone() };
-            self.requests.complete(applied.request, &answer);
+            let outcome = CommandOutcome { index, outcome: applied.outcome.clone() };
+            self.requests.complete(applied.request, &outcome);
         }
     }
 

@@ -96,7 +96,7 @@ impl RequestTracker {
     }
 
     /// Sends the result to all waiters of a request.
-    pub(crate) fn complete(&self, request: RequestId, answer: &CommandOutcome) {
+    pub(crate) fn complete(&self, request: RequestId, outcome: &CommandOutcome) {
         if request.node != self.node {
             return;
         }
@@ -106,15 +106,15 @@ impl RequestTracker {
         drop(window);
         for waiter in waiters {
             // The receiver is gone if the caller gave up.
-            let _ = waiter.send(answer.clone());
+            let _ = waiter.send(outcome.clone());
         }
     }
 
     /// Returns the requests that have waiters.
     pub(crate) fn with_waiters(&self) -> Vec<RequestId> {
         let window = self.window.lock();
-        let waited = window.open.iter().filter(|(_, open)| !open.waiters.is_empty());
-        waited.map(|(request, _)| *request).collect()
+        let awaited = window.open.iter().filter(|(_, open)| !open.waiters.is_empty());
+        awaited.map(|(request, _)| *request).collect()
     }
 
     /// Returns the floor that this node reports: its lowest open sequence number.
@@ -146,12 +146,12 @@ impl RequestGuard {
 
     /// Returns a receiver that gets the result when the request is applied locally.
     pub(crate) fn subscribe(&self) -> oneshot::Receiver<CommandOutcome> {
-        let (waiter, answer) = oneshot::channel();
+        let (waiter, receiver) = oneshot::channel();
         let mut window = self.requests.window.lock();
         let open = window.open.get_mut(&self.request).expect("a hold keeps its request open");
         open.waiters.retain(|waiter| !waiter.is_closed());
         open.waiters.push(waiter);
-        answer
+        receiver
     }
 }
 
@@ -221,12 +221,12 @@ mod tests {
         let [a, b] = [requests.claim(first), requests.claim(first)];
         let other = requests.claim(second);
         let (mut of_a, mut of_b, mut of_other) = (a.subscribe(), b.subscribe(), other.subscribe());
-        let answer = CommandOutcome { index: 5, outcome: Ok(Reply::Done(Done)) };
-        requests.complete(first, &answer);
+        let outcome = CommandOutcome { index: 5, outcome: Ok(Reply::Done(Done)) };
+        requests.complete(first, &outcome);
         assert_eq!(of_a.try_recv().unwrap().index, 5);
         assert_eq!(of_b.try_recv().unwrap().index, 5);
         assert!(of_other.try_recv().is_err());
-        requests.complete(RequestId { incarnation: Incarnation(6), ..second }, &answer);
+        requests.complete(RequestId { incarnation: Incarnation(6), ..second }, &outcome);
         assert!(of_other.try_recv().is_err(), "that request is from an earlier incarnation");
     }
 }

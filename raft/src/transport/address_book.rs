@@ -57,15 +57,15 @@ impl AddressBook {
 
     /// Returns all addresses of a peer, in the order in which to try them.
     pub(crate) fn addresses(&self, peer: u64) -> Vec<String> {
-        let (agreed, changed) = self.membership_address(peer);
+        let (recorded, changed) = self.membership_address(peer);
         let peers = self.peers.lock();
         let entry = peers.get(&peer);
         let pending = entry.and_then(|entry| entry.pending.clone());
         let listed = self.listed.get(&peer).cloned();
         let candidates = if changed {
-            [agreed.clone(), pending, listed]
+            [recorded.clone(), pending, listed]
         } else {
-            [listed, agreed.clone(), pending]
+            [listed, recorded.clone(), pending]
         };
         let mut all: Vec<String> = Vec::new();
         for address in candidates.into_iter().flatten() {
@@ -75,7 +75,7 @@ impl AddressBook {
         }
         // The preference is stale if the membership's address has changed since.
         if let Some((preferred, chosen_under)) = entry.and_then(|entry| entry.preferred.as_ref())
-            && *chosen_under == agreed
+            && *chosen_under == recorded
             && let Some(at) = all.iter().position(|address| address == preferred)
         {
             all.rotate_left(at);
@@ -105,18 +105,16 @@ impl AddressBook {
     }
 
     fn prefer(&self, peer: u64, address: &str) {
-        let (agreed, changed) = self.membership_address(peer);
+        let (recorded, changed) = self.membership_address(peer);
         if !changed {
             return;
         }
         let mut peers = self.peers.lock();
         let entry = peers.entry(peer).or_default();
-        if entry
-            .preferred
-            .as_ref()
-            .is_none_or(|(preferred, chosen_under)| preferred != address || *chosen_under != agreed)
-        {
-            entry.preferred = Some((address.to_owned(), agreed));
+        if entry.preferred.as_ref().is_none_or(|(preferred, chosen_under)| {
+            preferred != address || *chosen_under != recorded
+        }) {
+            entry.preferred = Some((address.to_owned(), recorded));
         }
     }
 }

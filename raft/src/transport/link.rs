@@ -149,14 +149,14 @@ impl PeerLink {
             return self.read_response(&mut reader, Instant::now() + INSTALL_TIMEOUT).await;
         }
         // Read while sending, so that a dead or failed peer is detected before the transfer ends.
-        let answer =
+        let response =
             self.read_response(&mut reader, Instant::now() + INSTALL_TIMEOUT_WITH_KEEP_ALIVE);
-        tokio::pin!(answer);
+        tokio::pin!(response);
         tokio::select! {
-            answer = &mut answer => return answer,
+            response = &mut response => return response,
             sent = self.send_parts(&mut writer, parts) => sent?,
         }
-        answer.await
+        response.await
     }
 
     async fn send_parts(
@@ -253,11 +253,11 @@ impl PeerLink {
                 frame => break frame,
             }
         };
-        let broken = |why: &str| CallError::Io(peer, frame::invalid(why));
+        let protocol_error = |why: &str| CallError::Io(peer, frame::invalid(why));
         if kind != FrameKind::Response {
-            return Err(broken(&format!("received {kind:?} instead of a response")));
+            return Err(protocol_error(&format!("received {kind:?} instead of a response")));
         }
-        match PeerResponse::decode(&bytes).map_err(|why| broken(&why))? {
+        match PeerResponse::decode(&bytes).map_err(|why| protocol_error(&why))? {
             PeerResponse::Failed(why) => Err(CallError::Failed(peer, why)),
             response => Ok(response),
         }

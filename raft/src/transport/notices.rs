@@ -46,11 +46,11 @@ impl Notices {
             ));
         }
         // A node that is still starting has no handler, and no sockets to notify.
-        let answer = self.handler.get().map(|handler| handler(NodeId(from), notice));
-        PeerResponse::NoticeReply(answer.filter(|answer| answer.len() <= NOTICE_BYTES_MAX))
+        let reply = self.handler.get().map(|handler| handler(NodeId(from), notice));
+        PeerResponse::NoticeReply(reply.filter(|reply| reply.len() <= NOTICE_BYTES_MAX))
     }
 
-    /// Sends a notice to the given peers concurrently. The timeout for each is `patience` plus an allowance for its
+    /// Sends a notice to the given peers concurrently. The timeout for each is `max_wait` plus an allowance for its
     /// round-trip time. Returns the replies of the peers that have a handler.
     pub(crate) async fn broadcast(
         &self,
@@ -64,7 +64,7 @@ impl Notices {
             let max_wait = max_wait + 4 * peers.own.rtts.rtt(peer.0);
             let result = timeout(max_wait, self.send_to(peers, peer.0, notice, max_wait)).await;
             match result {
-                Ok(Ok(answer)) => answer.map(|answer| (*peer, answer)),
+                Ok(Ok(reply)) => reply.map(|reply| (*peer, reply)),
                 Ok(Err(error)) => {
                     tracing::debug!(peer = peer.0, %error, "failed to deliver a notice");
                     None
@@ -108,7 +108,7 @@ impl Notices {
 
 fn notice_reply(peer: u64, response: PeerResponse) -> Result<Option<Vec<u8>>, CallError> {
     match response {
-        PeerResponse::NoticeReply(answer) => Ok(answer),
+        PeerResponse::NoticeReply(reply) => Ok(reply),
         _ => Err(CallError::Failed(peer, "unexpected response type".to_owned())),
     }
 }

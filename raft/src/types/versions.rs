@@ -5,7 +5,7 @@
 //! they neither send nor understand it, and are treated as protocol 1 and level 1.
 //!
 //! Two nodes are compatible if they share a protocol and both support the active feature level, without which a node
-//! could not read the Raft log. [`crate::transport::message::Request::since_protocol`] lists the messages of each
+//! could not read the Raft log. [`crate::transport::message::PeerRequest::since_protocol`] lists the messages of each
 //! protocol.
 
 use serde::{Deserialize, Serialize};
