@@ -43,10 +43,10 @@ pub struct RulesContext<'a> {
 #[derive(Serialize)]
 struct Request<'a, O> {
     #[serde(flatten)]
-    order: &'a O,
+    command: &'a O,
     battle: u64,
     #[serde(flatten)]
-    moment: &'a RulesContext<'a>,
+    context: &'a RulesContext<'a>,
 }
 
 /// Requests that move a battle's state out of a runner and back in.
@@ -89,13 +89,13 @@ impl BattleHandle {
     /// Sends a command to the rules. After a [`RulesError`], the battle's state is unknown and it cannot continue.
     pub fn execute(
         &mut self,
-        order: &RulesCommand<'_>,
+        command: &RulesCommand<'_>,
         context: &RulesContext<'_>,
     ) -> Result<RulesReply, RulesError> {
-        let reply: RulesReply = self.execute_as(order, context)?;
+        let reply: RulesReply = self.execute_as(command, context)?;
         let needs_views = !self.history.is_empty()
-            && !matches!(order, RulesCommand::Team { .. })
-            && (!context.lazy || matches!(order, RulesCommand::View));
+            && !matches!(command, RulesCommand::Team { .. })
+            && (!context.lazy || matches!(command, RulesCommand::View));
         match context.views.iter().find(|viewer| !reply.views.contains_key(viewer.name())) {
             Some(viewer) if needs_views => Err(RulesError::Thrown {
                 message: format!("the result of view() for {} is nested too deeply", viewer.name()),
@@ -106,15 +106,15 @@ impl BattleHandle {
         }
     }
 
-    /// Like [`Self::execute`], but deserialises the reply into `A`, which may be any subset of an [`RulesReply`].
+    /// Like [`Self::execute`], but deserialises the reply into `A`, which may be any subset of a [`RulesReply`].
     pub(crate) fn execute_as<A: DeserializeOwned>(
         &mut self,
-        order: &RulesCommand<'_>,
+        command: &RulesCommand<'_>,
         context: &RulesContext<'_>,
     ) -> Result<A, RulesError> {
-        let reply = self.call_with_retries(&self.request(order, context)?)?;
-        if !matches!(order, RulesCommand::View | RulesCommand::Team { .. }) {
-            self.history.push(self.request_for_replay(order, context)?);
+        let reply = self.call_with_retries(&self.request(command, context)?)?;
+        if !matches!(command, RulesCommand::View | RulesCommand::Team { .. }) {
+            self.history.push(self.request_for_replay(command, context)?);
         }
         Ok(reply)
     }
@@ -145,10 +145,10 @@ impl BattleHandle {
         saved: &RawValue,
         context: &RulesContext<'_>,
     ) -> Result<RulesReply, RulesError> {
-        let order = Checkpoint::Load { saved };
+        let command = Checkpoint::Load { saved };
         self.history.clear();
-        let reply = self.call_with_retries(&self.request(&order, context)?)?;
-        self.history.push(self.request_for_replay(&order, context)?);
+        let reply = self.call_with_retries(&self.request(&command, context)?)?;
+        self.history.push(self.request_for_replay(&command, context)?);
         Ok(reply)
     }
 
@@ -165,22 +165,22 @@ impl BattleHandle {
 
     fn request(
         &self,
-        order: &impl Serialize,
+        command: &impl Serialize,
         context: &RulesContext<'_>,
     ) -> Result<String, RulesError> {
-        serde_json::to_string(&Request { order, battle: self.battle, moment: context }).map_err(
-            |error| RulesError::RunnerLost(format!("request could not be serialised: {error}")),
-        )
+        serde_json::to_string(&Request { command, battle: self.battle, context }).map_err(|error| {
+            RulesError::RunnerLost(format!("request could not be serialised: {error}"))
+        })
     }
 
     /// Builds the request without views and checks, which a replay does not need.
     fn request_for_replay(
         &self,
-        order: &impl Serialize,
+        command: &impl Serialize,
         context: &RulesContext<'_>,
     ) -> Result<Box<str>, RulesError> {
         let quiet = RulesContext { views: &[], state: false, check: false, lazy: true, ..*context };
-        self.request(order, &quiet).map(String::into_boxed_str)
+        self.request(command, &quiet).map(String::into_boxed_str)
     }
 
     fn call_with_retries<A: DeserializeOwned>(&mut self, request: &str) -> Result<A, RulesError> {

@@ -110,13 +110,13 @@ impl LocalBattle {
             fault: None,
             ..record.clone()
         };
-        let mut table = Self::open(pool, opening, true)?;
+        let mut battle = Self::open(pool, opening, true)?;
         for (index, step) in record.steps.iter().enumerate() {
-            if let Err(reason) = table.apply(step.clone()) {
-                return Ok((table, Some(ReplayStop { step: index, reason })));
+            if let Err(reason) = battle.apply(step.clone()) {
+                return Ok((battle, Some(ReplayStop { step: index, reason })));
             }
         }
-        Ok((table, None))
+        Ok((battle, None))
     }
 
     fn open(pool: Arc<Pool>, record: Record, is_observed: bool) -> Result<Self, RulesError> {
@@ -131,17 +131,17 @@ impl LocalBattle {
         let rule_set = to_raw_value(&rule_set).map_err(unwritable)?;
         let start = record.start;
         let battle_handle = pool.battle_handle();
-        let mut table =
+        let mut battle =
             Self { pool, battle_handle, seed, record, replies: Vec::new(), is_observed };
-        let reply = table
+        let reply = battle
             .execute(&RulesCommand::Start { players: &players, rule_set: &rule_set }, start)?;
-        table.replies.push(reply);
-        Ok(table)
+        battle.replies.push(reply);
+        Ok(battle)
     }
 
     fn execute(
         &mut self,
-        order: &RulesCommand<'_>,
+        command: &RulesCommand<'_>,
         StepTime { draw, at }: StepTime,
     ) -> Result<RulesReply, RulesError> {
         let seed = input_seed(&self.seed, draw);
@@ -154,7 +154,7 @@ impl LocalBattle {
             lazy: false,
         };
         let unobserved = Wanted { views: &[], state: false, check: false, lazy: true, ..context };
-        self.battle_handle.execute(order, if self.is_observed { &context } else { &unobserved })
+        self.battle_handle.execute(command, if self.is_observed { &context } else { &unobserved })
     }
 
     /// Plays a recorded step. After an error in the rules, the record is unchanged, but the battle can only be rewound.
@@ -196,7 +196,7 @@ impl LocalBattle {
     pub fn rewind(self, steps: usize) -> Result<Self, RulesError> {
         let Self { pool, mut record, .. } = self;
         record.steps.truncate(steps);
-        Self::replay(pool, &record).map(|(table, _)| table)
+        Self::replay(pool, &record).map(|(battle, _)| battle)
     }
 
     /// Returns the record so far.

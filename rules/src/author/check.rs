@@ -207,8 +207,8 @@ fn files(against: &Path) -> io::Result<Vec<PathBuf>> {
         }
     }
     if files.is_empty() {
-        let nothing = format!("{} contains no .json files", against.display());
-        return Err(io::Error::new(io::ErrorKind::NotFound, nothing));
+        let message = format!("{} contains no .json files", against.display());
+        return Err(io::Error::new(io::ErrorKind::NotFound, message));
     }
     files.sort();
     Ok(files)

@@ -46,19 +46,19 @@ impl Outcome {
         on_step: &mut dyn FnMut(usize, &RulesReply),
     ) -> Result<Self, RulesError> {
         let opening = Record { steps: Vec::new(), ..record.clone() };
-        let (mut table, _) = LocalBattle::replay(pool.clone(), &opening)?;
-        on_step(0, table.last());
-        let mut messages = vec![RecordedMessage::all(table.last())];
+        let (mut battle, _) = LocalBattle::replay(pool.clone(), &opening)?;
+        on_step(0, battle.last());
+        let mut messages = vec![RecordedMessage::all(battle.last())];
         for (index, step) in record.steps.iter().take(steps).enumerate() {
             // Stop at the first step that fails.
-            if table.apply(step.clone()).is_err() {
+            if battle.apply(step.clone()).is_err() {
                 break;
             }
-            on_step(index + 1, table.last());
-            messages.push(RecordedMessage::all(table.last()));
-            table.drop_history();
+            on_step(index + 1, battle.last());
+            messages.push(RecordedMessage::all(battle.last()));
+            battle.drop_history();
         }
-        Ok(Self { end: table.end().cloned(), messages })
+        Ok(Self { end: battle.end().cloned(), messages })
     }
 }
 
@@ -76,8 +76,8 @@ pub struct RecordedMessage {
 
 impl RecordedMessage {
     /// Returns all messages of a reply.
-    pub(super) fn all(answer: &RulesReply) -> Vec<Self> {
-        let messages = answer.messages.iter().map(|message| {
+    pub(super) fn all(reply: &RulesReply) -> Vec<Self> {
+        let messages = reply.messages.iter().map(|message| {
             let data = serde_json::from_str(message.data.get()).unwrap_or_default();
             Self { to: message.recipient(), kind: message.kind.clone(), data }
         });

@@ -28,7 +28,7 @@ const LINE_MAX: u64 = 4_096;
 struct InteractiveReplay<'a, 'b> {
     pool: &'a Arc<Pool>,
     printer: &'a mut BattlePrinter<'b>,
-    table: LocalBattle,
+    battle: LocalBattle,
     /// The step that could not be played, and the reason.
     stopped: Option<(Step, StepRejection)>,
     /// A failure that only the extra checks of `rules test` reveal.
@@ -43,7 +43,7 @@ pub(super) fn step_through(
     input: &mut dyn BufRead,
     printer: &mut BattlePrinter<'_>,
 ) -> io::Result<ReplayResult> {
-    let (table, stopped) = match LocalBattle::replay(pool.clone(), record) {
+    let (battle, stopped) = match LocalBattle::replay(pool.clone(), record) {
         Ok(started) => started,
         Err(fault) => {
             printer.step(0, None, true)?;
@@ -54,7 +54,7 @@ pub(super) fn step_through(
     };
     let stopped = stopped.map(|ReplayStop { step, reason }| (record.steps[step].clone(), reason));
     let mut session =
-        InteractiveReplay { pool, printer, table, stopped, extra_failure: None, at: 0 };
+        InteractiveReplay { pool, printer, battle, stopped, extra_failure: None, at: 0 };
     if session.problem().is_none() {
         session.extra_failure = run_extra_checks(pool, record);
     }
@@ -99,7 +99,7 @@ impl InteractiveReplay<'_, '_> {
     }
 
     fn taken(&self) -> usize {
-        self.table.record().steps.len()
+        self.battle.record().steps.len()
     }
 
     /// Returns the problem at this step, if any.
@@ -107,14 +107,14 @@ impl InteractiveReplay<'_, '_> {
         if let Some(FailedBattle { record, problem }) = &self.extra_failure {
             return (record.steps.len() == at).then(|| problem.clone());
         }
-        let Some(answer) = self.table.replies().get(at) else {
+        let Some(reply) = self.battle.replies().get(at) else {
             let Some((_, StepRejection::Fault(fault))) = &self.stopped else { return None };
             return Some(BattleProblem::Fault(fault.clone()));
         };
-        let step = at.checked_sub(1).and_then(|index| self.table.record().steps.get(index));
+        let step = at.checked_sub(1).and_then(|index| self.battle.record().steps.get(index));
         let has_left = step.is_some_and(|step| matches!(step.action, StepAction::Leave(_)));
-        let is_endless = at >= STEPS_MAX && answer.end.is_none() && !has_left;
-        check_reply(answer, &self.table.record().players, has_left)
+        let is_endless = at >= STEPS_MAX && reply.end.is_none() && !has_left;
+        check_reply(reply, &self.battle.record().players, has_left)
             .or_else(|| is_endless.then_some(BattleProblem::Endless))
     }
 
@@ -134,19 +134,19 @@ impl InteractiveReplay<'_, '_> {
             None => None,
             Some(index) => {
                 let refused = self.stopped.as_ref().map(|(step, _)| step);
-                self.table.record().steps.get(index).or(refused)
+                self.battle.record().steps.get(index).or(refused)
             }
         };
         self.printer.step(self.at, step, problem.is_some())?;
-        if let Some(answer) = self.table.replies().get(self.at) {
-            let before = self.at.checked_sub(1).map(|before| &self.table.replies()[before].views);
-            self.printer.messages(answer)?;
-            self.printer.view_changes(before, &answer.views)?;
+        if let Some(reply) = self.battle.replies().get(self.at) {
+            let before = self.at.checked_sub(1).map(|before| &self.battle.replies()[before].views);
+            self.printer.messages(reply)?;
+            self.printer.view_changes(before, &reply.views)?;
             let left = step
                 .filter(|step| matches!(step.action, StepAction::Leave(_)))
                 .map(|step| step.seat);
-            if answer.end.is_some() || left.is_some() {
-                self.printer.end(answer.end.as_ref(), left)?;
+            if reply.end.is_some() || left.is_some() {
+                self.printer.end(reply.end.as_ref(), left)?;
             }
         } else if let Some((_, StepRejection::NotOffered { .. })) = &self.stopped {
             self.print_notice(
@@ -189,14 +189,14 @@ impl InteractiveReplay<'_, '_> {
 
     /// Prints a full view, or the state.
     fn view(&mut self, name: &str) -> io::Result<()> {
-        let Some(answer) = self.table.replies().get(self.at) else {
+        let Some(reply) = self.battle.replies().get(self.at) else {
             return self.print_notice("There are no views after this step.");
         };
-        let state = || serde_json::from_str::<Json>(answer.state.as_ref()?.get()).ok();
+        let state = || serde_json::from_str::<Json>(reply.state.as_ref()?.get()).ok();
         let value = match name {
             "state" => state(),
-            "" => answer.views.get("0").cloned(),
-            name => answer.views.get(name).cloned(),
+            "" => reply.views.get("0").cloned(),
+            name => reply.views.get(name).cloned(),
         };
         match value {
             Some(value) => writeln!(self.printer.out, "  {}", pretty(&value, 2)),
@@ -208,18 +208,18 @@ impl InteractiveReplay<'_, '_> {
     fn choices(&mut self, rest: &str) -> io::Result<()> {
         let words: Vec<Option<usize>> =
             rest.split_whitespace().map(|word| word.parse().ok()).collect();
-        let Some(answer) = self.table.replies().get(self.at) else {
+        let Some(reply) = self.battle.replies().get(self.at) else {
             return self.print_notice("There are no choices after this step.");
         };
         match words[..] {
             [] | [Some(0 | 1)] => {
                 let seats =
                     words.first().copied().flatten().map_or_else(|| vec![0, 1], |seat| vec![seat]);
-                if seats.iter().all(|seat| answer.choices[*seat].is_empty()) {
+                if seats.iter().all(|seat| reply.choices[*seat].is_empty()) {
                     return self.print_notice("There is nothing to choose.");
                 }
                 for seat in seats {
-                    for (index, choice) in answer.choices[seat].iter().enumerate() {
+                    for (index, choice) in reply.choices[seat].iter().enumerate() {
                         let command =
                             self.printer.palette.seat(seat, &format!("c {seat} {:<3}", index + 1));
                         writeln!(
@@ -232,7 +232,7 @@ impl InteractiveReplay<'_, '_> {
                 Ok(())
             }
             [Some(seat @ (0 | 1)), Some(number)] => {
-                let offer = number.checked_sub(1).and_then(|index| answer.choices[seat].get(index));
+                let offer = number.checked_sub(1).and_then(|index| reply.choices[seat].get(index));
                 let choice = offer.and_then(|offer| serde_json::from_str(offer.get()).ok());
                 match choice {
                     Some(choice) => self.play(seat, choice),
@@ -247,24 +247,24 @@ impl InteractiveReplay<'_, '_> {
 
     /// Plays a choice, discarding the steps after the current one.
     fn play(&mut self, seat: usize, choice: Json) -> io::Result<()> {
-        let mut record = self.table.record().clone();
+        let mut record = self.battle.record().clone();
         record.steps.truncate(self.at);
         let rebuild = |record: &Record| {
-            LocalBattle::replay(self.pool.clone(), record).map(|(table, _)| table)
+            LocalBattle::replay(self.pool.clone(), record).map(|(battle, _)| battle)
         };
         let last = record.steps.last().map_or(record.start, |step| step.moment);
-        let played = rebuild(&record).and_then(|mut table| {
-            match table.play(
+        let played = rebuild(&record).and_then(|mut battle| {
+            match battle.play(
                 seat,
                 StepAction::Choose(choice.clone()),
                 last.at.saturating_add(1_000),
             ) {
-                Ok(()) => Ok((table, None)),
+                Ok(()) => Ok((battle, None)),
                 // A battle cannot be used after a failure, so rebuild it.
-                Err(reason) => rebuild(&record).map(|table| (table, Some(reason))),
+                Err(reason) => rebuild(&record).map(|battle| (battle, Some(reason))),
             }
         });
-        let (table, refused) = match played {
+        let (battle, refused) = match played {
             Ok(played) => played,
             Err(fault) => return self.print_notice(&format!("Cannot replay the battle: {fault}")),
         };
@@ -275,7 +275,7 @@ impl InteractiveReplay<'_, '_> {
         self.stopped = refused.map(|reason| {
             (Step { moment, seat, action: StepAction::Choose(choice), reason: None }, reason)
         });
-        (self.table, self.extra_failure) = (table, None);
+        (self.battle, self.extra_failure) = (battle, None);
         self.go_to(self.at + 1)
     }
 
@@ -290,7 +290,7 @@ impl InteractiveReplay<'_, '_> {
                 "That file exists and is not a recorded battle. Choose another name.",
             );
         }
-        let mut record = self.table.record().clone();
+        let mut record = self.battle.record().clone();
         if let Some((step, StepRejection::Fault(_))) = &self.stopped {
             record.steps.push(step.clone());
         }

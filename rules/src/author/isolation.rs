@@ -33,48 +33,49 @@ pub(super) fn check_isolation(
     others.advance();
     let opening = Record { steps: Vec::new(), ..record.clone() };
     let start =
-        |pool: &Arc<Pool>| LocalBattle::replay(pool.clone(), &opening).map(|(table, _)| table);
-    let (alone, beside) = (start(alone), start(shared));
-    let faults = [&alone, &beside].map(|table| table.as_ref().err().map(ToString::to_string));
+        |pool: &Arc<Pool>| LocalBattle::replay(pool.clone(), &opening).map(|(battle, _)| battle);
+    let (alone, interleaved) = (start(alone), start(shared));
+    let faults =
+        [&alone, &interleaved].map(|battle| battle.as_ref().err().map(ToString::to_string));
     let failed = |record: &Record, problem| Some(FailedBattle { record: record.clone(), problem });
-    let (Ok(mut alone), Ok(mut beside)) = (alone, beside) else {
+    let (Ok(mut alone), Ok(mut interleaved)) = (alone, interleaved) else {
         return failed(&opening, compare_errors(faults)?);
     };
-    if let Some(problem) = compare_replies(alone.last(), beside.last()) {
+    if let Some(problem) = compare_replies(alone.last(), interleaved.last()) {
         return failed(&opening, problem);
     }
-    others.table = None;
+    others.battle = None;
     for (index, step) in record.steps.iter().enumerate() {
         (0..1 + index % 2).for_each(|_| others.advance());
-        let taken = [&mut alone, &mut beside].map(|table| table.apply(step.clone()));
-        let so_far = || Record { steps: record.steps[..=index].to_vec(), ..record.clone() };
+        let taken = [&mut alone, &mut interleaved].map(|battle| battle.apply(step.clone()));
+        let record_so_far = || Record { steps: record.steps[..=index].to_vec(), ..record.clone() };
         let problem = match &taken {
-            [Ok(()), Ok(())] => compare_replies(alone.last(), beside.last()),
+            [Ok(()), Ok(())] => compare_replies(alone.last(), interleaved.last()),
             // The step was legal when it was recorded, so only the removal of an earlier step can have made it illegal.
             [Err(StepRejection::NotOffered { .. }), Err(StepRejection::NotOffered { .. })] => None,
             _ => {
                 let faults =
                     taken.each_ref().map(|taken| taken.as_ref().err().map(ToString::to_string));
                 let problem = compare_errors(faults);
-                return problem.and_then(|problem| failed(&so_far(), problem));
+                return problem.and_then(|problem| failed(&record_so_far(), problem));
             }
         };
         if let Some(problem) = problem {
-            return failed(&so_far(), problem);
+            return failed(&record_so_far(), problem);
         }
         alone.drop_history();
-        beside.drop_history();
+        interleaved.drop_history();
     }
     None
 }
 
-fn compare_errors([alone, beside]: [Option<String>; 2]) -> Option<BattleProblem> {
+fn compare_errors([alone, interleaved]: [Option<String>; 2]) -> Option<BattleProblem> {
     let describe = |fault: Option<String>| fault.unwrap_or_else(|| "no error".into());
-    let is_different = alone != beside;
+    let is_different = alone != interleaved;
     is_different.then(|| BattleProblem::NotIsolated {
         location: "the result".into(),
         alone: describe(alone),
-        shared: describe(beside),
+        shared: describe(interleaved),
     })
 }
 
@@ -82,7 +83,7 @@ fn compare_errors([alone, beside]: [Option<String>; 2]) -> Option<BattleProblem>
 fn compare_replies(alone: &RulesReply, shared: &RulesReply) -> Option<BattleProblem> {
     let parsed = |text: &str| serde_json::from_str::<Json>(text).unwrap_or_default();
     let state =
-        |answer: &RulesReply| answer.state.as_ref().map_or("", |state| state.get()).to_owned();
+        |reply: &RulesReply| reply.state.as_ref().map_or("", |state| state.get()).to_owned();
     let states = [state(alone), state(shared)];
     let (before, after) = if states[0] == states[1] {
         (visible(alone), visible(shared))
@@ -95,8 +96,8 @@ fn compare_replies(alone: &RulesReply, shared: &RulesReply) -> Option<BattleProb
 }
 
 /// Returns the parts of a reply that reach clients.
-pub(super) fn visible(answer: &RulesReply) -> Json {
-    let choices = answer.choices.each_ref().map(|offers| {
+pub(super) fn visible(reply: &RulesReply) -> Json {
+    let choices = reply.choices.each_ref().map(|offers| {
         offers
             .iter()
             .map(|offer| serde_json::from_str(offer.get()).unwrap_or_default())
@@ -104,9 +105,9 @@ pub(super) fn visible(answer: &RulesReply) -> Json {
     });
     json!({
         "choices": choices,
-        "end": answer.end,
-        "messages": RecordedMessage::all(answer),
-        "views": answer.views,
+        "end": reply.end,
+        "messages": RecordedMessage::all(reply),
+        "views": reply.views,
     })
 }
 
@@ -125,7 +126,7 @@ struct BackgroundBattles {
     seed: u64,
     started: u64,
     policy: FuzzPolicy,
-    table: Option<LocalBattle>,
+    battle: Option<LocalBattle>,
 }
 
 impl BackgroundBattles {
@@ -137,25 +138,25 @@ impl BackgroundBattles {
             seed,
             started: 0,
             policy: FuzzPolicy::new(SeededRng::new(seed, 0)),
-            table: None,
+            battle: None,
         }
     }
 
     /// Plays one step, or starts another battle.
     fn advance(&mut self) {
-        if let Some(table) = &mut self.table {
-            let step = self.policy.step(table).filter(|_| table.end().is_none());
-            if step.is_some_and(|step| table.apply(step).is_ok()) {
-                table.drop_history();
+        if let Some(battle) = &mut self.battle {
+            let step = self.policy.step(battle).filter(|_| battle.end().is_none());
+            if step.is_some_and(|step| battle.apply(step).is_ok()) {
+                battle.drop_history();
                 return;
             }
         }
         self.started += 1;
-        let mut dice = SeededRng::new(self.seed, self.started);
-        let opening =
-            opening(&self.pool, &Matchups::unchecked(&self.pool), &mut dice, self.started);
-        self.policy = FuzzPolicy::new(dice);
-        self.table = LocalBattle::replay(self.pool.clone(), &opening).ok().map(|(table, _)| table);
+        let mut rng = SeededRng::new(self.seed, self.started);
+        let opening = opening(&self.pool, &Matchups::unchecked(&self.pool), &mut rng, self.started);
+        self.policy = FuzzPolicy::new(rng);
+        self.battle =
+            LocalBattle::replay(self.pool.clone(), &opening).ok().map(|(battle, _)| battle);
     }
 }
 

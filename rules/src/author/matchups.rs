@@ -125,13 +125,13 @@ fn rejection(
         to_raw_value(value)
             .map_err(|it| BattleProblem::Fault(RulesError::RunnerLost(it.to_string())))
     };
-    let order = RulesCommand::Team { team: &raw(team)?, rule_set: &raw(rule_set)? };
+    let command = RulesCommand::Team { team: &raw(team)?, rule_set: &raw(rule_set)? };
     let seed = "0".repeat(32);
-    let moment =
+    let context =
         RulesContext { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: false };
-    let answer = pool.battle_handle().execute(&order, &moment).map_err(BattleProblem::Fault)?;
-    match answer.warnings.is_empty() {
-        true => Ok(answer.refused),
-        false => Err(BattleProblem::Misuse(answer.warnings.join("\n"))),
+    let reply = pool.battle_handle().execute(&command, &context).map_err(BattleProblem::Fault)?;
+    match reply.warnings.is_empty() {
+        true => Ok(reply.refused),
+        false => Err(BattleProblem::Misuse(reply.warnings.join("\n"))),
     }
 }

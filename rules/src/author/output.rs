@@ -5,9 +5,9 @@ use std::io::{self, Write};
 /// Discards output once the pipe is closed, so that `rules test | head` still reaches its verdict.
 pub(super) struct IgnoreClosedPipe<'a>(pub(super) &'a mut dyn Write);
 
-fn or_if_closed<T>(result: io::Result<T>, instead: T) -> io::Result<T> {
+fn or_if_closed<T>(result: io::Result<T>, fallback: T) -> io::Result<T> {
     match result {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(instead),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(fallback),
         result => result,
     }
 }

@@ -161,10 +161,10 @@ impl FuzzPolicy {
     }
 
     /// Returns the next step of the battle, or `None` if neither player has a choice.
-    pub(super) fn step(&mut self, table: &LocalBattle) -> Option<Step> {
-        let record = table.record();
+    pub(super) fn step(&mut self, battle: &LocalBattle) -> Option<Step> {
+        let record = battle.record();
         let bias = Some(self.bias).filter(|_| record.steps.len() < BIASED_STEPS_MAX);
-        let (seat, action) = action(table.offers(), table.pool().info(), bias, &mut self.rng)?;
+        let (seat, action) = action(battle.offers(), battle.pool().info(), bias, &mut self.rng)?;
         let last = record.steps.last().map_or(record.start, |step| step.moment);
         let waited = match action {
             StepAction::Timeout(_) => 30_000,
@@ -276,12 +276,12 @@ impl CheckedBattle {
         }
         self.table.drop_history();
         self.has_left = leaves;
-        let (answer, players) = (self.table.last(), &self.table.record().players);
-        let mistake = before.and_then(|before| strict_check(answer, before, players));
+        let (reply, players) = (self.table.last(), &self.table.record().players);
+        let mistake = before.and_then(|before| strict_check(reply, before, players));
         // Report a misuse first, because it often causes the other problems.
         let problem = match mistake {
             Some(BattleProblem::Misuse(_)) => mistake,
-            _ => check_reply(answer, players, leaves).or(mistake),
+            _ => check_reply(reply, players, leaves).or(mistake),
         };
         if let Some(problem) = problem {
             return failed(self.table.record().clone(), problem);

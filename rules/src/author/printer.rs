@@ -105,9 +105,9 @@ impl BattlePrinter<'_> {
     }
 
     /// Prints the messages of a step, and the console output of the rules.
-    pub(super) fn messages(&mut self, answer: &RulesReply) -> io::Result<()> {
+    pub(super) fn messages(&mut self, reply: &RulesReply) -> io::Result<()> {
         let mut groups: Vec<(Option<usize>, Vec<String>)> = Vec::new();
-        for message in &answer.messages {
+        for message in &reply.messages {
             let kind = truncate(&message.kind, TEXT_WIDTH / 2);
             let data = abbreviate(message.data.get(), WRAPPED_MAX * TEXT_WIDTH);
             let line = if data == "{}" { kind } else { format!("{kind} {data}") };
@@ -120,7 +120,7 @@ impl BattlePrinter<'_> {
             let label = to.map_or_else(|| "to both".to_owned(), |seat| format!("to player {seat}"));
             self.lines(&label, to, &lines)?;
         }
-        self.console(&answer.log)
+        self.console(&reply.log)
     }
 
     /// Prints the console output of the rules.

@@ -216,22 +216,22 @@ impl BattleProblem {
 /// Checks a reply and returns the first problem. With `has_left`, a player has left, so the battle is over regardless
 /// of the rules.
 pub(super) fn check_reply(
-    answer: &RulesReply,
+    reply: &RulesReply,
     players: &[Player; 2],
     has_left: bool,
 ) -> Option<BattleProblem> {
-    if let Some(violation) = answer.broken.as_ref().and_then(|broken| broken.wrong.clone()) {
+    if let Some(violation) = reply.broken.as_ref().and_then(|broken| broken.wrong.clone()) {
         return Some(BattleProblem::Invariant(violation));
     }
     if let Some(leak) =
-        [0, 1].into_iter().find_map(|seat| check_player_leak(answer, seat, &players[seat].team))
+        [0, 1].into_iter().find_map(|seat| check_player_leak(reply, seat, &players[seat].team))
     {
         return Some(leak);
     }
-    if answer.end.is_none() && !has_left && answer.choices.iter().all(Vec::is_empty) {
+    if reply.end.is_none() && !has_left && reply.choices.iter().all(Vec::is_empty) {
         return Some(BattleProblem::Stuck);
     }
-    answer.choices.iter().enumerate().find_map(|(seat, choices)| {
+    reply.choices.iter().enumerate().find_map(|(seat, choices)| {
         let choice = choices.iter().find(|choice| choice.get().len() > CHOICE_BYTES_MAX)?;
         let choice = choice.get();
         Some(BattleProblem::LongChoice {
@@ -243,14 +243,14 @@ pub(super) fn check_reply(
 }
 
 /// Checks whether a hidden value reaches the player in `seat`.
-fn check_player_leak(answer: &RulesReply, seat: usize, team: &Json) -> Option<BattleProblem> {
-    let (leaked, location) = find_leak(answer, Viewer::Seat(seat), &secrets(answer, seat, team))?;
+fn check_player_leak(reply: &RulesReply, seat: usize, team: &Json) -> Option<BattleProblem> {
+    let (leaked, location) = find_leak(reply, Viewer::Seat(seat), &secrets(reply, seat, team))?;
     Some(BattleProblem::LeakToPlayer { seat, leaked, location })
 }
 
 /// Returns the values that `hidden` lists for a seat, without those that cannot be searched for.
-pub(super) fn secrets<'a>(answer: &'a RulesReply, seat: usize, team: &Json) -> Vec<&'a Json> {
-    let hidden = answer.broken.iter().flat_map(|broken| &broken.hidden[seat]);
+pub(super) fn secrets<'a>(reply: &'a RulesReply, seat: usize, team: &Json) -> Vec<&'a Json> {
+    let hidden = reply.broken.iter().flat_map(|broken| &broken.hidden[seat]);
     // Null, booleans and empty values would match everywhere.
     let is_searchable = |it: &&Json| match it {
         Json::Null | Json::Bool(_) => false,
@@ -266,7 +266,7 @@ pub(super) fn secrets<'a>(answer: &'a RulesReply, seat: usize, team: &Json) -> V
 
 /// Returns the first of the `hidden` values that reaches a viewer, and its location.
 pub(super) fn find_leak(
-    answer: &RulesReply,
+    reply: &RulesReply,
     viewer: Viewer,
     hidden: &[&Json],
 ) -> Option<(Json, String)> {
@@ -281,10 +281,10 @@ pub(super) fn find_leak(
     };
     let name = viewer.name();
     let view_label = "their view";
-    if let Some(leak) = answer.views.get(name).and_then(|view| found(view, view_label)) {
+    if let Some(leak) = reply.views.get(name).and_then(|view| found(view, view_label)) {
         return Some(leak);
     }
-    let mut message = answer
+    let mut message = reply
         .messages
         .iter()
         .filter(|message| message.recipient().is_none_or(|only| Viewer::Seat(only) == viewer));

@@ -251,9 +251,10 @@ fn shrink_failure(pool: &Arc<Pool>, failed: FailedBattle, seed: u64) -> ShrunkFa
     }
     // The battle passes on its own, so the failure depends on other battles.
     match replay_interleaved(&failed.record) {
-        Some(unsteady) => {
-            ShrunkFailure { failed: shrink_with(unsteady, replay_interleaved), fails_alone: true }
-        }
+        Some(order_dependent) => ShrunkFailure {
+            failed: shrink_with(order_dependent, replay_interleaved),
+            fails_alone: true,
+        },
         None => ShrunkFailure { failed, fails_alone: false },
     }
 }
@@ -331,11 +332,11 @@ fn print_last_steps(
     let fails = matches!(problem, BattleProblem::Fault(_));
     let mut rendered = Vec::new();
     let outcome = (length > 0 || !fails).then(|| {
-        Outcome::replay(pool, record, length - usize::from(fails), &mut |number, answer| {
+        Outcome::replay(pool, record, length - usize::from(fails), &mut |number, reply| {
             if number == 0 && first == 0 || number > first {
                 let mut text = Vec::new();
                 // Writing to a `Vec` cannot fail.
-                _ = BattlePrinter { out: &mut text, palette: printer.palette }.messages(answer);
+                _ = BattlePrinter { out: &mut text, palette: printer.palette }.messages(reply);
                 rendered.push(text);
             }
         })

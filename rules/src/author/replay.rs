@@ -109,9 +109,9 @@ fn print_all_steps(
     };
     let print_reply =
         |printer: &mut BattlePrinter<'_>, battle: &CheckedBattle, before: Option<&_>| {
-            let answer = battle.table().last();
-            printer.messages(answer)?;
-            printer.view_changes(before, &answer.views)
+            let reply = battle.table().last();
+            printer.messages(reply)?;
+            printer.view_changes(before, &reply.views)
         };
     printer.step(0, None, false)?;
     print_reply(printer, &battle, None)?;

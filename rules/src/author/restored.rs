@@ -52,8 +52,8 @@ fn compare(
         return Err(diverged(*is_restored, difference));
     }
     let difference_without = |part: &str, twin: &LocalBattle| {
-        let [usual, twin] = [usual, twin].map(|table| {
-            let mut all = visible(table.last());
+        let [usual, twin] = [usual, twin].map(|battle| {
+            let mut all = visible(battle.last());
             all[part] = Json::Null;
             all
         });

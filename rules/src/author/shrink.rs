@@ -81,7 +81,7 @@ fn remove_steps(
         Step { moment, ..step.clone() }
     });
     match attempt(&best, steps.collect()) {
-        Some(tidy) if tidy.record.steps.len() == best.record.steps.len() => tidy,
+        Some(renumbered) if renumbered.record.steps.len() == best.record.steps.len() => renumbered,
         _ => best,
     }
 }

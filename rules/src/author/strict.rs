@@ -11,30 +11,30 @@ use crate::record::Player;
 
 /// Returns the first mistake in a reply. `before` holds the views after the previous call, and is empty at the start.
 pub(super) fn strict_check(
-    answer: &RulesReply,
+    reply: &RulesReply,
     before: BTreeMap<String, Json>,
     players: &[Player; 2],
 ) -> Option<BattleProblem> {
-    if !answer.warnings.is_empty() {
-        return Some(BattleProblem::Misuse(answer.warnings.join("\n")));
+    if !reply.warnings.is_empty() {
+        return Some(BattleProblem::Misuse(reply.warnings.join("\n")));
     }
-    check_spectator_leak(answer, players).or_else(|| check_change_paths(answer, before))
+    check_spectator_leak(reply, players).or_else(|| check_change_paths(reply, before))
 }
 
 /// A spectator can pass information to a player, so anything hidden from either player must be hidden from spectators.
-fn check_spectator_leak(answer: &RulesReply, players: &[Player; 2]) -> Option<BattleProblem> {
+fn check_spectator_leak(reply: &RulesReply, players: &[Player; 2]) -> Option<BattleProblem> {
     let hidden: Vec<&Json> =
-        (0..2).flat_map(|seat| secrets(answer, seat, &players[seat].team)).collect();
-    let (leaked, location) = find_leak(answer, Viewer::Spectator, &hidden)?;
+        (0..2).flat_map(|seat| secrets(reply, seat, &players[seat].team)).collect();
+    let (leaked, location) = find_leak(reply, Viewer::Spectator, &hidden)?;
     Some(BattleProblem::LeakToSpectators { leaked, location })
 }
 
 /// Reports the first change whose path does not exist in the view that it is applied to.
 fn check_change_paths(
-    answer: &RulesReply,
+    reply: &RulesReply,
     mut views: BTreeMap<String, Json>,
 ) -> Option<BattleProblem> {
-    for message in &answer.messages {
+    for message in &reply.messages {
         views.extend(message.views.clone().unwrap_or_default());
         for (viewer, changes) in &message.changes {
             let Some(view) = views.get_mut(viewer) else { continue };

@@ -135,14 +135,14 @@ impl LiveBattle {
 
     fn execute(
         &mut self,
-        order: &RulesCommand<'_>,
+        command: &RulesCommand<'_>,
         at: StepTime,
         views: &[Viewer],
     ) -> Result<WorkbenchReply, RulesError> {
         let seed = input_seed(&self.seed, at.draw);
         let context =
             Wanted { seed: &seed, now: at.at, views, state: false, check: false, lazy: false };
-        let reply: WorkbenchReply = self.battle_handle.execute_as(order, &context)?;
+        let reply: WorkbenchReply = self.battle_handle.execute_as(command, &context)?;
         reject_warnings(&reply.warnings, &reply.log)?;
         Ok(reply)
     }
@@ -197,11 +197,11 @@ impl LiveBattle {
         choice: Option<Box<RawValue>>,
     ) -> Result<(), RulesError> {
         let seat = step.seat;
-        let (kind, order) = match &choice {
+        let (kind, command) = match &choice {
             Some(choice) => (StepKind::Choose, RulesCommand::Choose { seat, choice }),
             None => (StepKind::Timeout, RulesCommand::Timeout { seat }),
         };
-        let reply = self.execute(&order, step.moment, &[])?;
+        let reply = self.execute(&command, step.moment, &[])?;
         self.last = step.moment;
         self.record_step(kind, Some(seat), choice, reply);
         Ok(())
