@@ -1,6 +1,6 @@
 //! The Socket.IO event names (contract 3.5, 3.6, 3.10). They are defined only here.
 //!
-//! To add an event, add a variant here and its payload in `sockets/wire.rs`.
+//! To add an event, add a variant here and its payload in `crates/gateway/src/sockets/wire.rs`.
 
 /// An event that a client may send (contract 3.5). Events with other names are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

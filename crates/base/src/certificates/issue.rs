@@ -104,8 +104,8 @@ fn named(name: &str) -> CertificateParams {
 }
 
 fn create_dir(dir: &Path) -> Result<(), IssueError> {
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(dir);
-    made.map_err(|reason| IssueError::File { path: dir.to_owned(), reason })
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+    created.map_err(|reason| IssueError::File { path: dir.to_owned(), reason })
 }
 
 /// Replaces a file atomically, so that readers see either the old or the new contents.

@@ -23,7 +23,7 @@ pub fn connections_max(configured: Option<usize>) -> usize {
     let now = getrlimit(Resource::Nofile).current;
     let connections = connection_limit(configured, now);
     info!(?before, ?now, connections, "open file limit");
-    if now.is_some_and(|now| connections > fitting(now)) {
+    if now.is_some_and(|now| connections > connection_capacity(now)) {
         warn!(
             ?now,
             wanted = connections.saturating_add(RESERVED_FILES),
@@ -36,13 +36,13 @@ pub fn connections_max(configured: Option<usize>) -> usize {
 
 /// Returns the connection limit for this open file limit.
 fn connection_limit(configured: Option<usize>, limit: Option<u64>) -> usize {
-    let fitting = limit.map_or(CONNECTIONS_DEFAULT, fitting);
+    let capacity = limit.map_or(CONNECTIONS_DEFAULT, connection_capacity);
     // Allow at least one connection; the caller then logs a warning.
-    configured.unwrap_or_else(|| fitting.clamp(1, CONNECTIONS_DEFAULT))
+    configured.unwrap_or_else(|| capacity.clamp(1, CONNECTIONS_DEFAULT))
 }
 
 /// Returns the number of connections that fit in this open file limit.
-fn fitting(limit: u64) -> usize {
+fn connection_capacity(limit: u64) -> usize {
     usize::try_from(limit).unwrap_or(usize::MAX).saturating_sub(RESERVED_FILES)
 }
 

@@ -1,9 +1,9 @@
 //! All writes of this process to standard output and standard error.
 //!
-//! A writer never waits for the reader. Each stream has a thread and a bounded queue ([`outlet`]), so a stalled reader,
-//! a paused terminal, a closed pipe or a full disk only causes lines to be dropped. Lines stay whole and in order; if
-//! both streams are the same file, they share one queue. Call [`finish`] before exiting, so that the last lines have
-//! time to be written.
+//! A writer never waits for the reader. Each stream has a thread and a bounded queue (`output/stream.rs`), so a stalled
+//! reader, a paused terminal, a closed pipe or a full disk only causes lines to be dropped. Lines stay whole and in
+//! order; if both streams are the same file, they share one queue. Call [`finish`] before exiting, so that the last
+//! lines have time to be written.
 //!
 //! Nothing else may write to these streams: `println!` panics if the reader is gone and blocks if it stalls.
 
@@ -59,8 +59,8 @@ pub fn print_error(text: &str) {
 
 /// Prints text that is already styled for a terminal, without escaping it.
 pub fn print_styled(text: &str, is_error: bool) {
-    let outlet = if is_error { &OUTPUTS.err } else { &OUTPUTS.out };
-    outlet.push(text.as_bytes().to_vec());
+    let stream = if is_error { &OUTPUTS.err } else { &OUTPUTS.out };
+    stream.push(text.as_bytes().to_vec());
 }
 
 /// Forwards a line from a child's standard error. Waits for queue space, so that it is the child that notices a stalled

@@ -57,7 +57,7 @@ pub fn normalise(text: &str) -> String {
 /// and digits are never shown, because they may be part of a secret.
 pub fn lookalike_hint(text: &str, line: usize) -> Option<String> {
     let line = text.lines().nth(line.checked_sub(1)?)?.split('#').next()?;
-    let meant = |c: char| match c {
+    let resembles = |c: char| match c {
         '\u{200b}'..='\u{200d}' | '\u{2060}' | '\u{feff}' => Some("nothing".to_owned()),
         _ if c.is_whitespace() && !c.is_ascii() => Some("a space".to_owned()),
         '“' | '”' => Some("`\"`".to_owned()),
@@ -68,8 +68,8 @@ pub fn lookalike_hint(text: &str, line: usize) -> Option<String> {
         _ => None,
     };
     line.chars().find_map(|c| {
-        let meant = meant(c)?;
-        Some(format!("the line contains U+{:04X}, which looks like {meant}", u32::from(c)))
+        let resembles = resembles(c)?;
+        Some(format!("the line contains U+{:04X}, which looks like {resembles}", u32::from(c)))
     })
 }
 
