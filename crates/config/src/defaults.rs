@@ -24,10 +24,9 @@ pub(super) fn adjust(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
     }
     if !given("PLAYER_EVENTS_PER_SECOND") {
         // A player's burst allowance is three seconds' worth of events.
-        let three_socket_rate =
+        let player_rate_min =
             settings.socket_events_burst.max(3 * settings.socket_events_per_second);
-        settings.player_events_per_second =
-            settings.player_events_per_second.max(three_socket_rate);
+        settings.player_events_per_second = settings.player_events_per_second.max(player_rate_min);
     }
     settings.has_explicit_time_limits = given("TURN_TIME_LIMIT") || given("TOTAL_TIME_LIMIT");
     if !given("TOTAL_TIME_LIMIT") {

@@ -382,12 +382,12 @@ impl SettingError {
         let shown = if setting.secret { "(hidden)".to_owned() } else { format!("{value:?}") };
         // Describe anomalies in values that are redacted or hard to read, so that the error can still be diagnosed.
         let is_unclear = setting.secret || normalise::is_garbled(value);
-        let oddity = normalise::anomaly(value).filter(|_| is_unclear);
-        let oddity = oddity.map_or_else(String::new, |oddity| format!(", {oddity}"));
+        let anomaly = normalise::anomaly(value).filter(|_| is_unclear);
+        let anomaly = anomaly.map_or_else(String::new, |anomaly| format!(", {anomaly}"));
         let part =
             rejection.part.as_ref().map_or_else(String::new, |part| format!(", not {part:?}"));
         let (name, allowed) = (setting.name, setting.allowed());
-        Self(format!("{name} is {shown} ({origin}{oddity}): expected {allowed}{part}"))
+        Self(format!("{name} is {shown} ({origin}{anomaly}): expected {allowed}{part}"))
     }
 
     fn text(text: String) -> Self {

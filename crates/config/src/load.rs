@@ -147,7 +147,8 @@ pub fn load_only(
     if problems.is_empty() { Ok((settings, given)) } else { Err(InvalidSettings(problems)) }
 }
 
-/// Parses and stores a value. If a data directory exists with the quotes of `DATA_DIR` in its name, it stays in use.
+/// Parses and stores a value. Quotes around `DATA_DIR` are kept if a data directory already exists under the quoted
+/// name, so that the node does not start over with an empty one.
 fn set(setting: &Setting, settings: &mut Settings, value: &str) -> Result<(), InvalidValue> {
     setting.set(settings, value)?;
     let literal_path = Path::new(value.trim());
