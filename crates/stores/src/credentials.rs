@@ -1,4 +1,5 @@
-//! Token signing and verification, and hashing of verification codes. Revocation is checked in `access.rs`.
+//! Token signing and verification, and hashing of verification codes. Revocation is checked in
+//! `crates/gateway/src/auth/access.rs`.
 
 mod codes;
 mod crypto;

@@ -1,9 +1,10 @@
 //! Battle report processing outside the Raft log: replaying ended battles from an observer's view, deleting old
 //! reports, and serving queries.
 //!
-//! The state machine has already decided whether a battle has a report and recorded its outcome (`serverv2-machine`,
-//! `reports.rs`). This module does the rest: `renderer.rs` attaches the messages, `sweeper.rs` deletes old reports,
-//! `queries.rs` defines the queries, `embedded.rs` implements them, and `names.rs` finds players by part of their name.
+//! The state machine has already decided whether a battle has a report and recorded its outcome
+//! (`raft/machine/src/reports.rs`). This module does the rest: `renderer.rs` attaches the messages, `sweeper.rs`
+//! deletes old reports, `queries.rs` defines the queries, `embedded.rs` implements them, and `names.rs` finds players
+//! by part of their name.
 //!
 //! If players are stored in a database, reports are written, swept and read there instead (`postgres.rs`). `opener.rs`
 //! inserts a row when a battle starts, and the renderer writes its outcome.

@@ -12,8 +12,7 @@ use serverv2_config::{Secret, Settings};
 
 /// File name in the data directory.
 const FILE: &str = "jwt-secret";
-/// Length of a generated secret. A shorter one would also be unguessable. A file of any other length was not written by
-/// this server.
+/// Length of a generated secret. A secret file of any other length was not written by this server.
 const SECRET_LEN: usize = 63;
 
 /// Error returned when the secret file cannot be read or created.

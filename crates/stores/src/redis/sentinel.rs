@@ -17,9 +17,10 @@ pub(super) async fn servers(
     address: &RedisAddress,
     timeout: Duration,
 ) -> RedisResult<Vec<ConnectionInfo>> {
-    let Some(watched) = address.sentinel() else { return Ok(address.servers().to_vec()) };
+    let Some(settings) = address.sentinel() else { return Ok(address.servers().to_vec()) };
     let queries = address.servers().iter().map(|sentinel| async move {
-        let result = tokio::time::timeout(timeout, query_primary(sentinel, watched, timeout)).await;
+        let result =
+            tokio::time::timeout(timeout, query_primary(sentinel, settings, timeout)).await;
         result.unwrap_or_else(|_| Err((ErrorKind::Io, "no Sentinel responded in time").into()))
     });
     let (mut votes, mut last_error) = (Vec::<(usize, ConnectionInfo)>::new(), None);
@@ -43,23 +44,23 @@ pub(super) async fn servers(
 /// address.
 async fn query_primary(
     sentinel: &ConnectionInfo,
-    watched: &SentinelSettings,
+    settings: &SentinelSettings,
     timeout: Duration,
 ) -> RedisResult<ConnectionInfo> {
-    let mut sentinel_settings = RedisConnectionInfo::default().set_skip_set_lib_name();
-    if let Some(user) = &watched.user {
-        sentinel_settings = sentinel_settings.set_username(user);
+    let mut connection_info = RedisConnectionInfo::default().set_skip_set_lib_name();
+    if let Some(user) = &settings.user {
+        connection_info = connection_info.set_username(user);
     }
-    if let Some(password) = &watched.password {
-        sentinel_settings = sentinel_settings.set_password(password.reveal());
+    if let Some(password) = &settings.password {
+        connection_info = connection_info.set_password(password.reveal());
     }
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(Some(timeout))
         .set_response_timeout(Some(timeout));
-    let client = Client::open(sentinel.clone().set_redis_settings(sentinel_settings))?;
+    let client = Client::open(sentinel.clone().set_redis_settings(connection_info))?;
     let mut connection = client.get_multiplexed_async_connection_with_config(&config).await?;
     let mut command = cmd("SENTINEL");
-    command.arg("GET-MASTER-ADDR-BY-NAME").arg(&watched.name);
+    command.arg("GET-MASTER-ADDR-BY-NAME").arg(&settings.name);
     let named: Option<(String, u16)> = command.query_async(&mut connection).await?;
     let Some((host, port)) = named else {
         let message =

@@ -62,7 +62,7 @@ impl EmbeddedReports {
         body
     }
 
-    fn rows_of(&self, player: &str, offset: u64, limit: usize) -> Page<PlayerReport> {
+    fn player_page(&self, player: &str, offset: u64, limit: usize) -> Page<PlayerReport> {
         let Ok(player) = player.parse::<PlayerId>() else {
             return Page { rows: Vec::new(), total: 0 };
         };
@@ -118,7 +118,7 @@ impl Reports for EmbeddedReports {
         offset: u64,
         limit: usize,
     ) -> RecordsFuture<'a, Page<PlayerReport>> {
-        Box::pin(async move { Ok(self.rows_of(player, offset, limit)) })
+        Box::pin(async move { Ok(self.player_page(player, offset, limit)) })
     }
 
     fn stats<'a>(&'a self, player: &'a str) -> RecordsFuture<'a, Option<PlayerStats>> {

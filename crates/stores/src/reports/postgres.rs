@@ -1,8 +1,8 @@
 //! Battle reports and statistics, stored in `battle_records` and `player_stats` (contract 6), and ratings
 //! (`postgres/ratings.rs`).
 //!
-//! The state machine decides that a battle has a report and keeps it until it has been written here (`raft/machine`,
-//! `reports.rs`). Any node may write it, and several may try:
+//! The state machine decides that a battle has a report and keeps it until it has been written here
+//! (`raft/machine/src/reports.rs`). Any node may write it, and several may try:
 //!
 //! * The row is inserted when the room is created ([`PostgresReports::open`]). This happens at most once, and nothing
 //!   waits for it.
@@ -137,9 +137,9 @@ impl Reports for PostgresReports {
 
     fn with_body(&self, report: Report) -> RecordsFuture<'_, (Report, Option<ReportBody>)> {
         Box::pin(async move {
-            let whole =
+            let found =
                 self.read(|_| read::find_with_body(&self.database.pool, &report.id)).await?;
-            Ok(match whole {
+            Ok(match found {
                 Some((report, body)) => (report, Some(body)),
                 // The report was deleted in the meantime.
                 None => (report, None),

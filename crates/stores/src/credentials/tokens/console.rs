@@ -50,9 +50,9 @@ impl TokenKeys {
             return Err(InvalidToken);
         }
         let decode_with = |key| decode::<ConsoleToken>(text, key, &self.validation).ok();
-        let pass = self.accepted.iter().find_map(decode_with).ok_or(InvalidToken)?.claims;
-        let is_valid = pass.kind == CONSOLE && pass.exp.saturating_mul(1_000) > now_ms;
-        is_valid.then_some(pass).ok_or(InvalidToken)
+        let token = self.accepted.iter().find_map(decode_with).ok_or(InvalidToken)?.claims;
+        let is_valid = token.kind == CONSOLE && token.exp.saturating_mul(1_000) > now_ms;
+        is_valid.then_some(token).ok_or(InvalidToken)
     }
 }
 
@@ -65,9 +65,9 @@ mod tests {
     #[test]
     fn console_token_expires_and_is_not_a_player_token() {
         let keys = TokenKeys::new(&Secret::new("one"), []);
-        let pass = ConsoleToken::new(Role::Viewer, "ann".into(), 100);
-        let text = keys.sign_console_token(&pass);
-        assert_eq!(keys.console_token(&text, 99_999), Ok(pass));
+        let token = ConsoleToken::new(Role::Viewer, "ann".into(), 100);
+        let text = keys.sign_console_token(&token);
+        assert_eq!(keys.console_token(&text, 99_999), Ok(token));
         assert_eq!(keys.console_token(&text, 100_000), Err(InvalidToken));
         assert_eq!(keys.access(&text, 0), Err(InvalidToken));
         assert_eq!(keys.refresh(&text, 0), Err(InvalidToken));

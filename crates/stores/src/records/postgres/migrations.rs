@@ -18,7 +18,7 @@ const MIGRATIONS: [(i64, &str, &str); 3] = [
     (2, "functions", include_str!("migrations/0002_functions.sql")),
     (3, "ratings", include_str!("migrations/0003_ratings.sql")),
 ];
-/// Number of the newest step.
+/// Number of the newest migration.
 pub const SCHEMA_VERSION: u32 = MIGRATIONS.len() as u32;
 /// SQL that creates the table of applied migrations. It is in our own schema, because an adopted database has its own
 /// migrations table.
@@ -42,7 +42,7 @@ const LOCK_KEY_FACTOR: i64 = 0x3d32_ad9e;
 #[derive(Debug, thiserror::Error)]
 pub enum DatabaseError {
     /// The database is unreachable or refuses the connection.
-    #[error("cannot connect to the database: {what}{}", advised(.advice))]
+    #[error("cannot connect to the database: {what}{}", advice_suffix(.advice))]
     Connect {
         /// The underlying error message.
         what: String,
@@ -53,7 +53,7 @@ pub enum DatabaseError {
     #[error("{}", crate::records::OTHER_DATABASE)]
     WrongDatabase,
     /// The tables cannot be created or adopted.
-    #[error("cannot create the tables in the database: {what}{}", advised(.advice))]
+    #[error("cannot create the tables in the database: {what}{}", advice_suffix(.advice))]
     Tables {
         /// The underlying error message.
         what: String,
@@ -65,7 +65,7 @@ pub enum DatabaseError {
 const DEFAULT_ADVICE: &str = "check DATABASE_URL and the privileges of its user";
 const CREATE_PRIVILEGE_ADVICE: &str = "run the first start as a user who may create schemas and tables; after that, read and write privileges are enough";
 
-fn advised(advice: &Option<&'static str>) -> String {
+fn advice_suffix(advice: &Option<&'static str>) -> String {
     advice.map(|advice| format!(" ({advice})")).unwrap_or_default()
 }
 

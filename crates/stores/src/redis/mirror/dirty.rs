@@ -24,7 +24,7 @@ pub(super) enum MirrorEntity {
     Ticket(PlayerId),
     /// A player's logins.
     Logins(PlayerId),
-    /// A player's logins, skipped if there are none, in which case there were none before either.
+    /// Like `Logins`, for a change that cannot end a login. Nothing is written for a player who has none.
     LoginsIfAny(PlayerId),
     /// A login that may have ended.
     Login(PlayerId, FamilyId),

@@ -29,8 +29,8 @@ pub struct MirrorTokenSigner {
 
 impl MirrorTokenSigner {
     /// Adds the signed tokens to the logins among these writes.
-    pub(super) async fn sign(&self, wanted: &mut [MirrorWrite]) {
-        let owners = wanted.iter().filter_map(|wanted| match wanted {
+    pub(super) async fn sign(&self, writes: &mut [MirrorWrite]) {
+        let owners = writes.iter().filter_map(|write| match write {
             MirrorWrite::Login(login) => Some((login.player, None)),
             _ => None,
         });
@@ -40,8 +40,8 @@ impl MirrorTokenSigner {
             let lookups = chunk.iter().map(|id| async move { (*id, self.player(*id).await) });
             players.extend(join_all(lookups).await);
         }
-        for wanted in wanted {
-            if let MirrorWrite::Login(login) = wanted
+        for write in writes {
+            if let MirrorWrite::Login(login) = write
                 && let Some(Some(player)) = players.get(&login.player)
             {
                 let issued = Issued { player: player.clone(), pair: login.pair };

@@ -121,11 +121,12 @@ impl MirrorWriter<'_> {
         Ok(self.metrics.removed.load(Ordering::Relaxed) - before)
     }
 
-    /// Removes the members of the queue set for which `stays` returns `false`. `index` returns the current log index.
+    /// Removes the members of the queue set for which `should_keep` returns `false`. `index` returns the current log
+    /// index.
     pub(super) async fn clean_queue(
         &self,
         index: impl Fn() -> u64,
-        stays: impl Fn(PlayerId) -> bool,
+        should_keep: impl Fn(PlayerId) -> bool,
     ) -> Result<(), MirrorStop> {
         // Write the fence first, so that no earlier writer can add members from here on.
         self.execute(vec![self.members(index(), &[], &[])]).await?;
@@ -141,7 +142,8 @@ impl MirrorWriter<'_> {
             let mut call = self.call_members(at);
             call.arguments.push("0".to_owned());
             let before = call.arguments.len();
-            let is_orphan = |text: &String| text.parse().map_or(true, |player| !stays(player));
+            let is_orphan =
+                |text: &String| text.parse().map_or(true, |player| !should_keep(player));
             call.arguments.extend(members.into_iter().filter(is_orphan));
             if call.arguments.len() > before {
                 self.execute(vec![call]).await?;
