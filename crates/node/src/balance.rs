@@ -128,9 +128,9 @@ impl Balance {
     async fn poll_peers(&self) {
         self.local.sample();
         let others = self.cluster.other_live_nodes();
-        let answers = self.cluster.send_notice(others, condition_request(), TIMEOUT).await;
+        let replies = self.cluster.send_notice(others, condition_request(), TIMEOUT).await;
         let status =
-            answers.into_iter().filter_map(|(id, bytes)| Some((id, NodeReport::decode(&bytes)?)));
+            replies.into_iter().filter_map(|(id, bytes)| Some((id, NodeReport::decode(&bytes)?)));
         let others: BTreeMap<_, _> = status.collect();
         let mut round = self.round.lock();
         let mut assignments = std::mem::take(&mut round.assignments);

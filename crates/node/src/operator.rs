@@ -1,4 +1,5 @@
-//! Operator API of a running cluster, shared by the control socket (`control`) and the browser console (`console`).
+//! Operator API of a running cluster, shared by the control socket (`control`) and the browser console
+//! (`pages::console`).
 //!
 //! All queries read this node's state machine, so any node can serve them. Lists return at most [`ROWS_MAX`] rows,
 //! together with the total. Every action is logged with the field `operator`, and recorded as an event in [`History`].

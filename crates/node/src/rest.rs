@@ -61,9 +61,9 @@ pub use starting::starting_router;
 
 /// Builds the router with all routes.
 pub fn router(app: Arc<App>, pages: Router<Arc<App>>) -> Router {
-    let (routes, described) = described_routes(&app).split_for_parts();
+    let (routes, openapi) = described_routes(&app).split_for_parts();
     routes
-        .merge(docs::routes(&described, app.settings.pages.clone()))
+        .merge(docs::routes(&openapi, app.settings.pages.clone()))
         .merge(pages)
         .fallback(landing::not_found)
         .method_not_allowed_fallback(landing::not_found)
@@ -111,8 +111,8 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
 /// Accepts alternative spellings of each route's path. Must be the outermost layer, because routing uses the canonical
 /// path.
 pub fn with_path_normalisation(service: Router, app: &App, pages: &[&str]) -> Router {
-    let described = described_routes(app).into_openapi();
-    let routes = described
+    let openapi = described_routes(app).into_openapi();
+    let routes = openapi
         .paths
         .paths
         .keys()
@@ -122,9 +122,9 @@ pub fn with_path_normalisation(service: Router, app: &App, pages: &[&str]) -> Ro
     normalise_paths(service, PathNormaliser::new(routes))
 }
 
-fn normalise_paths(service: Router, spellings: PathNormaliser) -> Router {
+fn normalise_paths(service: Router, normaliser: PathNormaliser) -> Router {
     Router::new()
-        .fallback(move |request: Request| service.clone().oneshot(spellings.normalise(request)))
+        .fallback(move |request: Request| service.clone().oneshot(normaliser.normalise(request)))
 }
 
 /// Records metrics for all responses of `service`, including Socket.IO.

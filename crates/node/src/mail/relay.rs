@@ -43,7 +43,7 @@ const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum bytes read from the relay for one email, including its certificates. Beyond that, the connection is treated
 /// as closed.
 const READ_BYTES_MAX: u64 = 256 * 1024;
-/// `Username:` and `HashedPassword:` in Base64.
+/// `Username:` and `Password:` in Base64.
 const LOGIN_CHALLENGES: [&str; 2] = ["VXNlcm5hbWU6", "UGFzc3dvcmQ6"];
 /// Reply code of an authentication challenge.
 const AUTH_CHALLENGE_CODE: u16 = 334;

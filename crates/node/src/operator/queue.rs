@@ -71,7 +71,7 @@ fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, QueueTicketRow)> {
             session_id,
             rule_set_id,
             rating,
-            node: machine.session(session).map(|held| held.node.0),
+            node: machine.session(session).map(|open| open.node.0),
             waited_ms: wall.0.saturating_sub(ticket.wall.0),
             state: state.to_owned(),
             why,

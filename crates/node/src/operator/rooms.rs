@@ -170,7 +170,7 @@ fn seat_row(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> SeatRow {
         player_id: player(room, seat),
         player_name: room.setup.players[seat.index()].name.to_string(),
         state: state.to_owned(),
-        node: machine.session(session).map(|held| held.node.0),
+        node: machine.session(session).map(|open| open.node.0),
         grace_ms: lost_until.map(left),
     }
 }

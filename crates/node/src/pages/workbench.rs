@@ -49,8 +49,8 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
     let (launch, limits, now) = (scripted::launch(), Limits::default(), random::wall_ms());
     let workbench = Workbench::with_rule_sets(launch, first, limits, now, scripted::rule_sets);
     let changed = watch::Sender::new(workbench.revision());
-    let bench = Arc::new(WorkbenchState { workbench: Mutex::new(workbench), changed });
-    tokio::spawn(watch_rules(app.clone(), bench.clone(), dir, known));
+    let state = Arc::new(WorkbenchState { workbench: Mutex::new(workbench), changed });
+    tokio::spawn(watch_rules(app.clone(), state.clone(), dir, known));
     let api = Router::new()
         .route("/scene", get(scene))
         .route("/moment", get(moment))
@@ -59,7 +59,7 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
         .route("/timeout", post(time_out))
         .route("/random", post(play_random))
         .route("/back", post(back))
-        .with_state(bench);
+        .with_state(state);
     let router = Router::new()
         .nest("/rules/api", api)
         .route("/rules", get(async || Redirect::permanent("rules/")))
@@ -103,7 +103,7 @@ fn fingerprint(dir: &Path) -> DirFingerprint {
 /// Watches the files, and loads each new version into the workbench and the cluster. Never returns.
 async fn watch_rules(
     app: Arc<App>,
-    bench: Arc<WorkbenchState>,
+    state: Arc<WorkbenchState>,
     dir: PathBuf,
     mut known: DirFingerprint,
 ) {
@@ -122,11 +122,11 @@ async fn watch_rules(
         }
         known.clone_from(&seen);
         let bundle = read(&dir);
-        let on = (bench.clone(), bundle.clone());
+        let captured = (state.clone(), bundle.clone());
         let reloading = tokio::task::spawn_blocking(move || {
-            let (bench, bundle) = on;
-            let scene = bench.workbench.lock().reload(bundle, random::wall_ms());
-            bench.changed.send_replace(scene.number);
+            let (state, bundle) = captured;
+            let scene = state.workbench.lock().reload(bundle, random::wall_ms());
+            state.changed.send_replace(scene.number);
         });
         if reloading.await.is_err() {
             warn!("failed to reload the rules in the workbench");
@@ -158,21 +158,21 @@ async fn activate(app: &Arc<App>, bundle: Arc<Bundle>) {
 
 /// Runs `work` on the workbench in a blocking task, and notifies all open pages of any change.
 async fn with_workbench<T: Send + 'static>(
-    bench: Arc<WorkbenchState>,
+    state: Arc<WorkbenchState>,
     work: impl FnOnce(&mut Workbench) -> Result<T, WorkbenchError> + Send + 'static,
 ) -> Result<T, Response> {
     let working = tokio::task::spawn_blocking(move || {
-        let mut workbench = bench.workbench.lock();
+        let mut workbench = state.workbench.lock();
         let done = work(&mut workbench);
         let number = workbench.revision();
-        bench.changed.send_if_modified(|known| std::mem::replace(known, number) != number);
+        state.changed.send_if_modified(|known| std::mem::replace(known, number) != number);
         done
     });
     let rejection = |text: String| {
         (StatusCode::UNPROCESSABLE_ENTITY, Json(json!({ "error": text }))).into_response()
     };
     match working.await {
-        Ok(done) => done.map_err(|refusal| rejection(refusal.to_string())),
+        Ok(done) => done.map_err(|error| rejection(error.to_string())),
         Err(_) => Err(rejection("the workbench failed: see the server logs".to_owned())),
     }
 }
@@ -185,15 +185,15 @@ struct SceneQuery {
 }
 
 async fn scene(
-    State(bench): State<Arc<WorkbenchState>>,
+    State(state): State<Arc<WorkbenchState>>,
     Query(SceneQuery { seen }): Query<SceneQuery>,
 ) -> SceneResponse {
     if let Some(seen) = seen {
-        let mut changed = bench.changed.subscribe();
+        let mut changed = state.changed.subscribe();
         // After a timeout, the page polls again.
         let _ = timeout(LONG_POLL_TIMEOUT, changed.wait_for(|number| *number != seen)).await;
     }
-    with_workbench(bench, |workbench| Ok(workbench.scene())).await.map(Json)
+    with_workbench(state, |workbench| Ok(workbench.scene())).await.map(Json)
 }
 
 #[derive(Deserialize)]
@@ -202,10 +202,10 @@ struct StepParams {
 }
 
 async fn moment(
-    State(bench): State<Arc<WorkbenchState>>,
+    State(state): State<Arc<WorkbenchState>>,
     Query(StepParams { step }): Query<StepParams>,
 ) -> Response {
-    match with_workbench(bench, move |workbench| workbench.views_at(step)).await {
+    match with_workbench(state, move |workbench| workbench.views_at(step)).await {
         Ok(view) => Json(&*view).into_response(),
         Err(rejection) => rejection,
     }
@@ -218,13 +218,13 @@ struct NewBattleRequest {
 }
 
 async fn new_battle(
-    State(bench): State<Arc<WorkbenchState>>,
+    State(state): State<Arc<WorkbenchState>>,
     Json(request): Json<NewBattleRequest>,
 ) -> SceneResponse {
     let new_battle = move |workbench: &mut Workbench| {
         workbench.new_battle(request.seed.as_deref(), request.teams, random::wall_ms())
     };
-    with_workbench(bench, new_battle).await.map(Json)
+    with_workbench(state, new_battle).await.map(Json)
 }
 
 #[derive(Deserialize)]
@@ -234,13 +234,13 @@ struct ChooseRequest {
 }
 
 async fn choose(
-    State(bench): State<Arc<WorkbenchState>>,
+    State(state): State<Arc<WorkbenchState>>,
     Json(request): Json<ChooseRequest>,
 ) -> SceneResponse {
     let choose = move |workbench: &mut Workbench| {
         workbench.choose(request.seat, &request.choice, random::wall_ms())
     };
-    with_workbench(bench, choose).await.map(Json)
+    with_workbench(state, choose).await.map(Json)
 }
 
 #[derive(Deserialize)]
@@ -249,10 +249,10 @@ struct TimeoutRequest {
 }
 
 async fn time_out(
-    State(bench): State<Arc<WorkbenchState>>,
+    State(state): State<Arc<WorkbenchState>>,
     Json(TimeoutRequest { seat }): Json<TimeoutRequest>,
 ) -> SceneResponse {
-    with_workbench(bench, move |workbench| workbench.timeout(seat, random::wall_ms()))
+    with_workbench(state, move |workbench| workbench.timeout(seat, random::wall_ms()))
         .await
         .map(Json)
 }
@@ -263,17 +263,17 @@ struct RandomStepsRequest {
 }
 
 async fn play_random(
-    State(bench): State<Arc<WorkbenchState>>,
+    State(state): State<Arc<WorkbenchState>>,
     Json(RandomStepsRequest { steps }): Json<RandomStepsRequest>,
 ) -> SceneResponse {
-    with_workbench(bench, move |workbench| workbench.random(steps, random::wall_ms()))
+    with_workbench(state, move |workbench| workbench.random(steps, random::wall_ms()))
         .await
         .map(Json)
 }
 
 async fn back(
-    State(bench): State<Arc<WorkbenchState>>,
+    State(state): State<Arc<WorkbenchState>>,
     Json(StepParams { step }): Json<StepParams>,
 ) -> SceneResponse {
-    with_workbench(bench, move |workbench| workbench.undo(step)).await.map(Json)
+    with_workbench(state, move |workbench| workbench.undo(step)).await.map(Json)
 }

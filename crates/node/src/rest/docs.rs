@@ -93,7 +93,7 @@ pub(super) fn base_document() -> OpenApi {
 pub(super) const ROUTES: [&str; 4] =
     ["/asyncapi.json", "/api-docs.json", "/api-docs", "/api-docs/{*asset}"];
 
-/// Returns the documentation routes, the only ones that `described` may omit.
+/// Returns the routes that serve the API documents. `described` is the OpenAPI document of the other routes.
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     described: &OpenApi,
     pages: PageSettings,

@@ -1,4 +1,5 @@
-//! The authentication guards of contract 1.4, with their exact error messages.
+//! The authentication guards of contract 1.4, with their exact error messages. Names in italics, such as *smart*, are
+//! the names that the contract gives to the guards.
 //!
 //! A guest authenticates with their ID, unless the settings also require a token. A registered player authenticates
 //! with a token. If this node cannot confirm that a token is still valid, it responds with 503. A banned player may

@@ -1,7 +1,7 @@
 //! `/api/v1/players/{playerId}/data`: lets a player export or erase all their data. The Node server does not have these
 //! routes.
 //!
-//! Operators can do the same (`operator/players.rs`). `docs/privacy.md` lists what is stored where, and for how long.
+//! Operators can do the same (`operator/actions.rs`). `docs/privacy.md` lists what is stored where, and for how long.
 
 mod battles;
 

@@ -132,13 +132,13 @@ fn storage_error(error: &RecordsError) -> ReportRouteError {
     match error {
         RecordsError::NoDatabase => {
             let text = "The database is unreachable, try again";
-            let refused = route_error(StatusCode::SERVICE_UNAVAILABLE, DATABASE_ERROR, text);
-            ReportRouteError { code: Some("DATABASE_UNAVAILABLE"), ..refused }
+            let base_error = route_error(StatusCode::SERVICE_UNAVAILABLE, DATABASE_ERROR, text);
+            ReportRouteError { code: Some("DATABASE_UNAVAILABLE"), ..base_error }
         }
         RecordsError::Failed => {
             let text = "The database rejected the query, see the server logs";
-            let refused = route_error(StatusCode::INTERNAL_SERVER_ERROR, DATABASE_ERROR, text);
-            ReportRouteError { code: Some("DATABASE_ERROR"), ..refused }
+            let base_error = route_error(StatusCode::INTERNAL_SERVER_ERROR, DATABASE_ERROR, text);
+            ReportRouteError { code: Some("DATABASE_ERROR"), ..base_error }
         }
         RecordsError::NoCluster | RecordsError::TooLarge | RecordsError::Rejected(_) => {
             let text = "The cluster is unavailable, try again";
@@ -187,10 +187,10 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Repo
             Ok::<_, RecordsError>(Bytes::from(text))
         }
     });
-    let whole = stream::once(async { Ok(Bytes::from_static(b"{\"data\":[")) })
+    let chunks = stream::once(async { Ok(Bytes::from_static(b"{\"data\":[")) })
         .chain(records)
         .chain(stream::once(async { Ok(Bytes::from(end)) }));
-    let mut response = Response::new(Body::from_stream(whole));
+    let mut response = Response::new(Body::from_stream(chunks));
     response.headers_mut().insert(CONTENT_TYPE, JSON_UTF8);
     Ok(response)
 }

@@ -2,7 +2,7 @@
 //!
 //! The listener and the stop signal are arguments, so that tests can supply their own. Nagle's algorithm is disabled on
 //! every connection, because a turn is a few hundred latency-sensitive bytes. A connection whose client vanishes or
-//! stalls always times out, after a time that depends on its state (`net`, `run/body.rs`).
+//! stalls always times out, after a time that depends on its state (`crates/gateway/src/net.rs`, `run/body.rs`).
 //!
 //! The port responds from the start. While the Raft log is being replayed, it reports that ([`while_starting`]), so
 //! that a starting node is not mistaken for a dead one.
@@ -97,10 +97,10 @@ pub async fn run_with(
         }
     };
     let service = service_with(&app, extra_routes);
-    let cutting = app.gateway.spawn_polling_closer(service.clone());
+    let polling_closer = app.gateway.spawn_polling_closer(service.clone());
     serve_until(&listener, &app.connections, &service, stop).await;
-    if let Some(cutting) = cutting {
-        cutting.abort();
+    if let Some(polling_closer) = polling_closer {
+        polling_closer.abort();
     }
     drop(listener);
     app.connections.close_all();
@@ -204,14 +204,14 @@ fn serve(
             return;
         };
         // Boxed, so that the handshake before HTTP uses memory only while it runs.
-        let entered = tokio::select! {
-            entered = Box::pin(entrance.accept(stream, &handle)) => entered,
+        let accepted = tokio::select! {
+            accepted = Box::pin(entrance.accept(stream, &handle)) => accepted,
             () = draining.cancelled() => return,
         };
         if !connections.try_count_address(&handle) {
             return debug!(address = %handle.address(), "an IP address has too many connections");
         }
-        match entered {
+        match accepted {
             Ok(AcceptedStream::Plain(stream)) if entrance.wants_tls(&handle) => {
                 serve_http(stream, handle, redirect_to_tls(service), draining).await;
             }
