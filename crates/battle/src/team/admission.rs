@@ -59,24 +59,24 @@ pub struct SubmittedTeam {
     player: PlayerId,
     /// The `PlayerSchema` that contains the team, if the client sent anything.
     schema: Option<Json>,
-    /// The team including keys unknown to the server, or `None` if it is too large or unparsable with them.
-    whole: Option<Json>,
+    /// The team as submitted, including keys unknown to the server. `None` if that is too large or cannot be parsed.
+    raw_team: Option<Json>,
 }
 
 impl SubmittedTeam {
-    /// Creates a candidate from a wrapped or bare `joinMatchmaking` payload.
-    pub fn queued(player: PlayerId, payload: Option<&Json>, whole: Option<Json>) -> Self {
+    /// Creates a submission from a wrapped or bare `joinMatchmaking` payload.
+    pub fn queued(player: PlayerId, payload: Option<&Json>, raw_team: Option<Json>) -> Self {
         let schema = payload.map(|payload| payload.get("playerSchema").unwrap_or(payload));
-        Self { player, schema: schema.cloned(), whole }
+        Self { player, schema: schema.cloned(), raw_team }
     }
 
-    /// Creates a candidate from a team without a `PlayerSchema`, as sent to private rooms.
+    /// Creates a submission from a team without a `PlayerSchema`, as sent to private rooms.
     pub fn named(player: PlayerId, name: &str, team: Json) -> Self {
         let schema = json!({"name": name, "id": player, "team": team});
-        Self { player, schema: Some(schema), whole: Some(team) }
+        Self { player, schema: Some(schema), raw_team: Some(team) }
     }
 
-    /// Creates a candidate from a team text in the Raft log, whichever engine admitted it.
+    /// Creates a submission from a team text in the Raft log, whichever engine admitted it.
     pub fn stored(player: PlayerId, name: &str, text: &str) -> Self {
         let builtin = builtin_team(text);
         Self::named(player, builtin.as_ref().map_or(name, |it| &it.name), stored_team(text))
@@ -144,7 +144,7 @@ pub enum TeamRejection {
 /// With scripted rules, this blocks until they reply.
 pub fn admit(
     engine: &dyn BattleEngine,
-    candidate: &SubmittedTeam,
+    submitted: &SubmittedTeam,
     choice: &RuleSetChoice,
     purpose: TeamPurpose,
     new_id: &mut dyn FnMut() -> NanoId,
@@ -158,7 +158,7 @@ pub fn admit(
     };
     let (text, team) = match engine.team_format() {
         TeamFormat::Builtin(pack) => {
-            let (pets, text) = normalized(candidate.schema.as_ref(), candidate.player, new_id)?;
+            let (pets, text) = normalized(submitted.schema.as_ref(), submitted.player, new_id)?;
             if purpose == TeamPurpose::Battle && !pack.contains_team(&pets) {
                 return Err(TeamRejection::UnknownData);
             }
@@ -168,8 +168,8 @@ pub fn admit(
             (text, team)
         }
         TeamFormat::Scripted { has_battle_wire, samples } => {
-            let schema = scripted_schema(candidate);
-            let team = match normalized(Some(&schema), candidate.player, new_id) {
+            let schema = scripted_schema(submitted);
+            let team = match normalized(Some(&schema), submitted.player, new_id) {
                 Ok((pets, _)) => {
                     check_rule_set(&pets, None)?;
                     let with_ids = |team: &Json| match has_battle_wire {
@@ -177,14 +177,14 @@ pub fn admit(
                         false => team.clone(),
                     };
                     // If the team cannot be stored with its unknown keys, drop them as the built-in engine does.
-                    let whole = candidate.whole.as_ref().map(with_ids);
-                    let whole = whole.filter(|team| storable(team).is_ok());
-                    whole.unwrap_or_else(|| json!(pets.team))
+                    let raw_team = submitted.raw_team.as_ref().map(with_ids);
+                    let raw_team = raw_team.filter(|team| storable(team).is_ok());
+                    raw_team.unwrap_or_else(|| json!(pets.team))
                 }
                 Err(error) if needs_pets(has_battle_wire, samples, &rule_set, &schema["team"]) => {
                     return Err(error.into());
                 }
-                Err(_) => candidate.whole.clone().ok_or_else(too_large)?,
+                Err(_) => submitted.raw_team.clone().ok_or_else(too_large)?,
             };
             (storable(&team)?, team)
         }
@@ -197,13 +197,13 @@ pub fn admit(
 
 /// Builds a complete `PlayerSchema`. Clients of scripted games may omit the player's name and id, or send only the
 /// team.
-fn scripted_schema(candidate: &SubmittedTeam) -> Json {
-    let mut schema = match candidate.schema.clone() {
+fn scripted_schema(submitted: &SubmittedTeam) -> Json {
+    let mut schema = match submitted.schema.clone() {
         Some(Json::Object(schema)) => schema,
         other => [("team".to_owned(), other.unwrap_or_default())].into_iter().collect(),
     };
     schema.entry("name").or_insert_with(|| json!("?"));
-    schema.entry("id").or_insert_with(|| json!(candidate.player));
+    schema.entry("id").or_insert_with(|| json!(submitted.player));
     schema.into()
 }
 
