@@ -237,7 +237,7 @@ fn with_settings(mode: Mode, command: Command) -> Command {
         };
         if setting.is_switch() { flag.num_args(0..=1).default_missing_value("true") } else { flag }
     });
-    let lifeline = Arg::new(EXIT_WITH_STDIN_FLAG)
+    let exit_with_stdin = Arg::new(EXIT_WITH_STDIN_FLAG)
         .long(EXIT_WITH_STDIN_FLAG)
         .hide(true)
         .action(ArgAction::SetTrue)
@@ -255,7 +255,7 @@ fn with_settings(mode: Mode, command: Command) -> Command {
             .hide_short_help(true)
             .help_heading(section.unwrap_or_default())
     });
-    let command = command.arg(config).arg(lifeline).args(flags).args(files);
+    let command = command.arg(config).arg(exit_with_stdin).args(flags).args(files);
     command.after_help("Use --help to list all settings.").after_long_help("")
 }
 
@@ -265,8 +265,8 @@ fn serve(mode: Mode, flags: &ArgMatches) -> ExitCode {
         Err(bad) => return reject_settings(&bad),
     };
     telemetry::init(&settings);
-    for remark in &settings.warnings {
-        tracing::warn!("{remark}");
+    for warning in &settings.warnings {
+        tracing::warn!("{warning}");
     }
     match serve::serve(settings, flags.get_flag(EXIT_WITH_STDIN_FLAG)) {
         Ok(()) => ExitCode::SUCCESS,

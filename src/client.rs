@@ -119,9 +119,9 @@ impl Socket {
         let read = {
             let (frames, acks) = (frames.clone(), acks.clone());
             let mut confirm = Some(confirm);
-            let losing = lost.clone().drop_guard();
+            let cancel_on_exit = lost.clone().drop_guard();
             async move {
-                let _losing = losing;
+                let _cancel_on_exit = cancel_on_exit;
                 while let Some(Ok(message)) = source.next().await {
                     let Message::Text(text) = message else { continue };
                     let reply = match text.as_str() {
@@ -145,7 +145,7 @@ impl Socket {
         let answer = tokio::time::timeout(TIMEOUT, confirmed).await.map_err(|e| failed(&e))?;
         answer
             .map_err(|_| failed(&"the connection was lost"))?
-            .map_err(|refusal| failed(&refusal))?;
+            .map_err(|rejection| failed(&rejection))?;
         Ok(Self { frames, acks, next_ack: 0, events, lost, _open: open })
     }
 

@@ -61,8 +61,8 @@ pub(super) fn command() -> Command {
 /// Parses a number with a unit into seconds.
 fn parse_duration(text: &str) -> Result<u64, String> {
     let invalid = || {
-        let most = BAN_DURATION_MAX.as_secs() / 86_400;
-        format!("expected a number with a unit, such as 30m, 12h, 7d or 2w, of at most {most}d")
+        let max_days = BAN_DURATION_MAX.as_secs() / 86_400;
+        format!("expected a number with a unit, such as 30m, 12h, 7d or 2w, of at most {max_days}d")
     };
     let unit = text.chars().last().ok_or_else(invalid)?;
     let seconds = match unit {

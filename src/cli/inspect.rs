@@ -289,9 +289,9 @@ fn rooms_table(rooms: &[RoomRow]) -> String {
             end.unwrap_or_default(),
         ]
     };
-    let heads =
+    let headers =
         ["room", "state", "player A", "player B", "coordinator", "inputs", "started", "winner"];
-    table(heads, rooms.iter().map(row).collect())
+    table(headers, rooms.iter().map(row).collect())
 }
 
 fn players(all: &PlayerList) -> String {
@@ -355,8 +355,8 @@ fn battles_table(battles: &[BattleRow]) -> String {
             battle.started_at.clone(),
         ]
     };
-    let heads = ["battle", "player A", "player B", "winner", "reason", "duration", "started"];
-    table(heads, battles.iter().map(row).collect())
+    let headers = ["battle", "player A", "player B", "winner", "reason", "duration", "started"];
+    table(headers, battles.iter().map(row).collect())
 }
 
 /// Formats a battle's messages, one per line, with ids replaced by names.

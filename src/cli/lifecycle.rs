@@ -253,8 +253,8 @@ fn recover(flags: &ArgMatches) -> ExitCode {
     };
     if !flags.get_flag(LOSE_THE_OTHERS) {
         return match serverv2_raft::inspect(&dir) {
-            Ok(standing) => {
-                print_status(flags, "now", &standing);
+            Ok(status) => {
+                print_status(flags, "now", &status);
                 print_success(
                     flags,
                     &format!(
@@ -262,7 +262,7 @@ fn recover(flags: &ArgMatches) -> ExitCode {
                          Every entry in its Raft log is then committed, including entries after index {}, which \
                          may never have been acknowledged. Data that only other nodes had is lost. The other nodes \
                          are excluded and must start with empty data directories and new ids.",
-                        standing.committed
+                        status.committed
                     ),
                 );
                 ExitCode::from(BAD_SETTINGS)
@@ -284,8 +284,8 @@ fn recover(flags: &ArgMatches) -> ExitCode {
     }
 }
 
-fn print_status(flags: &ArgMatches, when: &str, standing: &DataDirStatus) {
-    let DataDirStatus { node, cluster, members, term, last, committed, checkpoint } = standing;
+fn print_status(flags: &ArgMatches, when: &str, status: &DataDirStatus) {
+    let DataDirStatus { node, cluster, members, term, last, committed, checkpoint } = status;
     let members: Vec<String> = members.iter().map(|member| member.0.to_string()).collect();
     print_success(
         flags,

@@ -45,10 +45,10 @@ pub(super) fn commands(id: &Arg) -> [Command; 2] {
 /// Writes the player's data to a file.
 pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let path = path_with_id("/v1/players", flags);
-    let about: PlayerDetails =
+    let player: PlayerDetails =
         target.node().await?.request(Method::GET, &path, &(), target.timeout).await?;
     let file = flags.get_one::<PathBuf>(OUTPUT).cloned();
-    let file = file.unwrap_or_else(|| PathBuf::from(format!("{}.json", about.player_id)));
+    let file = file.unwrap_or_else(|| PathBuf::from(format!("{}.json", player.player_id)));
     let failed =
         |error: std::io::Error| ControlError::Failed(format!("write {}: {error}", file.display()));
     let mut options = OpenOptions::new();
@@ -56,7 +56,7 @@ pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), Co
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     let mut output_file = options.open(&file).map_err(failed)?;
-    let path = format!("/v1/players/{}/data", about.player_id);
+    let path = format!("/v1/players/{}/data", player.player_id);
     let downloaded =
         target.node().await?.download(&path, &mut output_file, target.timeout, |_| ()).await;
     let downloaded = downloaded.and_then(|()| output_file.flush().map_err(failed));
@@ -73,12 +73,12 @@ pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), Co
 pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let path = path_with_id("/v1/players", flags);
     if !flags.get_flag(YES) {
-        let about: PlayerDetails =
+        let player: PlayerDetails =
             target.node().await?.request(Method::GET, &path, &(), target.timeout).await?;
-        let battles = about.stats.as_ref().map_or(0, |stats| stats.battles);
+        let battles = player.stats.as_ref().map_or(0, |stats| stats.battles);
         return Err(ControlError::Failed(format!(
             "{} ({}), created {}, {battles} battles, would be erased permanently: confirm with --yes",
-            about.player_name, about.player_id, about.created_at
+            player.player_name, player.player_id, player.created_at
         )));
     }
     let path = format!("{path}/erase");

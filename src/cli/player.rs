@@ -62,45 +62,47 @@ pub(super) fn format_explanation(found: &Explained) -> String {
 }
 
 /// Formats a player's details.
-pub(super) fn format_player(about: &PlayerDetails) -> String {
-    let kind = if about.is_registered { "registered" } else { "a guest" };
-    let mut text =
-        format!("{} ({}), {kind} since {}", about.player_name, about.player_id, about.created_at);
-    if let Some(stats) = &about.stats {
+pub(super) fn format_player(player: &PlayerDetails) -> String {
+    let kind = if player.is_registered { "registered" } else { "a guest" };
+    let mut text = format!(
+        "{} ({}), {kind} since {}",
+        player.player_name, player.player_id, player.created_at
+    );
+    if let Some(stats) = &player.stats {
         text += &format!(
             "\n{} battles: {} won, {} lost, {} drawn",
             stats.battles, stats.wins, stats.losses, stats.draws
         );
     }
-    if let Some(room) = &about.room_id {
+    if let Some(room) = &player.room_id {
         text += &format!("\nis playing in room {room}");
     }
-    if let Some(ticket) = &about.ticket {
+    if let Some(ticket) = &player.ticket {
         text +=
             &format!("\nhas been waiting for a match for {}", format_duration(ticket.waited_ms));
     }
-    if let Some(ban) = &about.ban {
+    if let Some(ban) = &player.ban {
         let until = ban.until.as_ref().map_or_else(String::new, |until| format!(" until {until}"));
         let separator = if ban.reason.is_empty() { "" } else { ": " };
         let reason = escape_controls(&ban.reason, |_| false);
         text += &format!("\nis banned{until} by {}{separator}{reason}", ban.by);
     }
-    if !about.blocked.is_empty() {
+    if !player.blocked.is_empty() {
         let blocked =
-            about.blocked.iter().map(|it| format!("{} ({})", it.player_name, it.player_id));
+            player.blocked.iter().map(|it| format!("{} ({})", it.player_name, it.player_id));
         text += &format!("\nhas blocked {}", blocked.collect::<Vec<_>>().join(", "));
     }
-    if about.sessions.is_empty() {
+    if player.sessions.is_empty() {
         text += "\nis not connected";
     } else {
-        let rows = about.sessions.iter().map(|session| {
-            let proof = if session.is_proven { "token" } else { "id only" };
+        let rows = player.sessions.iter().map(|session| {
+            let auth_method = if session.is_proven { "token" } else { "id only" };
             [
                 session.session_id.clone(),
                 session.node.to_string(),
                 session.address.clone(),
                 session.since.clone(),
-                proof.to_owned(),
+                auth_method.to_owned(),
             ]
         });
         text += &format!(
@@ -108,8 +110,8 @@ pub(super) fn format_player(about: &PlayerDetails) -> String {
             table(["session", "node", "IP address", "since", "auth"], rows.collect())
         );
     }
-    if !about.ratings.is_empty() {
-        let rows = about.ratings.iter().map(|rated| {
+    if !player.ratings.is_empty() {
+        let rows = player.ratings.iter().map(|rated| {
             [
                 rated.rule_set_id.clone(),
                 rated.rating.to_string(),
@@ -118,11 +120,11 @@ pub(super) fn format_player(about: &PlayerDetails) -> String {
                 rated.wins.to_string(),
             ]
         });
-        let heads = ["rule set", "rating", "rank", "battles", "wins"];
-        text += &format!("\n\n{}", table(heads, rows.collect()));
+        let headers = ["rule set", "rating", "rank", "battles", "wins"];
+        text += &format!("\n\n{}", table(headers, rows.collect()));
     }
-    if !about.battles.is_empty() {
-        let rows = about.battles.iter().map(|battle| {
+    if !player.battles.is_empty() {
+        let rows = player.battles.iter().map(|battle| {
             [
                 battle.battle_id.clone(),
                 battle.opponent_name.clone(),

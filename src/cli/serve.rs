@@ -186,7 +186,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
         // Close the control socket before another process can take over the data directory.
         control_server.close().await;
         app.cluster.shutdown().await;
-        control_server.callers.close_all().await;
+        control_server.connections.close_all().await;
     };
     tokio::select! {
         () = shutdown => {}
@@ -206,7 +206,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
 struct ControlServer {
     serving: JoinHandle<()>,
     opened: oneshot::Receiver<()>,
-    callers: ControlConnections,
+    connections: ControlConnections,
 }
 
 impl ControlServer {
@@ -218,22 +218,22 @@ impl ControlServer {
     ) -> Self {
         let (dir, readiness) = (settings.data_dir.clone(), readiness.clone());
         let (opened_tx, opened) = oneshot::channel();
-        let callers = ControlConnections::default();
-        let task_callers = callers.clone();
+        let connections = ControlConnections::default();
+        let task_connections = connections.clone();
         let serving = tokio::spawn(async move {
             readiness.waiting.wait_until_dir_open().await;
             let socket = ControlSocket::bind(&dir);
             // The receiver may already be gone.
             let _ = opened_tx.send(());
             match socket {
-                Ok(socket) => socket.serve(routes, task_callers).await,
+                Ok(socket) => socket.serve(routes, task_connections).await,
                 Err(error) => {
                     let dir = dir.display();
                     warn!(%error, folder = %dir, "cannot open the control socket: commands cannot reach this node, but signals still work");
                 }
             }
         });
-        Self { serving, opened, callers }
+        Self { serving, opened, connections }
     }
 
     /// Waits until the socket is bound or binding has failed.
@@ -250,7 +250,7 @@ impl ControlServer {
     /// Stops accepting commands, responds to those in flight, and returns the given result.
     async fn shut_down(mut self, result: Result<(), ServeError>) -> Result<(), ServeError> {
         self.close().await;
-        self.callers.close_all().await;
+        self.connections.close_all().await;
         result
     }
 }

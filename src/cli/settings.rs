@@ -52,8 +52,8 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
             Err(bad) => return report_invalid(flags, &bad),
         };
         let mut text = "the settings are valid".to_owned();
-        for remark in &settings.warnings {
-            text += &format!("\n  {remark}");
+        for warning in &settings.warnings {
+            text += &format!("\n  {warning}");
         }
         print_success(flags, &text);
         return ExitCode::SUCCESS;
