@@ -4,15 +4,15 @@ use std::fmt;
 
 /// A failure in the test environment, which leaves the run without a verdict.
 #[derive(Debug, thiserror::Error)]
-#[error("{doing}: {reason}")]
+#[error("{operation}: {reason}")]
 pub(crate) struct HarnessError {
-    doing: String,
+    operation: String,
     reason: String,
 }
 
 impl HarnessError {
-    pub(crate) fn new(doing: impl Into<String>, reason: impl fmt::Display) -> Self {
-        Self { doing: doing.into(), reason: reason.to_string() }
+    pub(crate) fn new(operation: impl Into<String>, reason: impl fmt::Display) -> Self {
+        Self { operation: operation.into(), reason: reason.to_string() }
     }
 }
 

@@ -179,7 +179,7 @@ async fn run_bug(args: &BugsArgs, bug: &'static PlantedBug) -> Result<BugResult,
 }
 
 fn run_config(args: &BugsArgs, bug: &'static PlantedBug, seed: u64) -> RunConfig {
-    let planting = PlantedBugConfig {
+    let bug_config = PlantedBugConfig {
         bug: bug.name,
         is_enabled: !args.control,
         fault_duration: Duration::from_millis(bug.fault_duration_ms),
@@ -199,7 +199,7 @@ fn run_config(args: &BugsArgs, bug: &'static PlantedBug, seed: u64) -> RunConfig
         evidence: args.out.join(bug.name).join(format!("seed-{seed}")),
         lying_disks: false,
         scenario: None,
-        planted: Some(planting),
+        planted: Some(bug_config),
     }
 }
 
@@ -208,7 +208,7 @@ fn check_evidence(
     args: &BugsArgs,
     dir: &Path,
     bug: &PlantedBug,
-    hunted: &mut BugResult,
+    result: &mut BugResult,
 ) -> Result<(), HarnessError> {
     let evidence = Evidence::read(dir)?;
     let is_planted = evidence.logs.iter().flatten().any(|line| announces_bug(&line.text, bug));
@@ -238,14 +238,14 @@ fn check_evidence(
             "  {id}{} violated {count} times: {first}",
             if *is_expected { "" } else { " (beside)" }
         );
-        hunted.seen_by.push(format!("{id} {}", file.rsplit('/').next().unwrap_or(file)));
+        result.seen_by.push(format!("{id} {}", file.rsplit('/').next().unwrap_or(file)));
     }
     // In a control run, any violation counts.
     if let Some((_, first, ..)) =
         seen.first().filter(|(is_expected, ..)| *is_expected || args.control)
     {
-        hunted.seconds = Some(seconds(first.at.unwrap_or_else(|| evidence.end())));
-        hunted.what = first.what.chars().take(200).collect();
+        result.seconds = Some(seconds(first.at.unwrap_or_else(|| evidence.end())));
+        result.what = first.what.chars().take(200).collect();
     }
     Ok(())
 }

@@ -71,9 +71,12 @@ impl Findings {
     /// Adds the violations of the given rules that the independent log replay found.
     fn add_replay_violations(&mut self, evidence: &Evidence, rules: &[ModelRule]) {
         for rule in rules {
-            for breach in evidence.replay.of_rule(*rule) {
-                let at = evidence.ledger.first_logged_at.get(&breach.index).copied();
-                self.add_violation(at, format!("at log index {}: {}", breach.index, breach.what));
+            for violation in evidence.replay.of_rule(*rule) {
+                let at = evidence.ledger.first_logged_at.get(&violation.index).copied();
+                self.add_violation(
+                    at,
+                    format!("at log index {}: {}", violation.index, violation.what),
+                );
             }
         }
     }
@@ -196,8 +199,8 @@ pub(crate) fn all(evidence: &Evidence) -> Vec<CheckResult> {
         violations.sort_by_key(|violation| violation.at);
         let InvariantCheck { id, invariant, file, .. } = *check;
         let times_injected = |kind: &str| {
-            let of_kind = evidence.faults.iter().filter(|fault| fault.kind == kind);
-            of_kind.filter(|fault| fault.outcome == FaultOutcome::Installed).count()
+            let faults_of_kind = evidence.faults.iter().filter(|fault| fault.kind == kind);
+            faults_of_kind.filter(|fault| fault.outcome == FaultOutcome::Installed).count()
         };
         let provoked = check.provoked_by.iter().map(|kind| (*kind, times_injected(kind))).collect();
         let wanted = (check.is_expected)(evidence);

@@ -170,8 +170,8 @@ impl Cluster {
     }
 
     /// Records a lifecycle event of a node's process in the history.
-    pub(crate) fn record_lifecycle(&self, at: usize, life: LifecycleEvent) {
-        self.history.write(|t| HistoryLine::Node { t, node: at, life });
+    pub(crate) fn record_lifecycle(&self, at: usize, event: LifecycleEvent) {
+        self.history.write(|t| HistoryLine::Node { t, node: at, life: event });
     }
 
     /// Concurrently starts those of the given nodes that are not running, and waits until they are ready.

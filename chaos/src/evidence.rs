@@ -184,9 +184,9 @@ impl Evidence {
 
     /// Builds the ledger from the node logs and replays it.
     pub(crate) fn analyse_logs(&mut self) {
-        let clocks_are_right =
+        let trust_timestamps =
             !self.faults.iter().any(|fault| fault.has_effect(FaultEffect::WrongTimestamps));
-        self.ledger = Ledger::read(&self.logs, clocks_are_right);
+        self.ledger = Ledger::read(&self.logs, trust_timestamps);
         self.replay = Replay::from_ledger(&self.ledger);
     }
 

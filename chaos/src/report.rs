@@ -46,9 +46,9 @@ pub(crate) fn generate(dir: &Path) -> Result<(Verdict, RunStats), HarnessError> 
     let started_at = Instant::now();
     let evidence = Evidence::read(dir)?;
     let results = check::all(&evidence);
-    let (measures, judgement) =
+    let (stats, judgement) =
         (RunStats::from_evidence(&evidence), check::judge(&evidence, &results));
-    let page = write(dir, &evidence, &results, &measures, &judgement)?;
+    let page = write(dir, &evidence, &results, &stats, &judgement)?;
     for result in &results {
         let state = match (result.violations.len(), result.items, result.wanted) {
             (0, _, false) => "not applicable".to_owned(),
@@ -68,7 +68,7 @@ pub(crate) fn generate(dir: &Path) -> Result<(Verdict, RunStats), HarnessError> 
     let took = started_at.elapsed().as_secs_f64();
     println!("{verdict}: seed {}, checked in {took:.1} s", evidence.header.seed);
     println!("  {}\n  rerun: {}", page.display(), evidence.header.rerun_command);
-    Ok((verdict, measures))
+    Ok((verdict, stats))
 }
 
 /// Writes the HTML and JSON reports, and returns the path of the HTML file.
@@ -76,7 +76,7 @@ fn write(
     dir: &Path,
     evidence: &Evidence,
     results: &[CheckResult],
-    measures: &RunStats,
+    stats: &RunStats,
     judgement: &Judgement,
 ) -> Result<PathBuf, HarnessError> {
     let head = &evidence.header;
@@ -89,7 +89,7 @@ fn write(
         again: &head.rerun_command,
         judgement,
         results,
-        measures,
+        measures: stats,
         timeline: Timeline::from_evidence(evidence),
     };
     let json = serde_json::to_string(&data).context("write the report")?;

@@ -80,7 +80,7 @@ impl RunConfig {
         };
         let WorkloadMix { fighters, npm, token_clients, .. } = workload;
         let length = length.as_secs();
-        let lies = if self.lying_disks { " --lying-disks" } else { "" };
+        let lying_disks = if self.lying_disks { " --lying-disks" } else { "" };
         let mode = self.mode;
         let overlap = if self.overlap == FaultOverlap::Concurrent { " --overlap" } else { "" };
         let games: Vec<&str> = self.games.iter().map(|game| game.name()).collect();
@@ -89,7 +89,7 @@ impl RunConfig {
             _ => format!(" --games {}", games.join(",")),
         };
         format!(
-            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {fighters} --npm {npm} --tokens {token_clients}{faults}{lies}{overlap}{games}"
+            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {fighters} --npm {npm} --tokens {token_clients}{faults}{lying_disks}{overlap}{games}"
         )
     }
 
@@ -102,14 +102,14 @@ impl RunConfig {
             FaultPlan::generate(self.seed, length, &self.supported_faults(), self.overlap);
         for step in &mut plan.steps {
             step.at -= early;
-            step.duration = self.planted.map_or(step.duration, |planting| planting.fault_duration);
+            step.duration = self.planted.map_or(step.duration, |planted| planted.fault_duration);
         }
         plan
     }
 
     /// Returns the behaviour of the battle clients.
     fn client_behaviour(&self) -> ClientBehaviour {
-        self.planted.map_or_else(ClientBehaviour::varied, |planting| planting.client_behaviour)
+        self.planted.map_or_else(ClientBehaviour::varied, |planted| planted.client_behaviour)
     }
 
     /// Returns the length of the fault-free warm-up.
@@ -147,9 +147,9 @@ pub(crate) async fn run(config: &RunConfig) -> Result<TempDir, HarnessError> {
     let _cleanup_guard = CleanupGuard::start(data.path())?;
     let cluster = Cluster::start(spec, data.path(), &config.evidence, history.clone()).await?;
     let cluster = Arc::new(cluster);
-    let watchers = observe::start(&cluster);
+    let monitors = observe::start(&cluster);
     let ended = run_workload(config, &plan, &cluster).await;
-    drop(watchers);
+    drop(monitors);
     history.flush()?;
     for at in cluster.all() {
         cluster.kill(at).await;
@@ -163,11 +163,11 @@ pub(crate) async fn run(config: &RunConfig) -> Result<TempDir, HarnessError> {
 /// Executes a run and checks it. Unless the run is valid, the nodes' data is added to the evidence.
 pub(crate) async fn run_and_check(config: &RunConfig) -> Result<(Verdict, RunStats), HarnessError> {
     let data = run(config).await?;
-    let (verdict, measures) = report::generate(&config.evidence)?;
+    let (verdict, stats) = report::generate(&config.evidence)?;
     if verdict != Verdict::Valid {
         copy(data.path(), &config.evidence.join("data"))?;
     }
-    Ok((verdict, measures))
+    Ok((verdict, stats))
 }
 
 fn copy(from: &Path, to: &Path) -> Result<(), HarnessError> {
@@ -232,9 +232,9 @@ async fn run_workload(
     let npm = (config.workload.npm > 0).then(NpmClient::start).transpose()?;
     let actors = workload::start(&world, config.workload, config.client_behaviour(), npm.as_ref());
     let injecting = inject_faults(config, plan, &world);
-    if let Some(planting) = config.planted.filter(|it| it.is_enabled) {
+    if let Some(planted) = config.planted.filter(|it| it.is_enabled) {
         tokio::select! {
-            () = planting.until_detected(history) => return Ok(()),
+            () = planted.until_detected(history) => return Ok(()),
             ended = injecting => ended?,
         }
     } else {

@@ -149,16 +149,17 @@ pub(crate) fn start(
     world: &WorkloadContext,
     mix: WorkloadMix,
     behaviour: ClientBehaviour,
-    npm: Option<&NpmClient>,
+    npm_client: Option<&NpmClient>,
 ) -> JoinSet<()> {
     let mut actors = JoinSet::new();
-    // Scripted games define their own rule sets, private rooms and spectating.
-    let has_rule_sets = world.cluster.spec.games.is_empty();
+    // The actors that use rule sets, private rooms and spectating only know those of the built-in game.
+    let is_built_in_game = world.cluster.spec.games.is_empty();
     for number in 0..mix.fighters {
-        let npm = npm.filter(|_| number < mix.npm).cloned();
-        let is_newer_client = number % NEWER_CLIENT_EVERY == 1 && has_rule_sets;
+        let npm_client = npm_client.filter(|_| number < mix.npm).cloned();
+        let is_newer_client = number % NEWER_CLIENT_EVERY == 1 && is_built_in_game;
         let rule_set = Some(CASUAL).filter(|_| is_newer_client);
-        let client = TestClient { npm, rule_set, ..TestClient::new(world, 100 + number) };
+        let client =
+            TestClient { npm: npm_client, rule_set, ..TestClient::new(world, 100 + number) };
         actors.spawn(fighter::run(client, behaviour));
     }
     for at in world.cluster.all() {
@@ -176,7 +177,7 @@ pub(crate) fn start(
     for number in 0..mix.rename_groups {
         actors.spawn(names::run(world.clone(), 400 + 10 * number));
     }
-    if has_rule_sets {
+    if is_built_in_game {
         start_newer_clients(world, mix, behaviour, &mut actors);
     }
     actors

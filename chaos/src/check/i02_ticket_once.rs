@@ -64,7 +64,7 @@ impl Model for QueueModel {
 
     fn step((state, rooms): &Self::State, step: &SessionOp) -> (bool, Self::State) {
         let moved = |state| (true, (state, *rooms));
-        let stays = (true, (*state, *rooms));
+        let unchanged = (true, (*state, *rooms));
         match (step, state) {
             (SessionOp::Join | SessionOp::MaybeJoin, SessionState::Idle) => {
                 moved(SessionState::Queued)
@@ -90,7 +90,7 @@ impl Model for QueueModel {
             (SessionOp::Closed(room), SessionState::InRoomAndQueued(now)) if room == now => {
                 moved(SessionState::Queued)
             }
-            _ => stays,
+            _ => unchanged,
         }
     }
 }

@@ -33,18 +33,19 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
 
 /// Finds rooms that clients were notified of but that do not match the Raft log.
 fn check_phantom_rooms(evidence: &Evidence, findings: &mut Findings) {
-    let has_holes = !evidence.ledger.gaps.is_empty();
+    let has_gaps = !evidence.ledger.gaps.is_empty();
     for event in &evidence.events {
         let ServerEvent::Matched { room, opponent } = &event.event else { continue };
         let Some(known) = evidence.replay.rooms.get(room) else {
-            if !has_holes {
+            if !has_gaps {
                 let what = format!("{} was notified of {room}, which no node has", event.key());
                 findings.add_violation(event.at, what);
             }
             continue;
         };
-        let is_theirs = [&event.player, opponent].into_iter().all(|it| known.players.contains(it));
-        if known.players.len() == 2 && !is_theirs {
+        let has_same_players =
+            [&event.player, opponent].into_iter().all(|it| known.players.contains(it));
+        if known.players.len() == 2 && !has_same_players {
             let what = format!(
                 "{room} belongs to {:?}, but {} was notified of it",
                 known.players,
@@ -68,10 +69,10 @@ fn check_notified(
     else {
         return;
     };
-    let calm = fault_free_from(evidence, *matched_at);
+    let fault_free_at = fault_free_from(evidence, *matched_at);
     let notified_at = session.events.iter().find(|it| is_about(&it.event, room)).map(|it| it.at);
     let missed = connections(session).into_iter().any(|(from, to)| {
-        let since = from.max(calm);
+        let since = from.max(fault_free_at);
         let due = since.saturating_add(NOTIFY_WITHIN);
         // A test client does not process events while it waits for a response.
         let listens = || session.ops.iter().all(|op| op.invoked > due || op.returned < due);
@@ -101,16 +102,16 @@ fn is_about(event: &ServerEvent, room: &str) -> bool {
 /// Returns the first time at or after `at` from which no node or network fault interfered. Redis faults are ignored,
 /// because match notifications come from the Raft log.
 fn fault_free_from(evidence: &Evidence, at: Nanos) -> Nanos {
-    let mut calm = at;
-    let of_nodes = evidence.faults.iter().filter(|fault| fault.is_node_fault());
-    let mut faults: Vec<_> = of_nodes.collect();
+    let mut fault_free_at = at;
+    let node_faults = evidence.faults.iter().filter(|fault| fault.is_node_fault());
+    let mut faults: Vec<_> = node_faults.collect();
     faults.sort_by_key(|fault| fault.begins);
     for fault in faults {
-        if fault.begins <= calm.saturating_add(NOTIFY_WITHIN) {
-            calm = calm.max(fault.ends);
+        if fault.begins <= fault_free_at.saturating_add(NOTIFY_WITHIN) {
+            fault_free_at = fault_free_at.max(fault.ends);
         }
     }
-    calm
+    fault_free_at
 }
 
 /// Returns the intervals in which the session was connected. A connection lasts until it closes or the next one

@@ -27,9 +27,9 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
             let (first, other) = first.or_insert((story, event));
             if first != story {
                 let (a, b) = (other.key(), event.key());
-                let (here, there) = (other.node + 1, event.node + 1);
+                let (node_a, node_b) = (other.node + 1, event.node + 1);
                 let what = format!(
-                    "message {sequence} of {room} ({kind}) differs between {a} on node {here} and {b} on node {there}"
+                    "message {sequence} of {room} ({kind}) differs between {a} on node {node_a} and {b} on node {node_b}"
                 );
                 findings.add_violation(event.at, what);
             }

@@ -41,16 +41,16 @@ fn check_monotonic(evidence: &Evidence, node: usize, findings: &mut Findings) {
     let starts: Vec<Nanos> = evidence
         .lifecycle_events
         .iter()
-        .filter(|(_, sampled_node, life)| {
-            *sampled_node == node && matches!(life, LifecycleEvent::Started { .. })
+        .filter(|(_, sampled_node, event)| {
+            *sampled_node == node && matches!(event, LifecycleEvent::Started { .. })
         })
         .map(|(at, ..)| *at)
         .collect();
-    let life_at = |at: Nanos| starts.iter().take_while(|start| **start <= at).count();
+    let starts_until = |at: Nanos| starts.iter().take_while(|start| **start <= at).count();
     let mut votes: BTreeMap<u64, Vote> = BTreeMap::new();
     let mut before: Option<(Nanos, &RaftStatus)> = None;
-    let of_node = evidence.samples.iter().filter(|(_, sampled_node, _)| *sampled_node == node);
-    for (at, _, status) in of_node {
+    let node_samples = evidence.samples.iter().filter(|(_, sampled_node, _)| *sampled_node == node);
+    for (at, _, status) in node_samples {
         // A wiped directory belongs to a new node, which has no earlier votes.
         let is_new = before.is_some_and(|(since, _)| {
             evidence.last_wipe(node, *at) != evidence.last_wipe(node, since)
@@ -72,10 +72,10 @@ fn check_monotonic(evidence: &Evidence, node: usize, findings: &mut Findings) {
             findings.add_violation(*at, format!("node {}: {status:?}", node + 1));
         }
         if let Some((since, previous)) = before {
-            let same_life = life_at(since) == life_at(*at);
+            let is_same_process = starts_until(since) == starts_until(*at);
             let (was, is) = (raft_progress(previous), raft_progress(status));
             let regressed = was.vote > is.vote
-                || (same_life
+                || (is_same_process
                     && (was.term > is.term
                         || was.committed > is.committed
                         || was.applied > is.applied));

@@ -56,10 +56,10 @@ fn check_applied_once(
         return;
     }
     // An entry with a duplicate choice logs no choice, though it may log deadlines that expired in it.
-    let of_request =
+    let indexes_of_request =
         |request| choices.get(request).into_iter().flatten().map(|choice| choice.index);
     let requests = attempts.iter().filter_map(|op| positions.request(op));
-    let mut entries: Vec<u64> = requests.flat_map(of_request).collect();
+    let mut entries: Vec<u64> = requests.flat_map(indexes_of_request).collect();
     entries.sort_unstable();
     entries.dedup();
     if entries.len() > 1 {

@@ -30,7 +30,7 @@ const REFUSAL_EXIT_CODE: i32 = 1;
 const ENGINE_PANIC_MARKERS: [&str; 2] = ["/sled-", "log writer panicked"];
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
-    found(evidence, &mut findings);
+    check_observations(evidence, &mut findings);
     check_panics(evidence, &mut findings);
     check_exits(evidence, &mut findings);
     check_leaders(evidence, &mut findings);
@@ -42,10 +42,10 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
 }
 
 /// Checks the observations recorded during and at the end of the run.
-fn found(evidence: &Evidence, findings: &mut Findings) {
-    for found in &evidence.observations {
-        let (at, answer, item) = (found.at, &found.result, &found.item);
-        match found.kind.as_str() {
+fn check_observations(evidence: &Evidence, findings: &mut Findings) {
+    for observation in &evidence.observations {
+        let (at, answer, item) = (observation.at, &observation.result, &observation.item);
+        match observation.kind.as_str() {
             "not-ready" => {
                 findings
                     .add_violation(at, format!("a node did not become ready ({item}): {answer}"));
@@ -54,7 +54,7 @@ fn found(evidence: &Evidence, findings: &mut Findings) {
                 findings.add_violation(at, format!("nodes did not converge ({item}): {answer}"));
             }
             "no-orderly-stop" | "goes-on-without-a-disk" | "refuses-without-a-reason" => {
-                findings.add_violation(at, format!("{}: {item}: {answer}", found.kind));
+                findings.add_violation(at, format!("{}: {item}: {answer}", observation.kind));
             }
             "converged" | "converged-again" => {
                 findings.count_item();
@@ -112,10 +112,10 @@ fn had_fault(evidence: &Evidence, effect: FaultEffect, node: usize, at: Nanos) -
 
 /// Checks that a node only exits on its own after a disk failure, or to refuse a corrupt file.
 fn check_exits(evidence: &Evidence, findings: &mut Findings) {
-    for (at, node, life) in &evidence.lifecycle_events {
-        let LifecycleEvent::Died { code, signal } = life else { continue };
-        let refuses = *code == Some(REFUSAL_EXIT_CODE) && had_damage(evidence, *node, *at);
-        if !refuses && !had_broken_disk(evidence, *node, *at) {
+    for (at, node, event) in &evidence.lifecycle_events {
+        let LifecycleEvent::Died { code, signal } = event else { continue };
+        let refused_to_start = *code == Some(REFUSAL_EXIT_CODE) && had_damage(evidence, *node, *at);
+        if !refused_to_start && !had_broken_disk(evidence, *node, *at) {
             let what =
                 format!("node {} exited unexpectedly (code {code:?}, signal {signal:?})", node + 1);
             findings.add_violation(*at, what);
@@ -152,8 +152,8 @@ fn check_slow_disks(evidence: &Evidence, findings: &mut Findings) {
     for fault in evidence.faults.iter().filter(|fault| fault.kind == SLOW_SYNC_FAULT) {
         findings.count_item();
         let is_affected = |node: &usize| fault.targets(*node);
-        let of_node = evidence.samples.iter().filter(|(_, node, _)| is_affected(node));
-        let sample_times: Vec<Nanos> = of_node.map(|(at, ..)| *at).collect();
+        let node_samples = evidence.samples.iter().filter(|(_, node, _)| is_affected(node));
+        let sample_times: Vec<Nanos> = node_samples.map(|(at, ..)| *at).collect();
         for pair in sample_times.windows(2) {
             let [before, after] = pair else { continue };
             let within = *after > fault.begins && *before < fault.ends;

@@ -6,12 +6,12 @@ use crate::evidence::Evidence;
 
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
-    for account in &evidence.ledger.segments {
-        let Some((first, last)) = account.span() else { continue };
-        let node = account.node + 1;
+    for segment in &evidence.ledger.segments {
+        let Some((first, last)) = segment.span() else { continue };
+        let node = segment.node + 1;
         for (index, agreed) in evidence.ledger.merged.range(first..=last) {
             let at = evidence.ledger.first_logged_at.get(index).copied();
-            let logged = account.entries.get(index).map(Vec::as_slice).unwrap_or_default();
+            let logged = segment.entries.get(index).map(Vec::as_slice).unwrap_or_default();
             findings.count_item();
             // The last entry of a range may be truncated because the node died.
             let is_same =
@@ -19,7 +19,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
             if !is_same {
                 let what = format!(
                     "at index {index}, node {node} (run {}) logged {logged:?}, but others logged {agreed:?}",
-                    account.life
+                    segment.life
                 );
                 findings.add_violation(at, what);
             }

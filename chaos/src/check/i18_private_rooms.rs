@@ -38,8 +38,9 @@ fn hosts(evidence: &Evidence, findings: &mut Findings) -> BTreeMap<String, Vec<S
         if evidence.ledger.overlaps_gap(op.invoked, until) {
             continue;
         }
-        let of_log = evidence.replay.private_rooms.by_code.get(code);
-        let mut all = of_log.map(|private_room| private_room.hosts.clone()).unwrap_or_default();
+        let logged_room = evidence.replay.private_rooms.by_code.get(code);
+        let mut all =
+            logged_room.map(|private_room| private_room.hosts.clone()).unwrap_or_default();
         match all.first() {
             Some(first) if first == player => {}
             Some(first) => {

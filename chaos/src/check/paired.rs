@@ -54,7 +54,7 @@ fn is_entry_complete(ledger: &Ledger, index: u64) -> bool {
     let has_more = |entries: &BTreeMap<u64, _>| {
         entries.contains_key(&index) && entries.last_key_value().is_some_and(|(it, _)| *it > index)
     };
-    ledger.segments.iter().any(|account| has_more(&account.entries))
+    ledger.segments.iter().any(|segment| has_more(&segment.entries))
 }
 
 impl<'a> QueueReplay<'a> {

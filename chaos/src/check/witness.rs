@@ -23,13 +23,13 @@ impl<'a> LogPositions<'a> {
         for op in &evidence.ops {
             let (Some(socket), Some(event)) = (&op.socket, event(&op.call)) else { continue };
             let Some(proposals) = evidence.ledger.proposals.get(socket) else { continue };
-            let of_event: Vec<_> = proposals.iter().filter(|it| it.event == event).collect();
+            let event_proposals: Vec<_> = proposals.iter().filter(|it| it.event == event).collect();
             let next = taken.entry((socket, event)).or_default();
             // A proposal from before this operation was invoked belongs to an earlier one that got no response.
-            while of_event.get(*next).is_some_and(|it| it.at < op.invoked) {
+            while event_proposals.get(*next).is_some_and(|it| it.at < op.invoked) {
                 *next += 1;
             }
-            if let Some(proposal) = of_event.get(*next).filter(|it| it.at <= op.returned) {
+            if let Some(proposal) = event_proposals.get(*next).filter(|it| it.at <= op.returned) {
                 requests.insert(op.id, proposal.request.as_str());
                 *next += 1;
             }

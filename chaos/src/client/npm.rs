@@ -107,7 +107,7 @@ impl NpmClient {
     /// Starts connecting a socket. Returns its sender and its stream of received frames.
     pub(crate) fn open(
         &self,
-        dial: &ConnectOptions,
+        options: &ConnectOptions,
     ) -> (NpmSender, BoxStream<'static, Result<String, String>>) {
         let number = self.0.next.fetch_add(1, Ordering::Relaxed);
         let (reader, received) = mpsc::channel(QUEUE_CAPACITY);
@@ -116,10 +116,10 @@ impl NpmClient {
         }
         let line = NpmSender { number, npm: self.clone() };
         let opening = json!({
-            "url": format!("http://{}", dial.address),
-            "query": { "playerId": dial.player, "sessionId": dial.session },
-            "auth": dial.token.as_ref().map(|token| json!({ "token": token })),
-            "localAddress": client_address(dial.from, dial.address),
+            "url": format!("http://{}", options.address),
+            "query": { "playerId": options.player, "sessionId": options.session },
+            "auth": options.token.as_ref().map(|token| json!({ "token": token })),
+            "localAddress": client_address(options.from, options.address),
         });
         line.send(&format!("open {opening}"));
         let received = stream::unfold(received, |mut received| async move {

@@ -189,13 +189,15 @@ fn split_effects(message: &str) -> impl Iterator<Item = &str> {
 
 /// Estimates when each line was written. With containers, the engine delays lines on their way to the reader.
 fn write_times(lines: &[(&LogLine, Value)]) -> Vec<Nanos> {
-    let lives = lines.chunk_by(|(before, _), (after, _)| before.start_number == after.start_number);
-    let of_life = |life: &[(&LogLine, Value)]| {
+    let lines_by_process =
+        lines.chunk_by(|(before, _), (after, _)| before.start_number == after.start_number);
+    let process_times = |process_lines: &[(&LogLine, Value)]| {
         let own = |json: &Value| times::since_epoch(json["timestamp"].as_str()?);
-        let logged: Vec<_> = life.iter().map(|(line, json)| (line.at, own(json))).collect();
+        let logged: Vec<_> =
+            process_lines.iter().map(|(line, json)| (line.at, own(json))).collect();
         times::times(&logged)
     };
-    lives.flat_map(of_life).collect()
+    lines_by_process.flat_map(process_times).collect()
 }
 
 impl LogSegment {

@@ -218,13 +218,13 @@ impl Replay {
         }
         self.matched.entry(session.to_owned()).or_default().push(room.to_owned());
         let opened = self.rooms.entry(room.to_owned()).or_default();
-        let of_seat = usize::from(seat == "seat=B");
-        let is_next = opened.opened == index && opened.seats.len() == of_seat;
-        let is_of_player = opened.players.get(of_seat).is_some_and(|player| {
+        let seat_index = usize::from(seat == "seat=B");
+        let is_next = opened.opened == index && opened.seats.len() == seat_index;
+        let is_seated_player = opened.players.get(seat_index).is_some_and(|player| {
             session.strip_prefix(player.as_str()).is_some_and(|rest| rest.starts_with(':'))
         });
         opened.seats.push(session.to_owned());
-        if !is_next || !is_of_player {
+        if !is_next || !is_seated_player {
             let what = format!("{session} was matched into {room} in the wrong entry or seat");
             self.add_violation(ModelRule::MatchAtomic, index, what);
         }

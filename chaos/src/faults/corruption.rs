@@ -101,8 +101,8 @@ pub(super) async fn bit_flip(injection: &mut Injection<'_>) -> Result<FaultOutco
     let via = (victim + 1) % injection.cluster.size();
     let new = injection.cluster.replace(victim, via).await?;
     injection.cluster.command_with_retry(via, &["cluster", "remove", &old_id.to_string()]).await?;
-    let is_replaced_in = |members: &[u64]| members.contains(&new) && !members.contains(&old_id);
-    let is_replaced = wait_for_members(injection, via, is_replaced_in).await;
+    let shows_replacement = |members: &[u64]| members.contains(&new) && !members.contains(&old_id);
+    let is_replaced = wait_for_members(injection, via, shows_replacement).await;
     Ok(FaultOutcome::installed_if(
         killed && is_replaced,
         "the node was not running, or its replacement is not a member",

@@ -79,12 +79,12 @@ impl FaultPlan {
     ) -> Self {
         let mut steps = Vec::new();
         for (stream, lanes) in overlap.groups() {
-            let of_group: Vec<Kind> =
+            let group_kinds: Vec<Kind> =
                 kinds.iter().copied().filter(|kind| lanes.contains(&kind.lane())).collect();
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             rng.set_stream(*stream);
             let pauses = if lanes.contains(&Lane::Redis) { REDIS_PAUSE_MS } else { PAUSE_MS };
-            steps.extend(plan_group(&of_group, pauses, length, &mut rng));
+            steps.extend(plan_group(&group_kinds, pauses, length, &mut rng));
         }
         steps.sort_by_key(|step| step.at);
         Self { seed, steps, overlap }
@@ -105,13 +105,13 @@ fn plan_group(
     length: Duration,
     rng: &mut ChaCha8Rng,
 ) -> Vec<PlannedFault> {
-    let (mut steps, mut deck, mut at) = (Vec::new(), Vec::new(), WARM_UP);
+    let (mut steps, mut remaining_kinds, mut at) = (Vec::new(), Vec::new(), WARM_UP);
     while !kinds.is_empty() {
-        if deck.is_empty() {
-            deck = kinds.to_vec();
-            deck.shuffle(rng);
+        if remaining_kinds.is_empty() {
+            remaining_kinds = kinds.to_vec();
+            remaining_kinds.shuffle(rng);
         }
-        let Some(kind) = deck.pop() else { break };
+        let Some(kind) = remaining_kinds.pop() else { break };
         let duration = Duration::from_millis(rng.random_range(DURATION_MS));
         let pause = Duration::from_millis(rng.random_range(pauses.clone()));
         if at + duration + ALLOWANCE > length {

@@ -80,9 +80,9 @@ impl History {
 /// killed process.
 pub(crate) fn read(dir: &Path) -> Result<Vec<HistoryLine>, HarnessError> {
     let text = std::fs::read_to_string(dir.join(FILE)).context("read the history")?;
-    let whole = text.rfind('\n').map_or("", |end| &text[..end]);
+    let complete_lines = text.rfind('\n').map_or("", |end| &text[..end]);
     let mut lines = Vec::new();
-    for (number, line) in whole.lines().enumerate() {
+    for (number, line) in complete_lines.lines().enumerate() {
         let read = serde_json::from_str(line);
         lines.push(read.context(&format!("read line {} of the history", number + 1))?);
     }

@@ -78,7 +78,7 @@ impl RunStats {
             evidence
                 .lifecycle_events
                 .iter()
-                .filter(|(at, _, life)| *at < end && wanted(life))
+                .filter(|(at, _, event)| *at < end && wanted(event))
                 .count()
         };
         let power = evidence.faults.iter().filter(|fault| fault.has_effect(FaultEffect::PowerCut));
@@ -89,9 +89,9 @@ impl RunStats {
         Self {
             kinds: summed.collect(),
             gaps: gaps(evidence),
-            kills: count_events(|life| matches!(life, LifecycleEvent::Killed)),
+            kills: count_events(|event| matches!(event, LifecycleEvent::Killed)),
             restarts: count_events(
-                |life| matches!(life, LifecycleEvent::Started { number, .. } if *number > 1),
+                |event| matches!(event, LifecycleEvent::Started { number, .. } if *number > 1),
             ),
             power_cuts: power.map(|fault| fault.nodes.len()).sum(),
             elections: terms.max().unwrap_or_default(),

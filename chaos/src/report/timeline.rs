@@ -49,7 +49,7 @@ impl Timeline {
         timeline.count(evidence);
         let nodes = 0..evidence.header.nodes;
         timeline.lives = nodes.clone().map(|node| lives(evidence, node)).collect();
-        timeline.standing = nodes.clone().map(|node| standing(evidence, node)).collect();
+        timeline.standing = nodes.clone().map(|node| status_changes(evidence, node)).collect();
         timeline.resident_mib = nodes.map(|node| resident(evidence, node)).collect();
         timeline.redis =
             evidence.mirror.iter().map(|sample| (seconds(sample.at), sample.up)).collect();
@@ -103,20 +103,20 @@ fn lives(evidence: &Evidence, node: usize) -> Vec<(f64, f64)> {
 }
 
 /// Returns a node's Raft status at each point where it changes.
-fn standing(evidence: &Evidence, node: usize) -> Vec<(f64, u64, bool, bool)> {
-    let of_node = evidence.samples.iter().filter(|(_, sampled_node, _)| *sampled_node == node);
-    let mut standing: Vec<(f64, u64, bool, bool)> = Vec::new();
-    for (at, _, status) in of_node {
+fn status_changes(evidence: &Evidence, node: usize) -> Vec<(f64, u64, bool, bool)> {
+    let node_samples = evidence.samples.iter().filter(|(_, sampled_node, _)| *sampled_node == node);
+    let mut changes: Vec<(f64, u64, bool, bool)> = Vec::new();
+    for (at, _, status) in node_samples {
         let leads = status.leader == Some(evidence.id_at(node, *at));
         let now = (status.term, leads, status.leader.is_some());
-        if standing.last().is_none_or(|(_, term, leads, led)| (*term, *leads, *led) != now) {
-            standing.push((seconds(*at), now.0, now.1, now.2));
+        if changes.last().is_none_or(|(_, term, leads, led)| (*term, *leads, *led) != now) {
+            changes.push((seconds(*at), now.0, now.1, now.2));
         }
     }
-    standing
+    changes
 }
 
 fn resident(evidence: &Evidence, node: usize) -> Vec<(f64, f64)> {
-    let of_node = evidence.resource_samples.iter().filter(|it| it.node == node);
-    of_node.map(|it| (seconds(it.at), it.resident_kib as f64 / 1024.0)).collect()
+    let node_samples = evidence.resource_samples.iter().filter(|it| it.node == node);
+    node_samples.map(|it| (seconds(it.at), it.resident_kib as f64 / 1024.0)).collect()
 }

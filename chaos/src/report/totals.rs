@@ -53,23 +53,23 @@ struct FaultTotals {
 
 impl RunTotals {
     /// Adds a run.
-    pub(crate) fn add(&mut self, seed: u64, verdict: Verdict, measures: &RunStats) {
+    pub(crate) fn add(&mut self, seed: u64, verdict: Verdict, stats: &RunStats) {
         self.runs += 1;
         match verdict {
             Verdict::Valid => self.valid += 1,
             Verdict::Invalid | Verdict::Unknown => self.others.push((seed, verdict)),
         }
-        self.kills += measures.kills;
-        self.power_cuts += measures.power_cuts;
-        self.restarts += measures.restarts;
-        self.elections += measures.elections;
-        self.battles += measures.battles;
-        for kind in measures.kinds.values() {
+        self.kills += stats.kills;
+        self.power_cuts += stats.power_cuts;
+        self.restarts += stats.restarts;
+        self.elections += stats.elections;
+        self.battles += stats.battles;
+        for kind in stats.kinds.values() {
             self.operations.ok += kind.ok;
             self.operations.fail += kind.fail;
             self.operations.info += kind.info;
         }
-        for gap in &measures.gaps {
+        for gap in &stats.gaps {
             let fault_totals = self.faults.entry(gap.kind.clone()).or_default();
             if gap.outcome == FaultOutcome::Installed {
                 fault_totals.installed += 1;
@@ -138,10 +138,10 @@ mod tests {
             gap(skipped, 900.0),
             gap(FaultOutcome::Installed, 100.0),
         ];
-        let measures = RunStats { gaps, kills: 2, power_cuts: 1, ..RunStats::default() };
+        let stats = RunStats { gaps, kills: 2, power_cuts: 1, ..RunStats::default() };
         let mut totals = RunTotals::default();
-        totals.add(7, Verdict::Valid, &measures);
-        totals.add(8, Verdict::Unknown, &measures);
+        totals.add(7, Verdict::Valid, &stats);
+        totals.add(8, Verdict::Unknown, &stats);
         assert_eq!((totals.kills, totals.power_cuts, totals.valid), (4, 2, 1));
         let page = totals.page();
         assert!(page.contains("| `kill-any` | 4 | 2 | 300 | 300 | 300 |"), "{page}");

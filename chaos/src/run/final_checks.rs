@@ -94,13 +94,13 @@ async fn converge(world: &WorkloadContext, phase: &str) {
 
 fn are_converged(statuses: &[(usize, RaftStatus)]) -> bool {
     let Some((_, first)) = statuses.first() else { return false };
-    let alike = |status: &RaftStatus| {
+    let agrees_with_first = |status: &RaftStatus| {
         status.ready
             && status.leader.is_some()
             && (status.leader, status.term) == (first.leader, first.term)
             && status.applied_index == first.applied_index
     };
-    statuses.iter().all(|(_, status)| alike(status))
+    statuses.iter().all(|(_, status)| agrees_with_first(status))
 }
 
 /// Plays a full battle between two new players on different nodes.
@@ -219,7 +219,7 @@ async fn check_mirror(world: &WorkloadContext) {
         let queue =
             HttpRequest::get(world.cluster.address(0), "/cluster/status").send(TIMEOUT).await;
         let queue = queue.ok().and_then(|it| it.body["stats"]["matchmaking"]["queueSize"].as_u64());
-        let alike = match (&queued, &applied, status, queue) {
+        let is_in_sync = match (&queued, &applied, status, queue) {
             (Ok(queued), Ok(Some(applied)), Some(status), Some(queue)) => {
                 queued.len() as u64 == queue && *applied >= status
             }
@@ -227,7 +227,7 @@ async fn check_mirror(world: &WorkloadContext) {
         };
         let description =
             format!("queued {queued:?}, of {queue:?}; applied {applied:?} of {status:?}");
-        if alike {
+        if is_in_sync {
             let took = format!("{:.3}", started_at.elapsed().as_secs_f64());
             record_observation(world, "mirror-alike", 0, "seconds", &took);
             return;

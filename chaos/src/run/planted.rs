@@ -56,8 +56,8 @@ impl PlantedBugConfig {
     /// Returns the violations of the bug's invariants in the evidence written so far.
     fn find_violations(self, dir: &Path) -> BTreeSet<String> {
         let Ok(evidence) = Evidence::read(dir) else { return BTreeSet::new() };
-        let of_bug = check::ALL.iter().filter(|check| self.violates.contains(&check.id));
-        let violations = of_bug.flat_map(|check| (check.examine)(&evidence).violations);
+        let bug_checks = check::ALL.iter().filter(|check| self.violates.contains(&check.id));
+        let violations = bug_checks.flat_map(|check| (check.examine)(&evidence).violations);
         violations.map(|violation| violation.what).collect()
     }
 }

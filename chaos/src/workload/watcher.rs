@@ -29,53 +29,54 @@ pub(super) struct SpectatedBattle {
 pub(super) async fn run(mut client: TestClient) {
     while !client.world.is_stopping() {
         let Some(guest) = client.create_guest().await else { continue };
-        let mut visit = PlayerSession::new(client, guest);
+        let mut session = PlayerSession::new(client, guest);
         let mut last = None;
         for _ in 0..BATTLES {
-            last = watch_one(&mut visit, last).await;
+            last = watch_one(&mut session, last).await;
         }
-        client = visit.close().await;
+        client = session.close().await;
     }
 }
 
 /// Spectates the most recently matched battle, if it differs from `before`. Returns its room id.
-async fn watch_one(visit: &mut PlayerSession, before: Option<String>) -> Option<String> {
+async fn watch_one(session: &mut PlayerSession, before: Option<String>) -> Option<String> {
     let started_at = Instant::now();
     let mut room = None;
     let mut watched: Option<SpectatedBattle> = None;
-    while !visit.client.world.is_stopping() && started_at.elapsed() < TIMEOUT {
-        if visit.socket.is_none() {
+    while !session.client.world.is_stopping() && started_at.elapsed() < TIMEOUT {
+        if session.socket.is_none() {
             watched = None;
-            if !visit.reconnect().await {
+            if !session.reconnect().await {
                 break;
             }
         }
         match (&mut watched, &room) {
             (Some(watched), _) => {
-                if let Some(event) = visit.next_event(EVENT_TIMEOUT).await {
-                    visit.watch(watched, &event);
+                if let Some(event) = session.next_event(EVENT_TIMEOUT).await {
+                    session.watch(watched, &event);
                 }
                 if watched.is_over {
                     return room;
                 }
             }
             (None, Some(room)) => {
-                watched = visit.spectate(room).await;
+                watched = session.spectate(room).await;
                 if watched.is_none() {
                     // The battle may have ended.
-                    visit.client.back_off().await;
+                    session.client.back_off().await;
                     break;
                 }
             }
             (None, None) => {
-                room = visit.client.world.last_match().filter(|room| Some(room) != before.as_ref());
-                visit.client.back_off().await;
+                room =
+                    session.client.world.last_match().filter(|room| Some(room) != before.as_ref());
+                session.client.back_off().await;
             }
         }
     }
     // Use a new connection for the next battle, because this one would keep receiving the current battle's events.
     if watched.is_some() {
-        visit.switch_node();
+        session.switch_node();
     }
     room.or(before)
 }

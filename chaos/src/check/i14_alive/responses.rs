@@ -61,10 +61,10 @@ pub(super) fn check_full_redis(evidence: &Evidence, findings: &mut Findings) {
 /// partitioned node retries for longer than clients wait.
 fn connected_during_partition(evidence: &Evidence, op: &Op) -> bool {
     let opens = matches!(op.call, Call::Connect { .. } | Call::Enter { .. });
-    let of_node =
+    let partitions_node =
         |fault: &Fault| fault.has_effect(FaultEffect::Partition) && fault.targets(op.node);
-    let meanwhile = |fault: &Fault| fault.begins <= op.returned && fault.ends >= op.invoked;
-    opens && evidence.faults.iter().any(|fault| of_node(fault) && meanwhile(fault))
+    let overlaps_op = |fault: &Fault| fault.begins <= op.returned && fault.ends >= op.invoked;
+    opens && evidence.faults.iter().any(|fault| partitions_node(fault) && overlaps_op(fault))
 }
 
 fn was_made_unresponsive(evidence: &Evidence, op: &Op) -> bool {
@@ -80,14 +80,14 @@ fn was_made_unresponsive(evidence: &Evidence, op: &Op) -> bool {
 /// of being refused.
 fn was_down(evidence: &Evidence, op: &Op) -> bool {
     let mut down = false;
-    for (at, node, life) in &evidence.lifecycle_events {
+    for (at, node, event) in &evidence.lifecycle_events {
         if *at > op.returned {
             break;
         }
         if *node != op.node {
             continue;
         }
-        match life {
+        match event {
             LifecycleEvent::Killed
             | LifecycleEvent::Stopped { .. }
             | LifecycleEvent::Died { .. } => down = true,

@@ -75,19 +75,19 @@ pub(super) fn tear(
     rng: &mut ChaCha8Rng,
 ) -> io::Result<Option<String>> {
     for (number, write) in writes.iter().enumerate().rev() {
-        let Some(cut) = choose_tear_offset(dir, write, rng)? else { continue };
-        let of_file = writes[..number].iter().filter(|before| before.file == write.file);
-        let with_former = rng.random_bool(0.5);
+        let Some(tear_offset) = choose_tear_offset(dir, write, rng)? else { continue };
+        let same_file_writes = writes[..number].iter().filter(|before| before.file == write.file);
+        let keeps_earlier_writes = rng.random_bool(0.5);
         let file = File::options().write(true).open(dir.join(&write.file))?;
         let mut earlier_writes = 0;
-        for before in of_file.filter(|_| with_former) {
+        for before in same_file_writes.filter(|_| keeps_earlier_writes) {
             file.write_all_at(&before.bytes, before.at)?;
             earlier_writes += 1;
         }
-        file.write_all_at(&write.bytes[..cut], write.at)?;
-        let (name, at, whole) = (write.file.display(), write.at, write.bytes.len());
+        file.write_all_at(&write.bytes[..tear_offset], write.at)?;
+        let (name, at, length) = (write.file.display(), write.at, write.bytes.len());
         let description = format!(
-            "{cut} of {whole} bytes at {at} of {name}, after {earlier_writes} earlier writes"
+            "{tear_offset} of {length} bytes at {at} of {name}, after {earlier_writes} earlier writes"
         );
         return Ok(Some(description));
     }
@@ -107,7 +107,8 @@ fn choose_tear_offset(
     let (first, last) = ((0..before.len()).find(differs), (0..before.len()).rfind(differs));
     let (Some(first), Some(last)) = (first, last) else { return Ok(None) };
     let anywhere: Vec<usize> = (first + 1..=last).collect();
-    let is_between_sectors = |cut: &&usize| (write.at + **cut as u64).is_multiple_of(SECTOR);
+    let is_between_sectors =
+        |tear_offset: &&usize| (write.at + **tear_offset as u64).is_multiple_of(SECTOR);
     let between: Vec<usize> = anywhere.iter().filter(is_between_sectors).copied().collect();
     let offsets = if between.is_empty() || rng.random_bool(0.5) { anywhere } else { between };
     Ok((!offsets.is_empty()).then(|| offsets[rng.random_range(0..offsets.len())]))

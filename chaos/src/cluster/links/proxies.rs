@@ -34,7 +34,7 @@ const SOURCE_BASE: Ipv4Addr = Ipv4Addr::new(127, 0, 77, 0);
 struct LinkFaults {
     conditions: BTreeMap<Link, LinkCondition>,
     /// Endpoints whose process is dead.
-    shut: BTreeSet<Endpoint>,
+    refusing: BTreeSet<Endpoint>,
 }
 
 /// State shared by all proxies.
@@ -124,16 +124,16 @@ impl NetworkBackend for Proxies {
     fn set_refusing(&self, end: Endpoint, is_dead: bool) {
         self.net.faults.send_modify(|faults| {
             if is_dead {
-                faults.shut.insert(end)
+                faults.refusing.insert(end)
             } else {
-                faults.shut.remove(&end)
+                faults.refusing.remove(&end)
             };
         });
     }
 
     fn affected_traffic(&self, links: &[Link]) -> u64 {
-        let hindered = self.net.affected_bytes.lock();
-        links.iter().filter_map(|link| hindered.get(link)).sum()
+        let affected_bytes = self.net.affected_bytes.lock();
+        links.iter().filter_map(|link| affected_bytes.get(link)).sum()
     }
 }
 
@@ -145,7 +145,7 @@ fn source(end: Endpoint) -> Option<Ipv4Addr> {
 }
 
 /// Returns the node that has this source address, if any.
-fn caller_at(address: IpAddr) -> Option<Endpoint> {
+fn node_with_address(address: IpAddr) -> Option<Endpoint> {
     let IpAddr::V4(address) = address else { return None };
     let end = Endpoint::Node(address.octets()[3].into());
     (source(end) == Some(address)).then_some(end)
@@ -163,7 +163,7 @@ async fn proxy(
     let mut connections = JoinSet::new();
     loop {
         // The sender outlives the proxies.
-        let open = faults.wait_for(|faults| !faults.shut.contains(&to)).await.is_ok();
+        let open = faults.wait_for(|faults| !faults.refusing.contains(&to)).await.is_ok();
         let listener = TcpListener::bind(("127.0.0.1", listen_port)).await;
         let (true, Ok(listener)) = (open, listener) else {
             tokio::time::sleep(BIND_RETRY_DELAY).await;
@@ -172,13 +172,14 @@ async fn proxy(
         loop {
             let accepted = tokio::select! {
                 accepted = listener.accept() => accepted,
-                _ = faults.wait_for(|faults| faults.shut.contains(&to)) => break,
+                _ = faults.wait_for(|faults| faults.refusing.contains(&to)) => break,
             };
             while connections.try_join_next().is_some() {}
             let Ok((caller, address)) = accepted else { continue };
             let net = net.clone();
             // An unidentified client uses the endpoint's link to itself, which never has faults.
-            let link = Link { from: from.or_else(|| caller_at(address.ip())).unwrap_or(to), to };
+            let link =
+                Link { from: from.or_else(|| node_with_address(address.ip())).unwrap_or(to), to };
             connections.spawn(async move {
                 // Ignore errors: the connection just breaks, as it would without the proxy.
                 let _ = proxy_connection(caller, target, link, &net).await;

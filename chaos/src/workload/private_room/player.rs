@@ -89,14 +89,14 @@ impl RoomPlayer {
 
     /// Creates the room, or joins it with its code. Returns false if the player has already left it, or time is up.
     async fn enter_room(&mut self) -> bool {
-        let visit = &mut self.fighter.visit;
-        if self.was_inside || self.plan.is_over(&visit.client.world) {
+        let session = &mut self.fighter.visit;
+        if self.was_inside || self.plan.is_over(&session.client.world) {
             // A battle may have started just as the player left.
             return !self.fighter.confirm_unmatched().await;
         }
         if self.creates_room {
             self.act(PrivateRoomAction::Open, &PrivateRoomState::default()).await;
-        } else if let Some(code) = self.plan.code(&mut visit.client).await {
+        } else if let Some(code) = self.plan.code(&mut session.client).await {
             self.act(
                 PrivateRoomAction::Join,
                 &PrivateRoomState { code, ..PrivateRoomState::default() },
@@ -116,22 +116,22 @@ impl RoomPlayer {
             self.fighter.visit.act(action, &private_room.code, &request, payload.as_ref()).await;
         // The events caused by an action arrive before its ack.
         let is_disconnected = self.fighter.drain_events().await;
-        let visit = &mut self.fighter.visit;
+        let session = &mut self.fighter.visit;
         match result.class {
             OutcomeClass::Info => {
                 self.pending_action = Some((action, request));
                 tokio::time::sleep(PAUSE).await;
             }
             OutcomeClass::Ok if action == PrivateRoomAction::Leave => {
-                let own = &visit.guest.player;
-                let started = visit
+                let own = &session.guest.player;
+                let started = session
                     .private_room
                     .as_ref()
                     .and_then(|private_room| battle_of(private_room, own));
                 let started = started
                     .filter(|room| !self.finished_battles.contains(*room))
                     .map(str::to_owned);
-                visit.private_room = None;
+                session.private_room = None;
                 // A battle that has already started must still be played after leaving the room.
                 if let Some(room) = started {
                     self.fighter.enter(room);
@@ -142,16 +142,16 @@ impl RoomPlayer {
                     tokio::time::sleep(PAUSE).await;
                 }
                 if !is_disconnected {
-                    visit.refresh_private_room().await;
+                    session.refresh_private_room().await;
                 }
             }
         }
     }
 
     fn payload(&self, action: PrivateRoomAction, private_room: &PrivateRoomState) -> Option<Value> {
-        let visit = &self.fighter.visit;
-        let team = || team::allowed(visit.client.team, CASUAL);
-        let own = &visit.guest.player;
+        let session = &self.fighter.visit;
+        let team = || team::allowed(session.client.team, CASUAL);
+        let own = &session.guest.player;
         match action {
             PrivateRoomAction::Open => {
                 let config =
@@ -182,8 +182,8 @@ impl RoomPlayer {
 
 /// Returns the battle that this player is currently playing in the private room, if any.
 fn battle_of<'a>(private_room: &'a PrivateRoomState, player: &String) -> Option<&'a str> {
-    let fights = private_room.status == "started" && private_room.players.contains(player);
-    private_room.battle.as_deref().filter(|_| fights)
+    let is_playing = private_room.status == "started" && private_room.players.contains(player);
+    private_room.battle.as_deref().filter(|_| is_playing)
 }
 
 /// Returns a player's next action in a waiting room, or `None` if the other player must act.

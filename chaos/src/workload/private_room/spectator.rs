@@ -11,7 +11,7 @@ use crate::workload::test_client::TestClient;
 use crate::workload::watcher::SpectatedBattle;
 
 struct RoomSpectator {
-    visit: PlayerSession,
+    session: PlayerSession,
     plan: Arc<RoomPlan>,
     was_inside: bool,
     /// The current or most recent spectated battle.
@@ -23,30 +23,30 @@ struct RoomSpectator {
 /// Joins the room, spectates its battles and leaves.
 pub(super) async fn run(mut client: TestClient, plan: Arc<RoomPlan>) {
     let Some(guest) = client.create_guest().await else { return };
-    let visit = PlayerSession::new(client, guest);
+    let session = PlayerSession::new(client, guest);
     let mut spectator =
-        RoomSpectator { visit, plan, was_inside: false, watched: None, pending_action: None };
+        RoomSpectator { session, plan, was_inside: false, watched: None, pending_action: None };
     while spectator.step().await {}
-    spectator.visit.close().await;
+    spectator.session.close().await;
 }
 
 impl RoomSpectator {
     /// Performs one step. Returns false once the spectator has finished.
     async fn step(&mut self) -> bool {
-        if self.visit.socket.is_none() {
-            if !self.visit.reconnect().await {
+        if self.session.socket.is_none() {
+            if !self.session.reconnect().await {
                 return false;
             }
             // After reconnecting, a spectator has to join the battle again.
             self.watched = self.watched.take().filter(|watched| watched.is_over);
-            self.visit.refresh_private_room().await;
+            self.session.refresh_private_room().await;
         }
-        let is_over = self.plan.is_over(&self.visit.client.world);
-        let Some(private_room) = self.visit.private_room.clone() else {
+        let is_over = self.plan.is_over(&self.session.client.world);
+        let Some(private_room) = self.session.private_room.clone() else {
             if self.was_inside || is_over {
                 return false;
             }
-            if let Some(code) = self.plan.code(&mut self.visit.client).await {
+            if let Some(code) = self.plan.code(&mut self.session.client).await {
                 self.act(PrivateRoomAction::Watch, &code).await;
             }
             return true;
@@ -60,16 +60,16 @@ impl RoomSpectator {
         } else if let Some(battle) = private_room.battle.filter(|room| Some(room) != last)
             && private_room.status == "started"
         {
-            self.watched = self.visit.spectate(&battle).await;
+            self.watched = self.session.spectate(&battle).await;
             if self.watched.is_none() {
                 // The battle may have ended.
                 self.pause().await;
-                self.visit.refresh_private_room().await;
+                self.session.refresh_private_room().await;
             }
         } else {
-            match (self.visit.next_event(IDLE_POLL_AFTER).await, &mut self.watched) {
-                (None, _) => self.visit.refresh_private_room().await,
-                (Some(event), Some(watched)) => self.visit.watch(watched, &event),
+            match (self.session.next_event(IDLE_POLL_AFTER).await, &mut self.watched) {
+                (None, _) => self.session.refresh_private_room().await,
+                (Some(event), Some(watched)) => self.session.watch(watched, &event),
                 (Some(_), None) => {}
             }
         }
@@ -79,14 +79,14 @@ impl RoomSpectator {
     async fn act(&mut self, action: PrivateRoomAction, code: &str) {
         let request = match self.pending_action.take() {
             Some((previous, request)) if previous == action => request,
-            _ => self.visit.client.new_request_id(),
+            _ => self.session.client.new_request_id(),
         };
         let payload = (action == PrivateRoomAction::Watch).then(|| json!({ "roomCode": code }));
-        let result = self.visit.act(action, code, &request, payload.as_ref()).await;
+        let result = self.session.act(action, code, &request, payload.as_ref()).await;
         match result.class {
             OutcomeClass::Info => self.pending_action = Some((action, request)),
             OutcomeClass::Fail => {}
-            OutcomeClass::Ok => return self.visit.refresh_private_room().await,
+            OutcomeClass::Ok => return self.session.refresh_private_room().await,
         }
         self.pause().await;
     }
@@ -95,9 +95,9 @@ impl RoomSpectator {
     /// disconnect.
     async fn pause(&mut self) {
         tokio::time::sleep(PAUSE).await;
-        while let Some(event) = self.visit.try_next_event() {
+        while let Some(event) = self.session.try_next_event() {
             if let Some(watched) = &mut self.watched {
-                self.visit.watch(watched, &event);
+                self.session.watch(watched, &event);
             }
         }
     }

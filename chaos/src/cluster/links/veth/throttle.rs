@@ -103,8 +103,8 @@ fn class(interface: &str, from: Endpoint, address: &str, rate: u64) -> [String; 
 
 /// Parses a class's `overlimits` counter from the output of `tc`.
 fn over_limit(output: &str, id: &str) -> u64 {
-    let of_class = output.split("class htb ").find(|class| class.starts_with(&format!("{id} ")));
-    let count = of_class.and_then(|class| {
+    let class_stats = output.split("class htb ").find(|class| class.starts_with(&format!("{id} ")));
+    let count = class_stats.and_then(|class| {
         let (_, after) = class.split_once("overlimits ")?;
         after.split_whitespace().next()?.parse().ok()
     });
