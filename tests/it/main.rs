@@ -56,6 +56,7 @@ mod restart;
 mod retry;
 mod sessions;
 mod settings;
+mod shared_address;
 mod tabs;
 mod tokens;
 mod traces;

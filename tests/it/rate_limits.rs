@@ -117,3 +117,23 @@ async fn connections_are_limited_per_ip_address() {
     let dialled = async || dial(9).await.is_ok();
     eventually("the closed connection's slot to be released", dialled, |is_open| *is_open).await;
 }
+
+#[tokio::test]
+async fn animation_over_the_limit_is_acked_as_disabled() {
+    let limited = Server::with("EVENT_LIMITS", "startAnimation=1");
+    let server = limited.env("SOCKET_OVERRUNS_MAX", "1000").start().await;
+    let (id, client) = connected_guest(&server).await;
+    let animation = [json!({"source": "skill", "expectedDuration": 1000, "ownerId": id})];
+    for _ in 0..20 {
+        assert_eq!(client.ok("startAnimation", &animation).await, "disabled");
+    }
+}
+
+#[tokio::test]
+async fn handshake_over_the_address_limit_is_rejected_as_rate_limited() {
+    let server = Server::with("ADDRESS_EVENTS_PER_SECOND", "2").start().await;
+    let id = guest(&server).await;
+    let dial = async || ClientBuilder::player(&server, &id).try_open().await.err();
+    let error = eventually("a rejection", dial, Option::is_some).await;
+    assert_eq!(error.as_deref(), Some("RATE_LIMIT_EXCEEDED"));
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serverv2_base::system::open_files::CONNECTIONS_DEFAULT;
 use serverv2_gateway::socketio::admission::CONNECT_ATTEMPTS_MAX;
 use serverv2_gateway::socketio::arguments::EVENT_BYTES_MAX;
-use serverv2_gateway::socketio::guesses::GUESSES_MAX;
+use serverv2_gateway::socketio::guesses::{ADDRESS_GUESSES_MAX, PLAYER_GUESSES_MAX};
 use serverv2_gateway::socketio::heartbeat::PONG_TIMEOUT_MS;
 use serverv2_gateway::socketio::inbox::{BYTES_PER_TOKEN, INBOX_MAX, UNHANDLED_PER_TOKEN};
 use serverv2_gateway::socketio::interceptor::UPGRADE_TIMEOUT;
@@ -67,8 +67,11 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Time without a response to `ping`", time(Duration::from_millis(PONG_TIMEOUT_MS)),
             "each `ping` is answered immediately",
             "the client is disconnected"),
-        ("Distinct unknown room codes from one IP address in 10 min", count(GUESSES_MAX),
+        ("Distinct unknown room codes of one player in 10 min", count(PLAYER_GUESSES_MAX),
             "a typo or two",
-            "`ROOM_NOT_FOUND` for every code"),
+            "`RATE_LIMIT_EXCEEDED` for every code"),
+        ("Unknown room codes of all players at one IP address in 10 min", count(ADDRESS_GUESSES_MAX),
+            "600 for 300 players with two typos each",
+            "`RATE_LIMIT_EXCEEDED` for every code"),
     ]
 }

@@ -793,7 +793,7 @@ export interface ServerEvents {
   /** The connection was refused. */
   connect_error: (argument: {
     /** Why. */
-    message: "PLAYER_ID_REQUIRED" | "PLAYER_NOT_FOUND" | "TOKEN_REQUIRED_FOR_REGISTERED_USER" | "INVALID_TOKEN" | "TOKEN_BLACKLISTED" | "PLAYER_ID_TOKEN_MISMATCH" | "AUTHENTICATION_ERROR" | "BANNED"
+    message: "PLAYER_ID_REQUIRED" | "PLAYER_NOT_FOUND" | "TOKEN_REQUIRED_FOR_REGISTERED_USER" | "INVALID_TOKEN" | "TOKEN_BLACKLISTED" | "PLAYER_ID_TOKEN_MISMATCH" | "AUTHENTICATION_ERROR" | "BANNED" | "RATE_LIMIT_EXCEEDED"
   }) => void
   /** An opponent was found. */
   matchSuccess: (argument: {

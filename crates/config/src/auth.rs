@@ -27,6 +27,12 @@ pub struct AuthSettings {
     pub rate_email: u32,
     /// Rate limit for `/cluster/assign`, in requests per client per minute. 0 means no limit.
     pub rate_assign: u32,
+    /// Whether the operator set `rate_auth`. It then applies alone, without the limits on new guests and per player.
+    pub has_explicit_rate_auth: bool,
+    /// Whether the operator set `rate_email`. It then applies alone, without the limit per player.
+    pub has_explicit_rate_email: bool,
+    /// Whether the operator set the limit on verification codes per IP address. There is then no limit per player.
+    pub has_explicit_codes_per_ip: bool,
     /// Proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<Network>,
 }

@@ -224,15 +224,16 @@ const CORE: &[Setting] = &[
             emails(v).map(|v| s.auth.admin_emails = v)
         }),
         "Players who have linked one of these email addresses are admins."),
-    row("RATE_LIMIT_AUTH", "rate-limit-auth", AUTH, ByMode { dev: "0", run: "50" },
+    row("RATE_LIMIT_AUTH", "rate-limit-auth", AUTH, ByMode { dev: "0", run: "3000" },
         number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_auth = n as u32),
-        "Rate limit per client for /api/v1/auth."),
-    row("RATE_LIMIT_EMAIL", "rate-limit-email", AUTH, ByMode { dev: "0", run: "20" },
+        "Rate limit per client IP address for /api/v1/auth. If not set, `run` also limits new guests and each \
+         player's requests."),
+    row("RATE_LIMIT_EMAIL", "rate-limit-email", AUTH, ByMode { dev: "0", run: "1500" },
         number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_email = n as u32),
-        "Rate limit per client for /api/v1/email."),
-    row("RATE_LIMIT_ASSIGN", "rate-limit-assign", AUTH, ByMode { dev: "0", run: "60" },
+        "Rate limit per client IP address for /api/v1/email. If not set, `run` also limits each player's requests."),
+    row("RATE_LIMIT_ASSIGN", "rate-limit-assign", AUTH, ByMode { dev: "0", run: "1500" },
         number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_assign = n as u32),
-        "Rate limit per client for /api/v1/cluster/assign."),
+        "Rate limit per client IP address for /api/v1/cluster/assign."),
     row("TRUST_PROXY", "trust-proxy", AUTH, Unset("none"),
         list("IP addresses and networks like 10.0.0.0/8", |s, v| {
             networks(v).map(|v| s.auth.trusted_proxies = v)

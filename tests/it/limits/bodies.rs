@@ -5,8 +5,8 @@ use std::sync::Mutex;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use futures::FutureExt;
 use futures::future::join_all;
+use futures::{FutureExt, StreamExt};
 use hyper::StatusCode;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -170,7 +170,8 @@ async fn searches(server: &Server, max: usize) {
 }
 
 async fn rates(server: &Server, path: &str, max: usize) {
-    let responses = join_all((0..=max).map(|_| Http::get(server, path).send())).await;
+    let requests = futures::stream::iter(0..=max).map(|_| Http::get(server, path).send());
+    let responses: Vec<HttpResponse> = requests.buffer_unordered(32).collect().await;
     let rejected: Vec<_> = responses.iter().filter(|response| response.status == 429).collect();
     assert_eq!(rejected.len(), 1, "exactly one request must be rejected");
     rejected[0].assert_error(429, "RATE_LIMIT_EXCEEDED", None);

@@ -9,6 +9,25 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "Time for which a client reads none of a response",
         "client_that_stops_reading_is_disconnected",
     ),
+    ("New guests from one IP address in 60 s", "guest_flood_does_not_lock_out_existing_players"),
+    ("New guests from one IP address in an hour", "new_guests_are_limited_per_minute_and_per_hour"),
+    (
+        "Requests of one player to `/auth` in 60 s",
+        "player_over_a_limit_does_not_lock_out_others_at_the_address",
+    ),
+    (
+        "Lookups of one player with `check-player` in 60 s",
+        "player_over_a_limit_does_not_lock_out_others_at_the_address",
+    ),
+    (
+        "Requests of one player to `/email` in 60 s",
+        "player_over_a_limit_does_not_lock_out_others_at_the_address",
+    ),
+    ("Verification codes for one player in an hour", "verification_codes_are_limited_per_player"),
+    (
+        "Unknown room codes of all players at one IP address in 10 min",
+        "guesses_of_many_players_block_their_address",
+    ),
     ("IP addresses tracked for rate limits", "number_of_tracked_clients_is_bounded"),
     (
         "Sockets of one node, until their close is in the Raft log",

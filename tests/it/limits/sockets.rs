@@ -24,7 +24,7 @@ pub(super) const CHECKS: LimitChecks = &[
     ("Unknown events and `pong`s that count as one event", |server, max| {
         unknown_events(server, max).boxed()
     }),
-    ("Distinct unknown room codes from one IP address in 10 min", |server, max| {
+    ("Distinct unknown room codes of one player in 10 min", |server, max| {
         room_codes(server, max).boxed()
     }),
 ];
@@ -170,7 +170,7 @@ async fn room_codes(server: &Server, max: usize) {
     }
     assert_eq!(look_up(room.clone()).await["status"], "SUCCESS");
     look_up(json!("000000")).await;
-    assert_eq!(look_up(room).await["code"], "ROOM_NOT_FOUND");
+    assert_eq!(look_up(room).await["code"], "RATE_LIMIT_EXCEEDED");
 }
 
 /// Checks the documented limit of two polling sessions per allowed connection.

@@ -272,7 +272,8 @@ pub(super) const ROWS: &[Setting] = &[
     row("EMAIL_CODES_PER_ADDRESS", "email-codes-per-address", MAIL, Always("5"),
         number("; 0 means no limit", 0, 1_000, |s, n| s.mail.codes_per_address = n as u32),
         "Maximum number of verification codes per email address per hour, across all nodes."),
-    row("EMAIL_CODES_PER_IP", "email-codes-per-ip", MAIL, Always("20"),
+    row("EMAIL_CODES_PER_IP", "email-codes-per-ip", MAIL, Always("600"),
         number("; 0 means no limit", 0, 100_000, |s, n| s.mail.codes_per_ip = n as u32),
-        "Maximum number of verification code requests per client IP address (IPv6: one /64) per hour, across all nodes."),
+        "Maximum number of verification code requests per client IP address (IPv6: one /64) per hour, across all \
+         nodes. If not set, each player's codes are also limited."),
 ];

@@ -26,7 +26,9 @@ use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::disconnector::Disconnector;
 use crate::sockets::rate_limiter::RateSubject;
 use crate::sockets::sessions::PendingSession;
-use crate::sockets::socket::{AdmittedClient, HeartbeatTracker, LocalSocket, Responder};
+use crate::sockets::socket::{
+    AdmittedClient, HeartbeatTracker, LocalSocket, NO_ANIMATION, Responder,
+};
 use crate::sockets::wire::{
     AckError, Envelope, HandshakeAuth, HandshakeError, RateLimitWarning, unavailable_error,
 };
@@ -114,7 +116,7 @@ impl Gateway {
         let address = client::address(socket.req_parts(), &self.settings.trusted_proxies);
         let from = address.map(RateSubject::Address);
         if from.is_some_and(|from| !self.rate_limiter.check(from, HANDSHAKE_TOKENS).is_served()) {
-            return Err(HandshakeError::AuthenticationError);
+            return Err(HandshakeError::RateLimited);
         }
         if bans::find(&self.cluster, None, address).is_some() {
             return Err(HandshakeError::Banned);
@@ -355,9 +357,13 @@ fn receive(
         Admission::Queued => {}
         Admission::Rejected(InboundEvent { event, ack, .. }) => {
             counters.rejected();
-            let refusal = AckError::new(event.error_code(), "RATE_LIMIT_EXCEEDED");
+            let answer = if event == Event::StartAnimation {
+                Envelope::Success { data: Some(NO_ANIMATION) }
+            } else {
+                Envelope::Error(AckError::new(event.error_code(), "RATE_LIMIT_EXCEEDED"))
+            };
             // A full outbox here means a flood, and the next event will disconnect the socket.
-            let _ = ack.send(&Envelope::<()>::Error(refusal));
+            let _ = ack.send(&answer);
         }
         Admission::Flood => disconnect_flooder(inlet, disconnector, io),
     }

@@ -1,59 +1,95 @@
 //! Protects room codes, which are short because people type them, against brute-force guessing.
 //!
-//! Distinct unknown codes are counted per IP address (IPv6: per network). Once a client exceeds the limit, it finds no
-//! rooms other than its own until the window ends. Repeating the same code counts only once, because a client whose
-//! room has closed does that.
+//! Distinct unknown codes are counted per player at each IP address (IPv6: per network). Guest accounts are free, so
+//! the address as a whole has a limit too, which is high enough for the typos of hundreds of players. A client that has
+//! reached either limit can look up no room other than its own until the address's window ends. Repeating the same code
+//! counts only once, because a client whose room has closed does that.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use serverv2_machine::PrivateRoomCode;
+use serverv2_machine::{PlayerId, PrivateRoomCode};
 
 use crate::net::client::limit_key;
 
-/// Maximum number of distinct unknown codes per window.
-pub const GUESSES_MAX: usize = 30;
+/// Maximum number of distinct unknown codes of one player per window.
+pub const PLAYER_GUESSES_MAX: usize = 30;
+/// Maximum sum of the players' unknown codes at one IP address per window.
+pub const ADDRESS_GUESSES_MAX: usize = 1_500;
 const WINDOW: Duration = Duration::from_secs(600);
-/// Maximum number of tracked addresses. Further addresses are not tracked until a window expires.
-const ADDRESSES_MAX: usize = 50_000;
+/// Maximum number of codes stored for all addresses. Further codes are not counted until a window expires.
+const STORED_MAX: usize = 200_000;
+/// Interval between removals of expired windows.
+const SWEEP_PERIOD: Duration = Duration::from_secs(10);
 
-/// Failed room code lookups by IP address. Each node counts separately.
+/// Failed room code lookups by IP address and player. Each node counts separately.
 #[derive(Default)]
-pub(super) struct RoomCodeGuesses(Mutex<HashMap<IpAddr, GuessWindow>>);
+pub(super) struct RoomCodeGuesses(Mutex<GuessTable>);
+
+#[derive(Default)]
+struct GuessTable {
+    windows: HashMap<IpAddr, GuessWindow>,
+    /// Number of codes in all windows.
+    stored: usize,
+    swept: Option<Instant>,
+}
 
 struct GuessWindow {
     since: Instant,
-    codes: BTreeSet<PrivateRoomCode>,
+    codes: BTreeMap<PlayerId, BTreeSet<PrivateRoomCode>>,
+    /// Number of codes of all players.
+    total: usize,
+}
+
+impl GuessWindow {
+    fn is_open(&self, now: Instant) -> bool {
+        now.saturating_duration_since(self.since) < WINDOW
+    }
+
+    fn blocks(&self, player: PlayerId) -> bool {
+        self.total >= ADDRESS_GUESSES_MAX
+            || self.codes.get(&player).is_some_and(|codes| codes.len() >= PLAYER_GUESSES_MAX)
+    }
 }
 
 impl RoomCodeGuesses {
-    /// Returns whether the address has reached the limit.
-    pub(super) fn is_blocked(&self, address: &str) -> bool {
+    /// Returns whether the player or their address has reached its limit.
+    pub(super) fn is_blocked(&self, address: &str, player: PlayerId) -> bool {
         let Ok(from) = address.parse().map(limit_key) else { return false };
-        let windows = self.0.lock();
-        let window = windows.get(&from).filter(|window| window.since.elapsed() < WINDOW);
-        window.is_some_and(|window| window.codes.len() >= GUESSES_MAX)
+        let table = self.0.lock();
+        let window = table.windows.get(&from);
+        window.is_some_and(|window| window.is_open(Instant::now()) && window.blocks(player))
     }
 
     /// Records a lookup of an unknown code.
-    pub(super) fn record_miss(&self, address: &str, code: &PrivateRoomCode) {
-        let Ok(from) = address.parse().map(limit_key) else { return };
-        let mut windows = self.0.lock();
-        if windows.len() >= ADDRESSES_MAX && !windows.contains_key(&from) {
-            windows.retain(|_, window| window.since.elapsed() < WINDOW);
-            if windows.len() >= ADDRESSES_MAX {
-                return;
-            }
+    pub(super) fn record_miss(&self, address: &str, player: PlayerId, code: &PrivateRoomCode) {
+        if let Ok(from) = address.parse().map(limit_key) {
+            self.0.lock().record(from, player, code, Instant::now());
         }
-        let fresh = || GuessWindow { since: Instant::now(), codes: BTreeSet::new() };
-        let window = windows.entry(from).or_insert_with(fresh);
-        if window.since.elapsed() >= WINDOW {
+    }
+}
+
+impl GuessTable {
+    fn record(&mut self, from: IpAddr, player: PlayerId, code: &PrivateRoomCode, now: Instant) {
+        if self.swept.is_none_or(|at| now.saturating_duration_since(at) >= SWEEP_PERIOD) {
+            self.swept = Some(now);
+            self.windows.retain(|_, window| window.is_open(now));
+            self.stored = self.windows.values().map(|window| window.total).sum();
+        }
+        if self.stored >= STORED_MAX {
+            return;
+        }
+        let fresh = || GuessWindow { since: now, codes: BTreeMap::new(), total: 0 };
+        let window = self.windows.entry(from).or_insert_with(fresh);
+        if !window.is_open(now) {
+            self.stored -= window.total;
             *window = fresh();
         }
-        if window.codes.len() < GUESSES_MAX {
-            window.codes.insert(code.clone());
+        if !window.blocks(player) && window.codes.entry(player).or_default().insert(code.clone()) {
+            window.total += 1;
+            self.stored += 1;
         }
     }
 }
@@ -62,27 +98,46 @@ impl RoomCodeGuesses {
 mod tests {
     use super::*;
 
+    const HERE: &str = "192.0.2.1";
+
     fn code(number: usize) -> PrivateRoomCode {
         format!("A{number:05}").parse().unwrap()
     }
 
-    #[test]
-    fn distinct_codes_block_an_address_but_repeats_do_not() {
-        let guesses = RoomCodeGuesses::default();
-        (0..1_000).for_each(|_| guesses.record_miss("192.0.2.1", &code(7)));
-        assert!(!guesses.is_blocked("192.0.2.1"));
-        (0..GUESSES_MAX).for_each(|number| guesses.record_miss("192.0.2.1", &code(number)));
-        assert!(guesses.is_blocked("192.0.2.1"));
-        assert!(!guesses.is_blocked("192.0.2.2"));
+    fn player(number: usize) -> PlayerId {
+        format!("p{number:-<20}").parse().unwrap()
     }
 
     #[test]
-    fn ipv6_addresses_in_one_network_share_a_limit() {
+    fn distinct_codes_block_a_player_but_repeats_do_not() {
         let guesses = RoomCodeGuesses::default();
-        for number in 0..GUESSES_MAX {
-            guesses.record_miss(&format!("2001:db8::{number:x}"), &code(number));
+        (0..1_000).for_each(|_| guesses.record_miss(HERE, player(0), &code(7)));
+        assert!(!guesses.is_blocked(HERE, player(0)));
+        for number in 0..2 * ADDRESS_GUESSES_MAX {
+            guesses.record_miss(HERE, player(0), &code(number));
         }
-        assert!(guesses.is_blocked("2001:db8::ffff"));
-        assert!(!guesses.is_blocked("2001:db9::1"));
+        assert!(guesses.is_blocked(HERE, player(0)));
+        assert!(!guesses.is_blocked(HERE, player(1)), "one player cannot block the address");
+        assert!(!guesses.is_blocked("192.0.2.2", player(0)), "a stranger cannot block the player");
+    }
+
+    #[test]
+    fn guesses_of_many_players_block_their_address() {
+        let guesses = RoomCodeGuesses::default();
+        for number in 0..ADDRESS_GUESSES_MAX {
+            let address = format!("2001:db8::{number:x}");
+            assert!(!guesses.is_blocked(&address, player(number)));
+            guesses.record_miss(&address, player(number), &code(number));
+        }
+        assert!(guesses.is_blocked("2001:db8::ffff", player(ADDRESS_GUESSES_MAX)));
+        assert!(!guesses.is_blocked("2001:db9::1", player(0)));
+    }
+
+    #[test]
+    fn expired_windows_are_removed() {
+        let (mut table, start) = (GuessTable::default(), Instant::now());
+        table.record([192, 0, 2, 1].into(), player(0), &code(0), start);
+        table.record([192, 0, 2, 2].into(), player(0), &code(0), start + WINDOW);
+        assert_eq!((table.windows.len(), table.stored), (1, 1));
     }
 }

@@ -168,11 +168,11 @@ impl Gateway {
             let private_room = machine.private_room(&code)?;
             Some(private_room.config.password.map(|password| password.salt))
         });
-        if salt.value.is_none() {
-            self.guesses.record_miss(&socket.address, &code);
+        if self.guesses.is_blocked(&socket.address, session.player) {
+            return Err(errors::too_many_guesses());
         }
-        if self.guesses.is_blocked(&socket.address) {
-            return Err(unknown());
+        if salt.value.is_none() {
+            self.guesses.record_miss(&socket.address, session.player, &code);
         }
         let password_text = payload.get("password").and_then(Json::as_str);
         let hash =
@@ -274,19 +274,21 @@ impl Gateway {
         // Clients treat this ack as an update, so it must not overtake earlier notifications.
         self.wait_until_delivered(found.index).await;
         let address = &req.socket.address;
+        let is_blocked = self.guesses.is_blocked(address, session.player);
         match found.value {
             Some(private_room) if private_room.member(session).is_some() => {
                 req.responder.success(PrivateRoomInfo::new(&private_room, Some(session)));
             }
-            Some(private_room) if !self.guesses.is_blocked(address) => {
+            Some(private_room) if !is_blocked => {
                 req.responder.success(PrivateRoomInfo::new(&private_room, None));
             }
             // After an error a client keeps polling forever; after null it forgets the room.
             None if self.legacy_rooms.was_in(session.player, &code) => {
                 req.responder.success(Json::Null);
             }
+            _ if is_blocked => req.responder.reject(errors::too_many_guesses()),
             _ => {
-                self.guesses.record_miss(address, &code);
+                self.guesses.record_miss(address, session.player, &code);
                 req.responder.reject(unknown());
             }
         }

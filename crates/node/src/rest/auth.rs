@@ -20,6 +20,7 @@ use utoipa::ToSchema;
 use super::App;
 use super::body::{self, BodyFields};
 use super::error::{ApiError, ErrorBody, Success};
+use super::rate::{self, PlayerLimit};
 use super::tokens::AuthResult;
 use super::{guard, idempotency, responses};
 
@@ -140,6 +141,7 @@ pub(super) async fn check_player(
     Path(id): Path<String>,
 ) -> Result<Response, ApiError> {
     let player = guard::player(&app, &id).await?;
+    rate::count_player(&app, PlayerLimit::Lookups, player.id)?;
     let checked = Checked {
         player_id: player.id.as_str(),
         player_name: &player.name,

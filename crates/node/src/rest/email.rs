@@ -26,6 +26,7 @@ use super::App;
 use super::body::{self, BodyFields};
 use super::error::{ApiError, ErrorBody, json};
 use super::player_row::PlayerRow;
+use super::rate::{self, PlayerLimit};
 use super::tokens::AuthResult;
 use super::{guard, responses};
 
@@ -78,7 +79,7 @@ struct MessageResponse {
         (
             status = 429, body = EmailTooOften,
             description = "The last code is less than 60 seconds old, or too many were sent in one hour. `RATE_LIMIT_EXCEEDED`: \
-             too many requests from this IP address in one minute."
+             too many requests from this IP address or player."
         ),
         (
             status = 500, body = EmailRefusal,
@@ -103,6 +104,9 @@ pub(super) async fn send_code(
         }
         Purpose::Bind => Some(guard::smart(&app, &parts.headers, &parts.uri, &body).await?),
     };
+    if let Some(player) = &player {
+        rate::count_player(&app, PlayerLimit::Codes, player.id)?;
+    }
     let code = generate_code();
     let mail = &app.settings.mail;
     let create = NewCode {

@@ -24,6 +24,7 @@ use serverv2_stores::credentials::Claims;
 
 use super::body::{BodyFields, FieldValue};
 use super::error::ApiError;
+use super::rate::{self, PlayerLimit};
 use super::{App, shared_limits};
 
 #[derive(Default, Deserialize)]
@@ -98,9 +99,10 @@ async fn check_token_owner(
     ))
 }
 
-/// Checks that an authenticated player is not banned and is within their request limit, which REST shares with all
-/// their sockets.
+/// Checks that an authenticated player is not banned and is within their request limits: that of the route, and the
+/// one that REST shares with all their sockets.
 fn check_limit_and_ban(app: &App, player: PlayerId) -> Result<(), ApiError> {
+    rate::count_player(app, PlayerLimit::Requests, player)?;
     shared_limits::count(app, RateSubject::Player(player))?;
     bans::find(&app.cluster, Some(player), None).map_or(Ok(()), |ban| Err(ApiError::banned(&ban)))
 }

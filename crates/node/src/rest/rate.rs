@@ -1,7 +1,12 @@
 //! Per-client rate limits (contract 1.5): a fixed window per router and IP address, which starts with the first
 //! request. Unlike in the Node server, each router has its own counters.
+//!
+//! The default limits are high enough for hundreds of players behind one IP address, so narrower limits on new guests
+//! and on each player apply with them. A request that a narrower limit rejects does not count for its address, which
+//! keeps one client from locking out the others. A player is counted separately at each address, so a stranger
+//! elsewhere cannot use up their allowance. A limit that the operator has set applies alone.
 
-use std::collections::{HashMap, VecDeque};
+use std::cell::Cell;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,35 +16,106 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::Response;
-use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_config::AuthSettings;
 use serverv2_gateway::net::client;
+use serverv2_machine::PlayerId;
 use utoipa::ToSchema;
 
 use super::App;
-use super::error::json;
+use super::error::{ApiError, json};
 use super::responses::always_false;
 
-const WINDOW: Duration = Duration::from_secs(60);
-/// Maximum number of clients tracked. Beyond it, the oldest window is evicted.
-pub const CLIENTS_MAX: usize = 100_000;
+mod window;
 
-/// This process's rate limiters, one per router.
+use window::WindowLimiter;
+
+const MINUTE: Duration = Duration::from_secs(60);
+const HOUR: Duration = Duration::from_secs(3_600);
+const CREATE_GUEST: &str = "/api/v1/auth/create-guest";
+
+/// Maximum number of clients tracked per limit. Beyond it, the oldest window is evicted.
+pub const CLIENTS_MAX: usize = 100_000;
+/// Maximum number of guests created from one IP address in a minute.
+pub const GUESTS_PER_MINUTE: u32 = 600;
+/// Maximum number of guests created from one IP address in an hour. Accounts are kept, so this limits their growth.
+pub const GUESTS_PER_HOUR: u32 = 3_000;
+/// Maximum number of one player's requests to `/auth` in a minute.
+pub const PLAYER_AUTH_PER_MINUTE: u32 = 50;
+/// Maximum number of one player's requests to `/email` in a minute.
+pub const PLAYER_EMAIL_PER_MINUTE: u32 = 20;
+/// Maximum number of verification codes that one player requests in an hour.
+pub const PLAYER_CODES_PER_HOUR: u32 = 20;
+/// Maximum number of lookups of one player in a minute. It is high because anyone can look up any player, and a client
+/// whose lookup fails replaces its account with a new guest.
+pub const LOOKUPS_PER_MINUTE: u32 = 600;
+
+/// A group of routes that share a limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RouteGroup {
+    Auth,
+    Email,
+    Assign,
+}
+
+impl RouteGroup {
+    fn of(path: &str) -> Option<Self> {
+        let under = |root: &str| {
+            let rest = path.strip_prefix(root);
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+        if under("/api/v1/auth") {
+            Some(Self::Auth)
+        } else if under("/api/v1/email") {
+            Some(Self::Email)
+        } else {
+            (path == "/api/v1/cluster/assign").then_some(Self::Assign)
+        }
+    }
+}
+
+/// What a route counts for a player.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum PlayerLimit {
+    /// A request that is authenticated as the player.
+    Requests,
+    /// A lookup of the player, by anyone.
+    Lookups,
+    /// A verification code. It counts only if the request succeeds.
+    Codes,
+}
+
+/// This process's rate limiters.
 pub struct RateLimits {
-    auth: WindowLimiter,
-    email: WindowLimiter,
-    assign: WindowLimiter,
+    auth: WindowLimiter<IpAddr>,
+    email: WindowLimiter<IpAddr>,
+    assign: WindowLimiter<IpAddr>,
+    guests_per_minute: WindowLimiter<IpAddr>,
+    guests_per_hour: WindowLimiter<IpAddr>,
+    player_auth: WindowLimiter<(IpAddr, PlayerId)>,
+    player_email: WindowLimiter<(IpAddr, PlayerId)>,
+    lookups: WindowLimiter<(IpAddr, PlayerId)>,
+    codes: WindowLimiter<(IpAddr, PlayerId)>,
     rejected: AtomicU64,
 }
 
 impl RateLimits {
     /// Creates the rate limiters.
     pub fn new(settings: &AuthSettings) -> Self {
+        let auth = settings.rate_auth > 0 && !settings.has_explicit_rate_auth;
+        let email = settings.rate_email > 0 && !settings.has_explicit_rate_email;
+        let codes = !settings.has_explicit_codes_per_ip;
+        let only_if = |applies: bool, limit: u32| if applies { limit } else { 0 };
         Self {
-            auth: WindowLimiter::new(settings.rate_auth),
-            email: WindowLimiter::new(settings.rate_email),
-            assign: WindowLimiter::new(settings.rate_assign),
+            auth: WindowLimiter::new(settings.rate_auth, MINUTE),
+            email: WindowLimiter::new(settings.rate_email, MINUTE),
+            assign: WindowLimiter::new(settings.rate_assign, MINUTE),
+            guests_per_minute: WindowLimiter::new(only_if(auth, GUESTS_PER_MINUTE), MINUTE),
+            guests_per_hour: WindowLimiter::new(only_if(auth, GUESTS_PER_HOUR), HOUR),
+            player_auth: WindowLimiter::new(only_if(auth, PLAYER_AUTH_PER_MINUTE), MINUTE),
+            player_email: WindowLimiter::new(only_if(email, PLAYER_EMAIL_PER_MINUTE), MINUTE),
+            lookups: WindowLimiter::new(only_if(auth, LOOKUPS_PER_MINUTE), MINUTE),
+            codes: WindowLimiter::new(only_if(codes, PLAYER_CODES_PER_HOUR), HOUR),
             rejected: AtomicU64::new(0),
         }
     }
@@ -49,20 +125,38 @@ impl RateLimits {
         self.rejected.load(Ordering::Relaxed)
     }
 
-    fn for_path(&self, path: &str) -> Option<&WindowLimiter> {
-        let under = |root: &str| {
-            let rest = path.strip_prefix(root);
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        };
-        if under("/api/v1/auth") {
-            Some(&self.auth)
-        } else if under("/api/v1/email") {
-            Some(&self.email)
-        } else if path == "/api/v1/cluster/assign" {
-            Some(&self.assign)
-        } else {
-            None
+    fn per_address(&self, group: RouteGroup) -> &WindowLimiter<IpAddr> {
+        match group {
+            RouteGroup::Auth => &self.auth,
+            RouteGroup::Email => &self.email,
+            RouteGroup::Assign => &self.assign,
         }
+    }
+
+    /// Counts a new guest. If a limit has been reached, returns the seconds to wait instead.
+    fn check_guest(&self, client: IpAddr, now: Instant) -> Option<u64> {
+        if let Some(wait) = self.guests_per_hour.check(client, now) {
+            return Some(wait);
+        }
+        let wait = self.guests_per_minute.check(client, now)?;
+        self.guests_per_hour.refund(client);
+        Some(wait)
+    }
+
+    fn refund_guest(&self, client: IpAddr) {
+        self.guests_per_minute.refund(client);
+        self.guests_per_hour.refund(client);
+    }
+
+    fn reject(&self, retry_after: u64) -> Response {
+        self.rejected.fetch_add(1, Ordering::Relaxed);
+        let refusal = TooMany {
+            success: false,
+            message: "请求过于频繁，请稍后重试",
+            code: "RATE_LIMIT_EXCEEDED",
+            retry_after,
+        };
+        json(StatusCode::TOO_MANY_REQUESTS, &refusal)
     }
 }
 
@@ -78,131 +172,91 @@ pub(super) struct TooMany {
     retry_after: u64,
 }
 
-/// Middleware that rejects requests over the limit before any other processing.
+/// How a request has been counted so far.
+#[derive(Clone, Copy)]
+struct Counted {
+    group: RouteGroup,
+    client: IpAddr,
+    /// The player for whom a verification code was counted.
+    code_for: Option<PlayerId>,
+    /// The seconds to wait, if a player's limit rejected the request.
+    retry_after: Option<u64>,
+}
+
+tokio::task_local! {
+    /// The current request. It is task-local because only the route learns who the player is.
+    static CURRENT: Cell<Counted>;
+}
+
+/// Middleware that rejects requests over an IP address's limit before any other processing, and responds to those that
+/// [`count_player`] rejects.
 pub(super) async fn limit(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    let Some(windows) = app.rates.for_path(request.uri().path()) else {
+    let Some(group) = RouteGroup::of(request.uri().path()) else {
         return next.run(request).await;
     };
+    let creates_guest = request.uri().path() == CREATE_GUEST;
     let (parts, body) = request.into_parts();
-    let client = client::address(&parts, &app.settings.auth.trusted_proxies);
-    if let Some(retry_after) = client.and_then(|client| windows.check(client, Instant::now())) {
-        app.rates.rejected.fetch_add(1, Ordering::Relaxed);
-        let refusal = TooMany {
-            success: false,
-            message: "请求过于频繁，请稍后重试",
-            code: "RATE_LIMIT_EXCEEDED",
-            retry_after,
-        };
-        return json(StatusCode::TOO_MANY_REQUESTS, &refusal);
+    let address = client::address(&parts, &app.settings.auth.trusted_proxies);
+    let request = Request::from_parts(parts, body);
+    let Some(client) = address.map(client::limit_key) else {
+        return next.run(request).await;
+    };
+    let (rates, now) = (&app.rates, Instant::now());
+    if let Some(retry_after) = rates.per_address(group).check(client, now) {
+        return rates.reject(retry_after);
     }
-    next.run(Request::from_parts(parts, body)).await
-}
-
-/// The rate limiter of one router.
-struct WindowLimiter {
-    limit: u32,
-    open: Mutex<OpenWindows>,
-}
-
-#[derive(Default)]
-struct OpenWindows {
-    counts: HashMap<IpAddr, (u32, Instant)>,
-    /// Clients in the order in which their windows started, and therefore end.
-    order: VecDeque<IpAddr>,
-}
-
-impl WindowLimiter {
-    fn new(limit: u32) -> Self {
-        Self { limit, open: Mutex::default() }
+    if creates_guest && let Some(retry_after) = rates.check_guest(client, now) {
+        rates.per_address(group).refund(client);
+        return rates.reject(retry_after);
     }
-
-    /// Counts a request. If it exceeds the limit, returns the seconds until the window ends, rounded up.
-    fn check(&self, client: IpAddr, now: Instant) -> Option<u64> {
-        if self.limit == 0 {
-            return None;
+    let counted = Counted { group, client, code_for: None, retry_after: None };
+    let handling = async { (next.run(request).await, CURRENT.with(Cell::get)) };
+    let (response, counted) = CURRENT.scope(Cell::new(counted), handling).await;
+    if let Some(retry_after) = counted.retry_after {
+        rates.per_address(group).refund(client);
+        return rates.reject(retry_after);
+    }
+    // Retries during an outage must not use up an hourly limit.
+    if !response.status().is_success() {
+        if creates_guest {
+            rates.refund_guest(client);
         }
-        let client = client::limit_key(client);
-        let mut open = self.open.lock();
-        open.evict(now);
-        if let Some((count, since)) = open.counts.get_mut(&client) {
-            *count = count.saturating_add(1);
-            let left = WINDOW.saturating_sub(now.saturating_duration_since(*since));
-            return (*count > self.limit).then(|| left.as_millis().div_ceil(1_000) as u64);
-        }
-        open.counts.insert(client, (1, now));
-        open.order.push_back(client);
-        None
-    }
-}
-
-impl OpenWindows {
-    fn evict(&mut self, now: Instant) {
-        while let Some(oldest) = self.order.front() {
-            let is_expired = self
-                .counts
-                .get(oldest)
-                .is_none_or(|(_, since)| now.saturating_duration_since(*since) >= WINDOW);
-            if !is_expired && self.counts.len() < CLIENTS_MAX {
-                break;
-            }
-            self.counts.remove(oldest);
-            self.order.pop_front();
+        if let Some(player) = counted.code_for {
+            rates.codes.refund((client, player));
         }
     }
+    response
+}
+
+/// Counts the current request for a player. Does nothing on routes that have no rate limit of their own.
+pub(super) fn count_player(app: &App, what: PlayerLimit, player: PlayerId) -> Result<(), ApiError> {
+    let Ok(mut counted) = CURRENT.try_with(Cell::get) else { return Ok(()) };
+    let limiter = match what {
+        PlayerLimit::Requests if counted.group == RouteGroup::Email => &app.rates.player_email,
+        PlayerLimit::Requests => &app.rates.player_auth,
+        PlayerLimit::Lookups => &app.rates.lookups,
+        PlayerLimit::Codes => &app.rates.codes,
+    };
+    counted.retry_after = limiter.check((counted.client, player), Instant::now());
+    if what == PlayerLimit::Codes {
+        counted.code_for = Some(player);
+    }
+    CURRENT.with(|current| current.set(counted));
+    if counted.retry_after.is_none() { Ok(()) } else { Err(ApiError::rate_limited()) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn ip(text: &str) -> IpAddr {
-        text.parse().unwrap()
-    }
-
-    #[test]
-    fn window_starts_with_first_request_and_lasts_a_minute() {
-        let windows = WindowLimiter::new(2);
-        let start = Instant::now();
-        let at = |ms, client| windows.check(ip(client), start + Duration::from_millis(ms));
-        assert_eq!([at(0, "10.0.0.1"), at(100, "10.0.0.1")], [None, None]);
-        assert_eq!(at(18_500, "10.0.0.1"), Some(42));
-        assert_eq!(at(18_500, "10.0.0.2"), None, "each client has its own window");
-        assert_eq!(at(59_999, "10.0.0.1"), Some(1), "rejected requests do not extend the window");
-        assert_eq!([at(60_000, "10.0.0.1"), at(60_000, "10.0.0.1")], [None, None]);
-        assert_eq!(at(60_001, "10.0.0.1"), Some(60));
-        assert_eq!([at(60_001, "fd00::1"), at(60_001, "fd00::2")], [None, None]);
-        assert_eq!(at(60_001, "fd00::3"), Some(60), "one IPv6 network shares a window");
-        assert_eq!(at(60_001, "fd00:0:0:1::3"), None);
-    }
-
-    #[test]
-    fn number_of_tracked_clients_is_bounded() {
-        let windows = WindowLimiter::new(1);
-        let now = Instant::now();
-        for number in 0..CLIENTS_MAX as u32 + 5 {
-            assert_eq!(windows.check(IpAddr::from(number.to_be_bytes()), now), None);
-        }
-        assert_eq!(windows.open.lock().counts.len(), CLIENTS_MAX);
-        assert_eq!(windows.open.lock().order.len(), CLIENTS_MAX);
-        // The last client is still tracked, and the first was evicted.
-        let last = CLIENTS_MAX as u32 + 4;
-        assert!(windows.check(IpAddr::from(last.to_be_bytes()), now).is_some());
-        assert!(windows.check(IpAddr::from(0_u32.to_be_bytes()), now).is_none());
-    }
-
-    #[test]
-    fn zero_limit_disables_tracking() {
-        let windows = WindowLimiter::new(0);
-        assert!((0..100).all(|_| windows.check(ip("10.0.0.1"), Instant::now()).is_none()));
-        assert!(windows.open.lock().counts.is_empty());
+    fn defaults() -> AuthSettings {
+        AuthSettings { rate_auth: 1, rate_email: 2, rate_assign: 3, ..AuthSettings::default() }
     }
 
     #[test]
     fn router_is_selected_by_path_prefix() {
-        let settings =
-            AuthSettings { rate_auth: 1, rate_email: 2, rate_assign: 3, ..AuthSettings::default() };
-        let limits = RateLimits::new(&settings);
-        let limit = |path| limits.for_path(path).map(|windows| windows.limit);
+        let limits = RateLimits::new(&defaults());
+        let limit = |path: &str| RouteGroup::of(path).map(|group| limits.per_address(group).limit);
         assert_eq!(limit("/api/v1/auth/create-guest"), Some(1));
         assert_eq!(limit("/api/v1/auth"), Some(1));
         assert_eq!(limit("/api/v1/email/bind"), Some(2));
@@ -216,5 +270,32 @@ mod tests {
         ] {
             assert_eq!(limit(path), None, "{path}");
         }
+    }
+
+    #[test]
+    fn new_guests_are_limited_per_minute_and_per_hour() {
+        let (limits, start) = (RateLimits::new(&defaults()), Instant::now());
+        let client = IpAddr::from([192, 0, 2, 1]);
+        let created_in = |minute: u32| {
+            let attempts = 0..2 * GUESTS_PER_MINUTE;
+            let now = start + MINUTE * minute;
+            attempts.map(|_| u32::from(limits.check_guest(client, now).is_none())).sum::<u32>()
+        };
+        assert_eq!(created_in(0), GUESTS_PER_MINUTE);
+        assert_eq!((1..60).map(created_in).sum::<u32>(), GUESTS_PER_HOUR - GUESTS_PER_MINUTE);
+        assert_eq!(created_in(60), GUESTS_PER_MINUTE);
+    }
+
+    #[test]
+    fn explicit_limits_apply_alone() {
+        let limits = RateLimits::new(&AuthSettings {
+            has_explicit_rate_auth: true,
+            has_explicit_rate_email: true,
+            has_explicit_codes_per_ip: true,
+            ..defaults()
+        });
+        let per_player = [limits.player_auth, limits.player_email, limits.lookups, limits.codes];
+        assert!(per_player.iter().all(|limiter| limiter.limit == 0));
+        assert_eq!([limits.guests_per_minute.limit, limits.guests_per_hour.limit], [0, 0]);
     }
 }

@@ -28,8 +28,8 @@ pub(super) enum BodyRejected {
     UnsupportedMediaType(ErrorBody<'static>),
 }
 
-/// `RATE_LIMIT_EXCEEDED`: too many requests from this IP address in one minute. `retryAfter` is the time until the next
-/// one is accepted.
+/// `RATE_LIMIT_EXCEEDED`: too many requests from this IP address or player. `retryAfter` is the time until the next one
+/// is accepted.
 #[derive(IntoResponses)]
 #[response(status = 429)]
 #[expect(dead_code, reason = "describes `rate::limit`")]

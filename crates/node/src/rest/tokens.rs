@@ -15,6 +15,7 @@ use utoipa::ToSchema;
 
 use super::App;
 use super::error::{ApiError, ErrorBody, Success, json};
+use super::rate::{self, PlayerLimit};
 use super::{body, guard, idempotency, responses};
 
 const REFRESH_FAILED: (&str, &str) = ("令牌刷新失败", "REFRESH_ERROR");
@@ -107,6 +108,7 @@ pub(super) async fn refresh(
     let text = body.text("refreshToken", "刷新令牌不能为空")?;
     let claims =
         app.tokens.refresh(text, random::wall_ms()).map_err(|_| refresh_token_invalid())?;
+    rate::count_player(&app, PlayerLimit::Requests, claims.player)?;
     let key = idempotency::key_for_log(&app, &headers, KeyScope::Player(claims.player)).await?;
     let keyed = key.is_some();
     let refresh = RefreshTokens {

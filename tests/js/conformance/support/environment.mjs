@@ -34,7 +34,7 @@ export const jwtSecret = env.JWT_SECRET
 export const mailbox = list(env.MAILBOX_URL)[0]
 export const adminEmail = env.ADMIN_EMAIL
 export const allowedOrigin = env.ALLOWED_ORIGIN ?? 'http://localhost:5173'
-export const rateLimits = { auth: Number(env.RATE_LIMIT_AUTH ?? 50), email: Number(env.RATE_LIMIT_EMAIL ?? 20) }
+export const rateLimits = { auth: Number(env.RATE_LIMIT_AUTH ?? 3000), email: Number(env.RATE_LIMIT_EMAIL ?? 1500) }
 /** Whether BASE_URL serves battle reports. */
 export const reports = env.REPORTS === 'on'
 /** Whether BASE_URL serves its API documentation. */

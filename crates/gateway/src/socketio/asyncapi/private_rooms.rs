@@ -12,6 +12,7 @@ use crate::sockets::wire::Status;
 const MEMBER_ERRORS: &[&str] = &["NOT_IN_ROOM"];
 const JOIN_ERRORS: &[&str] = &[
     "ROOM_NOT_FOUND",
+    "RATE_LIMIT_EXCEEDED",
     "ALREADY_IN_ROOM",
     "INVALID_STATE",
     "INVALID_PASSWORD",
@@ -104,7 +105,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
             Event::GetPrivateRoomInfo => (
                 Some(object(&["roomCode"], &[("roomCode", code())])),
                 Some(room_or_null()),
-                &["ROOM_NOT_FOUND"],
+                &["ROOM_NOT_FOUND", "RATE_LIMIT_EXCEEDED"],
             ),
             Event::GetCurrentPrivateRoom => (None, Some(room_or_null()), &[]),
             Event::UpdatePrivateRoomRuleSet => (

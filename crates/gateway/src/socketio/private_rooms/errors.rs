@@ -77,6 +77,11 @@ fn other(event: Event, rejection: &Rejection) -> AckError {
     }
 }
 
+/// The error for a client that has tried too many unknown codes. It is the same whether or not the room exists.
+pub(super) fn too_many_guesses() -> AckError {
+    AckError::new("RATE_LIMIT_EXCEEDED", "房间码错误次数过多，请稍后再试")
+}
+
 pub(super) fn bad_config(details: impl Into<String>) -> AckError {
     AckError::new("INVALID_CONFIG", details)
 }
