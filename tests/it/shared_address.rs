@@ -147,3 +147,15 @@ async fn player_who_guesses_room_codes_is_stopped_alone() {
     }
     ann.ok("joinPrivateRoom", &room).await;
 }
+
+#[tokio::test]
+async fn room_is_joined_with_a_code_from_a_full_width_input_method() {
+    let server = Server::start().await;
+    let ((_, host), (_, ann)) = (connected_guest(&server).await, connected_guest(&server).await);
+    let room = host.ok("createPrivateRoom", &[json!({"config": {}})]).await;
+    let code = room["roomCode"].as_str().expect("a room has a code").to_lowercase();
+    let wide: String = code.chars().filter_map(|c| char::from_u32(u32::from(c) + 0xfee0)).collect();
+    let typed = [json!({"roomCode": format!("「{wide}」\u{3000}")})];
+    ann.ok("joinPrivateRoom", &typed).await;
+    assert_eq!(ann.ok("getPrivateRoomInfo", &typed).await["config"]["roomCode"], room["roomCode"]);
+}

@@ -4,6 +4,7 @@
 //! this node has delivered the command's effects, and a read never returns a room state that the local members have not
 //! been notified of.
 
+mod code;
 mod config;
 mod errors;
 pub(super) mod former_members;
@@ -163,7 +164,7 @@ impl Gateway {
     ) -> Result<Command, AckError> {
         let unknown = || from_rejection(event, &PrivateRoomRejection::Unknown.into());
         let session = socket.session.clone();
-        let code = room_code(payload).ok_or_else(unknown)?;
+        let code = self.room_code(payload).ok_or_else(unknown)?;
         let salt = self.cluster.read(|machine, _| {
             let private_room = machine.private_room(&code)?;
             Some(private_room.config.password.map(|password| password.salt))
@@ -267,7 +268,7 @@ impl Gateway {
     async fn private_room_info(&self, req: EventRequest) {
         let (event, session) = (req.responder.event(), &req.socket.session);
         let unknown = || from_rejection(event, &PrivateRoomRejection::Unknown.into());
-        let Some(code) = room_code(req.payload()) else {
+        let Some(code) = self.room_code(req.payload()) else {
             return req.responder.reject(unknown());
         };
         let found = self.cluster.read(|machine, _| machine.private_room(&code).cloned());
@@ -368,11 +369,6 @@ impl Gateway {
             _ => req.responder.reject(unavailable_error(event)),
         }
     }
-}
-
-/// Parses a room code as players type it, ignoring case and surrounding whitespace.
-fn room_code(payload: &Json) -> Option<PrivateRoomCode> {
-    payload.get("roomCode")?.as_str()?.trim().to_ascii_uppercase().parse().ok()
 }
 
 fn target(event: Event, payload: &Json) -> Result<PlayerId, AckError> {
