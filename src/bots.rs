@@ -20,7 +20,7 @@ use serverv2_node::rest::App;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
-use crate::client::{ClientError, Socket, list, rest, strongest_choice};
+use crate::client::{ClientError, Socket, list, rest, rest_as, strongest_choice};
 
 /// Interval between polls of the queue.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -39,7 +39,28 @@ const NAMES: [&str; 12] =
 struct BotAccount {
     id: String,
     name: String,
-    token: Option<String>,
+    /// The account's tokens, if guests need them.
+    tokens: Option<BotTokens>,
+}
+
+#[derive(Clone)]
+struct BotTokens {
+    access: String,
+    refresh: String,
+}
+
+impl BotTokens {
+    /// Reads the tokens from an `AuthResult`.
+    fn read(auth: &Json) -> Option<Self> {
+        let text = |key: &str| auth[key].as_str().map(str::to_owned);
+        Some(Self { access: text("accessToken")?, refresh: text("refreshToken")? })
+    }
+}
+
+impl BotAccount {
+    fn access_token(&self) -> Option<&str> {
+        self.tokens.as_ref().map(|tokens| tokens.access.as_str())
+    }
 }
 
 /// Accounts of idle bots, and the number of accounts that may still be created.
@@ -183,11 +204,15 @@ impl Bots {
 
     /// Takes an idle bot's account, creating one if needed. Returns `None` if all bots are busy.
     async fn take(&self) -> Option<BotAccount> {
-        let number = {
-            let mut idle = self.idle.lock();
-            if let Some(account) = idle.accounts.pop() {
+        let reused = self.idle.lock().accounts.pop();
+        if let Some(account) = reused {
+            if let Some(account) = self.refresh(account).await {
                 return Some(account);
             }
+            self.idle.lock().uncreated += 1;
+        }
+        let number = {
+            let mut idle = self.idle.lock();
             idle.uncreated = idle.uncreated.checked_sub(1)?;
             idle.uncreated
         };
@@ -201,19 +226,33 @@ impl Bots {
         }
     }
 
+    /// Renews an account's tokens, which may have expired while the bot was idle. Returns `None` if its login is no
+    /// longer valid.
+    async fn refresh(&self, mut account: BotAccount) -> Option<BotAccount> {
+        let Some(tokens) = &account.tokens else { return Some(account) };
+        let body = json!({"refreshToken": tokens.refresh});
+        match rest("POST", &format!("{}/api/v1/auth/refresh", self.url), &body).await {
+            Ok(auth) => account.tokens = BotTokens::read(&auth),
+            Err(error) if error.reason.contains("REFRESH_TOKEN_INVALID") => return None,
+            Err(error) => debug!(%error, "failed to refresh a bot's tokens"),
+        }
+        Some(account)
+    }
+
     async fn create_account(&self, number: usize) -> Result<BotAccount, ClientError> {
         let url = &self.url;
         let guest = rest("POST", &format!("{url}/api/v1/auth/create-guest"), &json!({})).await?;
-        let text = |key: &str| guest[key].as_str().map(str::to_owned);
-        let id = text("playerId").unwrap_or_default();
-        let (name, token) = (format!("{} (bot)", NAMES[number % NAMES.len()]), text("accessToken"));
-        let rename = json!({"playerId": id, "name": name});
-        if let Err(error) =
-            rest("PUT", &format!("{url}/api/v1/auth/update-player-name"), &rename).await
-        {
+        let account = BotAccount {
+            id: guest["playerId"].as_str().unwrap_or_default().to_owned(),
+            name: format!("{} (bot)", NAMES[number % NAMES.len()]),
+            tokens: BotTokens::read(&guest["auth"]),
+        };
+        let rename = json!({"playerId": account.id, "name": account.name});
+        let route = format!("{url}/api/v1/auth/update-player-name");
+        if let Err(error) = rest_as(account.access_token(), "PUT", &route, &rename).await {
             debug!(%error, "failed to rename a bot; it keeps its guest name");
         }
-        Ok(BotAccount { id, name, token })
+        Ok(account)
     }
 
     /// Keeps the bot queued for as long as the player waits. With rating-based pairing, it may take time until their
@@ -223,9 +262,9 @@ impl Bots {
         account: &BotAccount,
         waiting: &WaitingPlayer,
     ) -> Result<Option<Socket>, ClientError> {
-        let BotAccount { id, token, .. } = account;
         let session = random::nano_id().to_string();
-        let mut socket = Socket::connect(&self.url, (id, &session), token.as_deref()).await?;
+        let mut socket =
+            Socket::connect(&self.url, (&account.id, &session), account.access_token()).await?;
         socket
             .emit_with_ack(Event::JoinMatchmaking.name(), Some(&waiting.payload(account)))
             .await?;

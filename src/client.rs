@@ -38,7 +38,17 @@ impl ClientError {
 
 /// Sends a request with a JSON body and returns the response's `data`.
 pub(crate) async fn rest(method: &str, url: &str, body: &Json) -> Result<Json, ClientError> {
-    let mut answer = exchange(method, url, body.to_string()).await?;
+    rest_as(None, method, url, body).await
+}
+
+/// Like [`rest`], with an optional access token.
+pub(crate) async fn rest_as(
+    token: Option<&str>,
+    method: &str,
+    url: &str,
+    body: &Json,
+) -> Result<Json, ClientError> {
+    let mut answer = exchange(token, method, url, body.to_string()).await?;
     if answer["success"] != true {
         return Err(ClientError::failed("send a REST request")(&answer));
     }
@@ -47,14 +57,23 @@ pub(crate) async fn rest(method: &str, url: &str, body: &Json) -> Result<Json, C
 
 /// Sends a GET request and returns the whole response body.
 pub(crate) async fn get(url: &str) -> Result<Json, ClientError> {
-    exchange("GET", url, String::new()).await
+    exchange(None, "GET", url, String::new()).await
 }
 
-async fn exchange(method: &str, url: &str, body: String) -> Result<Json, ClientError> {
+async fn exchange(
+    token: Option<&str>,
+    method: &str,
+    url: &str,
+    body: String,
+) -> Result<Json, ClientError> {
     let failed = |reason: &dyn std::fmt::Display| {
         ClientError::failed("send a REST request")(&format!("{method} {url}: {reason}"))
     };
-    let request = hyper::Request::builder()
+    let mut request = hyper::Request::builder();
+    if let Some(token) = token {
+        request = request.header("authorization", format!("Bearer {token}"));
+    }
+    let request = request
         .method(method)
         .uri(url)
         .header("content-type", "application/json")

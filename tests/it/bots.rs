@@ -1,7 +1,7 @@
 //! Bots that a node provides as opponents for players who are waiting alone.
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::{Server, TestPlayer, eventually};
+use crate::harness::{ClientBuilder, Http, Server, TestPlayer, eventually, team};
 use crate::metrics::scrape;
 
 #[tokio::test]
@@ -34,4 +34,28 @@ async fn two_players_are_matched_with_each_other_not_with_bots() {
     ann.join().await;
     bob.join().await;
     assert_eq!(ann.matched().await, bob.matched().await);
+}
+
+#[tokio::test]
+async fn bot_plays_under_its_name_when_guests_need_tokens() {
+    let options = Server::with("BOTS", "1").env("BOTS_AFTER", "0").env("GUEST_AUTH", "token");
+    let server = options.start().await;
+    // For the second player, the bot refreshes its tokens.
+    for _ in 0..2 {
+        let guest = Http::post(&server, "/api/v1/auth/create-guest").send().await.json();
+        let id = guest["data"]["playerId"].as_str().expect("an id").to_owned();
+        let token = guest["data"]["auth"]["accessToken"].as_str().expect("a token");
+        let session = "tab".to_owned();
+        let dial = ClientBuilder::player(&server, &id).session(&session).token(token);
+        let client = dial.open().await;
+        let ann = TestPlayer { team: team::schema(0, &id), id, session, client };
+        ann.join().await;
+        let found = ann.client.event("matchSuccess").await;
+        assert_eq!(found.arg()["data"]["opponent"]["name"], "Mira (bot)");
+        ann.client.ok("ready", &[]).await;
+        ann.wait_for_prompt(-1).await;
+        ann.submit(&ann.surrender()).await;
+        ann.client.event("roomClosed").await;
+        ann.client.leave().await;
+    }
 }
