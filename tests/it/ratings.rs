@@ -4,6 +4,7 @@ use hyper::Method;
 use serde_json::{Value, json};
 
 use crate::account_storage::{AccountStorage, for_each_account_storage};
+use crate::control::{run_cli, success_output};
 use crate::harness::{Duel, Http, HttpResponse, Server, TestPlayer, eventually};
 use crate::reports::surrender;
 
@@ -13,6 +14,7 @@ pub(crate) const CASUAL: &str = "casual_standard_ruleset";
 for_each_account_storage! {
     battle_moves_sixteen_rating_points_readable_immediately
     blocked_players_are_not_matched_until_unblocked
+    permanently_banned_player_is_unranked_until_the_ban_is_lifted
 }
 
 /// Returns the `data` of a GET request under `/api/v1/elo`.
@@ -51,6 +53,37 @@ async fn battle_moves_sixteen_rating_points_readable_immediately(store: AccountS
     let games = elo(&server, &format!("player/{}/{CASUAL}/history", duel.a.id)).await;
     assert_eq!([&games[0]["result"], &games[0]["elo_after"]], [&json!("loss"), &json!(1184)]);
     assert!(games[0]["opponent_name"].is_string(), "{games}");
+}
+
+async fn permanently_banned_player_is_unranked_until_the_ban_is_lifted(store: AccountStorage) {
+    let server = store.start().await;
+    let duel = Duel::started(&server).await;
+    surrender(&duel.a, &duel.b).await;
+    let (winner, loser) = (duel.b.id.as_str(), duel.a.id.as_str());
+    let standings = async || {
+        let first = elo(&server, &format!("leaderboard/{CASUAL}?limit=1")).await;
+        let second = elo(&server, &format!("leaderboard/{CASUAL}?limit=1&offset=1")).await;
+        let statistics = elo(&server, &format!("statistics/{CASUAL}")).await;
+        let of_winner = elo(&server, &format!("player/{winner}/{CASUAL}")).await;
+        let of_loser = elo(&server, &format!("player/{loser}/{CASUAL}")).await;
+        json!({
+            "board": [first["data"][0]["player_id"], second["data"][0]["player_id"]],
+            "totals": [first["total"], statistics["total_players"]],
+            "highest": statistics["highest_elo"],
+            "ranks": [of_winner["rank"], of_loser["rank"]],
+        })
+    };
+    let both =
+        json!({"board": [winner, loser], "totals": [2, 2], "highest": 1216, "ranks": [1, 2]});
+    let one =
+        json!({"board": [loser, null], "totals": [1, 1], "highest": 1184, "ranks": [null, 1]});
+
+    success_output(&run_cli(&server, &["ban", "player", winner, "--for", "7d"]).await);
+    assert_eq!(standings().await, both, "a temporary ban changes nothing");
+    success_output(&run_cli(&server, &["ban", "player", winner]).await);
+    assert_eq!(standings().await, one);
+    success_output(&run_cli(&server, &["ban", "lift-player", winner]).await);
+    assert_eq!(standings().await, both);
 }
 
 async fn blocks(

@@ -257,7 +257,7 @@ pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails
     })
 }
 
-fn rating(RankedRating { rule_set, rating, rank }: RankedRating) -> RatingRow {
+fn rating(RankedRating { rule_set, rating, rank, .. }: RankedRating) -> RatingRow {
     RatingRow {
         rule_set_id: rule_set.to_string(),
         rating: rating.value,

@@ -257,7 +257,8 @@ async fn rated_battles(
 
 /// Get a page of a leaderboard.
 ///
-/// Players are ordered by rating and then by number of battles, both descending.
+/// Players are ordered by rating and then by number of battles, both descending. Permanently banned players are left
+/// out.
 #[utoipa::path(
     get, path = "/api/v1/elo/leaderboard/{ruleSetId}", operation_id = "rating_leaderboard", tag = "Ratings",
     params(RuleSetInPath, LeaderboardParams),

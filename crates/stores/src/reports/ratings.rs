@@ -5,6 +5,8 @@
 //! database, leaderboards, ranks and statistics therefore come from its table, overlaid with the cluster's newer
 //! values, and `ratings/writer.rs` writes the changes to it.
 //!
+//! Permanently banned players are left out of all three (`ratings/unranked.rs`).
+//!
 //! There are no ratings below feature level 5.
 
 use std::sync::Arc;
@@ -21,7 +23,10 @@ use super::Page;
 use super::postgres::{PostgresReports, UnwrittenRatings};
 use crate::records::RecordsError;
 
+mod unranked;
 pub(super) mod writer;
+
+use unranked::{Unranked, UnrankedCache};
 
 /// Timeout for a linearizable read, after which the local replica is used.
 const LINEARIZABLE_READ_TIMEOUT: Duration = Duration::from_secs(1);
@@ -41,8 +46,10 @@ pub struct RankedRating {
     pub rule_set: RuleSetId,
     /// The player's rating in this rule set.
     pub rating: Rating,
-    /// One plus the number of players with a higher rating.
+    /// One plus the number of ranked players with a higher rating.
     pub rank: u64,
+    /// Whether the player is ranked. If they are permanently banned, `rank` is the one that they would have.
+    pub is_ranked: bool,
 }
 
 /// A row of a leaderboard.
@@ -75,35 +82,38 @@ pub struct RatingStatistics {
 pub struct Ratings {
     cluster: Cluster,
     database: Option<Arc<PostgresReports>>,
+    unranked: UnrankedCache,
 }
 
 impl Ratings {
     pub(super) fn new(cluster: Cluster, database: Option<Arc<PostgresReports>>) -> Self {
-        Self { cluster, database }
+        Self { cluster, database, unranked: UnrankedCache::default() }
     }
 
     /// Returns all of a player's ratings, highest first. While the database is down, ranks consider only players who
     /// have played on this cluster.
     pub async fn of_player(&self, player: PlayerId) -> Result<Vec<RankedRating>, RecordsError> {
-        let read = self.read(|_, records| {
+        let read = self.read_ranked(|records, unranked| {
             let view = RatingsView::new(records);
             let ours = view.for_player(player);
             let ranked = ours.iter().map(|(rule_set, rating)| RankedRating {
                 rule_set: rule_set.clone(),
                 rating: rating.clone(),
-                rank: view.rank(rule_set, rating.value),
+                rank: unranked.rank(view, rule_set, rating.value),
+                is_ranked: !unranked.contains(player),
             });
             (ranked.collect::<Vec<_>>(), ours, view.unsynced(self.overlay_max()))
         });
-        let Some((ranked, ours, unwritten_rows)) = read.await else { return Ok(Vec::new()) };
+        let Some(((ranked, ours, unwritten_rows), unranked)) = read.await else {
+            return Ok(Vec::new());
+        };
         let Some(database) = &self.database else { return Ok(ranked) };
         if !ours.is_empty() && database.is_unreachable() {
             return Ok(ranked);
         }
-        match database
-            .ratings_of(player, &ours, |rule_set| unwritten(&unwritten_rows, rule_set))
-            .await
-        {
+        let overlay = |rule_set: &RuleSetId| unwritten(&unwritten_rows, rule_set, &unranked);
+        let banned = unranked.ids();
+        match database.ratings_of(player, &ours, overlay, &banned).await {
             Ok(mut all) => {
                 all.sort_by_key(|rated| std::cmp::Reverse(rated.rating.value));
                 Ok(all)
@@ -122,42 +132,45 @@ impl Ratings {
     ) -> Result<Page<LeaderboardRow>, RecordsError> {
         let empty = Page { rows: Vec::new(), total: 0 };
         if let Some(database) = &self.database {
-            let Some(unwritten) = self.unwritten(rule_set).await else { return Ok(empty) };
-            return database.rating_board(rule_set, &unwritten, offset, limit).await;
+            let Some((unwritten, banned)) = self.overlay(rule_set).await else { return Ok(empty) };
+            return database.rating_board(rule_set, &unwritten, &banned, offset, limit).await;
         }
-        let page = self.read(|_, records| {
+        let page = self.read_ranked(|records, unranked| {
             let view = RatingsView::new(records);
-            let rows =
-                view.leaderboard(rule_set, offset, limit).into_iter().map(|(player, rating)| {
+            let rows = unranked.leaderboard(view, rule_set, offset, limit).into_iter().map(
+                |(player, rating)| {
                     let name = records.player(player).map(|account| account.name.to_string());
                     LeaderboardRow {
                         player: player.to_string(),
                         name: name.unwrap_or_default(),
                         rating,
                     }
-                });
-            Page { rows: rows.collect(), total: view.count(rule_set) }
+                },
+            );
+            Page { rows: rows.collect(), total: unranked.count(view, rule_set) }
         });
-        Ok(page.await.unwrap_or(empty))
+        Ok(page.await.map_or(empty, |(page, _)| page))
     }
 
     /// Returns statistics over all ratings of a rule set. Without a database and with more than [`SAMPLE_SIZE`]
     /// players, the average and the number of games are estimated from a sample of that size.
     pub async fn statistics(&self, rule_set: &RuleSetId) -> Result<RatingStatistics, RecordsError> {
         if let Some(database) = &self.database {
-            let Some(unwritten) = self.unwritten(rule_set).await else {
+            let Some((unwritten, banned)) = self.overlay(rule_set).await else {
                 return Ok(RatingStatistics::default());
             };
-            return database.rating_statistics(rule_set, &unwritten).await;
+            return database.rating_statistics(rule_set, &unwritten, &banned).await;
         }
-        let players = self.read(|_, records| RatingsView::new(records).count(rule_set)).await;
-        Ok(self.sampled(rule_set, players.unwrap_or(0)))
+        let read = self
+            .read_ranked(|records, unranked| unranked.count(RatingsView::new(records), rule_set));
+        let (players, unranked) = read.await.unwrap_or_default();
+        Ok(self.sampled(rule_set, players, &unranked))
     }
 
-    fn sampled(&self, rule_set: &RuleSetId, players: u64) -> RatingStatistics {
+    fn sampled(&self, rule_set: &RuleSetId, players: u64, unranked: &Unranked) -> RatingStatistics {
         let from = |offset: u64, count: u64| {
             let read = self.cluster.read(|_, records| {
-                RatingsView::new(records).leaderboard(rule_set, offset, count as usize)
+                unranked.leaderboard(RatingsView::new(records), rule_set, offset, count as usize)
             });
             read.value.into_iter().map(|(_, rating)| rating)
         };
@@ -208,11 +221,25 @@ impl Ratings {
         if self.database.is_some() { OVERLAY_MAX } else { 0 }
     }
 
-    /// Returns this rule set's ratings that have not been written to the table yet.
-    async fn unwritten(&self, rule_set: &RuleSetId) -> Option<UnwrittenRatings> {
-        let unwritten_rows =
-            self.read(|_, records| RatingsView::new(records).unsynced(OVERLAY_MAX)).await?;
-        Some(unwritten(&unwritten_rows, rule_set))
+    /// Returns what the table lacks: this rule set's ratings that have not been written yet, and the ids of the players
+    /// to leave out.
+    async fn overlay(&self, rule_set: &RuleSetId) -> Option<(UnwrittenRatings, Vec<String>)> {
+        let read = self.read_ranked(|records, _| RatingsView::new(records).unsynced(OVERLAY_MAX));
+        let (unwritten_rows, unranked) = read.await?;
+        Some((unwritten(&unwritten_rows, rule_set, &unranked), unranked.ids()))
+    }
+
+    /// Like [`Self::read`], but also provides and returns the players to leave out.
+    async fn read_ranked<T>(
+        &self,
+        read: impl Fn(&dyn Records, &Unranked) -> T,
+    ) -> Option<(T, Arc<Unranked>)> {
+        let cached = self.unranked.get(&self.cluster).await;
+        let found = self.read(|_, records| {
+            let unranked = cached.clone().unwrap_or_else(|| Arc::new(Unranked::read(records)));
+            (read(records, &unranked), unranked)
+        });
+        found.await
     }
 
     /// Reads linearizably, because a battle may have just ended on another node, and falls back to the local replica.
@@ -241,8 +268,11 @@ fn sample_offsets(players: u64) -> impl Iterator<Item = u64> {
 fn unwritten(
     unwritten_rows: &[(PlayerId, RuleSetId, Rating)],
     rule_set: &RuleSetId,
+    unranked: &Unranked,
 ) -> UnwrittenRatings {
-    let of_set = unwritten_rows.iter().filter(|(_, other, _)| other == rule_set);
+    let of_set = unwritten_rows
+        .iter()
+        .filter(|(player, other, _)| other == rule_set && !unranked.contains(*player));
     of_set.map(|(player, _, rating)| (*player, rating.clone())).collect()
 }
 

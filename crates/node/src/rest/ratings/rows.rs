@@ -24,14 +24,15 @@ pub(super) struct PlayerRating {
     highest_elo: u32,
     created_at: String,
     updated_at: String,
-    /// One plus the number of players with a higher rating.
-    rank: u64,
+    /// One plus the number of players with a higher rating; null for a permanently banned player.
+    #[schema(required = true)]
+    rank: Option<u64>,
 }
 
 impl PlayerRating {
     pub(super) fn new(
         player: PlayerId,
-        RankedRating { rule_set, rating, rank }: RankedRating,
+        RankedRating { rule_set, rating, rank, is_ranked }: RankedRating,
     ) -> Self {
         Self {
             player_id: player.to_string(),
@@ -44,7 +45,7 @@ impl PlayerRating {
             highest_elo: rating.highest,
             created_at: time::as_stored(rating.created),
             updated_at: time::as_stored(rating.updated),
-            rank,
+            rank: is_ranked.then_some(rank),
         }
     }
 }

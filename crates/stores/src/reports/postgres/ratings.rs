@@ -2,7 +2,8 @@
 //! this cluster.
 //!
 //! The table is updated shortly after a battle ends. Callers therefore pass the ratings that it lacks
-//! ([`UnwrittenRatings`]), and each query overlays them on the stored rows.
+//! ([`UnwrittenRatings`]), and each query overlays them on the stored rows. Bans are not in the database either, so
+//! callers also pass the ids of the players to leave out (`banned`), none of whom may be in the overlay.
 
 use std::sync::Arc;
 
@@ -116,6 +117,7 @@ impl PostgresReports {
         player: PlayerId,
         ours: &[(RuleSetId, Rating)],
         unwritten: impl Fn(&RuleSetId) -> UnwrittenRatings,
+        banned: &[String],
     ) -> Result<Vec<RankedRating>, RecordsError> {
         self.read(|_| async {
             let mut tx = self.database.pool.begin().await?;
@@ -125,11 +127,18 @@ impl PostgresReports {
                     known.push((rule_set, rating));
                 }
             }
+            let is_ranked = !banned.iter().any(|id| id == player.as_str());
             let mut rated = Vec::with_capacity(known.len());
             for (rule_set, rating) in known {
-                let rank = 1 + count_above(&mut tx, &rule_set, rating.value, &unwritten(&rule_set))
-                    .await?;
-                rated.push(RankedRating { rule_set, rating, rank });
+                let rank = 1 + count_above(
+                    &mut tx,
+                    &rule_set,
+                    rating.value,
+                    &unwritten(&rule_set),
+                    banned,
+                )
+                .await?;
+                rated.push(RankedRating { rule_set, rating, rank, is_ranked });
             }
             tx.end_read_only();
             Ok(rated)
@@ -142,10 +151,12 @@ impl PostgresReports {
         &self,
         rule_set: &RuleSetId,
         unwritten: &UnwrittenRatings,
+        banned: &[String],
         offset: u64,
         limit: usize,
     ) -> Result<Page<LeaderboardRow>, RecordsError> {
-        self.read(|_| leaderboard(&self.database.pool, rule_set, unwritten, offset, limit)).await
+        self.read(|_| leaderboard(&self.database.pool, rule_set, unwritten, banned, offset, limit))
+            .await
     }
 
     /// Returns statistics over all ratings of a rule set.
@@ -153,8 +164,9 @@ impl PostgresReports {
         &self,
         rule_set: &RuleSetId,
         unwritten: &UnwrittenRatings,
+        banned: &[String],
     ) -> Result<RatingStatistics, RecordsError> {
-        self.read(|_| statistics(&self.database.pool, rule_set, unwritten)).await
+        self.read(|_| statistics(&self.database.pool, rule_set, unwritten, banned)).await
     }
 
     /// Returns the stored rating of a player who is about to play a rule set on this cluster for the first time.
@@ -208,12 +220,18 @@ async fn count_above(
     rule_set: &RuleSetId,
     rating: u32,
     unwritten: &UnwrittenRatings,
+    banned: &[String],
 ) -> Result<u64, QueryError> {
     // Subtracting the few overlaid rows is cheaper than comparing every row with them.
     let sql = "select (select count(*) from player_elo_ratings where rule_set_id = $1 and elo_rating > $2) \
                - (select count(*) from player_elo_ratings \
-                   where rule_set_id = $1 and elo_rating > $2 and player_id = any($3))";
-    let values = [rule_set.as_str().into(), i64::from(rating).into(), unwritten.ids()];
+                   where rule_set_id = $1 and elo_rating > $2 and player_id = any($3::text[] || $4::text[]))";
+    let values = [
+        rule_set.as_str().into(),
+        i64::from(rating).into(),
+        unwritten.ids(),
+        banned.to_vec().into(),
+    ];
     let row = tx.row(sql, &values).await?;
     let others: i64 = row.map(|row| row.try_get(0)).transpose()?.unwrap_or_default();
     Ok(others.try_into().unwrap_or(0) + unwritten.count_above(rating))
@@ -223,14 +241,17 @@ async fn leaderboard(
     pool: &Arc<PgPool>,
     rule_set: &RuleSetId,
     unwritten: &UnwrittenRatings,
+    banned: &[String],
     offset: u64,
     limit: usize,
 ) -> Result<Page<LeaderboardRow>, QueryError> {
     let mut tx = pool.begin().await?;
     let sql = "select (select count(*) from player_elo_ratings where rule_set_id = $1) \
+               - (select count(*) from player_elo_ratings where rule_set_id = $1 and player_id = any($3)) \
                + (select count(*) from players p where p.id = any($2) and not exists \
                    (select from player_elo_ratings r where r.player_id = p.id and r.rule_set_id = $1))";
-    let total = tx.row(sql, &[rule_set.as_str().into(), unwritten.ids()]).await?;
+    let values = [rule_set.as_str().into(), unwritten.ids(), banned.to_vec().into()];
+    let total = tx.row(sql, &values).await?;
     let total: i64 = total.map(|row| row.try_get(0)).transpose()?.unwrap_or_default();
     // The stored rows have their own `order by` and `limit`, so that the top of the leaderboard is read from the index
     // alone.
@@ -239,7 +260,7 @@ async fn leaderboard(
         rating_columns!(),
         " from (select * from ((select ",
         columns!(),
-        " from player_elo_ratings where rule_set_id = $1 and player_id <> all($2) \
+        " from player_elo_ratings where rule_set_id = $1 and player_id <> all($2) and player_id <> all($12) \
          order by elo_rating desc, games_played desc, player_id limit $10 + $11) union all ",
         overlay_rows!(),
         ") as a order by elo_rating desc, games_played desc, player_id limit $10 offset $11) as r \
@@ -249,7 +270,7 @@ async fn leaderboard(
     let mut values = vec![rule_set.as_str().into(), unwritten.ids()];
     values.extend(unwritten.numbers());
     let limit = i64::try_from(limit).unwrap_or(i64::MAX / 2);
-    values.extend([limit.into(), (offset.min(OFFSET_MAX) as i64).into()]);
+    values.extend([limit.into(), (offset.min(OFFSET_MAX) as i64).into(), banned.to_vec().into()]);
     let rows = tx.rows(sql, &values).await?;
     tx.end_read_only();
     let placed = |row: &Row| {
@@ -267,18 +288,21 @@ async fn statistics(
     pool: &Arc<PgPool>,
     rule_set: &RuleSetId,
     unwritten: &UnwrittenRatings,
+    banned: &[String],
 ) -> Result<RatingStatistics, QueryError> {
     let sql = concat!(
         "select count(*), coalesce(avg(elo_rating), 0)::float8, coalesce(max(elo_rating), 0)::bigint, \
          coalesce(min(elo_rating), 0)::bigint, coalesce(sum(games_played), 0)::bigint from (select ",
         columns!(),
         " from player_elo_ratings r where rule_set_id = $1 \
-         and not exists (select from unnest($2::text[]) as b (id) where b.id = r.player_id) union all ",
+         and not exists (select from unnest($2::text[] || $10::text[]) as b (id) where b.id = r.player_id) \
+         union all ",
         overlay_rows!(),
         ") as a"
     );
     let mut values = vec![rule_set.as_str().into(), unwritten.ids()];
     values.extend(unwritten.numbers());
+    values.push(banned.to_vec().into());
     let mut tx = pool.begin().await?;
     let row = tx.row(sql, &values).await?;
     tx.end_read_only();
