@@ -16,8 +16,7 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use serverv2_machine::{
     ChangePrivateRoom, Command, InPrivateRoom, JoinPrivateRoom, OpenPrivateRoom, PlayerId,
-    PrivateRoom, PrivateRoomChange, PrivateRoomCode, PrivateRoomRejection, Rejection, Reply,
-    SessionKey,
+    PrivateRoom, PrivateRoomChange, PrivateRoomRejection, Rejection, Reply, SessionKey,
 };
 use serverv2_raft::ProposeError;
 use tokio::time::timeout;

@@ -35,7 +35,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 Some(object(
                     &["roomCode"],
                     &[
-                        ("roomCode", code()),
+                        ("roomCode", typed_code()),
                         ("password", text()),
                         ("clientPackLock", lock()),
                         ("clientAssetLock", lock()),
@@ -48,7 +48,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 Some(object(
                     &["roomCode"],
                     &[
-                        ("roomCode", code()),
+                        ("roomCode", typed_code()),
                         ("clientPackLock", lock()),
                         ("clientAssetLock", lock()),
                     ],
@@ -103,7 +103,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 ],
             ),
             Event::GetPrivateRoomInfo => (
-                Some(object(&["roomCode"], &[("roomCode", code())])),
+                Some(object(&["roomCode"], &[("roomCode", typed_code())])),
                 Some(room_or_null()),
                 &["ROOM_NOT_FOUND", "RATE_LIMIT_EXCEEDED"],
             ),
@@ -154,6 +154,10 @@ fn text() -> Value {
 
 fn lock() -> Value {
     json!({"type": "object", "description": "Compared with the lock that the room requires."})
+}
+
+fn typed_code() -> Value {
+    json!({"type": "string", "description": "The room code as typed or pasted. Case, spaces and punctuation are ignored."})
 }
 
 fn code() -> Value {
