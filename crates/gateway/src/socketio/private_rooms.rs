@@ -4,6 +4,7 @@
 //! this node has delivered the command's effects, and a read never returns a room state that the local members have not
 //! been notified of.
 
+mod code;
 mod config;
 mod errors;
 pub(super) mod former_members;
@@ -15,8 +16,7 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use serverv2_machine::{
     ChangePrivateRoom, Command, InPrivateRoom, JoinPrivateRoom, OpenPrivateRoom, PlayerId,
-    PrivateRoom, PrivateRoomChange, PrivateRoomCode, PrivateRoomRejection, Rejection, Reply,
-    SessionKey,
+    PrivateRoom, PrivateRoomChange, PrivateRoomRejection, Rejection, Reply, SessionKey,
 };
 use serverv2_raft::ProposeError;
 use tokio::time::timeout;
@@ -166,16 +166,16 @@ impl Gateway {
     ) -> Result<Command, AckError> {
         let unknown = || from_rejection(event, &PrivateRoomRejection::Unknown.into());
         let session = socket.session.clone();
-        let code = room_code(payload).ok_or_else(unknown)?;
+        let code = self.room_code(payload).ok_or_else(unknown)?;
         let salt = self.cluster.read(|machine, _| {
             let private_room = machine.private_room(&code)?;
             Some(private_room.config.password.map(|password| password.salt))
         });
-        if salt.value.is_none() {
-            self.guesses.record_miss(&socket.address, &code);
+        if self.guesses.is_blocked(&socket.address, session.player) {
+            return Err(errors::too_many_guesses());
         }
-        if self.guesses.is_blocked(&socket.address) {
-            return Err(unknown());
+        if salt.value.is_none() {
+            self.guesses.record_miss(&socket.address, session.player, &code);
         }
         let password_text = payload.get("password").and_then(Json::as_str);
         let hash =
@@ -270,13 +270,14 @@ impl Gateway {
     async fn private_room_info(&self, req: EventRequest) {
         let (event, session) = (req.responder.event(), &req.socket.session);
         let unknown = || from_rejection(event, &PrivateRoomRejection::Unknown.into());
-        let Some(code) = room_code(req.payload()) else {
+        let Some(code) = self.room_code(req.payload()) else {
             return req.responder.reject(unknown());
         };
         let found = self.cluster.read(|machine, _| machine.private_room(&code).cloned());
         // Clients treat this ack as an update, so it must not overtake earlier notifications.
         self.wait_until_delivered(found.index).await;
         let address = &req.socket.address;
+        let is_blocked = self.guesses.is_blocked(address, session.player);
         match found.value {
             Some(private_room) if private_room.member(session).is_some() => {
                 req.responder.success(PrivateRoomInfo::new(&private_room, Some(session)));
@@ -287,15 +288,16 @@ impl Gateway {
                 req.socket.push(Push::PrivateRoomEvent, &closed);
                 req.responder.success(Json::Null);
             }
-            Some(private_room) if !self.guesses.is_blocked(address) => {
+            Some(private_room) if !is_blocked => {
                 req.responder.success(PrivateRoomInfo::new(&private_room, None));
             }
             // After an error a client keeps polling forever; after null it forgets the room.
             None if self.former_members.was_in(session.player, &code) => {
                 req.responder.success(Json::Null);
             }
+            _ if is_blocked => req.responder.reject(errors::too_many_guesses()),
             _ => {
-                self.guesses.record_miss(address, &code);
+                self.guesses.record_miss(address, session.player, &code);
                 req.responder.reject(unknown());
             }
         }
@@ -375,11 +377,6 @@ impl Gateway {
             _ => req.responder.reject(unavailable_error(event)),
         }
     }
-}
-
-/// Parses a room code as players type it, ignoring case and surrounding whitespace.
-fn room_code(payload: &Json) -> Option<PrivateRoomCode> {
-    payload.get("roomCode")?.as_str()?.trim().to_ascii_uppercase().parse().ok()
 }
 
 fn target(event: Event, payload: &Json) -> Result<PlayerId, AckError> {

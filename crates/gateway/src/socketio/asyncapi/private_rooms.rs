@@ -12,6 +12,7 @@ use crate::sockets::wire::Status;
 const MEMBER_ERRORS: &[&str] = &["NOT_IN_ROOM"];
 const JOIN_ERRORS: &[&str] = &[
     "ROOM_NOT_FOUND",
+    "RATE_LIMIT_EXCEEDED",
     "ALREADY_IN_ROOM",
     "INVALID_STATE",
     "INVALID_PASSWORD",
@@ -35,7 +36,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 Some(object(
                     &["roomCode"],
                     &[
-                        ("roomCode", code()),
+                        ("roomCode", typed_code()),
                         ("password", text()),
                         ("clientPackLock", lock()),
                         ("clientAssetLock", lock()),
@@ -48,7 +49,7 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 Some(object(
                     &["roomCode"],
                     &[
-                        ("roomCode", code()),
+                        ("roomCode", typed_code()),
                         ("clientPackLock", lock()),
                         ("clientAssetLock", lock()),
                     ],
@@ -103,9 +104,9 @@ pub(super) fn event_doc(event: Event) -> EventDoc {
                 ],
             ),
             Event::GetPrivateRoomInfo => (
-                Some(object(&["roomCode"], &[("roomCode", code())])),
+                Some(object(&["roomCode"], &[("roomCode", typed_code())])),
                 Some(room_or_null()),
-                &["ROOM_NOT_FOUND"],
+                &["ROOM_NOT_FOUND", "RATE_LIMIT_EXCEEDED"],
             ),
             Event::GetCurrentPrivateRoom => (None, Some(room_or_null()), &[]),
             Event::UpdatePrivateRoomRuleSet => (
@@ -154,6 +155,10 @@ fn text() -> Value {
 
 fn lock() -> Value {
     json!({"type": "object", "description": "Compared with the lock that the room requires."})
+}
+
+fn typed_code() -> Value {
+    json!({"type": "string", "description": "The room code as typed or pasted. Case, spaces and punctuation are ignored."})
 }
 
 fn code() -> Value {
