@@ -29,7 +29,7 @@ use tokio::time::{Instant, sleep};
 pub(crate) use self::reader::BackupReader;
 use crate::disk::stores::Stores;
 use crate::disk::transfer::{OutgoingSnapshot, SnapshotPart};
-use crate::node::SimNode;
+use crate::node::RaftNode;
 use crate::types::codec::{self, StoredLogId};
 use crate::types::{LogId, SnapshotMeta};
 
@@ -105,7 +105,7 @@ pub struct Backup {
 
 impl Backup {
     /// Starts a backup of everything that this node has applied.
-    pub(crate) async fn start(node: Arc<SimNode>) -> Result<Self, BackupError> {
+    pub(crate) async fn start(node: Arc<RaftNode>) -> Result<Self, BackupError> {
         let deadline = Instant::now() + START_TIMEOUT;
         // Run on the consensus runtime, whose timers openraft uses.
         let handle = node.handle.clone();
@@ -114,7 +114,7 @@ impl Backup {
         starting.await.map_err(|_| BackupError::Stopped)?
     }
 
-    async fn start_with_deadline(node: &SimNode, deadline: Instant) -> Result<Self, BackupError> {
+    async fn start_with_deadline(node: &RaftNode, deadline: Instant) -> Result<Self, BackupError> {
         let stores = node.stores.upgrade().ok_or(BackupError::Stopped)?;
         let wanted = node.replica.read().applied.map_or(0, |applied| applied.index);
         let mut requested_at: Option<Instant> = None;
@@ -134,7 +134,7 @@ impl Backup {
         }
     }
 
-    fn new(node: &SimNode, meta: &SnapshotMeta, outgoing: OutgoingSnapshot) -> Self {
+    fn new(node: &RaftNode, meta: &SnapshotMeta, outgoing: OutgoingSnapshot) -> Self {
         let last = meta.last_log_id;
         let member = meta.last_membership.membership().nodes().next();
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -17,7 +17,7 @@ use crate::consensus::reads::applied_by;
 use crate::consensus::{failover, status};
 use crate::environment;
 use crate::node::upgrade::{FeatureLevels, UpgradeError};
-use crate::node::{NodeConfig, SimNode};
+use crate::node::{NodeConfig, RaftNode};
 use crate::state::feed::{EffectFeed, FeedGate};
 use crate::state::metrics::ConsensusMetrics;
 use crate::state::requests::RequestGuard;
@@ -33,7 +33,7 @@ const DRAIN_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// This node's handle to the cluster; cheap to clone. Dropping the last handle stops the node as if it had been killed,
 /// without losing anything that was acknowledged.
 #[derive(Clone)]
-pub struct Cluster(Arc<SimNode>);
+pub struct Cluster(Arc<RaftNode>);
 
 impl Cluster {
     /// Opens the data directory, recovers, finds or becomes the leader, and announces this process. The effect feed
@@ -41,7 +41,7 @@ impl Cluster {
     pub fn start(config: NodeConfig) -> BoxFuture<'static, Result<(Self, EffectFeed), StartError>> {
         // Boxed because an `async fn` would be compiled, together with all of openraft, in every calling crate.
         Box::pin(async move {
-            let (node, gate) = SimNode::start(&config).await?;
+            let (node, gate) = RaftNode::start(&config).await?;
             Self::join(config, node, &gate).await
         })
     }
@@ -49,7 +49,7 @@ impl Cluster {
     /// Joins the cluster once the node is running.
     pub(crate) async fn join(
         config: NodeConfig,
-        node: SimNode,
+        node: RaftNode,
         gate: &FeedGate,
     ) -> Result<(Self, EffectFeed), StartError> {
         let (node, feed) = node.finish_startup(config, gate).await?;

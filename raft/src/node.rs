@@ -81,7 +81,7 @@ const START_DEADLINE: Duration = Duration::from_secs(30);
 const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(10);
 
 /// A running node. Dropping it stops it without a graceful shutdown.
-pub(crate) struct SimNode {
+pub(crate) struct RaftNode {
     pub(crate) raft: Raft,
     pub(crate) requests: Arc<RequestTracker>,
     pub(crate) replica: Replica,
@@ -110,7 +110,7 @@ pub(crate) struct SimNode {
     closed: Mutex<Option<oneshot::Receiver<()>>>,
 }
 
-impl SimNode {
+impl RaftNode {
     /// Runs startup steps 1 to 4. The returned gate opens the effect feed.
     pub(crate) async fn start(config: &NodeConfig) -> Result<(Self, FeedGate), StartError> {
         let openraft_config = config.openraft()?;
@@ -180,7 +180,7 @@ impl SimNode {
     }
 }
 
-impl Drop for SimNode {
+impl Drop for RaftNode {
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.lock().take() {
             runtime.shutdown_background();
@@ -220,7 +220,7 @@ async fn build_on_dir(
     config: NodeConfig,
     openraft_config: Config,
     runtime: BackgroundRuntime,
-) -> Result<(SimNode, FeedGate), StartError> {
+) -> Result<(RaftNode, FeedGate), StartError> {
     let id = config.node.0;
     let (stores, closed) = tokio::task::spawn_blocking({
         let (path, waiting) = (config.data_dir.clone(), config.waiting.clone());
@@ -251,7 +251,7 @@ async fn build(
     openraft_config: Config,
     environment: NodeEnvironment,
     mut runtime: BackgroundRuntime,
-) -> Result<(SimNode, FeedGate), StartError> {
+) -> Result<(RaftNode, FeedGate), StartError> {
     let NodeEnvironment { disk, closed, net, listener, listen_error } = environment;
     let id = config.node.0;
     // Each boot reserves a range of incarnations, for when the running process is marked dead and rejoins.
@@ -386,7 +386,7 @@ async fn build(
             () = wait_until_removed(peers) => return Err(StartError::Removed),
         },
     }
-    let node = SimNode {
+    let node = RaftNode {
         raft,
         requests,
         replica,

@@ -17,7 +17,7 @@ use crate::cluster::Cluster;
 use crate::disk::Disk as AnyDisk;
 pub use crate::disk::simulated::{Crash, Disk, PlantedDefect, plant};
 pub use crate::environment::{Duplex, Listener, Net, Stream, set_wall};
-use crate::node::{NodeConfig, SimNode};
+use crate::node::{NodeConfig, RaftNode};
 use crate::state::feed::EffectFeed;
 pub use crate::state::observer::{ObservedEntry, observe};
 use crate::types::error::StartError;
@@ -31,6 +31,6 @@ pub async fn start(
 ) -> Result<(Cluster, EffectFeed), StartError> {
     disk.open();
     let disk = AnyDisk::Simulated(disk);
-    let (node, gate) = SimNode::start_simulated(&config, disk, net, listener).await?;
+    let (node, gate) = RaftNode::start_simulated(&config, disk, net, listener).await?;
     Cluster::join(config, node, &gate).await
 }

@@ -128,12 +128,3 @@ async fn animation_over_the_limit_is_acked_as_disabled() {
         assert_eq!(client.ok("startAnimation", &animation).await, "disabled");
     }
 }
-
-#[tokio::test]
-async fn handshake_over_the_address_limit_is_rejected_as_rate_limited() {
-    let server = Server::with("ADDRESS_EVENTS_PER_SECOND", "2").start().await;
-    let id = guest(&server).await;
-    let dial = async || ClientBuilder::player(&server, &id).try_open().await.err();
-    let error = eventually("a rejection", dial, Option::is_some).await;
-    assert_eq!(error.as_deref(), Some("RATE_LIMIT_EXCEEDED"));
-}

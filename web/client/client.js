@@ -299,8 +299,8 @@ export class BattleClient {
     })
     socket.on('connect_error', ({ message }) => {
       if (socket !== this.#socket) return
-      // Such words are the server's. With these two, a later attempt may succeed.
-      const refused = /^[A-Z_]+$/.test(message) && !['AUTHENTICATION_ERROR', 'RATE_LIMIT_EXCEEDED'].includes(message)
+      // Such words are the server's. This one says that nobody can tell now.
+      const refused = /^[A-Z_]+$/.test(message) && message !== 'AUTHENTICATION_ERROR'
       if (refused) this.#stop(new BattleError('The server refused the connection', message))
       else this.#again(socket, message)
     })

@@ -793,7 +793,7 @@ export interface ServerEvents {
   /** The connection was refused. */
   connect_error: (argument: {
     /** Why. */
-    message: "PLAYER_ID_REQUIRED" | "PLAYER_NOT_FOUND" | "TOKEN_REQUIRED_FOR_REGISTERED_USER" | "INVALID_TOKEN" | "TOKEN_BLACKLISTED" | "PLAYER_ID_TOKEN_MISMATCH" | "AUTHENTICATION_ERROR" | "BANNED" | "RATE_LIMIT_EXCEEDED"
+    message: "PLAYER_ID_REQUIRED" | "PLAYER_NOT_FOUND" | "TOKEN_REQUIRED_FOR_REGISTERED_USER" | "INVALID_TOKEN" | "TOKEN_BLACKLISTED" | "PLAYER_ID_TOKEN_MISMATCH" | "AUTHENTICATION_ERROR" | "BANNED"
   }) => void
   /** An opponent was found. */
   matchSuccess: (argument: {
@@ -869,7 +869,7 @@ export interface ClientEvents {
   }, data: TimerState | null }
   /** Get the state of a private room. */
   getPrivateRoomInfo: { payload: {
-    /** The room code as typed or pasted. Case, spaces and punctuation are ignored. */
+    /** Case-insensitive. */
     roomCode: string
   }, data: PrivateRoom | null }
   /** Get cluster-wide counts of players, queue entries and rooms. */
@@ -891,7 +891,7 @@ export interface ClientEvents {
     /** Compared with the lock that the room requires. */
     clientPackLock?: Record<string, unknown>
     password?: string
-    /** The room code as typed or pasted. Case, spaces and punctuation are ignored. */
+    /** Case-insensitive. */
     roomCode: string
   }, data: {
     status: "JOINED"
@@ -902,7 +902,7 @@ export interface ClientEvents {
     clientAssetLock?: Record<string, unknown>
     /** Compared with the lock that the room requires. */
     clientPackLock?: Record<string, unknown>
-    /** The room code as typed or pasted. Case, spaces and punctuation are ignored. */
+    /** Case-insensitive. */
     roomCode: string
   }, data: {
     status: "JOINED"

@@ -44,7 +44,7 @@ async fn restart_from_snapshot_and_purged_log_gives_equal_digest() {
     let before = cluster.read(|machine, records| machine.digest(records)).value;
     cluster.shutdown().await;
 
-    let (node, _gate) = SimNode::start(&config(dir.path())).await.unwrap();
+    let (node, _gate) = RaftNode::start(&config(dir.path())).await.unwrap();
     assert_eq!(digest(&node.replica), before);
     let metrics = node.raft.metrics();
     let (snapshot, purged) = {
@@ -62,6 +62,6 @@ async fn restart_from_log_alone_gives_equal_digest() {
     cluster.propose(Tick, None).await.unwrap();
     let before = cluster.read(|machine, records| machine.digest(records)).value;
     cluster.shutdown().await;
-    let (node, _gate) = SimNode::start(&config(dir.path())).await.unwrap();
+    let (node, _gate) = RaftNode::start(&config(dir.path())).await.unwrap();
     assert_eq!(digest(&node.replica), before);
 }

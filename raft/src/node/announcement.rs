@@ -7,7 +7,7 @@ use std::time::Duration;
 use serverv2_machine::{ActivatePack, NodeUp, PackRef, RaiseLevel, Rejection};
 use tokio::time::sleep;
 
-use super::{NodeConfig, SimNode, presence, upgrade};
+use super::{NodeConfig, RaftNode, presence, upgrade};
 use crate::consensus::reads::keep_fresh;
 use crate::environment::now;
 use crate::state::feed::{EffectFeed, FeedGate};
@@ -20,7 +20,7 @@ use crate::types::versions::max_supported_level;
 const FOUNDING_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-impl SimNode {
+impl RaftNode {
     /// Runs startup steps 5 and 6, and spawns the node's background tasks.
     pub(crate) async fn finish_startup(
         self,
@@ -139,7 +139,7 @@ mod tests {
         let rules = PackRef { engine: "studio".into(), digest: Digest([7; 32]) };
         let config = NodeConfig::new(NodeId(1), dir.path().to_owned());
         let config = NodeConfig { packs: vec![rules.clone()], ..config };
-        let (node, gate) = SimNode::start(&config).await.unwrap();
+        let (node, gate) = RaftNode::start(&config).await.unwrap();
         let (node, _feed) = node.finish_startup(config, &gate).await.unwrap();
         assert!(
             node.activate_pack(rules.clone()).await.is_err(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serverv2_machine::{NodeGone, NodeId};
 use tokio::time::{Instant, sleep};
 
-use super::SimNode;
+use super::RaftNode;
 use crate::consensus::forward::leader;
 use crate::consensus::reads::STALENESS_MAX;
 use crate::consensus::status;
@@ -20,7 +20,7 @@ const STALE_AFTER_REMOVAL: Duration = STALENESS_MAX.saturating_add(Duration::fro
 /// Timeout for proposing `NodeGone` for a removed node.
 const MARK_DEAD_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl SimNode {
+impl RaftNode {
     /// Changes the membership through the current leader, within the given timeout.
     pub(crate) async fn change(
         &self,

@@ -11,7 +11,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use serverv2_machine::{Incarnation, NodeGone, NodeId, NodeUp};
 use tokio::time::{Instant, sleep};
 
-use super::{NodeConfig, SimNode};
+use super::{NodeConfig, RaftNode};
 use crate::types::error::ProposeError;
 use crate::types::versions::max_supported_level;
 
@@ -21,7 +21,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const PAUSE_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// While this node is the leader, proposes `NodeGone` for unresponsive nodes.
-pub(crate) async fn monitor_liveness(node: Weak<SimNode>, config: NodeConfig) {
+pub(crate) async fn monitor_liveness(node: Weak<RaftNode>, config: NodeConfig) {
     let timeout = Duration::from_millis(config.node_gone_after_ms);
     // For each process: its last acknowledgement, or when this leader started tracking it.
     let mut last_seen: BTreeMap<(u64, Incarnation), Instant> = BTreeMap::new();
@@ -61,7 +61,7 @@ pub(crate) async fn monitor_liveness(node: Weak<SimNode>, config: NodeConfig) {
 }
 
 /// Returns the time since each other member last acknowledged this leader, or `None` if this node is not the leader.
-fn ack_ages(node: &SimNode) -> Option<BTreeMap<u64, Option<Duration>>> {
+fn ack_ages(node: &RaftNode) -> Option<BTreeMap<u64, Option<Duration>>> {
     let metrics = node.raft.metrics();
     let metrics = metrics.borrow_watched();
     let heartbeat = metrics.heartbeat.as_ref()?;
@@ -70,7 +70,7 @@ fn ack_ages(node: &SimNode) -> Option<BTreeMap<u64, Option<Duration>>> {
 
 /// Rejoins under the next incarnation whenever this process is marked dead. Its pending requests are rejected; the
 /// server layer is notified by the effect and reconnects its clients.
-pub(crate) async fn rejoin_when_marked_dead(node: Weak<SimNode>, config: NodeConfig) {
+pub(crate) async fn rejoin_when_marked_dead(node: Weak<RaftNode>, config: NodeConfig) {
     loop {
         let Some(alive) = node.upgrade() else { return };
         let marked_dead = alive.marked_dead.clone();

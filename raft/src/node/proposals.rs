@@ -9,13 +9,13 @@ use serverv2_machine::{
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::Instant;
 
-use super::{START_DEADLINE, SimNode};
+use super::{RaftNode, START_DEADLINE};
 use crate::consensus::batcher::PendingProposal;
 use crate::environment;
 use crate::types::error::{ProposeError, StartError};
 use crate::types::outcome::{CommandOutcome, Committed, Stamped};
 
-impl SimNode {
+impl RaftNode {
     /// Reads this node's state. Keep `read` short: it blocks entries from being applied.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&Machine, &dyn Records) -> T) -> Stamped<T> {
         let state = self.replica.read();

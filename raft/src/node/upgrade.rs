@@ -1,7 +1,7 @@
 //! Rolling upgrades: raising the feature level and activating a pack.
 //!
 //! Nodes are replaced one at a time while the feature level stays unchanged, so any node can be rolled back until the
-//! level is raised. The operator raises it ([`SimNode::upgrade`]), after which older builds are rejected. This requires
+//! level is raised. The operator raises it ([`RaftNode::upgrade`]), after which older builds are rejected. This requires
 //! every *member* to be live and to support the level. The state machine can only check live nodes, and a member that
 //! is down with an older build could never rejoin.
 //!
@@ -19,7 +19,7 @@ use serverv2_machine::limits::NODES_MAX;
 use serverv2_machine::{ActivatePack, ForgetNode, NodeId, PackRef, RaiseLevel};
 use tokio::time::sleep;
 
-use super::SimNode;
+use super::RaftNode;
 use crate::types::error::ProposeError;
 use crate::types::versions::max_supported_level;
 
@@ -78,7 +78,7 @@ pub enum UpgradeError {
     Propose(#[from] ProposeError),
 }
 
-impl SimNode {
+impl RaftNode {
     /// Returns the feature levels according to this node's state.
     pub(crate) fn levels(&self) -> FeatureLevels {
         let state = self.replica.read();
@@ -147,7 +147,7 @@ impl SimNode {
 
 /// Raises the feature level of a new cluster as soon as its nodes are live. If that takes long, [`run_maintenance`]
 /// does it instead.
-pub(crate) async fn upgrade_new_cluster(node: Weak<SimNode>) {
+pub(crate) async fn upgrade_new_cluster(node: Weak<RaftNode>) {
     for _ in 0..INITIAL_CHECKS {
         let Some(node) = node.upgrade() else { return };
         if !node.is_founder.load(Ordering::Acquire) {
@@ -163,7 +163,7 @@ pub(crate) async fn upgrade_new_cluster(node: Weak<SimNode>) {
 
 /// Background task that raises the feature level of a new cluster, warns once when an upgrade is available, and forgets
 /// removed nodes.
-pub(crate) async fn run_maintenance(node: Weak<SimNode>) {
+pub(crate) async fn run_maintenance(node: Weak<RaftNode>) {
     // The available level, and the number of checks for which it has been available.
     let mut seen = (0, 0);
     loop {
@@ -208,7 +208,7 @@ fn is_node_table_nearly_full(nodes: usize) -> bool {
 
 /// Tries to raise a new cluster to the newest feature level. Returns true once it is raised, or if a member does not
 /// support it.
-async fn try_initial_upgrade(node: &SimNode, levels: &FeatureLevels) -> bool {
+async fn try_initial_upgrade(node: &RaftNode, levels: &FeatureLevels) -> bool {
     if levels.members.values().any(|knows| knows.is_some_and(|knows| knows < max_supported_level()))
     {
         return true;
@@ -219,7 +219,7 @@ async fn try_initial_upgrade(node: &SimNode, levels: &FeatureLevels) -> bool {
 
 /// Forgets the removed node with the lowest id, if the node table is nearly full. A node that is neither a member nor
 /// live has left permanently. Its entry is kept until the slot is needed, so that it can be informed of its removal.
-async fn forget_removed_node(node: &SimNode, levels: &FeatureLevels) {
+async fn forget_removed_node(node: &RaftNode, levels: &FeatureLevels) {
     let left = node.read(|machine, _| {
         if !is_node_table_nearly_full(machine.nodes().count()) {
             return None;

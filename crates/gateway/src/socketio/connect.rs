@@ -116,7 +116,8 @@ impl Gateway {
         let address = client::address(socket.req_parts(), &self.settings.trusted_proxies);
         let from = address.map(RateSubject::Address);
         if from.is_some_and(|from| !self.rate_limiter.check(from, HANDSHAKE_TOKENS).is_served()) {
-            return Err(HandshakeError::RateLimited);
+            // Clients retry after this error, and give up after any other.
+            return Err(HandshakeError::AuthenticationError);
         }
         if bans::find(&self.cluster, None, address).is_some() {
             return Err(HandshakeError::Banned);

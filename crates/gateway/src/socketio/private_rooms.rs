@@ -46,6 +46,11 @@ impl Gateway {
             Event::GetPrivateRoomInfo => self.private_room_info(req).await,
             Event::GetCurrentPrivateRoom => self.current_private_room(req).await,
             Event::SendPrivateRoomPeerSignal => self.relay_signal(req).await,
+            Event::JoinPrivateRoom
+                if self.is_own_room_respelled(req.payload(), &req.socket.session) =>
+            {
+                req.responder.success(Status::new("JOINED"));
+            }
             _ => self.change_private_room(req).await,
         }
     }

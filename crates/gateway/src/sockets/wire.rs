@@ -264,13 +264,11 @@ pub(crate) enum HandshakeError {
     AuthenticationError,
     /// The player or their network is banned.
     Banned,
-    /// The client's IP address is over its rate limit.
-    RateLimited,
 }
 
 impl HandshakeError {
     /// All variants.
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::PlayerIdRequired,
         Self::PlayerNotFound,
         Self::TokenRequired,
@@ -279,7 +277,6 @@ impl HandshakeError {
         Self::TokenMismatch,
         Self::AuthenticationError,
         Self::Banned,
-        Self::RateLimited,
     ];
 
     /// Returns the error code sent to the client.
@@ -293,7 +290,6 @@ impl HandshakeError {
             Self::TokenMismatch => "PLAYER_ID_TOKEN_MISMATCH",
             Self::AuthenticationError => "AUTHENTICATION_ERROR",
             Self::Banned => "BANNED",
-            Self::RateLimited => "RATE_LIMIT_EXCEEDED",
         }
     }
 }

@@ -4,7 +4,7 @@
 //! `V`, the only character of a code that it resembles. The others resemble none or several, and are left as they are.
 
 use serde_json::Value as Json;
-use serverv2_machine::PrivateRoomCode;
+use serverv2_machine::{PrivateRoomCode, SessionKey};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::socketio::Gateway;
@@ -37,6 +37,16 @@ impl Gateway {
             self.cluster.read(|machine, _| machine.private_room(code).is_some()).value
         };
         parse(payload.get("roomCode")?.as_str()?, exists)
+    }
+
+    /// Whether the payload names the session's own room in another spelling. The web page compares the code as typed
+    /// with the room's, and joins again if they differ.
+    pub(super) fn is_own_room_respelled(&self, payload: &Json, session: &SessionKey) -> bool {
+        let own =
+            self.cluster.read(|machine, _| Some(machine.private_room_of(session)?.code.clone()));
+        own.value.is_some_and(|own| {
+            payload["roomCode"] != own.as_str() && self.room_code(payload) == Some(own)
+        })
     }
 }
 
