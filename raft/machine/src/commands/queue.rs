@@ -1,5 +1,5 @@
 //! Commands to join and leave the matchmaking queue, and to block players. Pairing is in [`crate::state::queue`] and
-//! [`crate::state::queues`].
+//! [`crate::state::lines`].
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::blocks::{self, BlocksView};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey, SocketId};
 use crate::input::Clocks;
-use crate::levels::QUEUES_LEVEL;
+use crate::levels::{PRESENCE_LEVEL, QUEUES_LEVEL};
 use crate::limits::{BLOCKS_MAX, TEAM_BYTES_MAX, TICKETS_MAX};
 use crate::private_rooms::PrivateRoomRejection;
 use crate::queues::QueueConfig;
@@ -21,8 +21,8 @@ use crate::records::Records;
 use crate::state::queue::Ticket;
 use crate::state::{ApplyContext, Machine};
 
-/// Adds a session to the queue. Joining again moves the ticket to the end, except that a suspended ticket keeps its
-/// join time. A ticket is not paired while its session still has a seat.
+/// Adds a session to the queue. Joining again moves the ticket to the end, except that a ticket from before a
+/// disconnect keeps its position. A ticket is not paired while its session still has a seat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinQueue {
     /// The joining session.
@@ -59,9 +59,7 @@ impl JoinQueue {
         line: impl FnOnce(&mut dyn Records) -> QueueConfig,
     ) -> Result<Queued, Rejection> {
         // Any socket of the session may join, because older ones stay connected alongside the newest (contract 3.8).
-        if machine.sessions.get(&self.session).is_none() {
-            return Err(Rejection::SessionGone);
-        }
+        let opened = machine.sessions.get(&self.session).ok_or(Rejection::SessionGone)?.opened;
         if machine.playable_pack(ctx.records).is_none() {
             return Err(Rejection::NoPack);
         }
@@ -77,7 +75,11 @@ impl JoinQueue {
         }
         let again = before.is_some();
         let (position, at, wall) = match before {
-            Some(Ticket { position, at, wall, suspended: Some(_), .. }) => (position, at, wall),
+            Some(Ticket { position, at, wall, suspended, .. })
+                if suspended.is_some() || (machine.level >= PRESENCE_LEVEL && wall < opened) =>
+            {
+                (position, at, wall)
+            }
             _ => (machine.queue.next_position(), ctx.now, ctx.wall),
         };
         let team = Arc::clone(&self.team);
