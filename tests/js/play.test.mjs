@@ -9,7 +9,7 @@ import { BattleClient } from '../../web/client/client.js'
 import { CHINESE } from '../../web/play/names.js'
 import { ALL, schemaOf } from '../../web/play/pack.js'
 import { startBrowser } from './browser.mjs'
-import { within } from './fighter.mjs'
+import { teamOf, within } from './fighter.mjs'
 import { createGuest, startCluster, startServer } from './server.mjs'
 
 /** Of one step. A battle has none: its length is a matter of chance, and of the machine. */
@@ -81,12 +81,21 @@ async function fight(page, enough = () => false) {
   assert.fail(`no end of the battle after ${CHOICES_MAX} choices`)
 }
 
-/** The first one gives up; both see the end. */
-async function surrender(page, other) {
+/** Waits for the end of the battle without choosing anything. */
+async function result(page) {
+  await page.locator('#end').waitFor()
+  return await page.textContent('#result')
+}
+
+async function giveUp(page) {
   await page.getByRole('button', { name: 'Give up' }).click()
   await page.getByRole('button', { name: 'Really give up?' }).click()
-  // It counts as soon as the other one has chosen, too.
-  assert.deepEqual(await Promise.all([fight(page), fight(other)]), ['You have lost', 'You have won!'])
+}
+
+/** The first one gives up; both see the end. */
+async function surrender(page, other) {
+  await giveUp(page)
+  assert.deepEqual(await Promise.all([result(page), result(other)]), ['You have lost', 'You have won!'])
   assert.equal(await page.textContent('#reason'), 'You gave up.')
 }
 
@@ -133,6 +142,45 @@ test('two tabs are two guests, and a battle goes on after one was loaded anew', 
   await close()
 })
 
+test('a page that is loaded anew while it looks for an opponent goes on looking', async () => {
+  const { open, check, close } = await person()
+  const [ann, bob] = [await open(server.url, 'Ann'), await open(server.url, 'Bob')]
+  await ann.click('#find')
+  await ann.locator('#connection[data-state=online]').waitFor({ state: 'attached' })
+  await ann.reload()
+  await ann.locator('.search').waitFor()
+  await bob.click('#find')
+  for (const page of [ann, bob]) await page.locator(FREE).first().waitFor()
+
+  // The battle ends while the page is away.
+  await ann.goto('about:blank')
+  await bob.locator('#said', { hasText: /Ann.*\d+/ }).waitFor()
+  await giveUp(bob)
+  assert.equal(await result(bob), 'You have lost')
+  await ann.goto(`${server.url}/play/`)
+  await ann.getByText('Your last battle: You have won!').waitFor()
+  check(server.url)
+  await close()
+})
+
+test('a player whose opponent is never ready can leave without losing', async () => {
+  const { open, check, close } = await person()
+  const page = await open(server.url, 'Ann')
+  const { playerId } = await createGuest(server.url)
+  const idle = io(server.url, { query: { playerId }, transports: ['websocket'], forceNew: true })
+  try {
+    idle.on('ping', () => idle.emit('pong'))
+    await idle.emitWithAck('joinMatchmaking', teamOf(0, playerId))
+    await page.click('#find')
+    await giveUp(page)
+    assert.deepEqual([await result(page), await page.textContent('#reason')], ['No winner', 'The battle was called off.'])
+    check(server.url)
+  } finally {
+    idle.close()
+    await close()
+  }
+})
+
 test('a bot of the page plays to the end, and once more', async () => {
   const { open, check, close } = await person({ reducedMotion: 'no-preference' })
   const page = await open(server.url, 'Ann')
@@ -162,8 +210,7 @@ test('on a phone all is in reach, by keys as well, in Chinese, too', async () =>
   await page.getByRole('button', { name: 'English' }).click()
   await page.locator('#log', { hasText: 'Turn 1' }).waitFor()
   await fits('the battle in English')
-  await page.getByRole('button', { name: 'Give up' }).click()
-  await page.getByRole('button', { name: 'Really give up?' }).click()
+  await giveUp(page)
   await page.locator('#end').waitFor()
   await fits('the end')
   check(server.url)

@@ -36,7 +36,7 @@ export type End = {
     winner?: string | null;
     /**
      * The reason from `BATTLE_END`, `given_up` if the server aborted the battle, or `missed` if
-     * it ended while this client was disconnected.
+     * it ended while this client was disconnected and the server no longer has the result.
      */
     reason: string;
 };
@@ -115,7 +115,7 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     get fighting(): boolean;
     /** Connects, and resumes this session's battle if there is one. Rejects if the server refuses the connection. */
     connect(): Promise<void>;
-    /** Closes the connection. The server keeps a running battle open for another minute. */
+    /** Leaves the queue and closes the connection. The server keeps a running battle open for another minute. */
     close(): void;
     /**
      * Joins the queue with a team. The client then emits `matchSuccess`, and `choose` once the battle has started. It emits
@@ -123,7 +123,10 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {Joining<Rules>} given The team and options. Omit the team if the rules have no teams.
      */
     join(...given: Joining<Rules>): Promise<void>;
-    /** Leaves the queue. A match that has already been made is not cancelled. */
+    /**
+     * Leaves the queue, after reconnecting if necessary. A match that is made before the server gets the request is not
+     * cancelled.
+     */
     cancel(): Promise<void>;
     /**
      * Submits a choice. Call it once per `choose` event. Resolves to false if the battle continued without the choice, or
@@ -131,7 +134,7 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {ChoiceOf<Rules>} choice
      */
     choose(choice: ChoiceOf<Rules>): Promise<boolean>;
-    /** Surrenders the battle, now or as soon as the server accepts a surrender. */
+    /** Surrenders the battle. A battle that is still waiting for the opponent to be ready ends without a winner. */
     surrender(): Promise<void>;
     /**
      * Sends any client event of the protocol, and retries until the server acknowledges it.

@@ -19,7 +19,7 @@ import { patched } from './delta.js'
  * @typedef {object} End The result of a battle.
  * @property {string | null} [winner] The winner's ID; null if there is none; absent if this client missed the end.
  * @property {string} reason The reason from `BATTLE_END`, `given_up` if the server aborted the battle, or `missed` if
- *   it ended while this client was disconnected.
+ *   it ended while this client was disconnected and the server no longer has the result.
  */
 
 /**
@@ -48,6 +48,8 @@ import { patched } from './delta.js'
 const SILENCE_MS = 15_000
 const CONNECT_MS = 8_000
 const ANSWER_MS = 10_000
+/** How long to wait for the server to repeat the end of a battle that is over. */
+const REPEATED_END_MS = 2_000
 const RETRY_MS = 200
 const RETRY_MS_MAX = 5_000
 /** The server allows 20 events per second, with bursts of 60. */
@@ -113,6 +115,10 @@ export class BattleClient {
   /** The team to queue with, until there is a match. @type {object | undefined} */
   #team
   #queued = false
+  /** Whether the server may have a ticket for this session. A ticket outlasts a lost connection. */
+  #hasTicket = false
+  /** Whether there is a match whose state has not been fetched yet. */
+  #matched = false
   #fighting = false
   /** Sequence ID of the last message applied to `state`: -1 before the first, NaN if unknown. */
   #sequence = -1
@@ -170,8 +176,9 @@ export class BattleClient {
     await this.#online.promise
   }
 
-  /** Closes the connection. The server keeps a running battle open for another minute. */
+  /** Leaves the queue and closes the connection. The server keeps a running battle open for another minute. */
   close() {
+    if (this.#hasTicket && this.#socket?.connected) this.#socket.emit('cancelMatchmaking', ignore)
     this.#team = undefined
     this.#stop(new BattleError('The client is closed', 'CLOSED'))
   }
@@ -187,14 +194,19 @@ export class BattleClient {
     // In the built-in game it stands there, beside the player's name.
     const mine = { ...(isObject(team) && 'team' in team ? team : { team }), ...given[1], id: this.playerId }
     this.#team = mine
+    this.#hasTicket = true
     this.#queued = false
     await this.#enqueue((name, payload) => this.#ask(name, payload, () => this.#team === mine && !this.#queued))
   }
 
-  /** Leaves the queue. A match that has already been made is not cancelled. */
+  /**
+   * Leaves the queue, after reconnecting if necessary. A match that is made before the server gets the request is not
+   * cancelled.
+   */
   async cancel() {
     this.#team = undefined
-    await this.ask('cancelMatchmaking')
+    await this.#ask('cancelMatchmaking', undefined, () => !this.#team)
+    if (!this.#team) this.#hasTicket = false
   }
 
   /**
@@ -227,7 +239,7 @@ export class BattleClient {
     }
   }
 
-  /** Surrenders the battle, now or as soon as the server accepts a surrender. */
+  /** Surrenders the battle. A battle that is still waiting for the opponent to be ready ends without a winner. */
   async surrender() {
     this.#leaving = true
     if (this.#fighting) await this.#giveUp()
@@ -371,27 +383,32 @@ export class BattleClient {
       case 'matchSuccess':
         this.#team = this.#offered = this.#offer = undefined
         this.#known.clear()
-        this.#queued = this.#leaving = false
+        this.#queued = this.#hasTicket = this.#leaving = false
+        this.#matched = true
         this.#unheard = undefined
         this.#resume(socket)
         break
       case 'matchmakingError':
         this.#team = undefined
-        this.#queued = false
+        this.#queued = this.#hasTicket = false
         break
       case 'battleEvent':
         this.#hear(socket, args[0])
         break
       case 'roomClosed':
-        if (this.#unheard) this.#resume(socket)
+        if (this.#unheard) this.#resume(socket, true)
         else if (this.#fighting) this.#end({ winner: null, reason: 'given_up' })
         break
     }
     this.#tell(name, args)
   }
 
-  /** Fetches the battle state, then resumes the battle or rejoins the queue. @param {Socket} socket */
-  async #resume(socket) {
+  /**
+   * Fetches the battle state, then resumes the battle, reports its end or rejoins the queue.
+   * @param {Socket} socket
+   * @param {boolean} isRoomClosed Whether `roomClosed` has just arrived.
+   */
+  async #resume(socket, isRoomClosed = false) {
     const unheard = (this.#unheard ??= [])
     this.#resumes += 1
     const mine = this.#resumes
@@ -402,12 +419,17 @@ export class BattleClient {
     /** @param {string} name @param {unknown} [payload] */
     const ask = (name, payload) => this.#ask(name, payload, undefined, connection)
     try {
+      // The server resumes a ticket on connect, even if the player has left the queue meanwhile.
+      if (this.#hasTicket && !this.#team) {
+        await ask('cancelMatchmaking')
+        if (!this.#team) this.#hasTicket = false
+      }
       const heard = unheard.length
       const state = await ask('getState').catch(unlessNoBattle)
       await connection()
       const isNumbered = state === undefined || isObject(state)
       // A list has no place for the number: what it contains is clear only if nothing came meanwhile.
-      if (!isNumbered && unheard.length > heard) return void this.#resume(socket)
+      if (!isNumbered && unheard.length > heard) return void this.#resume(socket, isRoomClosed)
       const sequence = isNumbered ? (state?.sequenceId ?? -1) : (unheard.at(-1)?.sequenceId ?? NaN)
       const hasBegun = state !== undefined && sequence !== -1
       // Views of most games don't say whether it is over; the clocks stand still then.
@@ -420,14 +442,19 @@ export class BattleClient {
         if (sequence !== this.#sequence) this.#decision += 1
         this.#sequence = sequence
         this.#fighting = true
+        this.#matched = false
         this.#team = undefined
         // Before the start, a studio's own rules show nothing.
         this.state = hasBegun || Object.keys(state).length > 0 ? state : undefined
         if (this.state !== undefined) this.#tell('state', [state])
         if (!hasBegun) await ask('ready').catch(unlessNoBattle)
-      } else if (this.#fighting) {
+      } else if (this.#fighting || this.#matched) {
+        // A repeated end is followed by `roomClosed`, which supersedes this call.
+        if (!last && !isRoomClosed) await pause(REPEATED_END_MS)
+        await connection()
         if (state !== undefined) this.#tell('state', [(this.state = state)])
-        this.#end(last?.data ?? { reason: 'missed' })
+        const isAborted = isRoomClosed && state === undefined
+        this.#end(last?.data ?? (isAborted ? { winner: null, reason: 'given_up' } : { reason: 'missed' }))
       } else if (this.#team) await this.#enqueue(ask)
       await connection()
     } catch (error) {
@@ -439,7 +466,7 @@ export class BattleClient {
     this.#unheard = undefined
     this.#online.resolve(socket)
     for (const message of unheard) if (this.#fighting) this.#hear(socket, message)
-    if (this.#fighting && this.#sequence !== -1) this.#prompt(true).catch(ignore)
+    if (this.#fighting && (this.#sequence !== -1 || this.#leaving)) this.#prompt(true).catch(ignore)
   }
 
   /** @param {(name: 'joinMatchmaking' | 'cancelMatchmaking', payload?: any) => Promise<unknown>} ask */
@@ -477,7 +504,7 @@ export class BattleClient {
 
   /** @param {End} end */
   #end(end) {
-    this.#fighting = false
+    this.#fighting = this.#matched = false
     this.#decision += 1
     this.#offer = this.#offered = undefined
     /** @type {any} */
@@ -523,7 +550,7 @@ export class BattleClient {
     return !turnTimeLimit || seconds < 1.5 * turnTimeLimit
   }
 
-  /** Sends a surrender. The built-in game accepts it only on the player's turn; other rules at any time after the start. */
+  /** Sends a surrender. Older servers reject it unless the player has a choice, so it is repeated at each prompt. */
   async #giveUp() {
     const surrender = { type: 'surrender', player: this.playerId }
     await this.#ask('submitPlayerSelection', surrender, () => this.#fighting).catch(error => {

@@ -222,7 +222,7 @@ function offer() {
   const asked = choices.length > 0 && !chosen
   const must = choices.length > 0 && active(mine).currentHp === 0
   const prompt = asked ? (must ? say.next : state.currentPhase === 'SWITCH_PHASE' ? say.may : say.choose) : say.wait(rival()?.name ?? '')
-  if (state.status === 'On') {
+  if (state.status !== 'Ended') {
     at('said').textContent = prompt
     if (at('prompt').textContent !== prompt) at('prompt').textContent = prompt
   }
@@ -334,19 +334,25 @@ async function choose(choice) {
   }
 }
 
+/** Says how a battle ended for this player. @param {End} how */
+export function resultOf({ winner, reason }) {
+  const say = words()
+  if (reason === 'missed') return say.over
+  return winner === null ? say.draw : winner === client.playerId ? say.won : say.beaten
+}
+
 /** @param {End} how */
 function finish({ winner, reason }) {
   const say = words()
   const opponent = rival()?.name ?? ''
   const won = winner === client.playerId
-  const results = { missed: say.over, given_up: say.draw }
-  const result = results[/** @type {'missed'} */ (reason)] ?? (winner === null ? say.draw : won ? say.won : say.beaten)
   const reasons = {
     surrender: won ? say.gaveUp(opponent) : say.youGaveUp,
     total_time_timeout: say.tooSlow,
     missed: say.missed,
+    given_up: say.calledOff,
   }
-  at('result').textContent = result
+  at('result').textContent = resultOf({ winner, reason })
   at('reason').textContent = reasons[/** @type {'missed'} */ (reason)] ?? say.turns(state?.currentTurn ?? 0)
   at('news').hidden = true
   at('choices').replaceChildren()

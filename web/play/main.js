@@ -1,7 +1,9 @@
 // The page: who plays, with which creatures, against whom.
 
+/** @import { End } from '../web/client/client.js' */
+
 import { BattleError } from '../web/client/client.js'
-import { hurry, rewrite, tick, watch } from './battle.js'
+import { hurry, resultOf, rewrite, tick, watch } from './battle.js'
 import { recallBot, resumeBot, sendBot } from './bot.js'
 import { creature } from './creature.js'
 import { at, make } from './dom.js'
@@ -51,7 +53,23 @@ const seat = new Seat('player', client => {
   client.on('state', ({ status }) => {
     if (status !== 'Ended') open('battle')
   })
+  client.on('end', how => {
+    // The opponent may give up before this page has shown the battle.
+    if (!at('battle').hidden) return
+    open('lobby')
+    reportEnd(how)
+  })
+  client.on('battleEvent', message => {
+    // The battle ended while the page was loading.
+    if (message.type === 'BATTLE_END' && !client.state) reportEnd(message.data)
+  })
 })
+
+/** Shows the result of a battle in the lobby. @param {End} how */
+function reportEnd(how) {
+  notice = () => words().lastBattle(resultOf(how))
+  write()
+}
 
 /** What the page says when it can't queue. @param {string} details The server's. @param {string} message */
 function refusal(details, message) {
@@ -70,6 +88,7 @@ function open(view) {
   at('lobby').hidden = view === 'battle'
   at('looking').hidden = view !== 'looking'
   at('start').hidden = at('others').hidden = view === 'looking'
+  sessionStorage.setItem('play.looking', view !== 'looking' ? '' : withBot ? 'bot' : 'anybody')
 }
 
 /** Writes the texts that are not the battle's. */
@@ -145,6 +164,10 @@ name.value = localStorage.getItem('play.name') ?? words().guest(Math.floor(Math.
 setPace()
 setInterval(tick, 250)
 write()
-// Whoever has loaded the page anew in a battle goes on.
+// After a reload, the player is still in their battle or in the queue.
+const lookingFor = sessionStorage.getItem('play.looking')
 await Promise.all([seat.resume(), resumeBot()]).catch(() => {})
-if (!seat.client?.fighting) open('lobby')
+if (!seat.client?.fighting) {
+  if (lookingFor) play(lookingFor === 'bot')
+  else open('lobby')
+}

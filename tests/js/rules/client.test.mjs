@@ -21,14 +21,18 @@ const HARBOUR = join(here, '../../../examples/harbour')
 const DEADLINE_MS = 30_000
 const TURN_S = 2
 
-/** Both show a number, again and again: 1 is always what may be chosen first, and what is seen is no object. */
+/**
+ * Both show a number, again and again: 1 is always what may be chosen first, and what is seen is no object. A `surrender`
+ * gives up one round.
+ */
 const FINGERS = `export default {
   start: () => ({ shown: [0, 0], points: [0, 0] }),
-  choices: ({ shown }, seat) => (shown[seat] ? [] : [1, 2]),
+  choices: ({ shown }, seat) => (shown[seat] ? [] : [1, 2, { type: 'surrender' }]),
   choose({ shown, points }, seat, choice) {
     shown[seat] = choice
     if (shown.includes(0)) return
-    points[shown[0] === shown[1] ? 0 : 1] += 1
+    const quitter = shown.findIndex(it => it.type === 'surrender')
+    points[quitter >= 0 ? 1 - quitter : shown[0] === shown[1] ? 0 : 1] += 1
     shown.fill(0)
   },
   end: ({ points }) => (points.includes(3) ? { winner: points.indexOf(3), reason: 'three points' } : null),
@@ -131,4 +135,9 @@ test('a player may give up while the other one thinks', async () => {
   }
   const { players, ends } = await play([leave, () => {}])
   assert.deepEqual(ends, Array(2).fill({ winner: players[1].playerId, reason: 'surrender' }))
+})
+
+test('a choice of type surrender that the rules offer keeps its meaning', async () => {
+  const { players, ends } = await play([(client, choices) => client.choose(choices.at(-1)), first])
+  assert.deepEqual(ends, Array(2).fill({ winner: players[1].playerId, reason: 'three points' }))
 })
