@@ -46,6 +46,9 @@ const SECTIONS = [
   'newest-refusals',
   'newest-rooms',
   'newest-spectators',
+  'returns-players',
+  'returns-spectators',
+  'waits',
   'bodies',
 ]
 /** Sections at once, and tests of each at once: most of them wait for something. */

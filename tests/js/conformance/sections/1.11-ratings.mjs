@@ -33,7 +33,6 @@ export function tests() {
     '1.11 a battle between two new players moves 16 points, and both find their ratings',
     withDuel(async ({ a, b }) => {
       await a.submit(a.surrender)
-      await b.choose()
       await Promise.all([a.type('BATTLE_END'), b.type('BATTLE_END')])
       for (const [player, rating, wins, losses] of [
         [a, 1184, 0, 1],

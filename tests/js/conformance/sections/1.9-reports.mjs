@@ -69,7 +69,6 @@ async function eventually(what, path, wanted, options) {
 async function surrendered() {
   const { a, b, room, close } = await duel()
   await a.submit(a.surrender)
-  await b.choose()
   await Promise.all([a.type('BATTLE_END'), b.type('BATTLE_END')])
   close()
   return { a, b, room }

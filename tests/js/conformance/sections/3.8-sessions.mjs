@@ -73,13 +73,16 @@ export function tests() {
     b.close()
   })
 
-  test('3.8 a queue entry leaves with its connection', async () => {
-    const [waiting, watching] = [await Player.create(), await Player.create()]
+  test('3.8 without a session id, a queue entry leaves with its connection', async () => {
+    const [waiting, watching] = [await Player.create({ session: null }), await Player.create()]
     await alone(waiting.among, async () => {
       await waiting.join()
       waiting.close()
       await emptyQueue(watching)
+      await waiting.connect()
+      assert.equal((await waiting.ok('getServerState')).matchmakingQueue, 0)
     })
+    waiting.close()
     watching.close()
   })
 

@@ -93,7 +93,7 @@ export function tests() {
         assert.deepEqual(await a.available(), [])
         await a.fails('submitPlayerSelection', [skill], ...INVALID)
       } else {
-        for (const choice of [skill, a.surrender, change]) await a.submit(choice)
+        for (const choice of [skill, change]) await a.submit(choice)
       }
       await b.submit((await b.available())[0])
       const { data } = await b.type('PET_SWITCH')
@@ -124,7 +124,7 @@ export function tests() {
     close()
   })
 
-  test('5.3 a player of whom nothing is asked gets INVALID_SELECTION', async () => {
+  test('5.3 a player of whom nothing is asked gets INVALID_SELECTION, but may surrender', async () => {
     const { a, b, asked, close } = await duel({
       a: { team: plain('quick', LONG_LIFE) },
       b: { team: plain('slow', 1, LONG_LIFE) },
@@ -138,13 +138,9 @@ export function tests() {
     } else {
       assert.deepEqual(offered, [])
       await a.fails('submitPlayerSelection', [{ type: 'do-nothing', player: a.id }], ...INVALID)
-      if (differs('surrenderAnyTime')) {
-        await a.submit(a.surrender)
-        assert.deepEqual((await b.type('BATTLE_END')).data, { winner: b.id, reason: 'surrender' })
-      } else {
-        await a.fails('submitPlayerSelection', [a.surrender], ...INVALID)
-      }
     }
+    await a.submit(a.surrender)
+    assert.deepEqual((await b.type('BATTLE_END')).data, { winner: b.id, reason: 'surrender' })
     close()
   })
 }

@@ -154,23 +154,36 @@ export function tests() {
     close()
   })
 
-  test('5.7 surrender takes effect only when the opponent has chosen: BATTLE_END without TURN_END (row 20)', async () => {
+  test('5.7 surrender ends the battle at once: BATTLE_END alone, and a later choice is refused (row 20)', async () => {
     const { a, b, asked, close } = await duel()
+    const [choice] = await b.available()
     await a.submit(a.surrender)
-    assert.equal((await b.ok('getState')).status, 'On')
-    assert.equal(b.sequence, asked)
+    for (const player of [a, b]) {
+      assert.deepEqual((await player.type('BATTLE_END')).data, { winner: b.id, reason: 'surrender' })
+      assert.deepEqual(types(player, asked + 1), ['BATTLE_END'])
+      assert.equal(player.state.status, 'Ended')
+    }
+    await b.fails('submitPlayerSelection', [choice], 'BATTLE_ACTION_ERROR', 'INVALID_SELECTION')
+    close()
+  })
+
+  test('5.7 surrender after the opponent has chosen: TURN_START, then BATTLE_END without TURN_END (row 20)', async () => {
+    const { a, b, asked, close } = await duel()
     await b.choose()
+    await a.submit(a.surrender)
     const [end] = await Promise.all([a.type('BATTLE_END'), b.type('BATTLE_END')])
     assert.deepEqual(end.data, { winner: b.id, reason: 'surrender' })
     assert.deepEqual(types(a, asked + 1), ['TURN_START', 'BATTLE_END'])
     close()
   })
 
-  test("5.7 both surrender: A's is read first, B wins (row 20)", async () => {
+  test('5.7 both surrender: the first to be accepted loses, and the other is refused (row 20)', async () => {
     const { a, b, close } = await duel()
-    await Promise.all([b.submit(b.surrender), a.submit(a.surrender)])
-    const { data } = await a.type('BATTLE_END')
-    assert.deepEqual(data, { winner: b.id, reason: 'surrender' })
+    const answers = await Promise.all([a, b].map(player => player.ask('submitPlayerSelection', player.surrender)))
+    const outcomes = answers.map(({ data, details }) => data?.status ?? details)
+    assert.deepEqual([...outcomes].sort(), ['ACTION_ACCEPTED', 'INVALID_SELECTION'])
+    const winner = [a, b][outcomes.indexOf('INVALID_SELECTION')].id
+    for (const player of [a, b]) assert.deepEqual((await player.type('BATTLE_END')).data, { winner, reason: 'surrender' })
     close()
   })
 

@@ -57,10 +57,7 @@ async function won({ rules = CASUAL, teams = [plain('quick', 1_000), plain('slow
   const page = team => ({ kind: Page, rules, team })
   const fight = await duel({ a: page(teams[0]), b: page(teams[1]) })
   const { a, b } = fight
-  if (surrenders) {
-    await b.submit(b.surrender)
-    await a.choose()
-  }
+  if (surrenders) await b.submit(b.surrender)
   const ends = await Promise.all([a, b].map(player => (surrenders ? player.type('BATTLE_END') : player.play())))
   assert.equal(ends[0].data.winner, a.id)
   return fight

@@ -93,7 +93,11 @@ export function tests() {
       assert.equal(next.arg.fullBattleState.currentPhase, 'SELECTION_PHASE')
       last = next
     }
+    const loaded = connection.events.length
     assert.deepEqual(await a.ok('ready'), { status: 'READY' })
+    // Turns were played since the reconnect, so the page gets one more state.
+    const { arg } = await connection.push('battleReconnect', () => true, loaded)
+    assert.deepEqual(arg.fullBattleState, last.arg.fullBattleState)
     const count = connection.count('battleReconnect')
     await turn([a, b])
     await a.type('TURN_ACTION', last.arg.fullBattleState.sequenceId)

@@ -96,21 +96,22 @@ export function tests() {
     assert.deepEqual(await ann.ok('kickPlayerFromPrivateRoom', { targetPlayerId: cy.id }), { status: 'KICKED' })
     for (const [kicked] of [await cy.hears('playerKicked'), ...(await all([ann, bob], 'playerKicked', 'roomUpdate'))])
       assert.deepEqual(kicked, { playerId: cy.id, kickedBy: ann.id })
-    // He may come again.
-    await cy.watches(code)
+    assert.equal((await cy.ask('joinPrivateRoomAsSpectator', { roomCode: code })).code, 'KICKED_FROM_ROOM')
+    const dan = await Roommate.create()
+    await dan.watches(code)
     await all([ann, bob], 'spectatorJoined', 'roomUpdate')
-    await cy.hears('roomUpdate')
+    await dan.hears('roomUpdate')
 
     await ann.leaves()
-    for (const [host, left, room] of await all([bob, cy], 'hostTransferred', 'playerLeft', 'roomUpdate')) {
+    for (const [host, left, room] of await all([bob, dan], 'hostTransferred', 'playerLeft', 'roomUpdate')) {
       assert.deepEqual(host, { oldHostId: ann.id, newHostId: bob.id, transferredBy: 'system' })
       assert.deepEqual(left, { playerId: ann.id })
       assert.equal(room.config.hostPlayerId, bob.id)
     }
     await bob.leaves()
-    const [, closed] = await cy.hears('playerLeft', 'roomClosed')
+    const [, closed] = await dan.hears('playerLeft', 'roomClosed')
     assert.deepEqual(closed, { reason: '房间为空' })
-    for (const page of [ann, bob, cy]) page.close()
+    for (const page of [ann, bob, cy, dan]) page.close()
   })
 
   test(

@@ -6,8 +6,11 @@ import { test } from 'node:test'
 import { Player, alone, duel } from '../support/battle.mjs'
 import { nodes, processes, without } from '../support/environment.mjs'
 import { send } from '../support/http.mjs'
+import { COMPETITIVE, Page } from '../support/page.mjs'
 import { claimsOf, registered, sign } from '../support/players.mjs'
-import { Connection, pause, within } from '../support/socket.mjs'
+import { Roommate } from '../support/rooms.mjs'
+import { Connection, until } from '../support/socket.mjs'
+import { complete } from '../support/teams.mjs'
 
 const RESTART_MS = 30_000
 const readiness = node =>
@@ -16,17 +19,34 @@ const readiness = node =>
     () => false,
   )
 
-async function until(what, condition) {
-  const met = (async () => {
-    while (!(await condition())) await pause(50)
-  })()
-  await within(what, met, RESTART_MS)
-}
-
 async function restart(at) {
   process.kill(processes[at], 'SIGTERM')
-  await until('end of a node', async () => !(await readiness(nodes[at])))
-  await until('node that is ready again', () => readiness(nodes[at]))
+  await until('end of a node', async () => !(await readiness(nodes[at])), RESTART_MS)
+  await until('node that is ready again', () => readiness(nodes[at]), RESTART_MS)
+}
+
+/**
+ * Connects a queued player, a spectator and the host of a private room to a node. Returns a function that reconnects
+ * them to another node, and checks that they have lost nothing.
+ */
+async function bystanders(node, battleRoomId) {
+  // Nobody else joins this rule set's queue meanwhile.
+  const queued = await Page.create({ node, rules: COMPETITIVE, team: complete(0) })
+  const [spectator, host] = [await Page.create({ node }), await Roommate.create({ node })]
+  await queued.join()
+  await spectator.ok('joinSpectateBattle', { battleRoomId })
+  const code = await host.opens()
+  return async away => {
+    for (const page of [queued, spectator, host]) {
+      await page.connection.push('disconnect')
+      await page.connect({ node: away })
+    }
+    assert.equal((await queued.ok('getServerState')).matchmakingQueue, 1)
+    await queued.ok('cancelMatchmaking')
+    await spectator.connection.push('battleEvent', ({ type, data }) => type === 'BATTLE_START' && data.status === 'On')
+    assert.deepEqual([host.room.config.roomCode, host.room.config.hostPlayerId], [code, host.id])
+    for (const page of [queued, spectator, host]) page.close()
+  }
 }
 
 export function tests() {
@@ -39,8 +59,9 @@ export function tests() {
       let asked = fight.asked
       for (const at of nodes.keys()) {
         const away = nodes[(at + 1) % nodes.length]
+        const bystandersReturn = await bystanders(nodes[at], fight.room)
         const restarting = restart(at)
-        await until('lost node', async () => !(await readiness(nodes[at])))
+        await until('lost node', async () => !(await readiness(nodes[at])), RESTART_MS)
         // Who logs in by token, queues and plays while the node is away.
         const connection = await Connection.open({ node: away, query: { playerId: id }, auth: { token } })
         await connection.ok('getServerState')
@@ -67,6 +88,7 @@ export function tests() {
         await Promise.all([fight.a.choose(), fight.b.choose()])
         const next = message => message.type === 'BATTLE_END' || message.type === 'TURN_END'
         await Promise.all([fight.a, fight.b].map(player => player.message('end of the turn', next, asked)))
+        await bystandersReturn(away)
         await restarting
       }
       assert.equal((await send('GET', '/api/v1/auth/verify', { token })).status, 200)

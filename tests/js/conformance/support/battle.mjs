@@ -8,9 +8,9 @@ import { patch } from 'jsondiffpatch'
 import { teamOf } from '../../fighter.mjs'
 import { anyNode, nodes, pick } from './environment.mjs'
 import { guest, nanoid } from './players.mjs'
-import { Connection, DEADLINE_MS, pause, within } from './socket.mjs'
+import { Connection, DEADLINE_MS, until } from './socket.mjs'
 
-/** An entry leaves with its connection, or is counted out with its node. */
+/** An entry stops being counted when its connection closes, or when its node is lost. */
 const QUEUE_MS = 5_000
 
 /** A cluster has one queue: whoever needs to know with whom he is paired queues alone. */
@@ -28,10 +28,15 @@ export async function alone(among, work) {
 
 /** Waits until nobody queues. */
 export async function emptyQueue(watching) {
-  const empty = async () => {
-    while ((await watching.ok('getServerState')).matchmakingQueue > 0) await pause(50)
-  }
-  await within('empty queue', empty(), QUEUE_MS)
+  await until('empty queue', async () => (await watching.ok('getServerState')).matchmakingQueue === 0, QUEUE_MS)
+}
+
+export const isEnd = ({ type }) => type === 'BATTLE_END'
+
+/** Returns the state from a delta that must set every top-level key. */
+export function wholeState(delta) {
+  for (const [key, change] of Object.entries(delta)) assert.equal(change.length, 1, `the delta sets ${key}`)
+  return patch({}, structuredClone(delta))
 }
 
 /** Messages after which this player has something to choose. */
@@ -74,6 +79,16 @@ export class Player {
     const place = await connection.seen('connect', ({ name }) => name.startsWith('connect'))
     assert.equal(connection.events[place].name, 'connect', connection.events[place].arg?.message)
     return connection
+  }
+
+  /** Any node but the current one, unless there is no other. */
+  get otherNode() {
+    return anyNode(this.among, this.connection.node)
+  }
+
+  /** Connects the same session again, to another node. */
+  reconnect() {
+    return this.connect({ node: this.otherNode })
   }
 
   /** Sees whatever arrives, at once. */
@@ -206,6 +221,12 @@ export async function duel(options) {
   const [forA, forB] = await Promise.all([duel.a.type('TURN_ACTION'), duel.b.type('TURN_ACTION')])
   assert.equal(forA.sequenceId, forB.sequenceId)
   return { ...duel, asked: forA.sequenceId }
+}
+
+/** Plays the turn whose prompt had the sequence id `asked`, and returns that of the next prompt. */
+export async function turn(a, b, asked) {
+  await Promise.all([a.choose(), b.choose()])
+  return (await a.type('TURN_ACTION', asked)).sequenceId
 }
 
 /** Runs a test with a duel and lets go of it. */

@@ -20,6 +20,8 @@ if (nodes.length === 0)
 export const quickNodes = list(env.QUICK_URL)
 /** Seconds that the quick nodes give a player to come back. */
 export const quickGrace = Number(env.QUICK_GRACE ?? 0)
+/** A rule set of the quick nodes whose `ready` deadline is a few seconds. */
+export const shortReadyRules = env.QUICK_READY_RULES
 /** Whether the quick nodes run with CLUSTER_ENABLED=false. */
 export const quickAlone = env.QUICK_CLUSTER === 'off'
 /** Process ids of the nodes, in their order; whoever owns them starts a node again that ends. */
@@ -89,6 +91,9 @@ export const without = {
   quickGrace:
     !(quickNodes.length > 0 && quickGrace > 0) &&
     'waits for the grace to end: set QUICK_URL, and QUICK_GRACE to its seconds',
+  shortReady:
+    !(quickNodes.length > 0 && shortReadyRules) &&
+    'waits for the ready deadline: set QUICK_URL, and QUICK_READY_RULES to a rule set with `ready = 3` there',
   reports: !reports && 'battle reports are off at this server: set REPORTS=on where they are on',
   restarts:
     !(processes.length > 1) && 'ends nodes that somebody starts again: set NODE_PIDS to the processes of several nodes',

@@ -3,6 +3,7 @@
 
 import { spawn } from 'node:child_process'
 import { createWriteStream } from 'node:fs'
+import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -12,11 +13,13 @@ const STOP_DEADLINE_MS = 10_000
 const RELAY = fileURLToPath(new URL('../../../py/relay.py', import.meta.url))
 const PYTHON = fileURLToPath(new URL('../../../py/.venv/bin/python', import.meta.url))
 const PETS = fileURLToPath(new URL('../../../../examples/pets', import.meta.url))
+const STARTER = fileURLToPath(new URL('../../../../crates/battle/src/packs/starter', import.meta.url))
 
 const SECRETS = { JWT_SECRET: 'a secret for tokens of conformance', CLUSTER_SECRET: 'a secret between the nodes' }
 const ADMIN_EMAIL = 'boss@conformance.example'
 /** Clocks that a test can wait for. */
 const QUICK = { TURN_TIME_LIMIT: '2', TOTAL_TIME_LIMIT: '5' }
+const SHORT_READY = 'short_ready'
 
 /** Starts the servers of one run, and gives what ends them and what to tell the tests. */
 export async function start({ binary, folder, nodes, pack }) {
@@ -36,9 +39,10 @@ export async function start({ binary, folder, nodes, pack }) {
     const grace = nodes > 1 ? '1' : '0'
     const alone = nodes === 1
     const quickEnv = { ...SECRETS, ...QUICK, DISCONNECT_GRACE_PERIOD_TTL: grace, CLUSTER_ENABLED: String(!alone) }
+    const quickPack = await withShortReady(pack === 'pets' ? PETS : STARTER, `${folder}/quick-pack`)
     const [main, quick] = await Promise.all([
-      startServer(children, { binary, folder, nodes, pack, name: 'main', env }),
-      startServer(children, { binary, folder, nodes, pack, name: 'quick', env: quickEnv }),
+      startServer(children, { binary, folder, nodes, packsDir: pack === 'pets' && PETS, name: 'main', env }),
+      startServer(children, { binary, folder, nodes, packsDir: quickPack, name: 'quick', env: quickEnv }),
     ])
     const told = {
       BASE_URL: main.nodes.map(({ http }) => http).join(),
@@ -46,6 +50,7 @@ export async function start({ binary, folder, nodes, pack }) {
       NODE_PIDS: nodes > 1 ? main.nodes.map(({ pid }) => pid).join() : '',
       QUICK_URL: quick.nodes.map(({ http }) => http).join(),
       QUICK_GRACE: grace,
+      QUICK_READY_RULES: SHORT_READY,
       QUICK_CLUSTER: alone ? 'off' : 'on',
       MAILBOX_URL: relay.url,
       JWT_SECRET: SECRETS.JWT_SECRET,
@@ -62,11 +67,21 @@ export async function start({ binary, folder, nodes, pack }) {
   }
 }
 
+/** Copies a pack, and adds a rule set whose `ready` deadline a test can wait for. Returns the copy's directory. */
+async function withShortReady(source, copy) {
+  await cp(source, copy, { recursive: true })
+  const manifest = JSON.parse(await readFile(`${copy}/pack.json`, 'utf8'))
+  await writeFile(`${copy}/pack.json`, JSON.stringify({ ...manifest, id: `quick-${manifest.id}` }))
+  await mkdir(`${copy}/rulesets`, { recursive: true })
+  await writeFile(`${copy}/rulesets/short-ready.toml`, `id = "${SHORT_READY}"\n\n[clocks]\nready = 3\n`)
+  return copy
+}
+
 /** `serverv2 dev`, with all nodes in processes of their own. */
-async function startServer(children, { binary, folder, nodes, pack, name, env }) {
+async function startServer(children, { binary, folder, nodes, packsDir, name, env }) {
   const args = ['dev', '--port', '0', '--data-dir', `${folder}/${name}`]
   if (nodes > 1) args.push('--nodes', String(nodes))
-  if (pack === 'pets') args.push('--packs-dir', PETS)
+  if (packsDir) args.push('--packs-dir', packsDir)
   const child = new Child(name, binary, args, env, `${folder}/${name}.log`)
   children.push(child)
   const ready = JSON.parse(await child.line('READY '))

@@ -8,6 +8,7 @@ import { io } from 'socket.io-client'
 import { anyNode, nodes } from './environment.mjs'
 
 export const DEADLINE_MS = 20_000
+const POLL_MS = 50
 const PUSHES = [
   'updateState',
   'matchSuccess',
@@ -37,6 +38,15 @@ export async function within(what, promise, ms = DEADLINE_MS) {
     (_, reject) => (timer = setTimeout(() => reject(new Error(`no ${what} within ${ms} ms`)), ms)),
   )
   return await Promise.race([promise, late]).finally(() => clearTimeout(timer))
+}
+
+/** Polls until the condition holds, or fails with its name. */
+export async function until(what, condition, ms = DEADLINE_MS) {
+  const deadline = performance.now() + ms
+  while (!(await condition())) {
+    if (performance.now() > deadline) throw new Error(`no ${what} within ${ms} ms`)
+    await pause(POLL_MS)
+  }
 }
 
 /** All that are open: a test that fails must not keep the process. */

@@ -42,6 +42,9 @@ export function plain(kind, ...lives) {
 
 export const LONG_LIFE = 100_000
 
+/** Teams for two players whose battle does not end by itself. */
+export const steady = { a: { team: plain('quick', LONG_LIFE) }, b: { team: plain('slow', LONG_LIFE) } }
+
 const TEAMS = 5
 
 /** Three pets that suit all rule sets: each has a gender. */
