@@ -36,8 +36,9 @@ with_and_without_grace! {
     choices_are_available_when_prompted
     choice_can_be_replaced_until_the_turn_resolves
     illegal_choices_are_rejected
-    surrender_takes_effect_once_the_opponent_has_chosen
-    if_both_surrender_player_b_wins
+    surrender_after_the_opponents_choice_resolves_the_turn
+    surrender_ends_the_battle_without_the_opponents_choice
+    surrender_before_the_start_loses_unless_kept_waiting
     ended_battle_is_readable_for_a_while_and_then_removed
     same_clients_can_start_a_new_battle_immediately
     bystanders_and_other_sessions_get_no_battle_events
@@ -147,8 +148,8 @@ async fn battle_starts_only_when_both_are_ready(server: Server) {
             "repeating it has no effect"
         );
     }
-    let (code, details) =
-        duel.a.client.rejected("submitPlayerSelection", &[duel.a.surrender()]).await;
+    let early = json!({"type": "do-nothing", "player": duel.a.id});
+    let (code, details) = duel.a.client.rejected("submitPlayerSelection", &[early]).await;
     assert_eq!((code.as_str(), details.as_str()), ("BATTLE_ACTION_ERROR", "INVALID_SELECTION"));
     assert_eq!(duel.a.state().await["status"], "Unstarted");
     for fighter in [&duel.a, &duel.b] {
@@ -260,17 +261,10 @@ async fn illegal_choices_are_rejected(server: Server) {
     a.submit(&other_target).await;
 }
 
-async fn surrender_takes_effect_once_the_opponent_has_chosen(server: Server) {
+async fn surrender_after_the_opponents_choice_resolves_the_turn(server: Server) {
     let duel = Duel::started(&server).await;
-    duel.a.submit(&duel.a.surrender()).await;
-    for fighter in [&duel.a, &duel.b] {
-        fighter.client.settle().await;
-        assert_eq!(fighter.state().await["status"], "On", "B has not chosen yet");
-        assert!(
-            fighter.client.events("battleEvent").iter().all(|e| e.arg()["type"] != "TURN_START")
-        );
-    }
     duel.b.attack().await;
+    duel.a.submit(&duel.a.surrender()).await;
     for fighter in [&duel.a, &duel.b] {
         let end = fighter.message("BATTLE_END").await;
         assert_eq!(end.data, json!({"winner": duel.b.id, "reason": "surrender"}));
@@ -284,18 +278,37 @@ async fn surrender_takes_effect_once_the_opponent_has_chosen(server: Server) {
     }
 }
 
-async fn if_both_surrender_player_b_wins(server: Server) {
+async fn surrender_ends_the_battle_without_the_opponents_choice(server: Server) {
     let duel = Duel::started(&server).await;
     duel.b.submit(&duel.b.surrender()).await;
-    duel.a.submit(&duel.a.surrender()).await;
-    let end = duel.a.message("BATTLE_END").await;
-    assert_eq!(end.data, json!({"winner": duel.b.id, "reason": "surrender"}));
+    let (_, details) = duel.a.client.rejected("submitPlayerSelection", &[duel.a.surrender()]).await;
+    assert_eq!(details, "INVALID_SELECTION", "the first surrender decides");
+    for fighter in [&duel.a, &duel.b] {
+        let end = fighter.message("BATTLE_END").await;
+        assert_eq!(end.data, json!({"winner": duel.a.id, "reason": "surrender"}));
+        assert!(messages(&fighter.client).iter().all(|m| m.kind != "TURN_START"));
+        assert_closed_properly(fighter, &duel.room).await;
+    }
+}
+
+async fn surrender_before_the_start_loses_unless_kept_waiting(server: Server) {
+    let lost = Duel::paired(&server).await;
+    lost.a.submit(&lost.a.surrender()).await;
+    let end = lost.b.message("BATTLE_END").await;
+    assert_eq!(end.data, json!({"winner": lost.b.id, "reason": "surrender"}));
+
+    let aborted = Duel::paired(&server).await;
+    aborted.a.client.ok("ready", &[]).await;
+    aborted.a.submit(&aborted.a.surrender()).await;
+    for fighter in [&aborted.a, &aborted.b] {
+        fighter.client.event("roomClosed").await;
+        assert!(fighter.client.events("battleEvent").is_empty(), "the battle has no winner");
+    }
 }
 
 async fn ended_battle_is_readable_for_a_while_and_then_removed(server: Server) {
     let duel = Duel::started(&server).await;
     duel.a.submit(&duel.a.surrender()).await;
-    duel.b.attack().await;
     duel.a.client.event("roomClosed").await;
     let state = duel.a.state().await;
     assert_eq!(state["status"], "Ended", "readable after a normal end");
@@ -320,7 +333,6 @@ async fn ended_battle_is_readable_for_a_while_and_then_removed(server: Server) {
 async fn same_clients_can_start_a_new_battle_immediately(server: Server) {
     let duel = Duel::started(&server).await;
     duel.a.submit(&duel.a.surrender()).await;
-    duel.b.attack().await;
     for fighter in [&duel.a, &duel.b] {
         fighter.message("BATTLE_END").await;
         fighter.client.event("roomClosed").await;

@@ -197,8 +197,8 @@ async fn ended_battle_is_readable_through_an_uninvolved_node() {
     let b = TestPlayer::new(&trio.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
-    duel.b.submit(&duel.b.surrender()).await;
     duel.a.attack().await;
+    duel.b.submit(&duel.b.surrender()).await;
     let end = duel.a.message("BATTLE_END").await;
     duel.a.reconnect(&trio.nodes[2]).await;
     let state = duel.a.state().await;

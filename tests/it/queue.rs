@@ -142,16 +142,37 @@ async fn cancel_is_idempotent_and_prevents_pairing() {
 }
 
 #[tokio::test]
-async fn disconnect_removes_ticket() {
+async fn disconnect_removes_ticket_of_client_without_session_id() {
     let server = Server::start().await;
-    let leaver = TestPlayer::new(&server, 0).await;
-    leaver.join().await;
+    let id = guest(&server).await;
+    let leaver = ClientBuilder::player(&server, &id).open().await;
+    leaver.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
     let (_, watcher) = connected_guest(&server).await;
     assert_eq!(queue_length(&watcher).await, 1);
-    leaver.client.leave().await;
+    leaver.leave().await;
     eventually("empty queue", || queue_length(&watcher), |count| *count == 0).await;
+    let back = ClientBuilder::player(&server, &id).open().await;
+    assert_eq!(queue_length(&back).await, 0);
     let duel = Duel::paired(&server).await;
     assert_eq!(duel.a.state().await["players"][0]["id"], json!(duel.a.id));
+}
+
+#[tokio::test]
+async fn disconnect_suspends_ticket_until_its_session_reconnects() {
+    let server = Server::start().await;
+    let TestPlayer { id, session, team, client } = TestPlayer::new(&server, 0).await;
+    client.ok("joinMatchmaking", &[team]).await;
+    let (_, watcher) = connected_guest(&server).await;
+    client.leave().await;
+    eventually("empty queue", || queue_length(&watcher), |count| *count == 0).await;
+    let other = TestPlayer::new(&server, 1).await;
+    other.join().await;
+    assert_eq!(queue_length(&other.client).await, 1, "a suspended ticket is not paired");
+    let back = ClientBuilder::player(&server, &id).session(&session).open().await;
+    let room = other.matched().await;
+    assert_eq!(back.event("matchSuccess").await.arg()["data"]["roomId"], json!(room));
+    assert_eq!(back.event("battleReconnect").await.arg()["roomId"], json!(room));
+    assert_eq!(other.state().await["players"][0]["id"], json!(id), "the ticket kept its position");
 }
 
 #[tokio::test]

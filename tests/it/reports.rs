@@ -63,10 +63,10 @@ async fn stats(server: &Server, player: &str) -> Value {
     if response.status == 404 { Value::Null } else { response.json() }
 }
 
-/// Ends a battle: `loser` surrenders and `winner` chooses. The end is recorded by the time this returns.
+/// Ends a battle: `winner` chooses and `loser` surrenders. The end is recorded by the time this returns.
 pub(crate) async fn surrender(loser: &TestPlayer, winner: &TestPlayer) {
-    loser.submit(&loser.surrender()).await;
     winner.attack().await;
+    loser.submit(&loser.surrender()).await;
     winner.message("BATTLE_END").await;
     winner.client.event("roomClosed").await;
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::harness::battle::{Message, messages};
 use crate::harness::visibility::{assert_no_hidden_data_leaked, assert_same_messages};
-use crate::harness::{ClientBuilder, Duel, Http, Server, TestPlayer, connected_guest, eventually};
+use crate::harness::{Duel, Http, Server, TestPlayer, connected_guest};
 
 #[tokio::test]
 async fn players_and_their_names_survive_kill_9() {
@@ -37,17 +37,18 @@ async fn ticket_survives_kill_9_and_waits_for_its_session() {
 
     let second = TestPlayer::new(&server, 1).await;
     second.join().await;
+    let status = Http::get(&server, "/cluster/status").send().await.json();
+    assert_eq!(status["stats"]["matchmaking"]["queueSize"], 2, "the ticket survived");
     assert_eq!(
         second.client.ok("getServerState", &[]).await["matchmakingQueue"],
-        2,
-        "the ticket survived"
+        1,
+        "players are not shown suspended tickets"
     );
     assert!(
         second.client.events("matchSuccess").is_empty(),
         "the ticket is not matched while its session is disconnected"
     );
     first.reconnect(&server).await;
-    first.join().await;
     let room = first.matched().await;
     assert_eq!(second.matched().await, room);
     assert_eq!(
@@ -145,24 +146,22 @@ async fn downtime_does_not_count_against_the_clock() {
 #[tokio::test]
 async fn ended_battle_stays_ended_after_kill_9() {
     let mut server = Server::start().await;
-    let duel = Duel::started(&server).await;
+    let mut duel = Duel::started(&server).await;
     duel.a.submit(&duel.a.surrender()).await;
-    duel.b.attack().await;
-    duel.a.message("BATTLE_END").await;
+    let end = duel.a.message("BATTLE_END").await;
     duel.a.client.event("roomClosed").await;
     server.kill9();
     server.restart().await;
-    let (a, b) = (duel.a, duel.b);
-    let client = ClientBuilder::player(&server, &a.id).session(&a.session).open().await;
-    let rooms = || async { client.ok("getServerState", &[]).await["rooms"].as_u64() };
-    eventually("removal of the ended room", rooms, |rooms| *rooms == Some(0)).await;
-    assert_eq!(client.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
-    let b = TestPlayer {
-        client: ClientBuilder::player(&server, &b.id).session(&b.session).open().await,
-        ..b
-    };
-    let a = TestPlayer { client, ..a };
-    let next = Duel::pair(a, b).await;
+    for fighter in [&mut duel.a, &mut duel.b] {
+        fighter.reconnect(&server).await;
+        // The server cannot know whether the end was delivered before the crash, so it repeats it.
+        assert_eq!(*fighter.client.event("roomClosed").await.arg(), json!({"roomId": duel.room}));
+        let repeated = fighter.client.event("battleEvent").await;
+        assert_eq!(repeated.arg()["sequenceId"], end.sequence);
+        assert_eq!(repeated.arg()["data"], end.data);
+        assert_eq!(fighter.state().await["status"], "Ended");
+    }
+    let next = Duel::pair(duel.a, duel.b).await;
     assert_ne!(next.room, duel.room, "a room id is never reused");
 }
 

@@ -34,8 +34,8 @@ async fn one_player_can_play_two_battles_in_two_sessions() {
     first.attack_once(-1).await;
     assert_eq!(second.a.state().await["currentTurn"], 0, "the other battle is unaffected");
     second.attack_once(-1).await;
-    first.a.submit(&first.a.surrender()).await;
     first.b.attack().await;
+    first.a.submit(&first.a.surrender()).await;
     let end = first.a.message("BATTLE_END").await;
     assert_eq!(end.data["winner"], json!(first.b.id));
     first.a.client.event("roomClosed").await;

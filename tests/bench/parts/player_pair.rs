@@ -83,7 +83,8 @@ impl PlayerPair {
             turns += 1;
             let mut choices = [self.choice(0, rng).await?, self.choice(1, rng).await?];
             if turns > pacing.turns_max && next == Prompt::Turn {
-                choices[0] = Some(json!({"type": "surrender", "player": self.both[0].id}));
+                // A surrender ends the battle at once, so it must be the turn's last choice.
+                choices[1] = Some(json!({"type": "surrender", "player": self.both[1].id}));
             }
             match choices {
                 [Some(first), Some(last)] => {

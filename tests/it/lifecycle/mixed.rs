@@ -35,7 +35,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
     let mut prompt = duel.attack_once(-1).await;
     let text = failure_output(&run_cli(&trio.nodes[2], &["cluster", "upgrade"]).await);
     assert!(text.contains("supports feature level"), "{text}");
-    assert!(text.contains(", not 7: upgrade it first"), "{text}");
+    assert!(text.contains(", not 8: upgrade it first"), "{text}");
 
     for at in 0..2 {
         let elsewhere = 1 - at;
@@ -64,7 +64,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
 /// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
 async fn raise_level_and_reject_old_node(trio: &mut TestCluster) {
     let text = success_output(&run_cli(&trio.nodes[0], &["cluster", "upgrade"]).await);
-    assert!(text.contains("raised the feature level") && text.contains(" to 7:"), "{text}");
+    assert!(text.contains("raised the feature level") && text.contains(" to 8:"), "{text}");
     // Kill the node: a graceful shutdown would write a command that the older build cannot decode from its own Raft
     // log.
     trio.nodes[1].kill9();

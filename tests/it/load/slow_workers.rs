@@ -36,7 +36,7 @@ async fn message(fighter: &TestPlayer, room: &str, after: i64, kind: &str) -> i6
     found.await
 }
 
-/// Plays one turn, then both players surrender. Returns once both have received the end.
+/// Plays one turn, then player A surrenders. Returns once both have received the end.
 async fn play_battle(duel: &Duel) {
     let both = [&duel.a, &duel.b];
     let mut after = -1;
@@ -46,14 +46,11 @@ async fn play_battle(duel: &Duel) {
     for turn in 0..2 {
         let prompt = both.map(|fighter| message(fighter, &duel.room, after, "TURN_ACTION"));
         after = join_all(prompt).await[0];
-        let choosing = both.map(|fighter| async move {
-            match turn {
-                0 => fighter.attack().await,
-                _ => fighter.submit(&fighter.surrender()).await,
-            }
-        });
-        join_all(choosing).await;
+        if turn == 0 {
+            join_all(both.map(TestPlayer::attack)).await;
+        }
     }
+    duel.a.submit(&duel.a.surrender()).await;
     join_all(both.map(|fighter| message(fighter, &duel.room, after, "BATTLE_END"))).await;
 }
 
@@ -131,9 +128,7 @@ async fn reconnect_with_lagging_worker_resumes_after_sent_state() {
     let turn = duel.a.message_after(prompt, "TURN_END").await;
     duel.a.message_after(turn.sequence, "TURN_ACTION").await;
     duel.a.assert_state_in_sync().await;
-    for fighter in [&duel.a, &duel.b] {
-        fighter.submit(&fighter.surrender()).await;
-    }
+    duel.a.submit(&duel.a.surrender()).await;
     for fighter in [&duel.a, &duel.b] {
         fighter.message("BATTLE_END").await;
         fighter.client.event("roomClosed").await;

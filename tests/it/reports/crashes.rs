@@ -84,8 +84,8 @@ async fn killing_the_leader_at_the_end_loses_no_report(store: AccountStorage) {
     let b = TestPlayer::new(&trio.nodes[(leader + 1) % 3], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
-    duel.a.submit(&duel.a.surrender()).await;
     duel.b.attack().await;
+    duel.a.submit(&duel.a.surrender()).await;
     trio.nodes[leader].kill9();
     duel.b.message("BATTLE_END").await;
     assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;

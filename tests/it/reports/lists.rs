@@ -22,9 +22,9 @@ async fn play_rematch(a: TestPlayer, b: TestPlayer) -> (TestPlayer, TestPlayer) 
     }
     a.client.ok("ready", &[]).await;
     b.client.ok("ready", &[]).await;
-    a.submit(&a.surrender()).await;
     let ended = b.client.events("roomClosed").len();
     b.attack().await;
+    a.submit(&a.surrender()).await;
     let closed = || async { b.client.events("roomClosed").len() };
     eventually("the end", closed, |closed| *closed > ended).await;
     (a, b)
