@@ -2,7 +2,7 @@
 //!
 //! Each choice is traced by its request: the receiving node logs which proposal it became, and all nodes log which
 //! entry contains that proposal. A retry has no proposal of its own if the node knew the first attempt, in which case
-//! the first proposal is used.
+//! the first proposal is used. A surrender by a player who waits for the opponent's `ready` is logged as an abort.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,14 +25,19 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
     }
     for attempts in choices.values() {
         let Some(ok) = attempts.iter().find(|op| op.is_ok()) else { continue };
-        let Call::Submit { room, .. } = &ok.call else { continue };
+        let Call::Submit { room, choice, .. } = &ok.call else { continue };
         findings.count_item();
         let proposals: BTreeSet<&str> =
             attempts.iter().filter_map(|op| positions.request(op)).collect();
         let entered: Vec<_> =
             proposals.iter().filter_map(|request| inputs.get(request)).flatten().collect();
+        let has_aborted = evidence.replay.rooms.get(room).is_some_and(|known| {
+            known.ready_players() == 1
+                && known.aborted_by.as_deref().is_some_and(|request| proposals.contains(request))
+        });
         match entered.as_slice() {
             [entered] if entered.room == room => {}
+            [] if choice == "surrender" && has_aborted => {}
             [] if positions.may_be_missing(evidence, attempts) => {}
             [] => findings
                 .add_violation(ok.returned, format!("{} is in no room's inputs", ok.describe())),
@@ -112,5 +117,12 @@ pub(super) mod tests {
             "another room"
         );
         assert_eq!(violations(examine, [&deadlines, &[]]).len(), 1, "the choice is missing");
+    }
+
+    #[test]
+    fn surrender_is_traced_like_any_other_choice() {
+        let surrender = "input r #1 surrender A";
+        assert_eq!(violations(examine, [&[surrender], &[]]), [""; 0]);
+        assert_eq!(violations(examine, [&[surrender], &["input r #2 surrender A"]]).len(), 1);
     }
 }

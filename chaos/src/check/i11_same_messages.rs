@@ -1,14 +1,15 @@
 //! I11: a battle message with a given sequence number is identical for every recipient, on every node and on every
 //! delivery. A connection has no gaps or duplicates, and all recipients see the same winner.
 //!
-//! The one exception is that a reconnected player first receives the latest `SKILL_USE_END` messages again.
+//! There are two exceptions: a reconnected player first receives the latest `SKILL_USE_END` messages again, and a
+//! `ready` that arrives after the end is answered with `BATTLE_END` again.
 
 use std::collections::BTreeMap;
 
 use super::Findings;
 use super::reported::check_against_reports;
 use crate::evidence::{Evidence, ReceivedEvent};
-use crate::record::{Nanos, ServerEvent};
+use crate::record::{Call, Nanos, ServerEvent};
 
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
@@ -16,6 +17,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut messages: BTreeMap<(&str, &str, i64), (&str, &ReceivedEvent)> = BTreeMap::new();
     let mut last: BTreeMap<(&str, &str), i64> = BTreeMap::new();
     let resume_times = resume_times(evidence);
+    let mut ready_counts = ready_counts(evidence);
     for event in &evidence.events {
         let ServerEvent::Battle { room, sequence, story, kind, .. } = &event.event else {
             continue;
@@ -40,6 +42,14 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
             continue;
         }
         let before = last.insert((&event.socket, room), *sequence);
+        if kind == "BATTLE_END"
+            && before == Some(*sequence)
+            && let Some(count) = ready_counts.get_mut(event.socket.as_str())
+            && *count > 0
+        {
+            *count -= 1;
+            continue;
+        }
         if let Some(before) = before.filter(|before| before + 1 != *sequence) {
             let client = event.key();
             let what = format!("{client} received message {sequence} of {room} after {before}");
@@ -50,6 +60,16 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
         check_against_reports(evidence, &mut findings);
     }
     findings
+}
+
+/// Returns the number of times that each connection sent `ready`.
+fn ready_counts(evidence: &Evidence) -> BTreeMap<&str, usize> {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    let ops = evidence.ops.iter().filter(|op| matches!(op.call, Call::Ready { .. }));
+    for socket in ops.filter_map(|op| op.socket.as_deref()) {
+        *counts.entry(socket).or_default() += 1;
+    }
+    counts
 }
 
 /// Returns the time at which each reconnected connection first received its battle's state.

@@ -1,17 +1,21 @@
 //! Part of I11, for games with scripted rules. These send some messages to only one player, so each client has its own
 //! sequence numbers. A client's messages are therefore compared with the battle's report, which lists all messages in
 //! one order: each player must receive all of them except those private to the opponent. Also checks that no battle is
-//! aborted.
+//! aborted without a reason.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Findings;
 use super::games::has_team_from_previous_game;
 use crate::evidence::Evidence;
+use crate::evidence::model::RoomHistory;
 use crate::record::{Nanos, ServerEvent};
 
 /// Message types that the example games may send to only one player. All others go to both.
 const PRIVATE_MESSAGE_TYPES: [&str; 3] = ["sighted", "exact", "lines"];
+
+/// Minimum age of a battle that is aborted by a deadline: the grace period, less a tolerance for reading log lines.
+const DEADLINE_MIN: Nanos = 55_000_000_000;
 
 /// The messages that a player received in a battle, by that player's sequence number: the time and the message's
 /// digest.
@@ -54,11 +58,27 @@ fn check_not_aborted(evidence: &Evidence, findings: &mut Findings) {
         for room in effects.iter().filter_map(|effect| effect.text.strip_prefix("battle-aborted "))
         {
             let known = evidence.replay.rooms.get(room);
-            if known.is_some_and(|known| !has_team_from_previous_game(evidence, known)) {
+            let is_excused = |known: &RoomHistory| {
+                has_team_from_previous_game(evidence, known) || was_abandoned(evidence, known)
+            };
+            if known.is_some_and(|known| !is_excused(known)) {
                 let at = evidence.ledger.first_logged_at.get(index).copied();
                 findings.add_violation(at, format!("the battle in {room} was aborted"));
             }
         }
+    }
+}
+
+/// Whether the players explain an abort: one gave up waiting for the other, they were not ready in time, or both stayed
+/// away.
+fn was_abandoned(evidence: &Evidence, room: &RoomHistory) -> bool {
+    let logged_at = |index: u64| evidence.ledger.first_logged_at.get(&index).copied();
+    let lifetime = logged_at(room.opened).zip(room.ended.and_then(logged_at));
+    let is_old = lifetime.is_some_and(|(from, to)| to.saturating_sub(from) >= DEADLINE_MIN);
+    match room.ready_players() {
+        0 => is_old,
+        1 => true,
+        _ => is_old && room.may_be_deserted(),
     }
 }
 
@@ -98,6 +118,7 @@ mod tests {
     use super::super::tests::violations_of;
     use super::*;
     use crate::evidence::ledger::tests::line;
+    use crate::record::log::LogLine;
 
     const REPORT: [(&str, &str); 5] = [
         ("BATTLE_START", "start"),
@@ -182,5 +203,27 @@ mod tests {
         };
         assert_eq!(violations(10), 1);
         assert_eq!(violations(25), 0);
+    }
+
+    #[test]
+    fn players_who_are_not_ready_or_stay_away_excuse_an_abort() {
+        let violations = |effects: &[&str], aborted_at: Nanos| {
+            let opened = ["room-opened r A=ann B=bob home=n1"];
+            let before = opened.iter().chain(effects).map(|text| line(1, 1, text));
+            let after = [line(1, 2, "battle-aborted r"), line(1, 3, "room-removed r")];
+            let log = before.chain(after.map(|it| LogLine { at: aborted_at, ..it })).collect();
+            let mut evidence = Evidence { logs: vec![log], ..Evidence::default() };
+            evidence.analyse_logs();
+            let mut findings = Findings::default();
+            check_not_aborted(&evidence, &mut findings);
+            findings.violations.len()
+        };
+        let (soon, late) = (2, 2 * DEADLINE_MIN);
+        let effects =
+            ["input r #1 ready A", "input r #2 ready B", "seat-lost r A", "seat-lost r B"];
+        assert_eq!([violations(&[], soon), violations(&[], late)], [1, 0], "neither is ready");
+        assert_eq!(violations(&effects[..1], soon), 0, "Ann gave up waiting");
+        assert_eq!(violations(&effects[..3], late), 1, "Bob is connected");
+        assert_eq!([violations(&effects, soon), violations(&effects, late)], [1, 0]);
     }
 }

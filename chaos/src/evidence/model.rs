@@ -47,10 +47,27 @@ pub(crate) struct RoomHistory {
     pub(crate) ended: Option<u64>,
     /// The result, unless the battle was aborted.
     pub(crate) result: Option<BattleResult>,
+    /// Request id under which the battle's abort was logged.
+    pub(crate) aborted_by: Option<String>,
+    /// Whether the player in each seat is disconnected.
+    is_away: [bool; 2],
     /// Code of the private room that the battle belongs to, if any.
     pub(crate) private_room: Option<String>,
     /// Whether the room's history is complete, with no gap since it was opened.
     is_complete: bool,
+}
+
+impl RoomHistory {
+    /// Returns the number of players who have sent `ready`.
+    pub(crate) fn ready_players(&self) -> usize {
+        let has_input = |wanted: &&str| self.inputs.values().any(|(_, _, text)| text == wanted);
+        ["ready A", "ready B"].into_iter().filter(has_input).count()
+    }
+
+    /// Whether both players are disconnected, or a gap in the log may hide that they are.
+    pub(crate) fn may_be_deserted(&self) -> bool {
+        self.is_away == [true; 2] || !self.is_complete
+    }
 }
 
 /// Result of a battle.
@@ -116,7 +133,7 @@ impl Replay {
         let mut choices: BTreeMap<&str, Vec<Choice<'_>>> = BTreeMap::new();
         for (room, history) in &self.rooms {
             for (number, (index, request, text)) in &history.inputs {
-                if text.starts_with("select ") {
+                if text.starts_with("select ") || text.starts_with("surrender ") {
                     let choice = Choice { room, number: *number, index: *index };
                     choices.entry(request).or_default().push(choice);
                 }
@@ -154,11 +171,18 @@ impl Replay {
             ["room-opened", room, a, b, ..] => self.open(index, room, [a, b]),
             ["match-found", session, room, seat, _] => self.matched(index, session, room, seat),
             ["seat-bound", room, seat, "to", session] => self.rebind_seat(room, seat, session),
+            ["seat-lost", room, seat] => self.set_away(room, seat, true),
+            ["seat-back", room, seat] => self.set_away(room, seat, false),
             ["input", room, number, rest @ ..] => {
                 let number = number.trim_start_matches('#').parse().unwrap_or_default();
                 self.input(index, room, number, (request, &rest.join(" ")));
             }
-            ["battle-ended" | "battle-aborted", room, how @ ..] => self.end(index, room, how),
+            ["battle-ended", room, how @ ..] => self.end(index, room, how),
+            ["battle-aborted", room, ..] => {
+                self.end(index, room, &[]);
+                let known = self.rooms.entry((*room).to_owned()).or_default();
+                known.aborted_by = Some(request.to_owned());
+            }
             ["party-changed", code, changes @ ..] => {
                 // A private room's battle is opened directly before a change to that room is logged.
                 if let Some(room) = just_opened.and_then(|room| self.rooms.get_mut(&room)) {
@@ -169,9 +193,9 @@ impl Replay {
             }
             ["tokens-revoked", token] => drop(self.revoked.insert((*token).to_owned())),
             [
-                "session-opened" | "session-closed" | "session-ended" | "seat-lost" | "seat-back"
-                | "digest-stated" | "report-closed" | "home-moved" | "room-removed"
-                | "node-counted-out" | "player-proved" | "player-erased" | "ticket-rechecked",
+                "session-opened" | "session-closed" | "session-ended" | "digest-stated"
+                | "report-closed" | "home-moved" | "room-removed" | "node-counted-out"
+                | "player-proved" | "player-erased" | "ticket-rechecked",
                 ..,
             ] => {}
             _ => self.add_violation(ModelRule::KnownEffect, index, text),
@@ -245,7 +269,14 @@ impl Replay {
         }
     }
 
+    fn set_away(&mut self, room: &str, seat: &str, is_away: bool) {
+        if let Some(known) = self.rooms.get_mut(room) {
+            known.is_away[usize::from(seat == "B")] = is_away;
+        }
+    }
+
     fn rebind_seat(&mut self, room: &str, seat: &str, session: &str) {
+        self.set_away(room, seat, false);
         let Some(known) = self.rooms.get_mut(room) else { return };
         if let Some(previous) = known.seats.get_mut(usize::from(seat == "B")) {
             self.live_room.remove(previous.as_str());

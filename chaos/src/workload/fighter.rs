@@ -6,6 +6,7 @@
 mod battle;
 mod queue;
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use rand::Rng as _;
@@ -91,6 +92,8 @@ pub(crate) struct Fighter {
     behaviour: ClientBehaviour,
     queued: bool,
     room: Option<String>,
+    /// The rooms for which `roomClosed` was received.
+    closed_rooms: BTreeSet<String>,
     /// The player's view of the current battle.
     view: BattleViewTracker,
     is_ready: bool,
@@ -124,6 +127,7 @@ impl Fighter {
             behaviour,
             queued: false,
             room: None,
+            closed_rooms: BTreeSet::new(),
             is_ready: false,
             ended: false,
             has_unknown_join: false,
@@ -236,9 +240,9 @@ impl Fighter {
             OutcomeClass::Ok if self.room.is_some() => self.choose_if_prompted().await,
             // The player may have been matched while disconnected. If so, an event follows shortly.
             OutcomeClass::Ok | OutcomeClass::Info => {}
-            // Not in a battle. The ticket was either removed with the connection, or is suspended until the same
-            // session rejoins.
-            OutcomeClass::Fail if self.room.is_none() => self.queued = false,
+            // Not in a battle. The ticket was resumed unless it has expired, so join again, or cancel it if the run is
+            // stopping.
+            OutcomeClass::Fail if self.room.is_none() => self.queued &= self.is_stopping(),
             OutcomeClass::Fail => self.ended = true,
         }
     }
@@ -273,7 +277,7 @@ impl Fighter {
         let (name, argument) = match event {
             Some(SocketEvent::Push(name, argument)) => (name, argument),
             Some(SocketEvent::Disconnected { .. }) => return,
-            // A player that was disconnected when the battle ended gets no event for it.
+            // A player who reconnects long after the end of the battle gets no event for it.
             None if self.room.is_some() => return self.resync().await,
             // Only a keep-alive. A match must be delivered as an event, so the result is ignored.
             None => return drop(self.state().await),
@@ -289,6 +293,10 @@ impl Fighter {
             }
             "battleReconnect" => {
                 let room = text(&argument["roomId"]);
+                // A player who has reconnected may be sent the final state after `roomClosed`.
+                if self.closed_rooms.contains(&room) {
+                    return;
+                }
                 self.visit.record_event(ServerEvent::Resumed { room: room.clone() });
                 self.enter(room);
                 self.record_view(|view| view.apply_state(&argument["fullBattleState"]));
@@ -296,6 +304,7 @@ impl Fighter {
             "roomClosed" => {
                 let room = text(&argument["roomId"]);
                 self.ended |= self.room.as_ref() == Some(&room);
+                self.closed_rooms.insert(room.clone());
                 self.visit.record_event(ServerEvent::RoomClosed { room });
             }
             "battleEvent" => self.battle_message(&argument).await,

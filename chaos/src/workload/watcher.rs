@@ -29,12 +29,13 @@ pub(super) struct SpectatedBattle {
 pub(super) async fn run(mut client: TestClient) {
     while !client.world.is_stopping() {
         let Some(guest) = client.create_guest().await else { continue };
-        let mut visit = PlayerSession::new(client, guest);
         let mut last = None;
         for _ in 0..BATTLES {
+            // Use a new session for each battle, because a session keeps watching even after a reconnect.
+            let mut visit = PlayerSession::new(client, guest.clone());
             last = watch_one(&mut visit, last).await;
+            client = visit.close().await;
         }
-        client = visit.close().await;
     }
 }
 
@@ -52,7 +53,9 @@ async fn watch_one(visit: &mut PlayerSession, before: Option<String>) -> Option<
         }
         match (&mut watched, &room) {
             (Some(watched), _) => {
-                if let Some(event) = visit.next_event(EVENT_TIMEOUT).await {
+                if !watched.is_over
+                    && let Some(event) = visit.next_event(EVENT_TIMEOUT).await
+                {
                     visit.watch(watched, &event);
                 }
                 if watched.is_over {
@@ -73,10 +76,6 @@ async fn watch_one(visit: &mut PlayerSession, before: Option<String>) -> Option<
             }
         }
     }
-    // Use a new connection for the next battle, because this one would keep receiving the current battle's events.
-    if watched.is_some() {
-        visit.switch_node();
-    }
     room.or(before)
 }
 
@@ -87,15 +86,33 @@ impl PlayerSession {
         let payload = json!({ "battleRoomId": room });
         let call = Call::Spectate { player, session, room: room.to_owned() };
         let result = self.emit(call, ("joinSpectateBattle", Some(&payload)), Value::clone).await;
+        if !result.is_ok() {
+            return None;
+        }
         let (room, view) = (room.to_owned(), BattleViewTracker::new(""));
-        result.is_ok().then_some(SpectatedBattle { room, is_over: false, view })
+        let mut watched = SpectatedBattle { room, is_over: false, view };
+        // The server may already have been sending a battle. This subscription starts at the last full state, which
+        // precedes the ack.
+        let queued: Vec<SocketEvent> = std::iter::from_fn(|| self.try_next_event()).collect();
+        let is_start = |event: &SocketEvent| match event {
+            SocketEvent::Push(name, message) => name == "battleEvent" && is_full_state(message),
+            SocketEvent::Disconnected { .. } => false,
+        };
+        let start = queued.iter().rposition(is_start).unwrap_or_default();
+        // Events cannot be recorded without their connection.
+        if self.socket.is_some() {
+            for event in &queued[start..] {
+                self.watch(&mut watched, event);
+            }
+        }
+        Some(watched)
     }
 
     /// Handles an event if it concerns the spectated battle.
     pub(super) fn watch(&self, watched: &mut SpectatedBattle, event: &SocketEvent) {
         let SocketEvent::Push(name, argument) = event else { return };
         match name.as_str() {
-            "battleEvent" => self.watch_message(watched, argument),
+            "battleEvent" if !watched.is_over => self.watch_message(watched, argument),
             "roomClosed" if argument["roomId"] == *watched.room => {
                 self.record_event(ServerEvent::RoomClosed { room: watched.room.clone() });
                 watched.is_over = true;
@@ -107,8 +124,7 @@ impl PlayerSession {
     fn watch_message(&self, watched: &mut SpectatedBattle, message: &Value) {
         let SpectatedBattle { room, view, .. } = watched;
         let sequence = &message["sequenceId"];
-        // A spectator's first message is the current state, in the form of a battle start.
-        let revealed = if message["data"]["players"].is_array() {
+        let revealed = if is_full_state(message) {
             let mut state = message["data"].clone();
             if state["sequenceId"].is_null() {
                 state["sequenceId"] = sequence.clone();
@@ -125,4 +141,9 @@ impl PlayerSession {
             self.record_event(ServerEvent::Seen { room, sequence, plays: false, seen, open });
         }
     }
+}
+
+/// Whether this is a spectator's first message: the current state, in the form of a battle start.
+fn is_full_state(message: &Value) -> bool {
+    message["data"]["players"].is_array()
 }

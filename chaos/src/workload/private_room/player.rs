@@ -54,6 +54,8 @@ impl RoomPlayer {
             }
             if !self.fighter.is_fighting() {
                 self.fighter.visit.refresh_private_room().await;
+                // The end of the previous battle may have been repeated, and must not count as a message of the next.
+                self.fighter.drain_events().await;
             }
         }
         if self.fighter.is_fighting() {

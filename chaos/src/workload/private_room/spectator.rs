@@ -37,7 +37,7 @@ impl RoomSpectator {
             if !self.visit.reconnect().await {
                 return false;
             }
-            // After reconnecting, a spectator has to join the battle again.
+            // The server resumes the room's current battle, which may be a later one. Join it again to be sure which.
             self.watched = self.watched.take().filter(|watched| watched.is_over);
             self.visit.refresh_private_room().await;
         }
