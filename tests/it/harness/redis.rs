@@ -5,9 +5,10 @@
 
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
+use std::sync::mpsc;
 use std::time::Duration;
 
-use redis::{Client, Cmd, FromRedisValue};
+use redis::{Client, Cmd, FromRedisValue, Value};
 
 use super::eventually;
 use super::ports::Port;
@@ -122,10 +123,18 @@ impl Redis {
 
     /// Like [`Self::query`], but returns an error instead of panicking.
     pub(crate) fn try_query<T: FromRedisValue>(&self, command: &Cmd) -> redis::RedisResult<T> {
-        let mut connection =
-            Client::open(self.url.as_str())?.get_connection_with_timeout(TIMEOUT)?;
-        connection.set_read_timeout(Some(TIMEOUT))?;
-        command.query(&mut connection)
+        // The socket has no timeout, because any signal (such as SIGCHLD) would then fail a read with EINTR, and the
+        // client cannot resume that read. After a timeout, the thread ends when the server responds or is killed.
+        let (client, command) = (Client::open(self.url.as_str())?, command.clone());
+        let (sender, receiver) = mpsc::channel();
+        std::thread::spawn(move || {
+            let reply = client
+                .get_connection()
+                .and_then(|mut connection| command.query::<Value>(&mut connection));
+            let _ = sender.send(reply);
+        });
+        let reply = receiver.recv_timeout(TIMEOUT).map_err(std::io::Error::other)??;
+        Ok(redis::from_redis_value(reply)?)
     }
 }
 
