@@ -13,6 +13,18 @@ import { pause } from '../support/socket.mjs'
 
 /** From an open packet to the first ping, by the interval that it names; timers may be a little early. */
 const FIRST_PING_MS = 24_900
+/** The delays of `ordered`. Twice the longest is below the 10 s in which a session must join the namespace. */
+const DELAYS_MS = [100, 400, 1_600, 3_200]
+
+/**
+ * Runs a scenario in which the server must process one step before the next, but does not acknowledge it. The scenario
+ * waits for the given time between the steps. It returns false if the second overtook the first, and is then repeated
+ * with a longer delay.
+ */
+async function ordered(failure, scenario) {
+  for (const delay of DELAYS_MS) if (await scenario(delay)) return
+  assert.fail(`${failure} in all ${DELAYS_MS.length} attempts`)
+}
 
 const player = async () => (await guest()).playerId
 const websocket = async () => `playerId=${await player()}&EIO=4&transport=websocket`
@@ -77,34 +89,43 @@ function packets() {
   })
 
   test('3.1 two polls at once end the session: the first hears so, the second is refused', async () => {
-    const polling = await Polling.open(await player())
-    const first = polling.poll()
-    await pause(100)
-    assert.ok([400, 500].includes((await polling.poll()).status))
-    const { status, text } = await first
-    assert.deepEqual([status, text], [200, '1'])
-    await polling.isGone()
+    await ordered('the first poll was refused', async delay => {
+      const polling = await Polling.open(await player())
+      const [first, second] = await Promise.all([polling.poll(), pause(delay).then(() => polling.poll())])
+      const isInOrder = first.status === 200
+      const [ended, refused] = isInOrder ? [first, second] : [second, first]
+      assert.ok([400, 500].includes(refused.status))
+      assert.deepEqual([ended.status, ended.text], [200, '1'])
+      await polling.isGone()
+      return isInOrder
+    })
   })
 
   test('3.1 a poll that its client gives up ends the session', async () => {
-    const polling = await Polling.open(await player())
-    const given = get(polling.node + polling.path, { agent: false }).on('error', () => {})
-    // Given up sooner, it would never have come.
-    await once(given, 'finish')
-    await pause(500)
-    given.destroy()
-    await pause(500)
-    await polling.isGone()
+    await ordered('the session outlived the aborted poll', async delay => {
+      const polling = await Polling.open(await player())
+      const given = get(polling.node + polling.path, { agent: false }).on('error', () => {})
+      // Given up sooner, it would never have come.
+      await once(given, 'finish')
+      await pause(delay)
+      given.destroy()
+      await pause(delay)
+      // Check with a pong, because a second poll could itself end the session.
+      if ((await polling.post('3')).status === 200) return false
+      await polling.isGone()
+      return true
+    })
   })
 
   test('3.1 a client that closes its polling session ends the poll that waits', async () => {
-    const polling = await Polling.open(await player())
-    const waiting = polling.poll()
-    await pause(100)
-    await polling.say('1')
-    const { status, text } = await waiting
-    assert.deepEqual([status, text], [200, '6'])
-    await polling.isGone()
+    await ordered('the poll was refused', async delay => {
+      const polling = await Polling.open(await player())
+      const [{ status, text }] = await Promise.all([polling.poll(), pause(delay).then(() => polling.say('1'))])
+      if (status === 400) return false
+      assert.deepEqual([status, text], [200, '6'])
+      await polling.isGone()
+      return true
+    })
   })
 
   for (const packet of ['abc', '1', '4abc']) {
@@ -125,14 +146,21 @@ function packets() {
   }
 
   test('3.1 a client leaves the namespace and comes back to it over the same connection', async () => {
-    const frames = await joined()
-    frames.say('41')
-    await pause(500)
-    frames.say('40')
-    await frames.next('40')
-    frames.say('420["getServerState"]')
-    await frames.next('430')
-    frames.close()
+    await ordered('the second join was ignored', async delay => {
+      const frames = await joined()
+      frames.say('41')
+      await pause(delay)
+      // The server ignores a join until it has processed the leave.
+      frames.say('40')
+      const isBack = await frames.next('40', 3_000).then(Boolean, () => false)
+      assert.equal(frames.socket.readyState, frames.socket.OPEN)
+      if (isBack) {
+        frames.say('420["getServerState"]')
+        await frames.next('430')
+      }
+      frames.close()
+      return isBack
+    })
   })
 
   test('3.1 a namespace that is not there is refused, and the connection goes on', async () => {
