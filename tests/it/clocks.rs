@@ -19,7 +19,8 @@ fn turn_left(timer: &Value) -> f64 {
 
 #[tokio::test]
 async fn turn_timeout_picks_the_first_available_choice() {
-    let server = Server::with("TURN_TIME_LIMIT", "1").start().await;
+    // The choices must be listed within the first turn.
+    let server = Server::with("TURN_TIME_LIMIT", "4").start().await;
     let duel = Duel::paired(&server).await;
     duel.a.client.emit("ready", &[]).await;
     duel.b.client.emit("ready", &[]).await;
@@ -45,8 +46,9 @@ async fn turn_timeout_picks_the_first_available_choice() {
 
 #[tokio::test]
 async fn player_out_of_total_time_loses_immediately() {
+    // A must choose within this time.
     let server =
-        Options::default().env("TURN_TIME_LIMIT", "2").env("TOTAL_TIME_LIMIT", "2").start().await;
+        Options::default().env("TURN_TIME_LIMIT", "4").env("TOTAL_TIME_LIMIT", "4").start().await;
     let duel = Duel::started(&server).await;
     duel.a.attack().await;
     for fighter in [&duel.a, &duel.b] {
@@ -140,18 +142,19 @@ async fn unfinished_animation_is_ended_by_the_server() {
 
 #[tokio::test]
 async fn turn_does_not_time_out_during_an_animation() {
-    let server = Server::with("TURN_TIME_LIMIT", "1").start().await;
+    // The animation must start within the first turn.
+    let server = Server::with("TURN_TIME_LIMIT", "4").start().await;
     let duel = Duel::paired(&server).await;
     duel.a.client.emit("ready", &[]).await;
     duel.b.client.emit("ready", &[]).await;
     duel.a.message("TURN_ACTION").await;
-    let animation = json!({"source": "skill_x", "expectedDuration": 10_000, "ownerId": duel.a.id});
+    let animation = json!({"source": "skill_x", "expectedDuration": 15_000, "ownerId": duel.a.id});
     let id = duel.a.client.ok("startAnimation", &[animation]).await;
     let before = timer(&duel.a).await["lastUpdateTime"].as_u64().unwrap();
     eventually(
         "twice the turn time limit",
         || timer(&duel.a),
-        |now| now["lastUpdateTime"].as_u64().unwrap() > before + 2_000,
+        |now| now["lastUpdateTime"].as_u64().unwrap() > before + 8_000,
     )
     .await;
     assert!(

@@ -32,14 +32,20 @@ async fn duel_on_followers(trio: &TestCluster) -> (Duel, usize) {
 async fn clocks_keep_correct_time_across_leader_failure() {
     let mut trio = TestCluster::start().await;
     let (duel, leader) = duel_on_followers(&trio).await;
-    let (before, since) = (timer(&duel.a).await, Instant::now());
+    // The server reads a clock at some time between the request and its response.
+    let requested = Instant::now();
+    let (before, answered) = (timer(&duel.a).await, Instant::now());
     trio.nodes[leader].kill9();
     // This input needs a new leader.
     duel.b.attack().await;
+    let at_least = answered.elapsed().as_secs_f64();
     let after = timer(&duel.a).await;
-    let passed = since.elapsed().as_secs_f64();
+    let at_most = requested.elapsed().as_secs_f64();
     let lost = turn_left(&before) - turn_left(&after);
-    assert!((lost - passed).abs() < 0.5, "{lost} s on the clock in {passed} s");
+    assert!(
+        (at_least - 0.5..at_most + 0.5).contains(&lost),
+        "{lost} s on the clock in {at_least} to {at_most} s"
+    );
     let lost_total = total_left(&before) - total_left(&after);
     assert!((lost - lost_total).abs() < 0.05, "both clocks run together: {lost} {lost_total}");
     let theirs = timer(&duel.b).await;

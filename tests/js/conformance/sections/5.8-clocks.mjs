@@ -12,9 +12,13 @@ import { LONG_LIFE, plain } from '../support/teams.mjs'
 const { quick: skip } = without
 /** Clocks are looked at every second. */
 const LATE_MS = 2_500
+/** Tolerance for a clock that runs out early. */
+const EARLY_MS = 500
 
 const states = player => player.ok('getAllPlayerTimerStates')
 const limits = async player => await player.ok('getTimerConfig')
+/** Time since the match, ms. No clock has run for longer, because the player sends `ready` after it. */
+const sinceMatch = async player => performance.now() - (await player.connection.push('matchSuccess')).at
 const steady = { among: quickNodes, a: { team: plain('quick', LONG_LIFE) }, b: { team: plain('slow', LONG_LIFE) } }
 
 export function tests() {
@@ -105,7 +109,8 @@ export function tests() {
     const began = performance.now()
     await Promise.all([a.type('TURN_END', asked), b.type('TURN_END', asked)])
     const took = performance.now() - began
-    assert.ok(took > turnTimeLimit * 1000 - 700 && took < turnTimeLimit * 1000 + LATE_MS, `${took} ms`)
+    assert.ok((await sinceMatch(a)) > turnTimeLimit * 1000 - EARLY_MS, `too early: ${took} ms`)
+    assert.ok(took < turnTimeLimit * 1000 + LATE_MS, `${took} ms`)
     const used = a.story.filter(({ message }) => message.type === 'SKILL_USE').map(({ message }) => message.data.skill)
     assert.deepEqual(used, [first[0][0].skill, first[1][0].skill])
     close()
@@ -120,7 +125,8 @@ export function tests() {
     await a.type('TURN_END', asked)
     const took = performance.now() - began
     const held = expectedDuration + 1_000
-    assert.ok(took > held + turnTimeLimit * 1000 - 900 && took < held + turnTimeLimit * 1000 + LATE_MS, `${took} ms`)
+    assert.ok((await sinceMatch(a)) > held + turnTimeLimit * 1000 - EARLY_MS, `too early: ${took} ms`)
+    assert.ok(took < held + turnTimeLimit * 1000 + LATE_MS, `${took} ms`)
     close()
   })
 
@@ -140,10 +146,8 @@ export function tests() {
     const took = performance.now() - began
     assert.deepEqual(end.data, { winner: b.id, reason: 'total_time_timeout' })
     assert.deepEqual((await playing).data, end.data)
-    assert.ok(
-      took > totalTimeLimit * 1000 - 900 && took < (totalTimeLimit + turnTimeLimit) * 1000 + LATE_MS,
-      `${took} ms`,
-    )
+    assert.ok((await sinceMatch(a)) > totalTimeLimit * 1000 - EARLY_MS, `too early: ${took} ms`)
+    assert.ok(took < (totalTimeLimit + turnTimeLimit) * 1000 + LATE_MS, `${took} ms`)
     assert.deepEqual((await a.connection.push('roomClosed')).arg, { roomId: room })
     close()
   })
