@@ -12,6 +12,7 @@ const GUESTS_PER_MINUTE: u32 = 600;
 const LOOKUPS_PER_MINUTE: u32 = 600;
 const PLAYER_AUTH_PER_MINUTE: u32 = 50;
 const PLAYER_EMAIL_PER_MINUTE: u32 = 20;
+const EMAIL_LOOKUPS_PER_MINUTE: u32 = 20;
 const PLAYER_CODES_PER_HOUR: u32 = 20;
 const PLAYER_GUESSES_MAX: u32 = 30;
 
@@ -104,6 +105,13 @@ async fn guest_flood_does_not_lock_out_existing_players() {
         create(at).send().await;
     }
     assert_eq!(look_up(&server, &ann).send().await.status, 200);
+}
+
+#[tokio::test]
+async fn email_addresses_cannot_be_probed_quickly() {
+    let server = production().start().await;
+    let probe = |at| Http::get(&server, &format!("/api/v1/email/check-binding?email={at}@x.co"));
+    assert_limit(EMAIL_LOOKUPS_PER_MINUTE, probe).await;
 }
 
 #[tokio::test]

@@ -23,6 +23,10 @@ pub(super) const TESTED_BY: &[(&str, &str)] = &[
         "Requests of one player to `/email` in 60 s",
         "player_over_a_limit_does_not_lock_out_others_at_the_address",
     ),
+    (
+        "Requests to `/email/check-binding` from one IP address in 60 s",
+        "email_addresses_cannot_be_probed_quickly",
+    ),
     ("Verification codes for one player in an hour", "verification_codes_are_limited_per_player"),
     (
         "Unknown room codes of all players at one IP address in 10 min",

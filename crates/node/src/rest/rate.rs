@@ -33,6 +33,7 @@ use window::WindowLimiter;
 const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3_600);
 const CREATE_GUEST: &str = "/api/v1/auth/create-guest";
+const CHECK_BINDING: &str = "/api/v1/email/check-binding";
 
 /// Maximum number of clients tracked per limit. Beyond it, the oldest window is evicted.
 pub const CLIENTS_MAX: usize = 100_000;
@@ -44,6 +45,9 @@ pub const GUESTS_PER_HOUR: u32 = 3_000;
 pub const PLAYER_AUTH_PER_MINUTE: u32 = 50;
 /// Maximum number of one player's requests to `/email` in a minute.
 pub const PLAYER_EMAIL_PER_MINUTE: u32 = 20;
+/// Maximum number of email addresses that one IP address looks up in a minute. Players do not need these lookups, and
+/// they reveal who has an account.
+pub const EMAIL_LOOKUPS_PER_MINUTE: u32 = 20;
 /// Maximum number of verification codes that one player requests in an hour.
 pub const PLAYER_CODES_PER_HOUR: u32 = 20;
 /// Maximum number of lookups of one player in a minute. It is high because anyone can look up any player, and a client
@@ -92,6 +96,7 @@ pub struct RateLimits {
     assign: WindowLimiter<IpAddr>,
     guests_per_minute: WindowLimiter<IpAddr>,
     guests_per_hour: WindowLimiter<IpAddr>,
+    email_lookups: WindowLimiter<IpAddr>,
     player_auth: WindowLimiter<(IpAddr, PlayerId)>,
     player_email: WindowLimiter<(IpAddr, PlayerId)>,
     lookups: WindowLimiter<(IpAddr, PlayerId)>,
@@ -112,6 +117,7 @@ impl RateLimits {
             assign: WindowLimiter::new(settings.rate_assign, MINUTE),
             guests_per_minute: WindowLimiter::new(only_if(auth, GUESTS_PER_MINUTE), MINUTE),
             guests_per_hour: WindowLimiter::new(only_if(auth, GUESTS_PER_HOUR), HOUR),
+            email_lookups: WindowLimiter::new(only_if(email, EMAIL_LOOKUPS_PER_MINUTE), MINUTE),
             player_auth: WindowLimiter::new(only_if(auth, PLAYER_AUTH_PER_MINUTE), MINUTE),
             player_email: WindowLimiter::new(only_if(email, PLAYER_EMAIL_PER_MINUTE), MINUTE),
             lookups: WindowLimiter::new(only_if(auth, LOOKUPS_PER_MINUTE), MINUTE),
@@ -195,6 +201,7 @@ pub(super) async fn limit(State(app): State<Arc<App>>, request: Request, next: N
         return next.run(request).await;
     };
     let creates_guest = request.uri().path() == CREATE_GUEST;
+    let looks_up_email = request.uri().path() == CHECK_BINDING;
     let (parts, body) = request.into_parts();
     let address = client::address(&parts, &app.settings.auth.trusted_proxies);
     let request = Request::from_parts(parts, body);
@@ -205,7 +212,9 @@ pub(super) async fn limit(State(app): State<Arc<App>>, request: Request, next: N
     if let Some(retry_after) = rates.per_address(group).check(client, now) {
         return rates.reject(retry_after);
     }
-    if creates_guest && let Some(retry_after) = rates.check_guest(client, now) {
+    let guest = || creates_guest.then(|| rates.check_guest(client, now))?;
+    let lookup = || looks_up_email.then(|| rates.email_lookups.check(client, now))?;
+    if let Some(retry_after) = guest().or_else(lookup) {
         rates.per_address(group).refund(client);
         return rates.reject(retry_after);
     }
