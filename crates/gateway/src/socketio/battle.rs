@@ -62,12 +62,14 @@ impl Gateway {
             return self.reject(req, AckError::new("ROOM_NOT_FOUND", "BATTLE_NOT_FOUND")).await;
         };
         let is_private = |machine: &Machine| machine.room(room).is_some_and(|it| it.is_private());
-        let after_ready = match self.cluster.read(|machine, _| is_private(machine)).value {
-            true => AfterReady::StaysFrozen,
-            false => AfterReady::Recovers,
-        };
+        let is_private = self.cluster.read(|machine, _| is_private(machine)).value;
         let (socket, cluster) = (req.socket.clone(), self.cluster.clone());
         let loaded = move |replica: &mut Replica| {
+            // A page that lost its connection while it first loaded the battle is frozen, and sends `ready` anyway.
+            let after_ready = match is_private || (socket.is_resumed() && !replica.is_ready(seat)) {
+                true => AfterReady::StaysFrozen,
+                false => AfterReady::Recovers,
+            };
             replica.loaded(seat, socket.as_ref(), after_ready, (cluster.log_time(), wall_time()));
         };
         let first_loaded = loaded.clone();

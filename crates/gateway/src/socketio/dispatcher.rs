@@ -184,7 +184,10 @@ impl Dispatcher {
                 }
             }
             Effect::MatchFound { session, room, seat, opponent, opponent_name } => {
-                self.send_match_success(session, *room, *seat, *opponent, opponent_name);
+                // A socket that connected in this entry has been sent the match already.
+                if !self.sessions.is_match_notified(session, *room) {
+                    self.send_match_success(session, *room, *seat, *opponent, opponent_name);
+                }
             }
             Effect::SeatBound { session, .. } => {
                 if let Some(local) = self.sessions.current(session) {

@@ -25,6 +25,7 @@ use self::config::RoomConfigUpdate;
 use self::errors::from_rejection;
 pub(super) use self::teams::purpose;
 use serverv2_base::events::{Event, Push};
+use serverv2_battle::host::BattleSubscriber as _;
 use serverv2_battle::team::admission::TeamPurpose;
 use serverv2_stores::credentials::passwords;
 
@@ -334,6 +335,15 @@ impl Gateway {
                 .as_ref()
                 .map(|private_room| PrivateRoomInfo::new(private_room, Some(&session))),
         );
+        // A page that is reloaded on the result of a battle shows an empty battle until it gets this event.
+        if !req.socket.record_page_load()
+            && self.sessions.room(&session).is_none()
+            && let Some(private_room) = private_room.filter(|it| it.is_waiting())
+            && let Some(result) = private_room.last_result
+            && result.players.contains(&session.player)
+        {
+            req.socket.room_closed(result.room);
+        }
     }
 
     /// Relays a peer signal to another browser without inspecting it.

@@ -75,6 +75,10 @@ pub(crate) struct LocalSocket {
     pub(crate) spectating: Mutex<Spectating>,
     /// Whether the client has asked to join the queue over this socket.
     has_queued: AtomicBool,
+    /// Whether the client has asked for its current private room, as the web page does whenever it is loaded.
+    has_loaded_page: AtomicBool,
+    /// Whether the socket was connected when a battle of its session was created.
+    was_matched: AtomicBool,
     outbox: Arc<Outbox>,
     heartbeat: Arc<HeartbeatTracker>,
 }
@@ -120,8 +124,34 @@ impl LocalSocket {
             io.id.to_string().parse().expect("the library's ids are short and printable");
         let AdmittedClient { session, address, chosen, token } = client;
         let outbox = Outbox::new(id.clone(), session.player, io, disconnector, closed);
-        let (spectating, has_queued) = (Mutex::new(Spectating::No), AtomicBool::new(false));
-        Self { id, session, address, chosen, token, spectating, has_queued, outbox, heartbeat }
+        Self {
+            id,
+            session,
+            address,
+            chosen,
+            token,
+            spectating: Mutex::new(Spectating::No),
+            has_queued: AtomicBool::new(false),
+            has_loaded_page: AtomicBool::new(false),
+            was_matched: AtomicBool::new(false),
+            outbox,
+            heartbeat,
+        }
+    }
+
+    /// Records a request that the web page sends when it is loaded, and returns whether there was an earlier one.
+    pub(crate) fn record_page_load(&self) -> bool {
+        self.has_loaded_page.swap(true, Ordering::AcqRel)
+    }
+
+    /// Records that a battle was created for the session while this socket was connected.
+    pub(crate) fn record_match(&self) {
+        self.was_matched.store(true, Ordering::Release);
+    }
+
+    /// Returns whether the client has reconnected to an existing battle without being reloaded.
+    pub(crate) fn is_resumed(&self) -> bool {
+        !self.has_loaded_page.load(Ordering::Acquire) && !self.was_matched.load(Ordering::Acquire)
     }
 
     /// Records a request to join the queue, and returns whether there was an earlier one.

@@ -256,6 +256,8 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> CheckResult 
                     room.setup.at.plus_ms(ROOM_AGE_MAX_MS) > now || !nothing_is_overdue(machine)
                 );
             }
+            // The room is kept for the grace period of a player who is away.
+            Some(end) if machine.level() >= 8 => prop_assert!(end.remove_at <= latest),
             Some(end) => prop_assert!(end.remove_at <= end.at.plus_ms(ENDED_ROOM_LINGER_MS)),
         }
     }
@@ -280,6 +282,7 @@ fn fits(input: &Input) -> bool {
         Input::Select(_, text) => text.len() <= SELECTION_BYTES_MAX,
         Input::StartAnimation { source, .. } => source.len() <= ANIMATION_TEXT_MAX,
         Input::Ready(_)
+        | Input::Surrender(_)
         | Input::EndAnimation { .. }
         | Input::Leave(..)
         | Input::Tick

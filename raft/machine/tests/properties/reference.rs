@@ -144,6 +144,7 @@ impl Reference {
                     0 => Input::Select(by, "{}".into()),
                     1 => Input::Select(by.opponent(), "{}".into()),
                     2 => Input::Tick,
+                    3 => Input::Surrender(by),
                     _ => Input::Ready(by),
                 };
                 (node, AppendInput { session, room, input }.into())

@@ -101,6 +101,7 @@ impl Dispatcher {
             }
             let local = self.sessions.current(&session)?;
             self.sessions.seated(&local, room, seat);
+            local.record_match();
             Some(Watcher { audience: local, returned: false })
         })
     }
