@@ -53,7 +53,8 @@ const SECTIONS = [
 ]
 /** Sections at once, and tests of each at once: most of them wait for something. */
 const AT_ONCE = [8, 4]
-const TIMEOUT_MS = 60_000
+/** For a whole section, whose tests wait their turn for the one queue. Each step has a much shorter deadline. */
+const TIMEOUT_MS = 180_000
 const CHECKLIST_ROWS = 39
 
 console.log(`SEED=${seed}`)
@@ -91,7 +92,7 @@ test('0.1 every difference between the engines is tested, and listed in docs/mig
   }
 })
 
-describe('contract', { concurrency: AT_ONCE[0], timeout: 10 * TIMEOUT_MS }, () => {
+describe('contract', { concurrency: AT_ONCE[0], timeout: 4 * TIMEOUT_MS }, () => {
   for (const [name, { tests }] of sections) describe(name, { concurrency: AT_ONCE[1], timeout: TIMEOUT_MS }, tests)
 })
 // It ends the nodes, one after the other, so nothing else may run.

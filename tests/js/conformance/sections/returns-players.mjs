@@ -299,7 +299,7 @@ function privateRoomTests() {
 }
 
 export function tests() {
-  ticketTests()
   battleTests()
+  ticketTests()
   privateRoomTests()
 }
