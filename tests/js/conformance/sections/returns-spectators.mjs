@@ -71,6 +71,9 @@ function testsFor(where, start) {
   test(
     `3.10, 3.12 a spectator of ${where} who was away at the end gets the result and roomClosed`,
     withBattle(start, async ({ a, b, room, cy, witness }) => {
+      // An ended battle is stored for longer while one of its players is away.
+      b.connection.cut()
+      await a.connection.push('opponentDisconnected')
       cy.drop()
       await a.submit(a.surrender)
       await witness.connection.push('roomClosed')

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Player, alone, duel, isEnd, pair, withDuel, withPair } from '../support/battle.mjs'
+import { alone, duel, isEnd, pair, withDuel, withPair } from '../support/battle.mjs'
 import { quickNodes, shortReadyRules, without } from '../support/environment.mjs'
 import { API, bodyOf, send } from '../support/http.mjs'
 import { Page } from '../support/page.mjs'
@@ -141,7 +141,7 @@ export function tests() {
   )
 
   test('3.10 if both players stay away, nobody wins and no rating changes', { skip: without.quickGrace }, async () => {
-    const spectator = await Player.create({ among: quickNodes })
+    const spectator = await Page.create({ among: quickNodes })
     const fight = await duel({ among: quickNodes, ...steady })
     await spectator.ok('joinSpectateBattle', { battleRoomId: fight.room })
     fight.close()
