@@ -38,7 +38,7 @@ UNLESS_UNKNOWN = || { status=$$?; [[ $$status == 2 && "$(UNKNOWN)" == fine ]]; }
 BUGS ?=
 PLANTED_TREE := $(abspath $(TARGET_DIR))/planted
 
-.PHONY: help demo test quick check fix load abuse fuzz bench setup test-rust test-clients conformance mixed compose-test chaos netns-test bugs sim package package-test screenshot
+.PHONY: help demo test quick check fix load abuse fuzz bench setup test-rust test-clients conformance mixed compose-test journey chaos netns-test bugs sim package package-test screenshot
 
 help: ## List the targets.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -107,6 +107,12 @@ ifndef BASE_URL
 	cargo test --locked --workspace --no-run
 endif
 	SERVERV2_BIN="$(SERVER)" BASE_URL="$(BASE_URL)" bash tests/setup/run-conformance.sh $(CONFORMANCE)
+
+journey: ## Random players and an operator on three nodes for FOR=90s, from SEED=N on; shrinks a failure. SCRIPT=… replays one.
+	cargo build --locked --workspace --bin serverv2
+	@bash tests/setup/node.sh
+	SERVERV2_BIN="$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(SERVER))" node tests/js/journey/run.mjs \
+		$(if $(SCRIPT),--replay "$(SCRIPT)",--for $(FOR) $(if $(SEED),--seed $(SEED)))
 
 chaos: ## Inject faults into three nodes for FOR=90s, check invariants, write target/chaos/…/report.html. MODE=netns needs root.
 	cargo build --locked --workspace --bin serverv2 --bin chaos

@@ -1,0 +1,26 @@
+// Turns a failed journey into a short script that anyone can replay.
+
+import { format } from './script.mjs'
+import { shrink } from './shrink.mjs'
+import { travel } from './travel.mjs'
+
+/** Every candidate that fails waits this long, so it is shorter than usual. The result is confirmed with the usual. */
+const SHRINK_PATIENCE_MS = 3_000
+
+/**
+ * @param {import('./site.mjs').Site} site
+ * @param {import('./travel.mjs').Outcome} outcome with a finding
+ * @param {number} budgetMs for shrinking
+ * @returns {Promise<string>} a script whose comments describe the finding
+ */
+export async function report(site, outcome, budgetMs) {
+  const retry = async (steps, patienceMs) => {
+    const again = await travel(site, steps, { patienceMs, hasFinalCheck: outcome.isPastLastStep })
+    return again.finding?.kind === outcome.finding.kind ? again : undefined
+  }
+  const short = await shrink(outcome.taken, async steps => (await retry(steps, SHRINK_PATIENCE_MS))?.taken, budgetMs)
+  const confirmed = short === outcome.taken ? undefined : await retry(short)
+  const { finding, taken } = confirmed ?? outcome
+  const origin = confirmed ? `Shrunk from ${outcome.taken.length} steps.` : 'Not shrunk.'
+  return `# ${finding.message}\n# ${origin}\n${format(taken)}\n`
+}

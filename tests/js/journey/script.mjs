@@ -1,0 +1,20 @@
+// A journey as text: one step per line, as an action and its arguments. `#` starts a comment.
+
+import { ACTIONS } from './actions.mjs'
+
+/** @typedef {string[]} Step */
+
+/**
+ * @param {string} text
+ * @returns {Step[]}
+ */
+export function parse(text) {
+  const lines = text.split(/[\n;]/).map(line => line.replace(/#.*/, '').trim())
+  const steps = lines.filter(Boolean).map(line => line.split(/\s+/))
+  const unknown = steps.find(([action]) => action !== 'finish' && !Object.hasOwn(ACTIONS, action))
+  if (unknown) throw new Error(`unknown action: ${unknown.join(' ')}`)
+  return steps
+}
+
+/** @param {Step[]} steps */
+export const format = steps => steps.map(step => step.join(' ')).join('\n')

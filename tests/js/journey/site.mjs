@@ -1,0 +1,151 @@
+// The cluster of a journey as its operator sees it: three nodes, and their control sockets.
+
+import { mkdtemp, rm } from 'node:fs/promises'
+import { request } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+import { startCluster } from '../server.mjs'
+import { writePacks } from './packs.mjs'
+import { GRACE_MS, outlasting } from './timing.mjs'
+
+const DEADLINE_MS = 60_000
+const SETTINGS = {
+  DISCONNECT_GRACE_PERIOD_TTL: String(GRACE_MS / 1_000),
+  DRAIN_NOTICE: '0',
+  DRAIN_PERIOD: '0',
+  // The checks query the server much more often than a player does.
+  SOCKET_EVENTS_PER_SECOND: '1000',
+  SOCKET_EVENTS_BURST: '1000',
+  LOG_LEVEL: 'warn',
+}
+
+export class Site {
+  /** Number of the node that is stopped. At most one is, so that the cluster keeps its quorum. */
+  down = undefined
+  #cluster
+  #packs
+
+  static async start() {
+    const site = new Site()
+    site.#packs = await mkdtemp(join(tmpdir(), 'serverv2-journey-'))
+    const start = async hasReadyDeadline => {
+      await writePacks(site.#packs, hasReadyDeadline)
+      return await startCluster({ ...SETTINGS, PACKS_DIR: site.#packs })
+    }
+    try {
+      // Journeys also run on builds from before the ready deadline.
+      site.#cluster = await start(true).catch(error => {
+        if (!error.message.includes('ready_seconds')) throw error
+        return start(false)
+      })
+    } catch (error) {
+      await rm(site.#packs, { recursive: true, force: true })
+      throw error
+    }
+    return site
+  }
+
+  /** Stops the nodes. Throws if one of them has panicked. */
+  async stop() {
+    await this.#cluster.stop().finally(() => rm(this.#packs, { recursive: true, force: true }))
+  }
+
+  assertNoPanic() {
+    for (const node of this.#cluster.nodes) node.assertNoPanic()
+  }
+
+  /** The node with this number from 1 to 3, or the next one if it is stopped. */
+  #node(number = 1) {
+    return this.#cluster.nodes[number === this.down ? number % 3 : number - 1]
+  }
+
+  /** @param {number} [number] */
+  url(number) {
+    return this.#node(number).url
+  }
+
+  /**
+   * @param {number} number
+   * @param {'kill' | 'terminate' | 'drain'} how
+   */
+  async stopNode(number, how) {
+    await this.restartNode()
+    const node = this.#node(number)
+    if (how === 'terminate') await node.terminate()
+    if (how === 'drain') {
+      await control(node, '/v1/drain', {})
+      const isRunning = () => control(node, '/v1/node').then(Boolean, () => undefined)
+      if (await outlasting(isRunning, DEADLINE_MS)) throw new Error(`node ${number} does not finish draining`)
+    }
+    await node.kill()
+    this.down = number
+  }
+
+  async restartNode() {
+    if (this.down === undefined) return
+    await this.#cluster.nodes[this.down - 1].start()
+    this.down = undefined
+  }
+
+  /**
+   * Sends an operator's request, as a POST if it has a body. It is retried while it fails, as it does during an
+   * election.
+   *
+   * @param {string} path
+   * @param {object} [body]
+   */
+  async operate(path, body) {
+    let answer
+    const attempt = async () => {
+      answer = await control(this.#node(), path, body)
+      return answer.status === 200 || answer.status === 404 ? undefined : `${path}: ${JSON.stringify(answer)}`
+    }
+    const failure = await outlasting(attempt, DEADLINE_MS)
+    if (failure) throw new Error(failure)
+    return answer.status === 200 ? answer.body : undefined
+  }
+
+  /**
+   * Waits until the answer of every running node to an operator's query satisfies a condition.
+   *
+   * @param {string} path
+   * @param {(body: any) => boolean} holds
+   */
+  async everyNode(path, holds) {
+    const lagging = async () => {
+      const answers = await Promise.all([1, 2, 3].map(number => control(this.#node(number), path)))
+      return answers.find(({ body }) => !holds(body))
+    }
+    const answer = await outlasting(lagging, DEADLINE_MS)
+    if (answer) throw new Error(`${path}: a node still answers ${JSON.stringify(answer)}`)
+  }
+
+  /**
+   * Returns the `data` of a public route, or nothing if it fails.
+   *
+   * @param {string} path
+   */
+  async get(path) {
+    const answer = await fetch(`${this.url()}/api/v1${path}`, { signal: AbortSignal.timeout(DEADLINE_MS) })
+    return (await answer.json()).data
+  }
+}
+
+/** @returns {Promise<{status: number, body: any}>} */
+function control(node, path, body) {
+  const socketPath = join(node.args[node.args.indexOf('--data-dir') + 1], 'control.sock')
+  const headers = { 'content-type': 'application/json' }
+  const options = { socketPath, path, headers, method: body ? 'POST' : 'GET', agent: false }
+  return new Promise((resolve, reject) => {
+    const sent = request({ ...options, signal: AbortSignal.timeout(DEADLINE_MS) }, response => {
+      const read = async () => {
+        const chunks = []
+        for await (const chunk of response) chunks.push(chunk)
+        return { status: response.statusCode, body: JSON.parse(Buffer.concat(chunks).toString()) }
+      }
+      read().then(resolve, reject)
+    })
+    sent.on('error', reject).end(body && JSON.stringify(body))
+  })
+}
