@@ -869,7 +869,7 @@ export interface ClientEvents {
   }, data: TimerState | null }
   /** Get the state of a private room. */
   getPrivateRoomInfo: { payload: {
-    /** Case-insensitive. */
+    /** The room code as typed or pasted. Case, spaces and punctuation are ignored. */
     roomCode: string
   }, data: PrivateRoom | null }
   /** Get cluster-wide counts of players, queue entries and rooms. */
@@ -891,7 +891,7 @@ export interface ClientEvents {
     /** Compared with the lock that the room requires. */
     clientPackLock?: Record<string, unknown>
     password?: string
-    /** Case-insensitive. */
+    /** The room code as typed or pasted. Case, spaces and punctuation are ignored. */
     roomCode: string
   }, data: {
     status: "JOINED"
@@ -902,7 +902,7 @@ export interface ClientEvents {
     clientAssetLock?: Record<string, unknown>
     /** Compared with the lock that the room requires. */
     clientPackLock?: Record<string, unknown>
-    /** Case-insensitive. */
+    /** The room code as typed or pasted. Case, spaces and punctuation are ignored. */
     roomCode: string
   }, data: {
     status: "JOINED"
