@@ -5,7 +5,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import socketio
 from fighter import DEADLINE_S, Fighter
-
 from server import Server
 
 

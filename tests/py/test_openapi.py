@@ -5,7 +5,6 @@ import unittest
 import requests
 from openapi_spec_validator import OpenAPIV31SpecValidator, validate
 from referencing.exceptions import PointerToNowhere
-
 from server import Server
 
 
