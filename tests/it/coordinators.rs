@@ -57,9 +57,12 @@ async fn paused_coordinator_does_not_stall_turns() {
     assert!(state["sequenceId"].as_i64() >= Some(turn.sequence), "{state}");
     let next = duel.b.message_after(turn.sequence, "TURN_END").await;
     duel.a.message_after(turn.sequence, "TURN_END").await;
+    // It is A's new node if A reconnected before the paused node was marked dead, and otherwise B's.
     eventually(
-        "B's node coordinates the battle",
-        || coordinated_rooms(&trio.nodes[1]),
+        "another node coordinates the battle",
+        || async {
+            coordinated_rooms(&trio.nodes[1]).await + coordinated_rooms(&trio.nodes[2]).await
+        },
         |count| *count > 0.5,
     )
     .await;

@@ -46,7 +46,7 @@ use tracing::debug;
 pub use crate::sockets::rate_limiter::EventRate;
 
 use self::arguments::{Arguments, BadArguments, arguments};
-use self::dispatcher::{Acks, Dispatcher, ProposalFailure};
+use self::dispatcher::{Acks, Dispatcher, ExpiredTickets, ProposalFailure};
 use self::guesses::RoomCodeGuesses;
 use self::heartbeat::Heartbeat;
 use self::inbox::InboundEvent;
@@ -184,6 +184,7 @@ impl Gateway {
             reports: reports.clone(),
             marks,
             former_members: former_members.clone(),
+            expired_tickets: ExpiredTickets::default(),
             spectators: spectators.clone(),
             delivered: delivered_sender,
         };

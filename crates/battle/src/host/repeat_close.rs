@@ -12,9 +12,9 @@ use tokio::time::sleep;
 use super::BattleSubscriber;
 use crate::view::View;
 
-/// Number of checks of the player's state before repeating the event. Clients treat anything within 15 s as part of the
-/// battle's end.
-const CHECKS: u32 = 16;
+/// The checks of the player's state after which the event is repeated. The page ignores it for 15 s after it has handled
+/// `BATTLE_END`, which a slow network or device delays.
+const REPEAT_AT_CHECKS: [u32; 3] = [16, 20, 30];
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Sends this client the final state, if given, after its delay. Later, sends `roomClosed` again. Stops once the player
@@ -38,10 +38,10 @@ pub(super) fn close_again(
             let Some(client) = idle_client() else { return };
             client.state(room, &view);
         }
-        for check in 1..=CHECKS {
+        for check in 1..=REPEAT_AT_CHECKS[2] {
             sleep(CHECK_INTERVAL).await;
             let Some(client) = idle_client() else { return };
-            if check == CHECKS {
+            if REPEAT_AT_CHECKS.contains(&check) {
                 client.room_closed(room);
             }
         }

@@ -33,6 +33,7 @@ use tracing::{Span, debug, info, warn};
 pub(crate) use self::acks::{Acks, ProposalFailure};
 use self::private_rooms::MemberRole;
 use self::subscriptions::Attachment;
+pub(crate) use self::tickets::ExpiredTickets;
 use super::private_rooms::former_members::FormerMembers;
 use super::spectators::Spectators;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
@@ -82,6 +83,7 @@ pub(crate) struct Dispatcher {
     pub(crate) marks: Option<Arc<DirtySet>>,
     /// Former members of private rooms.
     pub(super) former_members: Arc<FormerMembers>,
+    pub(super) expired_tickets: ExpiredTickets,
     pub(super) spectators: Arc<Spectators>,
     /// Log index up to which everything has been delivered.
     pub(crate) delivered: watch::Sender<u64>,
@@ -223,7 +225,8 @@ impl Dispatcher {
                 self.records.invalidate(*player);
                 self.reports.erased(*player);
             }
-            Effect::TicketAdded { .. } | Effect::TicketRemoved { .. } => {}
+            Effect::TicketAdded { .. } => {}
+            Effect::TicketRemoved { session } => self.ticket_removed(session),
             Effect::TicketRechecked { session, rejection } => {
                 rejection.iter().for_each(|reason| self.notify_ticket_rejected(session, reason));
             }

@@ -76,8 +76,12 @@ impl Gateway {
             && self.cluster.read(|machine, _| machine.ticket(&session).is_some()).value
         {
             // If this fails, the next command is rejected because of the ticket.
-            let _ =
-                timeout_at(req.deadline, self.cluster.propose(LeaveQueue { session }, None)).await;
+            let leaving = self.cluster.propose(LeaveQueue { session: session.clone() }, None);
+            if let Ok(Ok(_)) = timeout_at(req.deadline, leaving).await
+                && self.cluster.read(|machine, _| machine.live_seat_of(&session).is_none()).value
+            {
+                req.socket.stop_search();
+            }
         }
     }
 

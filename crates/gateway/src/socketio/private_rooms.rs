@@ -39,6 +39,9 @@ use crate::sockets::wire::{AckError, Status, unavailable_error};
 const ATTEMPTS_MAX: usize = 3;
 /// Maximum size of a peer signal, in bytes.
 pub const SIGNAL_BYTES_MAX: usize = 48 * 1024;
+/// Makes the web page leave a room that it still shows.
+const NOT_A_MEMBER: PrivateRoomEvent<'static> =
+    PrivateRoomEvent::RoomClosed { reason: "你已不在该房间中" };
 
 impl Gateway {
     /// Handles a private room event.
@@ -290,8 +293,7 @@ impl Gateway {
             }
             // The page of a member who was removed while disconnected still shows the room, until it gets this event.
             _ if self.former_members.take_unnoticed(session.player, &code) => {
-                let closed = PrivateRoomEvent::RoomClosed { reason: "你已不在该房间中" };
-                req.socket.push(Push::PrivateRoomEvent, &closed);
+                req.socket.push(Push::PrivateRoomEvent, &NOT_A_MEMBER);
                 req.responder.success(Json::Null);
             }
             Some(private_room) if !is_blocked => {
@@ -304,6 +306,13 @@ impl Gateway {
             _ if is_blocked => req.responder.reject(errors::too_many_guesses()),
             _ => {
                 self.guesses.record_miss(address, session.player, &code);
+                // This node may have restarted since the room closed, so that a former member is unknown.
+                if req.socket.chosen
+                    && req.socket.is_resumed()
+                    && self.current_room_of(event, session).is_err()
+                {
+                    req.socket.push(Push::PrivateRoomEvent, &NOT_A_MEMBER);
+                }
                 req.responder.reject(unknown());
             }
         }

@@ -199,6 +199,12 @@ impl LocalSocket {
         debug!(player.id = %self.session.player, socket.id = %self.id, event = push.name(), "sent an event");
     }
 
+    /// Tells the client that it is no longer queued. The web page only stops searching on `roomClosed`, whose room id it
+    /// ignores.
+    pub(crate) fn stop_search(&self) {
+        self.room_closed(RoomId(serverv2_base::system::random::nano_id()));
+    }
+
     /// Sends a non-game event with a tuple of arguments.
     pub(crate) fn announce<T: Serialize>(&self, event: &str, arguments: &T) {
         self.outbox.emit_args(event, arguments);

@@ -36,6 +36,8 @@ pub(super) struct SeatInfo {
     is_busy: bool,
     /// The opponent's remaining grace period in milliseconds, or `None` if the opponent is connected.
     grace_left_ms: Option<u64>,
+    /// Whether the opponent has disconnected and returned during this battle.
+    has_opponent_returned: bool,
 }
 
 impl Dispatcher {
@@ -53,6 +55,7 @@ impl Dispatcher {
         attachment: Attachment,
     ) {
         self.update_spectator(&local.session);
+        self.notify_ticket_expired(local);
         match info {
             Some(info) => self.attach_to_seat(local, &info, attachment),
             None if attachment == Attachment::Returned => self.spectators.send_missed_end(local),
@@ -82,6 +85,10 @@ impl Dispatcher {
         let sockets = should_attach.then(|| single_seat(seat, local.clone(), returned));
         self.open_room(room, sockets.unwrap_or(NO_SOCKETS));
         let Some(digest) = ended else {
+            if returned && info.has_opponent_returned {
+                // The client may still show the opponent as disconnected, so it must be told that they are back.
+                self.sessions.set_opponent_disconnected(session, room, true);
+            }
             return self.notify_presence_in_order(session, room, opponent, info.grace_left_ms);
         };
         self.host.ended(room, CommittedEnd { digest, audience: Vec::new(), before: None });
@@ -123,6 +130,7 @@ pub(super) fn seat_info(machine: &Machine, session: &SessionKey) -> Option<SeatI
     let room = machine.room(id)?;
     let opponent = &room.setup.players[seat.opponent().index()];
     let lost_until = room.seat(seat.opponent()).lost_until;
+    let opponent_session = machine.session(room.seat(seat.opponent()).session);
     let was_ready = room.inputs.iter().any(|input| input.input == Input::Ready(seat));
     Some(SeatInfo {
         room: id,
@@ -133,5 +141,6 @@ pub(super) fn seat_info(machine: &Machine, session: &SessionKey) -> Option<SeatI
         is_unconfirmed: !was_ready && !room.is_private(),
         is_busy: is_busy(machine, session),
         grace_left_ms: lost_until.map(|until| until.ms_since(machine.last_at())),
+        has_opponent_returned: opponent_session.is_some_and(|it| it.opened > room.setup.wall),
     })
 }
