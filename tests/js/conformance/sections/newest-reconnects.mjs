@@ -112,11 +112,11 @@ export function tests() {
     await turn([a, b])
     const end = await a.connection.seen('end', isType('BATTLE_END'))
     const first = await a.connection.seen('closing', ({ name }) => name === 'roomClosed')
-    const isNext = ({ name }) => name === 'roomClosed'
-    const second = await a.connection.seen('second closing', isNext, first + 1, PATIENCE_MS)
-    const { arg, at } = a.connection.events[second]
-    assert.deepEqual(arg, { roomId: room })
-    assert.ok(at - a.connection.events[end].at > PART_OF_THE_END_MS)
+    // The page ignores the event for a while after it has received the end, which may have been delayed.
+    const ignoredUntil = a.connection.events[end].at + PART_OF_THE_END_MS
+    const isEffective = ({ name, at }) => name === 'roomClosed' && at > ignoredUntil
+    const later = await a.connection.seen('a later closing', isEffective, first + 1, PATIENCE_MS)
+    assert.deepEqual(a.connection.events[later].arg, { roomId: room })
     assert.equal(b.connection.count('roomClosed'), 1, 'a healthy page is not')
     close()
   })
