@@ -68,10 +68,7 @@ export class Page extends Client {
     const isConnected = await this.connect(node)
     const away = performance.now() - since
     if (away >= GRACE_MS) this.owed = undefined
-    if (away >= ABSENCE_MS) {
-      this.mayHaveExpired = true
-      if (this.searching === 'yes') this.searching = 'hidden'
-    }
+    if (away >= ABSENCE_MS) this.mayHaveExpired = true
     return isConnected
   }
 

@@ -1,0 +1,42 @@
+// A few fixed journeys of random players and an operator, with each engine. `make journey` runs more of them.
+
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+
+import { generate } from './journey/generate.mjs'
+import { report } from './journey/report.mjs'
+import { format, parse } from './journey/script.mjs'
+import { shrink } from './journey/shrink.mjs'
+import { Site } from './journey/site.mjs'
+import { travel } from './journey/travel.mjs'
+
+/** Between them they contain every kind of action, and none waits out the grace period after an outage. */
+const SEEDS = [4, 523, 1294]
+const SHRINK_MS = 60_000
+const skip = !process.env.SERVERV2_BIN && 'needs SERVERV2_BIN, because it stops and starts nodes'
+
+let site
+before(async () => {
+  if (!skip) site = await Site.start()
+})
+after(() => site?.stop())
+
+for (const seed of SEEDS) {
+  test(`journey ${seed} keeps all invariants`, { skip }, async () => {
+    const outcome = await travel(site, generate(seed))
+    if (outcome.finding) assert.fail(await report(site, outcome, SHRINK_MS))
+    assert.ok(outcome.battles > 0, 'the journey has a battle')
+  })
+}
+
+test('a seed determines a script, which survives being printed', () => {
+  assert.deepEqual(parse(`# a comment\n${format(generate(1))}`), generate(1))
+  assert.notDeepEqual(generate(1), generate(3))
+})
+
+test('shrinking keeps only the steps that a failure needs', async () => {
+  const needed = parse('queue ann2; drop ann2; back ann2')
+  const steps = generate(1).flatMap((step, at) => [step, ...needed.filter((_, place) => at === 5 * place)])
+  const fails = async candidate => (needed.every(step => candidate.includes(step)) ? candidate : undefined)
+  assert.deepEqual(await shrink(steps, fails, SHRINK_MS), needed)
+})
