@@ -17,7 +17,7 @@ export const RULE_SETS = { casual: 'casual_standard_ruleset', ranked: 'competiti
 
 /**
  * @param {string} folder becomes `PACKS_DIR`
- * @param {boolean} hasReadyDeadline false for builds that reject the key `ready_seconds`
+ * @param {boolean} hasReadyDeadline false for builds that reject the key `ready`
  */
 export async function writePacks(folder, hasReadyDeadline) {
   for (const id of PACKS) {
@@ -27,7 +27,7 @@ export async function writePacks(folder, hasReadyDeadline) {
     await cp(fileURLToPath(new URL(SOURCES[engine], import.meta.url)), pack, { recursive: true })
     const manifest = JSON.parse(await readFile(join(pack, 'pack.json'), 'utf8'))
     await writeFile(join(pack, 'pack.json'), JSON.stringify({ ...manifest, id }))
-    const ready = hasReadyDeadline ? `ready_seconds = ${READY_MS / 1_000}\n` : ''
+    const ready = hasReadyDeadline ? `ready = ${READY_MS / 1_000}\n` : ''
     const common = `[clocks]\nturn = ${turn}\ntotal = ${total}\n${ready}[team]\nlevels = [1, ${level}]\n`
     const casual = `id = "${RULE_SETS.casual}"\ndefault = true\n${common}`
     const pairing = '[pairing]\nby = "rating"\ndifference = 400\n'

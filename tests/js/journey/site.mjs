@@ -36,7 +36,8 @@ export class Site {
     try {
       // Journeys also run on builds from before the ready deadline.
       site.#cluster = await start(true).catch(error => {
-        if (!error.message.includes('ready_seconds')) throw error
+        if (!error.message.includes('`ready`')) throw error
+        console.warn('This server rejects the rule set key `ready`: continuing without a short ready deadline.')
         return start(false)
       })
     } catch (error) {
