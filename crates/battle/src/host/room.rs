@@ -90,7 +90,7 @@ impl HostedRoom {
             return None;
         }
         let due = self.replica.is_broken() || self.replica.end().is_some() || has_failed;
-        let wake_at = self.replica.ready_deadline().or(self.replica.progress().wake_at);
+        let wake_at = self.replica.ready_deadline().or_else(|| self.replica.progress().wake_at);
         let until_due = if due { 0 } else { wake_at?.ms_since(now) };
         if until_due > 0 {
             return Some(Duration::from_millis(until_due) + HEAD_START * rank);

@@ -182,7 +182,7 @@ impl Gateway {
         let host = self.host.clone();
         let answer: OnOutcome = Box::new(move |responder, outcome| match outcome {
             Ok(Reply::Numbered(Numbered { number: 0, .. })) => {
-                responder.success(Status::ACTION_ACCEPTED)
+                responder.success(Status::ACTION_ACCEPTED);
             }
             Ok(Reply::Numbered(Numbered { room, number })) => host.on_input(
                 room,

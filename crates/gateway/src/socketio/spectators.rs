@@ -113,7 +113,8 @@ impl Spectators {
                 return;
             }
             let private = recent_result(machine, session);
-            let Some(room) = private.map(|it| it.room).or(machine.last_spectated_by(session))
+            let Some(room) =
+                private.map(|it| it.room).or_else(|| machine.last_spectated_by(session))
             else {
                 return;
             };
