@@ -5,8 +5,10 @@
 //! Two teams make an entry of 26 KiB, and a crowd fills one of 256 KiB. The Raft log's entry size histogram confirms
 //! that they were written.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use futures::future::join_all;
 use serde_json::json;
@@ -28,8 +30,10 @@ const CROWD: usize = 34;
 const LATE_GROUPS: usize = 4;
 /// Number of players in such a group.
 const LATE_GROUP_SIZE: usize = 4;
-/// Duration of each fsync. It gives a busy host time to receive most of a crowd's requests.
+/// Duration of each fsync. A crowd's requests fill an entry only if they arrive within one fsync.
 const FSYNC_MS: u32 = 60;
+/// Interval at which that duration grows by [`FSYNC_MS`] while an entry size is missing, as on a busy host.
+const SLOW_DOWN_EVERY_S: u32 = 5;
 
 /// Entry counts by size class: 200 B, 24 KiB and 256 KiB.
 pub(super) type EntryCounts = [u64; 3];
@@ -124,13 +128,22 @@ impl Workload {
 
     /// Waits until every node has written entries of every size, then starts the late groups.
     pub(super) async fn wait_for_all_sizes(&self, nodes: &[Server]) -> EntryCounts {
+        let started = Instant::now();
+        let set_fsync =
+            |ms| nodes.iter().for_each(|node| node.disk().set_condition(DiskCondition::Slow(ms)));
+        let steps = Cell::new(0);
         let new = || async {
+            let due = started.elapsed().as_secs() as u32 / SLOW_DOWN_EVERY_S;
+            if steps.replace(due) != due {
+                set_fsync(FSYNC_MS * (1 + due));
+            }
             let now = join_all(nodes.iter().map(sizes)).await;
             let grown = now.iter().zip(&self.before);
             grown.map(|(now, before)| [0, 1, 2].map(|at| now[at] - before[at])).collect::<Vec<_>>()
         };
         let has_all_sizes = |new: &Vec<EntryCounts>| new.iter().flatten().all(|count| *count > 0);
         let written = eventually("entries of all sizes on all nodes", new, has_all_sizes).await;
+        set_fsync(FSYNC_MS);
         self.late.send_replace(true);
         [0, 1, 2].map(|at| written.iter().map(|sizes| sizes[at]).sum())
     }

@@ -3,7 +3,7 @@
 //!
 //! On a busy host, a restarted cluster may lose its leader again, or mark a node dead and disconnect its sockets.
 //! Unanswered requests and failed lookups are therefore retried, which is safe because no player queues again
-//! meanwhile. All connections stay open until the end, because a ticket is removed with its session.
+//! meanwhile. All connections stay open until the end, because a disconnect suspends a ticket.
 
 use std::time::Duration;
 
