@@ -18,8 +18,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 # One after the other, since they use the same names; each in a namespace of its own.
-"$CHAOS_TESTS" --list --ignored wires:: | sed -n 's/: test$//p' >"$work/tests"
-[[ -s $work/tests ]] || { printf 'there are no tests of wires\n' >&2; exit 1; }
+"$CHAOS_TESTS" --list --ignored veth:: | sed -n 's/: test$//p' >"$work/tests"
+[[ -s $work/tests ]] || { printf 'no veth tests found\n' >&2; exit 1; }
 while read -r name; do
     unshare --net -- sh -c 'ip link set lo up && exec "$0" "$@"' "$CHAOS_TESTS" --ignored --exact "$name" </dev/null
 done <"$work/tests"
