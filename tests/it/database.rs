@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::{Database, PASSWORD};
 use crate::harness::process::Options;
+use crate::harness::relay::code_in;
 use crate::harness::team::schema;
 use crate::harness::{ClientBuilder, Http, HttpResponse, Server, TestPlayer, eventually, guest};
 
@@ -40,12 +41,11 @@ async fn code(server: &Server, database: &Database, email: &str, player: &str) -
     let mail = || async { server.log().find(|line| line.contains(email)) };
     let mail = eventually("the email in the logs", mail, Option::is_some).await;
     let mail = mail.expect("the line was found");
-    let mut numbers = mail.split(|c: char| !c.is_ascii_digit()).filter(|word| word.len() == 6);
-    let code = numbers.find(|word| !mail.contains(&format!("{word}Z"))).expect("six digits");
+    let code = code_in(&mail);
     let stored =
         database.sql(&format!("select code from email_verification_codes where email = '{email}'"));
     assert!(stored.len() == 6 && stored.starts_with('h'), "{stored}");
-    code.to_owned()
+    code
 }
 
 fn with_code(email: &str, code: &str, player: &str) -> Value {

@@ -96,11 +96,8 @@ impl SmtpRelay {
     /// Returns the code in the newest email to this address, and checks that both parts contain the same one.
     pub(crate) async fn code_to(&self, address: &str) -> String {
         let mail = self.mail_to(address).await;
-        let codes = ["text/plain", "text/html"].map(|part| {
-            let text = mail["parts"][part].as_str().expect("an email has both parts").to_owned();
-            let words = text.split(|c: char| !c.is_ascii_digit());
-            words.filter(|word| word.len() == 6).map(str::to_owned).next().expect("six digits")
-        });
+        let codes = ["text/plain", "text/html"]
+            .map(|part| code_in(mail["parts"][part].as_str().expect("an email has both parts")));
         assert_eq!(codes[0], codes[1]);
         codes[0].clone()
     }
@@ -116,4 +113,11 @@ impl Drop for SmtpRelay {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Returns the code in an email or its log line. Six digits before it can be part of a guest's name or a request's id.
+pub(crate) fn code_in(text: &str) -> String {
+    let (_, rest) = text.split_once("验证码是").expect("the sentence before the code");
+    let mut words = rest.split(|c: char| !c.is_ascii_digit());
+    words.find(|word| word.len() == 6).expect("six digits").to_owned()
 }

@@ -44,7 +44,7 @@ export async function codeFor(email, purpose, playerId, options = {}) {
 }
 
 export function codeIn(mail) {
-  const found = /(?<![0-9])[0-9]{6}(?![0-9])/.exec(mail.parts['text/plain'])
+  const found = /^[0-9]{6}$/m.exec(mail.parts['text/plain'])
   assert.ok(found, 'the mail has a code of six digits')
   return found[0]
 }
