@@ -26,6 +26,7 @@ mod email;
 mod flood;
 mod fuzz;
 mod grace;
+mod guests;
 mod handshake;
 mod heartbeat;
 mod lifecycle;

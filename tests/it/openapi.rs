@@ -75,6 +75,13 @@ impl RouteTester<'_> {
         };
         self.expect_status(400, POST, create, encoded("gzip")).await;
         self.expect_status(415, POST, create, encoded("zstd")).await;
+        let claim = "/api/v1/auth/claim-guest";
+        let created = self.expect_status(200, POST, create, bare()).await;
+        let guest = json!({"playerId": created["data"]["playerId"]});
+        self.expect_status(200, POST, claim, with_json(&guest)).await;
+        self.expect_status(401, POST, claim, with_json(&guest)).await;
+        self.expect_status(400, POST, claim, with_json(&json!({}))).await;
+        self.expect_status(404, POST, claim, with_json(&json!({"playerId": UNKNOWN_ID}))).await;
         let check = |id: &str| format!("/api/v1/auth/check-player/{id}");
         self.expect_status(200, GET, &check(&self.ann.id), bare()).await;
         self.expect_status(404, GET, &check(UNKNOWN_ID), bare()).await;

@@ -3,6 +3,7 @@
 
 use serde_json::json;
 
+use crate::harness::jwt::SECRET;
 use crate::harness::light_player::LightPlayer;
 use crate::harness::{ClientBuilder, Http, RawSocket, Server, connected_guest, eventually, guest};
 
@@ -45,9 +46,10 @@ async fn http_client_is_warned_rejected_then_disconnected() {
     for (setting, limit) in
         [("PLAYER_EVENTS_PER_SECOND", "player"), ("ADDRESS_EVENTS_PER_SECOND", "address")]
     {
-        let server = Server::with(setting, "2").start().await;
-        let path = format!("/api/v1/players/{}/blocks", guest(&server).await);
-        let request = || Http::get(&server, &path).send();
+        let server = Server::with(setting, "2").env("JWT_SECRET", SECRET).start().await;
+        let id = guest(&server).await;
+        let path = format!("/api/v1/players/{id}/blocks");
+        let request = || Http::get(&server, &path).with_token_of(&id).send();
         let warned =
             eventually("a warning", request, |it| it.header("rate-limit-warning") == limit);
         assert_eq!(warned.await.status, 200);
@@ -79,10 +81,15 @@ async fn raising_socket_burst_also_raises_player_burst() {
 
 #[tokio::test]
 async fn player_sockets_and_requests_share_one_limit() {
-    let server = Server::with("PLAYER_EVENTS_PER_SECOND", "2").start().await;
+    let server =
+        Server::with("PLAYER_EVENTS_PER_SECOND", "2").env("JWT_SECRET", SECRET).start().await;
     let (ann, bob) = (guest(&server).await, guest(&server).await);
     let blocks = async |player: &str| {
-        Http::get(&server, &format!("/api/v1/players/{player}/blocks")).send().await.status
+        Http::get(&server, &format!("/api/v1/players/{player}/blocks"))
+            .with_token_of(player)
+            .send()
+            .await
+            .status
     };
     // The player's limit is a burst of 6, then 2 per second. Each socket on its own could send 60.
     let mut rejected = 0;

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::control::{run_cli, success_output};
+use crate::harness::jwt::SECRET;
 use crate::harness::{Duel, Http, HttpResponse, Server, TestPlayer, eventually};
 use crate::reports::surrender;
 
@@ -93,19 +94,19 @@ async fn blocks(
     blocked: &TestPlayer,
 ) -> HttpResponse {
     let path = format!("/api/v1/players/{}/blocks/{}", by.id, blocked.id);
-    Http::new(server, method, &path).send().await
+    Http::new(server, method, &path).with_token_of(&by.id).send().await
 }
 
 /// Returns the reason why a player has no opponent yet.
 async fn reason(server: &Server, fighter: &TestPlayer) -> Value {
     let path = format!("/api/v1/matchmaking/explain?playerId={}", fighter.id);
-    let response = Http::get(server, &path).send().await;
+    let response = Http::get(server, &path).with_token_of(&fighter.id).send().await;
     assert_eq!(response.status, 200, "{response:?}");
     response.json().pointer_mut("/data/tickets/0/reason").map(Value::take).unwrap_or_default()
 }
 
 async fn blocked_players_are_not_matched_until_unblocked(store: AccountStorage) {
-    let server = store.start().await;
+    let server = store.configure(Server::with("JWT_SECRET", SECRET)).start().await;
     let (a, b) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
     assert_eq!(blocks(&server, Method::PUT, &a, &b).await.status, 200);
     a.join().await;

@@ -29,6 +29,8 @@ pub(super) const BOUNDS: &[(&str, &str)] = &[
     ("LAST_OPPONENTS_MAX", "derived from battles"),
     ("LAST_OPPONENT_TTL_MS", "derived from battles"),
     ("REMATCH_MS", "derived from battles"),
+    ("DEPARTURE_MS", "a retention period"),
+    ("DEPARTURES_MAX", "a list of recent departures that evicts the oldest"),
     ("KICK_MS", "a game duration"),
     ("KICKS_MAX", "a list of recent kicks that evicts the oldest"),
     ("PRIVATE_ROOM_TTL_MS", "a game duration"),

@@ -46,11 +46,10 @@ use tracing::debug;
 pub use crate::sockets::rate_limiter::EventRate;
 
 use self::arguments::{Arguments, BadArguments, arguments};
-use self::dispatcher::{Acks, Dispatcher, ExpiredTickets, ProposalFailure};
+use self::dispatcher::{Acks, Dispatcher, ProposalFailure};
 use self::guesses::RoomCodeGuesses;
 use self::heartbeat::Heartbeat;
 use self::inbox::InboundEvent;
-use self::private_rooms::former_members::FormerMembers;
 pub use self::settings::GatewayAuth;
 pub use self::settings::GatewaySettings;
 use self::spectator_replicas::SpectatorReplicas;
@@ -119,7 +118,6 @@ pub struct Gateway {
     codes: Arc<CodeKey>,
     /// Tracks lookups of private rooms that do not exist.
     guesses: RoomCodeGuesses,
-    former_members: Arc<FormerMembers>,
     spectators: Arc<Spectators>,
     /// Relays peer signals between browsers, once it has been set.
     announcer: OnceLock<Arc<Announcer>>,
@@ -171,7 +169,6 @@ impl Gateway {
         let (sessions, acks) = (Arc::<LocalSessions>::default(), Arc::<Acks>::default());
         let (delivered_sender, delivered) = watch::channel(0);
         let counters = Arc::<SocketCounters>::default();
-        let former_members = Arc::<FormerMembers>::default();
         let replicas = SpectatorReplicas::new(cluster.clone(), engines.clone());
         let spectators = Spectators::new(cluster.clone(), replicas, settings.public_battles);
         let dispatcher = Dispatcher {
@@ -183,8 +180,6 @@ impl Gateway {
             records: records.clone(),
             reports: reports.clone(),
             marks,
-            former_members: former_members.clone(),
-            expired_tickets: ExpiredTickets::default(),
             spectators: spectators.clone(),
             delivered: delivered_sender,
         };
@@ -227,7 +222,6 @@ impl Gateway {
             stopping: AtomicBool::new(false),
             codes,
             guesses: RoomCodeGuesses::default(),
-            former_members,
             spectators,
             announcer: OnceLock::new(),
         });

@@ -86,6 +86,7 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
         .routes(routes!(live::live))
         .routes(routes!(metrics::metrics))
         .routes(routes!(auth::create_guest))
+        .routes(routes!(auth::claim_guest))
         .routes(routes!(auth::check_player))
         .routes(routes!(auth::update_player_name))
         .routes(routes!(tokens::refresh))

@@ -23,6 +23,7 @@ mod checks;
 mod codes;
 mod erase;
 mod external_accounts;
+mod guests;
 mod nodes;
 mod packs;
 mod players;
@@ -43,6 +44,7 @@ pub use checks::*;
 pub use codes::*;
 pub use erase::*;
 pub use external_accounts::*;
+pub use guests::*;
 pub use nodes::*;
 pub use packs::*;
 pub use players::*;
@@ -114,6 +116,8 @@ table::commands! {
         RecheckTicket => Done,
         StartCheckedPrivateRoom => InPrivateRoom,
         Spectate => Done,
+        ProtectGuest => Done,
+        ClaimGuest => Issued,
     }
 }
 

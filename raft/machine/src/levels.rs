@@ -30,6 +30,7 @@
 //! | 8 | 0.3.0 | [`Spectate`](crate::Spectate); tickets and spectators survive a disconnect, and absent members leave their private room ([`PRESENCE_LEVEL`]) |
 //! | 8 | 0.3.0 | [`Input::Surrender`](crate::Input::Surrender); a battle has no winner if both players stay away, or if a ready player leaves before the start |
 //! | 8 | 0.3.0 | an ended room is kept for a player who is away; a kicked player cannot rejoin at once |
+//! | 8 | 0.3.0 | [`ProtectGuest`](crate::ProtectGuest), [`ClaimGuest`](crate::ClaimGuest): a guest can require a token ([`PROTECTION_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -62,6 +63,9 @@ pub(crate) const ERASURE_LEVEL: u32 = 6;
 
 /// From this level on, scripted battles have checkpoints and clock pauses, and reports store the actual end reason.
 pub const SCRIPTED_LEVEL: u32 = 7;
+
+/// From this level on, a guest can require a token whatever the settings are.
+pub const PROTECTION_LEVEL: u32 = 8;
 
 /// From this level on, a team is only used with the pack that it was validated against.
 pub(crate) const CHECKS_LEVEL: u32 = 7;

@@ -44,7 +44,7 @@
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `queues`,
-//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `private_rooms`, `effect`,
+//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `ratings`, `packs`, `reports`, `private_rooms`, `effect`,
 //! `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
@@ -68,6 +68,7 @@ mod codec;
 mod commands;
 mod effect;
 mod entry;
+mod guests;
 mod ids;
 mod input;
 mod levels;
@@ -95,6 +96,7 @@ pub use codec::CodecError;
 pub use commands::*;
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
+pub use guests::is_protected;
 pub use ids::{
     ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,
     RequestId, RoomId, RuleSetId, Seat, SessionId, SessionKey, SocketId, TokenId,
@@ -103,7 +105,7 @@ pub use input::{
     BattleSetup, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason, NumberedInput, Outcome,
     PackRef, SetupSeat,
 };
-pub use levels::{FIRST_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, SCRIPTED_LEVEL};
+pub use levels::{FIRST_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, SCRIPTED_LEVEL};
 pub use networks::{InvalidNetwork, Network};
 pub use packs::{PacksView, StoredPack};
 pub use private_rooms::{
@@ -127,6 +129,7 @@ pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4, Sna
 pub use state::accounts::RecordsLocation;
 pub use state::codes::{CodeLimits, Purpose};
 pub use state::dedup::{DedupFloor, KeyScope, ScopedKey};
+pub use state::departures::Departure;
 pub use state::tokens::{Login, TokenLifetimes};
 pub use state::{Machine, Position};
 pub use view::{

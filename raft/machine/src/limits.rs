@@ -148,6 +148,10 @@ pub const PRIVATE_ROOMS_MAX: usize = 50_000;
 pub const PRIVATE_ROOMS_PER_PLAYER_MAX: usize = 64;
 /// Maximum number of spectators per private room. Another is rejected.
 pub const PRIVATE_ROOM_SPECTATORS_MAX: usize = 100;
+/// Time for which the cluster remembers the ticket or private room that a session has lost, in log time.
+pub const DEPARTURE_MS: u64 = 24 * 3_600_000;
+/// Maximum number of sessions for which it does so. The oldest entry is evicted.
+pub const DEPARTURES_MAX: usize = 50_000;
 /// Time for which a kicked player cannot join that private room again, in log time.
 pub const KICK_MS: u64 = 600_000;
 /// Maximum number of kicked players that a private room keeps out. The oldest entry is evicted.

@@ -37,6 +37,8 @@ pub struct KeyKind {
 }
 
 impl KeyKind {
+    /// Guests who need a token, by id.
+    pub(crate) const PROTECTED_GUEST: Self = Self::new(b'G', PLAYER_KEY);
     /// Accounts, by id.
     pub(crate) const PLAYER: Self = Self::new(b'p', PLAYER_KEY);
     /// The owner of an email address. Keyed by the address's hash, because keys have a fixed length.
@@ -90,7 +92,8 @@ impl KeyKind {
     pub(crate) const CHECKPOINT: Self = Self::new(b'y', crate::ids::NANO_ID_LEN + 4 + 1);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 25] = [
+    pub(crate) const ALL: [Self; 26] = [
+        Self::PROTECTED_GUEST,
         Self::REPORT_CHUNK,
         Self::PLAYER_REPORT,
         Self::COUNTER,

@@ -23,6 +23,7 @@ use crate::records::{KeyValue, Records};
 use crate::state::Machine;
 use crate::state::absences::Absences;
 use crate::state::checks::TicketChecks;
+use crate::state::departures::Departures;
 use crate::state::kicks::Kicks;
 use crate::state::last_opponents::LastOpponents;
 use crate::state::lines::RuleSetQueues;
@@ -48,7 +49,7 @@ pub enum Snapshot {
     V3(SnapshotV3),
     /// Adds held tickets and rule set choices. Likewise written only if there are any.
     V4(SnapshotV4),
-    /// Adds absences, spectators and kicked players. Likewise written only if there are any.
+    /// Adds absences, spectators, kicks and departures. Likewise written only if there are any.
     V5(SnapshotV5),
 }
 
@@ -95,16 +96,22 @@ struct PresenceState {
     absences: Absences,
     spectators: Spectators,
     kicks: Kicks,
+    departures: Departures,
 }
 
 impl PresenceState {
     /// Returns `None` if all parts are empty.
-    fn from_machine(Machine { absences, spectators, kicks, .. }: &Machine) -> Option<Self> {
-        let is_empty = absences.is_empty() && spectators.is_empty() && kicks.is_empty();
+    fn from_machine(machine: &Machine) -> Option<Self> {
+        let Machine { absences, spectators, kicks, departures, .. } = machine;
+        let is_empty = absences.is_empty()
+            && spectators.is_empty()
+            && kicks.is_empty()
+            && departures.is_empty();
         (!is_empty).then(|| Self {
             absences: absences.clone(),
             spectators: spectators.clone(),
             kicks: kicks.clone(),
+            departures: departures.clone(),
         })
     }
 }
@@ -231,9 +238,10 @@ impl Snapshot {
         let MatchmakingState { lines, terms, met, private_rooms } = matchmaking;
         (machine.queue.lines, machine.rooms.terms) = (lines, terms);
         (machine.met, machine.private_rooms) = (met, private_rooms);
-        let PresenceState { absences, spectators, kicks } = presence;
+        let PresenceState { absences, spectators, kicks, departures } = presence;
         (machine.absences, machine.spectators, machine.kicks) = (absences, spectators, kicks);
-        machine.queue.checks = checks;
+        (machine.queue.checks, machine.departures) = (checks, departures);
+        machine.departures.reindex();
         machine.keys.reindex();
         machine.sessions.reindex();
         machine.rooms.reindex();

@@ -23,6 +23,7 @@ pub(crate) mod battles;
 pub(crate) mod checks;
 pub(crate) mod codes;
 pub(crate) mod dedup;
+pub(crate) mod departures;
 pub(crate) mod due;
 pub(crate) mod kicks;
 pub(crate) mod last_opponents;
@@ -43,6 +44,7 @@ use absences::Absences;
 use accounts::RecordsLocation;
 use codes::Codes;
 use dedup::{ClientKeys, DedupWindows, ScopedKey};
+use departures::Departures;
 use due::DueSet;
 use kicks::Kicks;
 use last_opponents::LastOpponents;
@@ -79,7 +81,7 @@ pub struct Machine {
     pub(crate) met: LastOpponents,
     #[serde(skip)]
     pub(crate) private_rooms: PrivateRooms,
-    /// Absent sessions, spectators and kicked players. All exist from feature level 8 on and are serialized separately
+    /// Absent sessions, spectators, kicks and departures. All exist from feature level 8 on and are serialized separately
     /// in snapshots.
     #[serde(skip)]
     pub(crate) absences: Absences,
@@ -87,6 +89,8 @@ pub struct Machine {
     pub(crate) spectators: Spectators,
     #[serde(skip)]
     pub(crate) kicks: Kicks,
+    #[serde(skip)]
+    pub(crate) departures: Departures,
     /// Scheduled actions and their deadlines, derived from the rest of the state.
     #[serde(skip)]
     pub(crate) due: DueSet,
@@ -154,6 +158,7 @@ impl Machine {
             absences: Absences::default(),
             spectators: Spectators::default(),
             kicks: Kicks::default(),
+            departures: Departures::default(),
             due: DueSet::default(),
         }
     }

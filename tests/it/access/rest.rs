@@ -37,9 +37,11 @@ async fn rest_route_access_matches_the_docs() {
     let document: Value = Http::get(&server, "/api-docs.json").send().await.json();
     let paths = document["paths"].as_object().expect("the document has paths");
     let mut table = AccessTable::new("Route", callers.iter().map(|caller| caller.name));
-    // Try the routes that unbind or erase the caller's own account last.
+    // Try the routes that claim, unbind or erase the caller's own account last.
     let mut paths: Vec<_> = paths.iter().collect();
-    paths.sort_by_key(|(path, _)| (path.ends_with("/data"), path.ends_with("/unbind")));
+    paths.sort_by_key(|(path, _)| {
+        ["/data", "/unbind", "/claim-guest"].map(|end| path.ends_with(end))
+    });
     for (path, operations) in paths {
         for method in [Method::GET, Method::POST, Method::PUT, Method::PATCH, Method::DELETE] {
             if operations.get(method.as_str().to_lowercase()).is_none() {

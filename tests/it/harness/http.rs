@@ -56,6 +56,11 @@ impl Http {
         self
     }
 
+    /// Adds a token for this player. The server must have been started with [`jwt::SECRET`](super::jwt::SECRET).
+    pub(crate) fn with_token_of(self, id: &str) -> Self {
+        self.header("authorization", &format!("Bearer {}", super::jwt::access(id, id)))
+    }
+
     pub(crate) fn json(self, body: &Value) -> Self {
         self.text(body.to_string())
     }

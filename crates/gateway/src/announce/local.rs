@@ -7,6 +7,7 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use serde::ser::{Serialize, SerializeTuple, Serializer};
+use serverv2_base::events::Push;
 use serverv2_machine::{NanoId, PlayerId, RoomId};
 use serverv2_raft::{Cluster, NOTICE_BYTES_MAX};
 use tokio::sync::mpsc;
@@ -143,11 +144,17 @@ impl LocalDelivery {
         self.metrics.add(NoticeOutcome::Done, 1);
         match order {
             NoticeCommand::Announce(Announcement { to, event, data }) => {
-                let sockets = match to {
+                let mut sockets = match to {
                     To::All => self.sessions.all_current(),
                     To::Player(player) => self.player_sockets(player),
                     To::Room(room) => self.room_sockets(room),
                 };
+                // A peer signal contains the id of its target session, which is a secret from the player's other ones.
+                if event == Push::PrivateRoomEvent.name()
+                    && let Some(target) = data["data"]["to"]["sessionId"].as_str()
+                {
+                    sockets.retain(|socket| socket.session.session.as_str() == target);
+                }
                 self.emit(sockets, &event, &EventArguments::Json(data)).await;
             }
             NoticeCommand::Disconnect(player) => {

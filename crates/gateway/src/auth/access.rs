@@ -6,7 +6,7 @@
 //! reports that it cannot validate the token.
 
 use serverv2_base::system::random;
-use serverv2_machine::{RevokeToken, TokenId};
+use serverv2_machine::{Player, RevokeToken, TokenId, is_protected};
 use serverv2_raft::{Cluster, STALENESS_MAX, log_limited};
 use serverv2_stores::credentials::{Claims, TokenKeys};
 use serverv2_stores::redis::blacklist::Blacklist;
@@ -80,4 +80,11 @@ pub fn check_still_valid(cluster: &Cluster, token: TokenId) -> Result<(), TokenR
 /// after more than the maximum staleness has elapsed (see `rest/tokens.rs`).
 pub fn is_fresh(cluster: &Cluster) -> bool {
     cluster.staleness().is_some_and(|age| age < STALENESS_MAX)
+}
+
+/// Returns whether acting as this player requires their token. For all others, the id is enough.
+pub fn needs_token(cluster: &Cluster, player: &Player, guests_need_tokens: bool) -> bool {
+    guests_need_tokens
+        || player.is_registered()
+        || cluster.read(|_, records| is_protected(records, player.id)).value
 }

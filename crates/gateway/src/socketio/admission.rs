@@ -78,25 +78,25 @@ impl Gateway {
         let account = self.records.player_for_auth(player).await;
         let account = account.map_err(|_| HandshakeError::AuthenticationError)?;
         let account = account.ok_or(HandshakeError::PlayerNotFound)?;
-        let needs_token = account.is_registered() || self.settings.guests_need_tokens;
-        let token = if needs_token {
-            let text = auth.token().or_else(|| non_empty(handshake.token));
-            let text = text.ok_or(HandshakeError::TokenRequired)?;
-            let claims = access::accept_shared(
-                &self.tokens,
-                &self.cluster,
-                self.blacklist.as_deref(),
-                &text,
-            )
-            .await?;
-            if claims.player != player {
-                return Err(HandshakeError::TokenMismatch);
-            }
-            let expires_ms = random::wall_ms().saturating_add(claims.remaining_ms);
-            Some(HeldToken { id: claims.token, expires_ms })
-        } else {
-            None
-        };
+        let token =
+            if access::needs_token(&self.cluster, &account, self.settings.guests_need_tokens) {
+                let text = auth.token().or_else(|| non_empty(handshake.token));
+                let text = text.ok_or(HandshakeError::TokenRequired)?;
+                let claims = access::accept_shared(
+                    &self.tokens,
+                    &self.cluster,
+                    self.blacklist.as_deref(),
+                    &text,
+                )
+                .await?;
+                if claims.player != player {
+                    return Err(HandshakeError::TokenMismatch);
+                }
+                let expires_ms = random::wall_ms().saturating_add(claims.remaining_ms);
+                Some(HeldToken { id: claims.token, expires_ms })
+            } else {
+                None
+            };
         Ok(Identity { account, session: non_empty(handshake.session_id), token })
     }
 

@@ -33,8 +33,6 @@ use tracing::{Span, debug, info, warn};
 pub(crate) use self::acks::{Acks, ProposalFailure};
 use self::private_rooms::MemberRole;
 use self::subscriptions::Attachment;
-pub(crate) use self::tickets::ExpiredTickets;
-use super::private_rooms::former_members::FormerMembers;
 use super::spectators::Spectators;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::sessions::LocalSessions;
@@ -82,8 +80,6 @@ pub(crate) struct Dispatcher {
     /// Records changes for the Redis mirror.
     pub(crate) marks: Option<Arc<DirtySet>>,
     /// Former members of private rooms.
-    pub(super) former_members: Arc<FormerMembers>,
-    pub(super) expired_tickets: ExpiredTickets,
     pub(super) spectators: Arc<Spectators>,
     /// Log index up to which everything has been delivered.
     pub(crate) delivered: watch::Sender<u64>,
@@ -220,13 +216,15 @@ impl Dispatcher {
                 }
                 self.host.coordinator_moved(*room, *coordinator);
             }
-            Effect::PlayerVerified { player } => self.records.invalidate(*player),
+            Effect::PlayerVerified { player } => {
+                self.records.invalidate(*player);
+                self.disconnect_unauthenticated(*player);
+            }
             Effect::PlayerErased { player } => {
                 self.records.invalidate(*player);
                 self.reports.erased(*player);
             }
-            Effect::TicketAdded { .. } => {}
-            Effect::TicketRemoved { session } => self.ticket_removed(session),
+            Effect::TicketAdded { .. } | Effect::TicketRemoved { .. } => {}
             Effect::TicketRechecked { session, rejection } => {
                 rejection.iter().for_each(|reason| self.notify_ticket_rejected(session, reason));
             }

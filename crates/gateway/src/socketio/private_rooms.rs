@@ -7,7 +7,6 @@
 mod code;
 mod config;
 mod errors;
-pub(super) mod former_members;
 mod teams;
 
 use std::sync::Arc;
@@ -15,8 +14,8 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use serverv2_machine::{
-    ChangePrivateRoom, Command, InPrivateRoom, JoinPrivateRoom, OpenPrivateRoom, PlayerId,
-    PrivateRoom, PrivateRoomChange, PrivateRoomRejection, Rejection, Reply, SessionKey,
+    ChangePrivateRoom, Command, Departure, InPrivateRoom, JoinPrivateRoom, OpenPrivateRoom,
+    PlayerId, PrivateRoom, PrivateRoomChange, PrivateRoomRejection, Rejection, Reply, SessionKey,
 };
 use serverv2_raft::ProposeError;
 use tokio::time::timeout;
@@ -31,7 +30,9 @@ use serverv2_stores::credentials::passwords;
 
 use super::{ACK_TIMEOUT, EventRequest, Gateway};
 use crate::announce::{Announcement, To};
-use crate::sockets::private_rooms::{PrivateRoomEvent, PrivateRoomInfo, SessionInfo, battle_mode};
+use crate::sockets::private_rooms::{
+    PrivateRoomEvent, PrivateRoomInfo, SessionInfo, alias, battle_mode,
+};
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{AckError, Status, unavailable_error};
 
@@ -255,7 +256,8 @@ impl Gateway {
                     started["battleRoomId"] = json!(battle);
                 }
                 if let Some(host) = host {
-                    started["battleHost"] = json!(SessionInfo::from(host));
+                    started["battleHost"] =
+                        json!(SessionInfo::new(host, Some(responder.session())));
                 }
                 responder.success(started);
             }
@@ -282,17 +284,24 @@ impl Gateway {
         let Some(code) = self.room_code(req.payload()) else {
             return req.responder.reject(unknown());
         };
-        let found = self.cluster.read(|machine, _| machine.private_room(&code).cloned());
+        let found = self.cluster.read(|machine, _| {
+            (machine.private_room(&code).cloned(), machine.departure_of(session).cloned())
+        });
         // Clients treat this ack as an update, so it must not overtake earlier notifications.
         self.wait_until_delivered(found.index).await;
         let address = &req.socket.address;
         let is_blocked = self.guesses.is_blocked(address, session.player);
-        match found.value {
+        let (private_room, departure) = found.value;
+        let was_away = match departure {
+            Some(Departure::PrivateRoom { code: left, was_away }) if left == code => Some(was_away),
+            _ => None,
+        };
+        match private_room {
             Some(private_room) if private_room.member(session).is_some() => {
                 req.responder.success(PrivateRoomInfo::new(&private_room, Some(session)));
             }
             // The page of a member who was removed while disconnected still shows the room, until it gets this event.
-            _ if self.former_members.take_unnoticed(session.player, &code) => {
+            _ if was_away == Some(true) && !req.socket.record_departure_notice() => {
                 req.socket.push(Push::PrivateRoomEvent, &NOT_A_MEMBER);
                 req.responder.success(Json::Null);
             }
@@ -300,13 +309,13 @@ impl Gateway {
                 req.responder.success(PrivateRoomInfo::new(&private_room, None));
             }
             // After an error a client keeps polling forever; after null it forgets the room.
-            None if self.former_members.was_in(session.player, &code) => {
+            None if was_away.is_some() => {
                 req.responder.success(Json::Null);
             }
             _ if is_blocked => req.responder.reject(errors::too_many_guesses()),
             _ => {
                 self.guesses.record_miss(address, session.player, &code);
-                // This node may have restarted since the room closed, so that a former member is unknown.
+                // A former member is unknown if the room closed long ago, or below feature level 8.
                 if req.socket.chosen
                     && req.socket.is_resumed()
                     && self.current_room_of(event, session).is_err()
@@ -372,7 +381,8 @@ impl Gateway {
         let target_session = req.payload().get("targetSessionId").and_then(Json::as_str);
         let is_target = |session: &SessionKey| {
             session.player == target
-                && target_session.is_none_or(|id| session.session.as_str() == id)
+                && target_session
+                    .is_none_or(|id| id == session.session.as_str() || id == alias(session))
         };
         let Some(to) = private_room.members().find(|member| is_target(&member.session)) else {
             return req
@@ -381,8 +391,8 @@ impl Gateway {
         };
         let data = json!(PrivateRoomEvent::PeerSignal {
             room_code: private_room.code.as_str(),
-            from: SessionInfo::from(&req.socket.session),
-            to: SessionInfo::from(&to.session),
+            from: SessionInfo::new(&req.socket.session, Some(&to.session)),
+            to: SessionInfo::new(&to.session, Some(&to.session)),
             signal: req.payload().get("signal").unwrap_or(&Json::Null),
             timestamp: serverv2_base::system::random::wall_ms(),
         });

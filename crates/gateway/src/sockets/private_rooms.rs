@@ -1,5 +1,7 @@
 //! The Socket.IO wire types of private rooms. A plain "room" holds one battle.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_battle::engine::reason_on_wire;
@@ -10,7 +12,7 @@ use serverv2_machine::{
 };
 use utoipa::ToSchema;
 
-/// A private room, as visible to one of its members.
+/// A private room. If it has a password, only its members are told who is in it.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = PrivateRoom)]
@@ -46,8 +48,10 @@ pub(crate) struct PrivateRoomInfo<'a> {
 pub(crate) struct ConfigInfo<'a> {
     /// The code used to join: six upper-case letters and digits.
     room_code: &'a str,
-    #[schema(value_type = NanoIdText)]
-    host_player_id: PlayerId,
+    /// Absent if the room has a password and the recipient is not a member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<NanoIdText>, nullable = false)]
+    host_player_id: Option<PlayerId>,
     rule_set_id: &'a str,
     max_players: usize,
     is_private: bool,
@@ -70,7 +74,9 @@ pub(crate) struct MemberInfo<'a> {
     #[schema(value_type = NanoIdText)]
     player_id: PlayerId,
     player_name: &'a str,
-    session_id: &'a str,
+    /// The recipient's own session id, or an alias for another member's.
+    #[schema(value_type = String)]
+    session_id: Cow<'a, str>,
     /// Absent for spectators.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -86,19 +92,31 @@ pub(crate) struct MemberInfo<'a> {
 }
 
 /// A player's session.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = PrivateRoomSession)]
 pub(crate) struct SessionInfo<'a> {
     #[schema(value_type = NanoIdText)]
     pub(crate) player_id: PlayerId,
-    pub(crate) session_id: &'a str,
+    /// The recipient's own session id, or an alias for another member's.
+    #[schema(value_type = String)]
+    pub(crate) session_id: Cow<'a, str>,
 }
 
-impl<'a> From<&'a SessionKey> for SessionInfo<'a> {
-    fn from(session: &'a SessionKey) -> Self {
-        Self { player_id: session.player, session_id: session.session.as_str() }
+impl<'a> SessionInfo<'a> {
+    /// Describes a session to `viewer`. A session id is a secret: with a guest's id, it gives access to their seat.
+    pub(crate) fn new(session: &'a SessionKey, viewer: Option<&SessionKey>) -> Self {
+        let session_id = match viewer == Some(session) {
+            true => session.session.as_str().into(),
+            false => alias(session).into(),
+        };
+        Self { player_id: session.player, session_id }
     }
+}
+
+/// Returns the name under which other members know a session. It is unique, because a player is in a room only once.
+pub(crate) fn alias(session: &SessionKey) -> String {
+    format!("member-{}", session.player)
 }
 
 /// The result of a private room's last battle.
@@ -206,13 +224,17 @@ impl<'a> PrivateRoomInfo<'a> {
         let player = |member: &'a Member| {
             let is_own = viewer == Some(&member.session);
             let team = member.team.as_deref().filter(|_| is_own || shows_teams).and_then(pets);
-            MemberInfo { is_ready: Some(member.is_ready), team, ..MemberInfo::new(member) }
+            MemberInfo { is_ready: Some(member.is_ready), team, ..MemberInfo::new(member, viewer) }
         };
-        Self {
+        let info = Self {
             id: private_room.id,
             config: ConfigInfo::new(private_room, &private_room.config),
             players: private_room.players.iter().map(player).collect(),
-            spectators: private_room.spectators.iter().map(MemberInfo::new).collect(),
+            spectators: private_room
+                .spectators
+                .iter()
+                .map(|it| MemberInfo::new(it, viewer))
+                .collect(),
             status: if private_room.is_waiting() { "waiting" } else { "started" },
             created_at: private_room.created.0,
             last_activity: private_room.changed.0,
@@ -223,8 +245,27 @@ impl<'a> PrivateRoomInfo<'a> {
             battle_host: private_room
                 .battle_host()
                 .filter(|_| !private_room.is_waiting())
-                .map(Into::into),
+                .map(|host| SessionInfo::new(host, viewer)),
             last_battle_result: private_room.last_result.map(Into::into),
+        };
+        if viewer.is_none() && private_room.config.password.is_some() {
+            info.locked()
+        } else {
+            info
+        }
+    }
+
+    /// Removes all that a client does not need in order to ask for the password.
+    fn locked(self) -> Self {
+        Self {
+            config: ConfigInfo { host_player_id: None, ..self.config },
+            players: Vec::new(),
+            spectators: Vec::new(),
+            last_activity: self.created_at,
+            battle_room_id: None,
+            battle_host: None,
+            last_battle_result: None,
+            ..self
         }
     }
 }
@@ -236,7 +277,7 @@ impl<'a> ConfigInfo<'a> {
         };
         Self {
             room_code: private_room.code.as_str(),
-            host_player_id: private_room.host,
+            host_player_id: Some(private_room.host),
             rule_set_id: config.rule_set.as_str(),
             max_players: PRIVATE_ROOM_PLAYERS,
             is_private: config.is_private,
@@ -254,11 +295,11 @@ pub(crate) fn battle_mode(is_among_peers: bool) -> &'static str {
 }
 
 impl<'a> MemberInfo<'a> {
-    fn new(member: &'a Member) -> Self {
+    fn new(member: &'a Member, viewer: Option<&SessionKey>) -> Self {
         Self {
             player_id: member.session.player,
             player_name: &member.name,
-            session_id: member.session.session.as_str(),
+            session_id: SessionInfo::new(&member.session, viewer).session_id,
             is_ready: None,
             joined_at: member.joined.0,
             connection_status: if member.is_connected() { "online" } else { "offline" },
@@ -313,11 +354,14 @@ fn event<'a>(
         PrivateRoomNotice::PlayerJoined(session) => {
             let member = private_room.member(session)?;
             let is_ready = Some(member.is_ready);
-            PrivateRoomEvent::PlayerJoined(MemberInfo { is_ready, ..MemberInfo::new(member) })
+            PrivateRoomEvent::PlayerJoined(MemberInfo {
+                is_ready,
+                ..MemberInfo::new(member, Some(to))
+            })
         }
-        PrivateRoomNotice::SpectatorJoined(session) => {
-            PrivateRoomEvent::SpectatorJoined(MemberInfo::new(private_room.member(session)?))
-        }
+        PrivateRoomNotice::SpectatorJoined(session) => PrivateRoomEvent::SpectatorJoined(
+            MemberInfo::new(private_room.member(session)?, Some(to)),
+        ),
         PrivateRoomNotice::Left(player) => PrivateRoomEvent::PlayerLeft { player_id: *player },
         PrivateRoomNotice::Kicked { player, by } => {
             PrivateRoomEvent::PlayerKicked { player_id: *player, kicked_by: *by }

@@ -77,6 +77,8 @@ pub(crate) struct LocalSocket {
     has_queued: AtomicBool,
     /// Whether the client has asked for its current private room, as the web page does whenever it is loaded.
     has_loaded_page: AtomicBool,
+    /// Whether the client has been told what its session lost while it was disconnected.
+    knows_departure: AtomicBool,
     /// Whether the socket was connected when a battle of its session was created.
     was_matched: AtomicBool,
     outbox: Arc<Outbox>,
@@ -133,6 +135,7 @@ impl LocalSocket {
             spectating: Mutex::new(Spectating::No),
             has_queued: AtomicBool::new(false),
             has_loaded_page: AtomicBool::new(false),
+            knows_departure: AtomicBool::new(false),
             was_matched: AtomicBool::new(false),
             outbox,
             heartbeat,
@@ -142,6 +145,12 @@ impl LocalSocket {
     /// Records a request that the web page sends when it is loaded, and returns whether there was an earlier one.
     pub(crate) fn record_page_load(&self) -> bool {
         self.has_loaded_page.swap(true, Ordering::AcqRel)
+    }
+
+    /// Records that the client is told what its session lost while it was disconnected, and returns whether it was told
+    /// before.
+    pub(crate) fn record_departure_notice(&self) -> bool {
+        self.knows_departure.swap(true, Ordering::AcqRel)
     }
 
     /// Records that a battle was created for the session while this socket was connected.
@@ -284,6 +293,11 @@ impl Responder {
     /// Returns the event to which this responds.
     pub(crate) fn event(&self) -> Event {
         self.event
+    }
+
+    /// Returns the session that sent the event.
+    pub(crate) fn session(&self) -> &SessionKey {
+        &self.socket.session
     }
 
     /// Sends a success ack.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use axum::extract::{Path, Request, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use rand::TryRngCore;
 use rand::rngs::OsRng;
@@ -13,24 +13,28 @@ use serverv2_base::system::random::base36;
 use serverv2_base::text::time;
 use serverv2_gateway::net::client;
 use serverv2_machine::limits::ADDRESS_LEN_MAX;
-use serverv2_machine::{CreatePlayer, KeyScope, NanoId, PlayerId, RenamePlayer};
-use serverv2_raft::log_limited;
+use serverv2_machine::{
+    ClaimGuest, CreatePlayer, KeyScope, NanoId, PROTECTION_LEVEL, Player, PlayerId, ProtectGuest,
+    Rejection, RenamePlayer,
+};
+use serverv2_raft::{ProposeError, log_limited};
 use utoipa::ToSchema;
 
 use super::App;
-use super::body::{self, BodyFields};
+use super::body::{self, BodyFields, FieldValue};
 use super::error::{ApiError, ErrorBody, Success};
 use super::rate::{self, PlayerLimit};
 use super::tokens::AuthResult;
 use super::{guard, idempotency, responses};
 
 const CREATE_FAILED: (&str, &str) = ("创建游客失败", "CREATE_GUEST_ERROR");
+const CLAIM_FAILED: (&str, &str) = ("认领游客失败", "CLAIM_GUEST_ERROR");
 const UPDATE_FAILED: (&str, &str) = ("更新玩家名称失败", "UPDATE_NAME_ERROR");
 
 /// Maximum length of a name that a player chooses, in UTF-16 code units as clients count it.
 pub const CHOSEN_NAME_UNITS_MAX: usize = 30;
 
-/// A new guest account.
+/// A guest account.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct Guest<'a> {
@@ -38,19 +42,47 @@ struct Guest<'a> {
     player_name: &'a str,
     is_guest: bool,
     message: &'a str,
-    /// Tokens, if the operator requires them for guests.
+    /// Tokens, if the guest needs them. Store them: without them, the account is lost.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     auth: Option<AuthResult>,
 }
 
+impl<'a> Guest<'a> {
+    fn new(player: &'a Player, auth: Option<AuthResult>) -> Self {
+        let message = match auth {
+            None => "游客模式无需认证，可直接使用所有功能",
+            Some(_) => "游客需要使用访问令牌",
+        };
+        Self {
+            player_id: player.id.as_str(),
+            player_name: &player.name,
+            is_guest: true,
+            message,
+            auth,
+        }
+    }
+}
+
+/// Options for a new guest.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
+struct GuestForm {
+    /// Whether to protect the guest with a token.
+    #[schema(nullable = false)]
+    token: Option<bool>,
+}
+
 /// Create a guest account.
 ///
-/// Anyone who knows a guest's ID can act as that guest, so store it safely. If the operator requires tokens for guests,
-/// the response includes them as `auth`.
+/// IDs are public, and anyone who knows the ID of an unprotected guest can act as them. Send `{"token": true}` to
+/// protect the guest: the response then includes tokens as `auth`, and the ID alone is never accepted. The response also
+/// includes them if the operator requires tokens for all guests. Until a cluster's upgrade is complete, `token` is
+/// ignored.
 #[utoipa::path(
     post, path = "/api/v1/auth/create-guest", tag = "Players",
     params(idempotency::IdempotencyKeyParam),
+    request_body(content((Option<GuestForm> = "application/json"))),
     responses(
         (status = 200, description = "The ID and name of the new account.", body = Success<Guest<'static>>),
         (
@@ -75,11 +107,17 @@ pub(super) async fn create_guest(
 ) -> Result<Response, ApiError> {
     let (parts, body) = request.into_parts();
     let key = idempotency::key(&parts.headers, KeyScope::Address(address(&app, &parts)))?;
-    // No field is needed, but every route rejects a malformed body.
-    body::fields(&app, Request::from_parts(parts, body), &[]).await?;
+    let body = body::fields(&app, Request::from_parts(parts, body), &["token"]).await?;
+    let wants_token = match body.get("token") {
+        FieldValue::Text(text) => !["", "0", "false"].contains(&&*text.to_ascii_lowercase()),
+        FieldValue::Other(_, is_truthy) => *is_truthy,
+        FieldValue::Absent => false,
+    };
+    let protects =
+        wants_token && app.cluster.read(|machine, _| machine.level()).value >= PROTECTION_LEVEL;
     let guest = CreatePlayer { player: new_player_id()?, name: guest_name(SystemTime::now()) };
     // A repeated idempotency key returns the account that the first request created.
-    let (player, auth) = if app.settings.auth.guests_need_tokens {
+    let (player, auth) = if protects || app.settings.auth.guests_need_tokens {
         let lifetimes = app.settings.auth.lifetimes();
         let created = app.records.create_guest_with_tokens(guest, lifetimes, key).await;
         let issued = created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
@@ -89,18 +127,93 @@ pub(super) async fn create_guest(
         let created = app.records.create_guest(guest, key).await;
         (created.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?, None)
     };
-    let message = match auth {
-        None => "游客模式无需认证，可直接使用所有功能",
-        Some(_) => "游客需要使用访问令牌",
-    };
-    let guest = Guest {
-        player_id: player.id.as_str(),
-        player_name: &player.name,
-        is_guest: true,
-        message,
-        auth,
-    };
-    Ok(Success::response(Some("游客创建成功"), guest))
+    // Nobody knows the ID yet, so the guest cannot have been used without a token.
+    if protects {
+        let protected = app.cluster.propose(ProtectGuest { player: player.id }, None).await;
+        protected.map_err(|error| ApiError::from_proposal(error, CREATE_FAILED))?;
+    }
+    Ok(Success::response(Some("游客创建成功"), Guest::new(&player, auth)))
+}
+
+/// The guest to claim.
+#[derive(ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
+struct ClaimForm {
+    #[schema(min_length = 1)]
+    player_id: String,
+}
+
+/// Protect an existing guest with a token.
+///
+/// Only the first claim succeeds, so send an `Idempotency-Key` to be able to retry. From then on the ID alone is never
+/// accepted, and sockets that connected with it are disconnected.
+#[utoipa::path(
+    post, path = "/api/v1/auth/claim-guest", tag = "Players",
+    params(idempotency::IdempotencyKeyParam),
+    request_body(content((ClaimForm = "application/json"), (ClaimForm = "application/x-www-form-urlencoded"))),
+    responses(
+        (status = 200, description = "The guest and their tokens.", body = Success<Guest<'static>>),
+        (
+            status = 400, body = ErrorBody<'static>,
+            description = "`PLAYER_ID_MISSING`: the body has no player ID. `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`: the \
+             header or the body is invalid."
+        ),
+        (
+            status = 401, body = ErrorBody<'static>,
+            description = "`TOKEN_REQUIRED_FOR_REGISTERED_USER`: the player already needs a token."
+        ),
+        (
+            status = 403, body = ErrorBody<'static>,
+            description = "`NOT_CONNECTED_FROM_HERE`: the guest is connected from another IP address. `BANNED`: the player \
+             or their network is banned."
+        ),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
+        (status = 409, description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete.", body = ErrorBody<'static>),
+        (
+            status = 500, body = ErrorBody<'static>,
+            description = "`CLAIM_GUEST_ERROR`: no tokens were issued. `CHECK_PLAYER_ERROR`: the player could not be looked up."
+        ),
+        responses::BodyRejected, responses::RateLimited, responses::KeyReused, responses::Unavailable,
+    ),
+    security(()),
+)]
+pub(super) async fn claim_guest(
+    State(app): State<Arc<App>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (parts, body) = request.into_parts();
+    let (from, uri) = (address(&app, &parts), parts.uri.clone());
+    let key = idempotency::key(&parts.headers, KeyScope::Address(from.clone()))?;
+    let body = body::fields(&app, Request::from_parts(parts, body), &["playerId"]).await?;
+    let player = guard::player(&app, &guard::requested_player_id(&uri, &body)?).await?;
+    let id = player.id;
+    // Whether the guest is protected is left to the state machine, which recognises a retry of the first claim.
+    if player.is_registered() || app.settings.auth.guests_need_tokens {
+        return Err(guard::token_required());
+    }
+    guard::check_limit_and_ban(&app, id)?;
+    let is_elsewhere = app.cluster.read(|machine, _| {
+        machine.sessions_of(id).any(|(_, it)| !it.authenticated && *it.address != *from)
+    });
+    if is_elsewhere.value {
+        let text = "该游客正从其他网络连接，请先断开该连接";
+        return Err(ApiError::new(StatusCode::FORBIDDEN, text, "NOT_CONNECTED_FROM_HERE"));
+    }
+    let claim = ClaimGuest { player, lifetimes: app.settings.auth.lifetimes() };
+    let issued = app.cluster.propose(claim, key).await.map_err(|error| match error {
+        ProposeError::Rejected(Rejection::TokenRequired) => guard::token_required(),
+        ProposeError::Rejected(rejection @ Rejection::NotEverywhere) => {
+            ApiError::new(StatusCode::CONFLICT, "集群升级尚未完成，请稍后重试", rejection.code())
+        }
+        other => ApiError::from_proposal(other, CLAIM_FAILED),
+    })?;
+    let issued = issued.reply;
+    if issued.player.id != id {
+        return Err(idempotency::reused());
+    }
+    let auth = AuthResult::sign(&app, &issued);
+    Ok(Success::response(Some("游客认领成功"), Guest::new(&issued.player, Some(auth))))
 }
 
 /// A player's public information.
@@ -112,9 +225,9 @@ struct Checked<'a> {
     player_name: &'a str,
     is_registered: bool,
     requires_auth: bool,
-    /// The email address of a registered player; null for a guest.
+    /// The email address of a registered player, masked unless the request has their token. Null for a guest.
     #[schema(required = true)]
-    email: Option<&'a str>,
+    email: Option<String>,
     created_at: String,
 }
 
@@ -134,23 +247,37 @@ struct Checked<'a> {
         ),
         responses::RateLimited, responses::Unavailable,
     ),
-    security(()),
+    security((), ("bearer" = [])),
 )]
 pub(super) async fn check_player(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
+    headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let player = guard::player(&app, &id).await?;
     rate::count_player(&app, PlayerLimit::Lookups, player.id)?;
+    // A bad token is not an error here: a client whose lookup fails replaces its account with a new guest.
+    let is_owner =
+        player.is_registered() && guard::check_token_owner(&app, &headers, &player).await.is_ok();
     let checked = Checked {
         player_id: player.id.as_str(),
         player_name: &player.name,
         is_registered: player.is_registered(),
-        requires_auth: player.is_registered(),
-        email: player.email.as_deref(),
+        requires_auth: guard::needs_token(&app, &player),
+        email: player
+            .email
+            .as_deref()
+            .map(|email| if is_owner { email.into() } else { masked(email) }),
         created_at: time::with_offset(player.created),
     };
     Ok(Success::response(None, checked))
+}
+
+/// Returns the first character of each part of an email address, which is enough for its owner to recognise it.
+fn masked(email: &str) -> String {
+    let (local, domain) = email.rsplit_once('@').unwrap_or((email, ""));
+    let first = |part: &str| part.chars().take(1).collect::<String>();
+    format!("{}***@{}***", first(local), first(domain))
 }
 
 /// A player's new name.
@@ -176,7 +303,8 @@ struct Renamed<'a> {
 
 /// Rename a player.
 ///
-/// A registered player must present their access token. A guest needs one only if the operator requires it.
+/// A registered player must present their access token. A guest needs one only if they are protected, or if the
+/// operator requires it.
 #[utoipa::path(
     put, path = "/api/v1/auth/update-player-name", tag = "Players",
     params(idempotency::IdempotencyKeyParam),

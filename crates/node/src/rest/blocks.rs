@@ -49,8 +49,7 @@ struct BlockedPlayer {
 
 /// List the players that a player has blocked.
 ///
-/// Only for the player themselves. A registered player must present their access token. A guest needs one only if the
-/// operator requires it.
+/// Only for the player themselves. Needs their access token.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/blocks", operation_id = "list_blocks", tag = "Matchmaking",
     params(responses::PlayerInPath),
@@ -64,7 +63,7 @@ struct BlockedPlayer {
         ),
         responses::NotThePlayer, responses::Unavailable,
     ),
-    security((), ("bearer" = [])),
+    security(("bearer" = [])),
 )]
 async fn list(
     State(app): State<Arc<App>>,
@@ -125,7 +124,7 @@ struct Changed {
         ),
         responses::NotThePlayer, responses::Unavailable,
     ),
-    security((), ("bearer" = [])),
+    security(("bearer" = [])),
 )]
 async fn block(
     State(app): State<Arc<App>>,
@@ -173,7 +172,7 @@ async fn block(
         ),
         responses::NotThePlayer, responses::Unavailable,
     ),
-    security((), ("bearer" = [])),
+    security(("bearer" = [])),
 )]
 async fn unblock(
     State(app): State<Arc<App>>,

@@ -218,7 +218,7 @@ pub(super) async fn bind(
     let auth = &app.settings.auth;
     let binding = EmailBinding {
         player: player.id,
-        authenticated: player.is_registered() || auth.guests_need_tokens,
+        authenticated: guard::needs_token(&app, &player),
         code: SubmittedCode { email, purpose: Purpose::Bind, code: code.to_owned() },
         lifetimes: auth.lifetimes(),
     };

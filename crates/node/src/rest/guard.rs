@@ -1,11 +1,10 @@
 //! The authentication guards of contract 1.4, with their exact error messages. Names in italics, such as *smart*, are
 //! the names that the contract gives to the guards.
 //!
-//! A guest authenticates with their ID, unless the settings also require a token. A registered player authenticates
-//! with a token. If this node cannot confirm that a token is still valid, it responds with 503. A banned player may
+//! A guest authenticates with their ID, unless they are protected or the settings require a token. A registered player
+//! authenticates with a token. If this node cannot confirm that a token is still valid, it responds with 503. A banned player may
 //! only access their own data and log out.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::{Query, Request, State};
@@ -41,50 +40,47 @@ pub(super) async fn smart(
     uri: &Uri,
     body: &BodyFields,
 ) -> Result<Player, ApiError> {
-    as_player(app, headers, &requested_player_id(uri, body)?).await
-}
-
-/// Like [`smart`], for a route that has the player's ID in its path.
-pub(super) async fn as_player(
-    app: &App,
-    headers: &HeaderMap,
-    id: &str,
-) -> Result<Player, ApiError> {
-    let player = player(app, id).await?;
-    if player.is_registered() || app.settings.auth.guests_need_tokens {
+    let player = player(app, &requested_player_id(uri, body)?).await?;
+    if needs_token(app, &player) {
         check_token_owner(app, headers, &player).await?;
     }
     check_limit_and_ban(app, player.id)?;
     Ok(player)
 }
 
-/// Authenticates a player, even a banned one, for access to their private data. A guest without a token must be
-/// connected from the request's IP address, because opponents know their ID.
-pub(super) async fn owner(app: &App, parts: &Parts, id: &str) -> Result<Player, ApiError> {
-    let player = player(app, id).await?;
-    let trusted = &app.settings.auth.trusted_proxies;
-    let is_guest_without_token = !player.is_registered()
-        && !app.settings.auth.guests_need_tokens
-        && bearer(&parts.headers).is_none();
-    if !is_guest_without_token {
-        check_token_owner(app, &parts.headers, &player).await?;
-    } else if !is_connected_from(app, player.id, client::address(parts, trusted)) {
-        let text = "请先在同一网络下连接游戏，或提供访问令牌";
-        return Err(ApiError::new(StatusCode::UNAUTHORIZED, text, "NOT_CONNECTED_FROM_HERE"));
-    }
+/// Like [`owner`], but rejects a banned player and counts the request.
+pub(super) async fn as_player(
+    app: &App,
+    headers: &HeaderMap,
+    id: &str,
+) -> Result<Player, ApiError> {
+    let player = token_owner(app, headers, id).await?;
+    check_limit_and_ban(app, player.id)?;
     Ok(player)
 }
 
-fn is_connected_from(app: &App, player: PlayerId, address: Option<IpAddr>) -> bool {
-    let Some(address) = address.map(|address| address.to_string()) else { return false };
-    let is_connected = app.cluster.read(|machine, _| {
-        machine.sessions_of(player).any(|(_, session)| *session.address == *address)
-    });
-    is_connected.value
+/// Returns whether acting as this player requires their token.
+pub(super) fn needs_token(app: &App, player: &Player) -> bool {
+    access::needs_token(&app.cluster, player, app.settings.auth.guests_need_tokens)
+}
+
+/// Authenticates a player, even a banned one, for access to their private data. An id is public, so it is never enough.
+pub(super) async fn owner(app: &App, parts: &Parts, id: &str) -> Result<Player, ApiError> {
+    token_owner(app, &parts.headers, id).await
+}
+
+async fn token_owner(app: &App, headers: &HeaderMap, id: &str) -> Result<Player, ApiError> {
+    let player = player(app, id).await?;
+    if !needs_token(app, &player) && bearer(headers).is_none() {
+        let text = "此操作需要访问令牌，请先通过 /api/v1/auth/claim-guest 获取";
+        return Err(ApiError::new(StatusCode::UNAUTHORIZED, text, "TOKEN_MISSING"));
+    }
+    check_token_owner(app, headers, &player).await?;
+    Ok(player)
 }
 
 /// Checks that the caller's token belongs to this player.
-async fn check_token_owner(
+pub(super) async fn check_token_owner(
     app: &App,
     headers: &HeaderMap,
     player: &Player,
@@ -102,7 +98,7 @@ async fn check_token_owner(
 
 /// Checks that an authenticated player is not banned and is within their request limits: that of the route, and the
 /// one that REST shares with all their sockets.
-fn check_limit_and_ban(app: &App, player: PlayerId) -> Result<(), ApiError> {
+pub(super) fn check_limit_and_ban(app: &App, player: PlayerId) -> Result<(), ApiError> {
     rate::count_player(app, PlayerLimit::Requests, player)?;
     shared_limits::count(app, RateSubject::Player(player))?;
     bans::find(&app.cluster, Some(player), None).map_or(Ok(()), |ban| Err(ApiError::banned(&ban)))

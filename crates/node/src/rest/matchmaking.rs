@@ -58,8 +58,7 @@ pub struct Explained {
 
 /// Explain why a player has no opponent yet.
 ///
-/// For the player and for admins. A registered player must present their access token. A guest needs one only if the
-/// operator requires it. A player who is not in the queue has no tickets.
+/// For the player and for admins. Needs an access token. A player who is not in the queue has no tickets.
 #[utoipa::path(
     get, path = "/api/v1/matchmaking/explain", operation_id = "explain_matchmaking", tag = "Matchmaking",
     params(PlayerIdParam),
@@ -76,7 +75,7 @@ pub struct Explained {
         ),
         responses::NotThePlayer, responses::Unavailable,
     ),
-    security((), ("bearer" = [])),
+    security(("bearer" = [])),
 )]
 async fn explain(
     State(app): State<Arc<App>>,

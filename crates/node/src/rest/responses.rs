@@ -73,8 +73,7 @@ pub(super) enum NotThePlayer {
 #[expect(dead_code, reason = "describes `guard::owner`")]
 pub(super) enum NotTheOwner {
     /// `TOKEN_REQUIRED_FOR_REGISTERED_USER`: this player needs an access token. `TOKEN_INVALID`: the token is expired,
-    /// revoked or not authentic. `NOT_CONNECTED_FROM_HERE`: a guest without a token must be connected to the game from
-    /// the same IP address.
+    /// revoked or not authentic. `TOKEN_MISSING`: a guest must claim their account first.
     #[response(status = 401)]
     NoToken(ErrorBody<'static>),
     /// `PLAYER_ID_TOKEN_MISMATCH`: the token belongs to another player.

@@ -77,6 +77,11 @@ pub async fn start(
     if settings.mode == Mode::Run && settings.mail.provider == MailProvider::Console {
         tracing::warn!("EMAIL_PROVIDER is console: verification codes are logged and not emailed");
     }
+    if settings.mode == Mode::Run && !settings.auth.guests_need_tokens {
+        tracing::warn!(
+            "GUEST_AUTH is open: player ids are public, and anyone can play as, rename or take over a guest who has no token. See docs/accounts.md"
+        );
+    }
     let peer_tls = match settings.peer_certificates() {
         Some((dir, is_required)) => Some(PeerTls::open(dir, is_required)?),
         None => None,

@@ -150,7 +150,7 @@ impl fmt::Display for RefreshTokensOutside {
 }
 
 /// Rejects an account that is larger than one in the records could be, because replies that contain it are cached.
-fn check_size(player: &Player) -> Result<(), Rejection> {
+pub(super) fn check_size(player: &Player) -> Result<(), Rejection> {
     let email = player.email.as_ref().map_or(0, |email| email.len());
     let fits = player.name.len() <= 4 * NAME_CHARS_MAX && email <= EMAIL_LEN_MAX;
     if fits { Ok(()) } else { Err(Rejection::InputInvalid) }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{AccountRequirement, CommandHandler};
 use crate::applied::{Done, Issued, Rejection};
+use crate::guests::is_protected;
 use crate::ids::{Email, PlayerId};
 use crate::input::CodeHash;
 use crate::limits::{NAME_CHARS_MAX, PLAYERS_MAX};
@@ -134,7 +135,8 @@ impl CommandHandler for BindEmail {
         let slot = (self.email.clone(), Purpose::Bind);
         let code = machine.codes.check(&slot, &self.hash, ctx.now)?;
         let mut player = ctx.records.player(self.player).ok_or(Rejection::PlayerUnknown)?;
-        if player.is_registered() && !self.authenticated {
+        let needs_token = player.is_registered() || is_protected(ctx.records, player.id);
+        if needs_token && !self.authenticated {
             return Err(Rejection::TokenRequired);
         }
         check_email_available(ctx.records.player_by_email(&self.email).as_ref(), player.id)?;

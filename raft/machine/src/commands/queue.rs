@@ -86,6 +86,7 @@ impl JoinQueue {
         let (clocks, key) = (self.clocks, ctx.client_key.cloned());
         let ticket = Ticket { position, at, wall, team, clocks, key, suspended: None };
         machine.queue.put(&self.session, ticket);
+        machine.departures.remove(&self.session);
         if machine.has_rule_set_queues() {
             let line = line(ctx.records);
             let rating = machine.rating_in(ctx.records, self.session.player, &line);

@@ -10,6 +10,7 @@ use super::{AccountRequirement, CommandHandler};
 use crate::applied::{Done, Ended, Opened, Rejection};
 use crate::bans::BansView;
 use crate::effect::Effect;
+use crate::guests::is_protected;
 use crate::ids::{PlayerId, Seat, SessionId, SessionKey, SocketId};
 use crate::input::LeaveReason;
 use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, truncated};
@@ -63,6 +64,10 @@ impl OpenSession {
         let address = self.address.parse().ok();
         if BansView::new(ctx.records).find(self.session.player, address, ctx.wall).is_some() {
             return Err(Rejection::Banned);
+        }
+        // The proposing node may not have applied the claim yet.
+        if !self.authenticated && is_protected(ctx.records, self.session.player) {
+            return Err(Rejection::TokenRequired);
         }
         let before = machine.sessions.get(&self.session).cloned();
         if let Some(newer) = &before

@@ -72,6 +72,7 @@ impl Machine {
                 Due::Absence(session) => self.expire_absence(ctx, &session),
             }
         }
+        self.departures.evict(ctx.now);
         self.pair(ctx);
     }
 

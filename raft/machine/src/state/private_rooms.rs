@@ -127,7 +127,7 @@ impl Machine {
             changed: ctx.wall,
             changed_at: ctx.now,
         };
-        self.private_rooms.by_session.insert(session.clone(), code.clone());
+        self.index_member(session, &code);
         self.due.add(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));
         self.private_rooms.by_code.insert(code.clone(), Arc::new(private_room));
         Ok(code)
@@ -179,8 +179,13 @@ impl Machine {
             };
             Ok(EditResult::Changed(vec![event(session.clone())]))
         })?;
-        self.private_rooms.by_session.insert(session.clone(), code.clone());
+        self.index_member(session, code);
         Ok(())
+    }
+
+    fn index_member(&mut self, session: &SessionKey, code: &PrivateRoomCode) {
+        self.private_rooms.by_session.insert(session.clone(), code.clone());
+        self.departures.remove(session);
     }
 
     fn new_member(&self, ctx: &ApplyContext<'_>, session: &SessionKey) -> Member {
@@ -244,6 +249,7 @@ impl Machine {
         let former_member = Some(session.clone());
         let mut is_closed = false;
         self.private_rooms.by_session.remove(session);
+        self.record_room_departure(session, &code);
         if kicked_by.is_some() && self.level >= PRESENCE_LEVEL {
             self.kicks.insert(&code, player, ctx.now);
         }
@@ -302,6 +308,7 @@ impl Machine {
             self.due.cancel(expiry_of(&private_room), Due::PrivateRoomEnd(code.clone()));
             for member in private_room.members() {
                 self.private_rooms.by_session.remove(&member.session);
+                self.record_room_departure(&member.session, code);
             }
         }
     }
@@ -360,7 +367,7 @@ impl Machine {
             Ok(EditResult::Changed(Vec::new()))
         })?;
         self.private_rooms.by_session.remove(&former_member);
-        self.private_rooms.by_session.insert(key.clone(), code);
+        self.index_member(key, &code);
         Ok(())
     }
 

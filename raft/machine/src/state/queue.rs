@@ -200,6 +200,7 @@ impl Machine {
 
     pub(crate) fn drop_ticket(&mut self, ctx: &mut ApplyContext<'_>, session: &SessionKey) {
         if self.take_ticket(session).is_some() {
+            self.record_queue_departure(session);
             ctx.emit(Effect::TicketRemoved { session: session.clone() });
         }
     }

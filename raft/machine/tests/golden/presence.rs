@@ -1,9 +1,9 @@
-//! Fixtures for feature level 8: surrender, spectators, absent sessions and kicked players.
+//! Fixtures for feature level 8: surrender, spectators, absent sessions, kicked players and protected guests.
 
 use serverv2_machine::{
-    AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, Entry, Input,
-    JoinPrivateRoom, Machine, MemoryRecords, NodeUp, OpenPrivateRoom, OpenSession,
-    PrivateRoomChange, RaiseLevel, RoomId, Seat, Spectate,
+    AppendInput, ChangePrivateRoom, ClaimGuest, CloseSession, Command, CreatePlayer, Entry, Input,
+    JoinPrivateRoom, Machine, MemoryRecords, NodeUp, OpenPrivateRoom, OpenSession, Player,
+    PrivateRoomChange, ProtectGuest, RaiseLevel, RoomId, Seat, Spectate, TokenLifetimes, WallTime,
 };
 
 use crate::matchmaking::config;
@@ -13,10 +13,22 @@ use crate::{player, proposal, scripted_state_with, session};
 pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
     let room: RoomId = "r".repeat(21).parse().unwrap();
     let (session, input) = (session("ann", "1"), Input::Surrender(Seat::B));
-    let commands: [(&str, Command); 3] = [
+    let (at, name) = (WallTime(1_000), "Ann".into());
+    let guest = Player {
+        id: session.player,
+        name,
+        created: at,
+        last_login: at,
+        email: None,
+        email_bound: None,
+    };
+    let lifetimes = TokenLifetimes { access_ms: 20_000, refresh_ms: 50_000 };
+    let commands: [(&str, Command); 5] = [
         ("surrender", AppendInput { session: session.clone(), room, input }.into()),
         ("spectate", Spectate { session: session.clone(), room: Some(room) }.into()),
         ("stop-spectating", Spectate { session, room: None }.into()),
+        ("protect-guest", ProtectGuest { player: guest.id }.into()),
+        ("claim-guest", ClaimGuest { player: guest, lifetimes }.into()),
     ];
     let named = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];

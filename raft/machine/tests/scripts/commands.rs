@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    AbandonBattle, AbortBattle, ActivatePack, AppendInput, BanTarget, Blob, Clocks, CloseSession,
-    Command, CreateGuestWithTokens, CreatePlayer, Digest, DrainNode, EndBattle, EndBattleBecause,
-    EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode, Incarnation, Input,
-    JoinQueue, LeaveQueue, LeaveReason, LiftBan, NanoId, NodeGone, NodeUp, OpenSession, Outcome,
-    PauseClocks, PutBan, RaiseLevel, RefreshTokens, RenamePlayer, RevokeToken, SaveCheckpoint,
-    Seat, SocketId, Spectate, StateDigest, Tick, TickBattle, TokenLifetimes, WallTime,
+    AbandonBattle, AbortBattle, ActivatePack, AppendInput, BanTarget, Blob, ClaimGuest, Clocks,
+    CloseSession, Command, CreateGuestWithTokens, CreatePlayer, Digest, DrainNode, EndBattle,
+    EndBattleBecause, EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode,
+    Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason, LiftBan, NanoId, NodeGone, NodeUp,
+    OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, RaiseLevel, RefreshTokens,
+    RenamePlayer, RevokeToken, SaveCheckpoint, Seat, SocketId, Spectate, StateDigest, Tick,
+    TickBattle, TokenLifetimes, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -64,7 +65,9 @@ impl World {
             "tick" => Tick.into(),
             "code" | "check" | "bind" | "recover" | "unbind" => self.code_command(name, args)?,
             "reports" | "store" | "expire" | "sweep" => self.report_command(name, args)?,
-            "create-holder" | "refresh" | "revoke" => self.token_command(name, args)?,
+            "create-holder" | "protect" | "claim" | "refresh" | "revoke" => {
+                self.token_command(name, args)?
+            }
             "records" | "open-outside" | "issue" | "refresh-outside" => {
                 self.external_command(name, args)?
             }
@@ -224,6 +227,12 @@ impl World {
         }
         let short = positional(args)?;
         let player = self.player(short);
+        if name == "protect" {
+            return Ok(ProtectGuest { player }.into());
+        }
+        if name == "claim" {
+            return Ok(ClaimGuest { player: self.external_player(short, short), lifetimes }.into());
+        }
         if name == "create-holder" {
             let guest = CreatePlayer { player, name: short.into() };
             return Ok(CreateGuestWithTokens { guest, lifetimes }.into());

@@ -54,7 +54,7 @@ impl World {
         })
     }
 
-    fn external_player(&mut self, id: &str, name: &str) -> Player {
+    pub(crate) fn external_player(&mut self, id: &str, name: &str) -> Player {
         Player {
             id: self.player(id),
             name: name.into(),

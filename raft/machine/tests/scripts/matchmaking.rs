@@ -180,6 +180,10 @@ impl World {
                     }
                 }
             }
+            "departure" => {
+                let session = self.session(positional(args)?)?;
+                writeln!(out, "{:?}", self.machine.departure_of(&session))?;
+            }
             "party" => {
                 let code = self.private_room_code(positional(args)?)?;
                 show_private_room(&mut out, &self.machine, &code)?;

@@ -11,7 +11,7 @@ impl World {
     pub(crate) fn show(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String, ScriptError> {
         let mut out = String::new();
         match positional(args)? {
-            what @ ("wait" | "party" | "ratings" | "unkept" | "board") => {
+            what @ ("wait" | "departure" | "party" | "ratings" | "unkept" | "board") => {
                 out = self.show_matchmaking(what, args)?;
             }
             "counts" => {

@@ -38,9 +38,13 @@ export function tests() {
   })
 
   test('1.6 check-player: what a registered player is', { skip: without.mailbox }, async () => {
-    const { id, email } = await registered()
-    const { data } = bodyOf(await send('GET', `${API}/auth/check-player/${id}`))
+    const { id, email, accessToken: token } = await registered()
+    const { data } = bodyOf(await send('GET', `${API}/auth/check-player/${id}`, { token }))
     assert.deepEqual([data.isRegistered, data.requiresAuth, data.email], [true, true, email])
+    for (const other of [{}, { token: 'expired' }, { token: (await registered()).accessToken }]) {
+      const masked = bodyOf(await send('GET', `${API}/auth/check-player/${id}`, other)).data
+      assert.deepEqual(masked, { ...data, email: email.replace(/^(.).*@(.).*$/, '$1***@$2***') })
+    }
   })
 
   test('1.6 check-player: an unknown player is 404 PLAYER_NOT_FOUND', async () => {

@@ -295,8 +295,11 @@ export function tests() {
       kind: number === 0 ? 'offer' : 'ice-candidate',
       payload: { number, text: 'ü' },
     }))
-    for (const signal of signals) {
-      const data = await ann.ok('sendPrivateRoomPeerSignal', { targetPlayerId: bob.id, signal })
+    const alias = ann.room.players[1].sessionId
+    assert.notEqual(alias, bob.session)
+    for (const [number, signal] of signals.entries()) {
+      const targetSessionId = number % 2 ? alias : undefined
+      const data = await ann.ok('sendPrivateRoomPeerSignal', { targetPlayerId: bob.id, targetSessionId, signal })
       assert.deepEqual(data, { status: 'FORWARDED' })
     }
     const isSignal = ({ name, arg }) => name === 'privateRoomEvent' && arg.type === 'peerSignal'
@@ -307,7 +310,7 @@ export function tests() {
       signals,
     )
     const [{ from, to }] = heard()
-    assert.deepEqual(from, { playerId: ann.id, sessionId: ann.session })
+    assert.deepEqual(from, { playerId: ann.id, sessionId: `member-${ann.id}` })
     assert.deepEqual(to, { playerId: bob.id, sessionId: bob.session })
     assert.equal(ann.connection.events.filter(isSignal).length, 0)
     close()

@@ -51,6 +51,26 @@ function ticketTests() {
   )
 
   test(
+    '3.10 a page whose connection broke while it loaded the battle is shown each decision, although it sends ready',
+    withPlayers(2, (a, b) =>
+      alone(a.among, async () => {
+        await a.join()
+        await b.join()
+        await Promise.all([a.matched(), b.matched()])
+        await drops(a, b)
+        await (await a.reconnect()).push('battleReconnect')
+        await Promise.all([a.ok('ready'), b.ok('ready')])
+        let { sequenceId } = await b.type('TURN_ACTION')
+        for (let round = 0; round < 2; round += 1) {
+          await a.connection.push('battleReconnect', arg => arg.fullBattleState.sequenceId === sequenceId)
+          sequenceId = await turn(a, b, sequenceId)
+        }
+        await a.connection.push('battleReconnect', arg => arg.fullBattleState.sequenceId === sequenceId)
+      }),
+    ),
+  )
+
+  test(
     '3.10 a reloaded lobby gets matchSuccess, then battleReconnect until it is ready',
     withPlayers(2, async (a, b) => {
       await alone(a.among, async () => {
@@ -279,6 +299,38 @@ function privateRoomTests() {
       assert.equal(await bob.ok('getPrivateRoomInfo', { roomCode: code }), null)
       await connection.push('privateRoomEvent', ({ type }) => type === 'roomClosed')
     }),
+  )
+
+  test(
+    '3.10, 3.11 a page that is reloaded on the result of a private battle is sent to the lobby',
+    withRoom(async ({ ann, bob }) => {
+      await ann.starts()
+      await Promise.all([ann.follows(), bob.follows()])
+      await ann.type('TURN_ACTION')
+      await ann.submit(ann.surrender)
+      await bob.connection.push('roomClosed')
+      const canRead = async () => (await bob.ask('getState')).status === 'SUCCESS'
+      await until('removal of the battle', async () => !(await canRead()), SECOND_CLOSE_MS)
+      bob.connection.cut()
+      await bob.connect()
+      await bob.connection.push('roomClosed')
+      assert.equal(bob.connection.count('battleEvent'), 0)
+    }),
+  )
+
+  test(
+    '3.11 a room with a password tells others nothing about its members',
+    withRoom(
+      async ({ ann, bob, code }) => {
+        const stranger = await Roommate.create({ node: ann.connection.node })
+        const room = await stranger.ok('getPrivateRoomInfo', { roomCode: code })
+        stranger.close()
+        assert.deepEqual([room.config.roomCode, room.status, room.players], [code, 'waiting', []])
+        for (const secret of [ann.id, ann.session, bob.id]) assert.ok(!JSON.stringify(room).includes(secret))
+        assert.ok(!JSON.stringify(bob.connection.events).includes(ann.session))
+      },
+      { config: { isPrivate: true, password: 'sesame' } },
+    ),
   )
 
   test(

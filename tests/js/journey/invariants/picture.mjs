@@ -65,8 +65,12 @@ async function wrongRoom(tab) {
   const [shown, real] = [outline(tab.room), outline(room)]
   if (!isDeepStrictEqual(shown, real)) return wrong('room', `${tab.name}'s private room: ${difference(shown, real)}`)
   for (const { playerId, sessionId, connectionStatus } of room ? [...room.players, ...room.spectators] : []) {
-    const { name, isBanned, isErased, absences } = tab.world.playerById(playerId)
-    const isOnline = tab.world.onlineTabs.some(({ session }) => session === sessionId)
+    const player = tab.world.playerById(playerId)
+    const { name, isBanned, isErased, absences } = player
+    if (player !== tab.player && tab.world.tabs.some(({ session }) => session === sessionId)) {
+      return wrong('session-id', `${tab.name} is told the session id of ${name}`)
+    }
+    const isOnline = await isMemberOnline(tab.world, player, room.id)
     const leftAt = Math.max(...absences.map(({ from }) => from))
     if (isBanned || isErased || (!isOnline && performance.now() > leftAt + ABSENCE_MS)) {
       return wrong('absent-member', `${name} is gone for good, but is still in ${tab.name}'s private room`)
@@ -75,6 +79,13 @@ async function wrongRoom(tab) {
       return wrong('member-presence', `${tab.name}'s private room wrongly lists ${name} as ${connectionStatus}`)
     }
   }
+}
+
+/** Other members see only an alias of a session, so each of the player's tabs is asked for its room. */
+async function isMemberOnline(world, player, roomId) {
+  const tabs = world.onlineTabsOf(player).filter(({ isLegacy }) => !isLegacy)
+  const answers = await Promise.all(tabs.map(({ link }) => link.ask('getCurrentPrivateRoom')))
+  return answers.some(({ data }) => data?.id === roomId)
 }
 
 /** @param {Tab} tab @param {Truth} truth */

@@ -17,9 +17,6 @@ pub(super) enum MemberRole {
 impl Dispatcher {
     /// Notifies the members who are connected to this node.
     pub(super) fn notify_private_room(&self, changed: &PrivateRoomChanged) {
-        self.former_members.on_change(changed, |session| {
-            self.cluster.read(|machine, _| machine.session(session).is_some()).value
-        });
         let members = || changed.private_room.members().map(|member| &member.session);
         let is_kick =
             changed.events.iter().any(|it| matches!(it, PrivateRoomNotice::Kicked { .. }));

@@ -6,7 +6,9 @@
 
 use std::sync::Arc;
 
-use serverv2_machine::{Machine, NodeId, Rejection, Reply, RequestId, SocketId};
+use serverv2_machine::{
+    Machine, NodeId, PlayerId, Rejection, Reply, RequestId, SocketId, is_protected,
+};
 
 use super::subscriptions::{Attachment, SeatInfo, seat_info};
 use super::{Dispatcher, ProposalFailure};
@@ -84,7 +86,7 @@ impl Dispatcher {
         }
     }
 
-    /// Disconnects sockets whose token was revoked during the gap.
+    /// Disconnects sockets whose token was revoked, or whose guest was claimed, during the gap.
     fn disconnect_revoked(&self) {
         let held = self.sessions.with_token(|_| true);
         let revoked = self.cluster.read(|machine, _| {
@@ -93,6 +95,22 @@ impl Dispatcher {
             held.into_iter().filter(revoked).collect::<Vec<_>>()
         });
         revoked.value.iter().for_each(|socket| socket.dismiss(DisconnectReason::Revoked));
+        for (socket, _) in self.sessions.all() {
+            self.disconnect_unauthenticated(socket.session.player);
+        }
+    }
+
+    /// Disconnects the sockets of a protected guest that connected by id alone. The owner's client reconnects with its
+    /// token.
+    pub(super) fn disconnect_unauthenticated(&self, player: PlayerId) {
+        let sessions = self.cluster.read(|machine, records| {
+            let sessions = is_protected(records, player).then(|| machine.sessions_of(player));
+            sessions.into_iter().flatten().map(|(key, _)| key).collect::<Vec<_>>()
+        });
+        let sockets = sessions.value.iter().flat_map(|key| self.sessions.of_session(key));
+        for socket in sockets.filter(|socket| socket.token.is_none()) {
+            socket.disconnect(DisconnectReason::Revoked);
+        }
     }
 }
 

@@ -53,7 +53,7 @@ impl RestTestNode {
         if cluster.read(|machine, _| machine.session(&session).is_none()).value {
             let (session, address) = (session.clone(), Arc::from("::1"));
             let socket = Clone::clone(&socket);
-            let open = OpenSession { session, socket, address, chosen: true, authenticated: false };
+            let open = OpenSession { session, socket, address, chosen: true, authenticated: true };
             cluster.propose(open, None).await.unwrap();
         }
         let clocks = Clocks { turn_s: 60, total_s: 600, animation_max_ms: 1_000 };
@@ -81,13 +81,20 @@ impl RestTestNode {
         response["data"].take()
     }
 
-    async fn request(&self, method: Method, path: &str) -> TestResponse {
-        let request = Request::builder().method(method).uri(path);
+    /// Sends a request with the token of this guest. Repeating a claim with the same key returns the same token.
+    async fn request(&self, id: &str, method: Method, path: &str) -> TestResponse {
+        let claim = Request::post(format!("/api/v1/auth/claim-guest?playerId={id}"));
+        let claim = claim.header("idempotency-key", id).body(Body::empty()).unwrap();
+        let auth = self.send(claim).await.json()["data"]["auth"].take();
+        let bearer = format!("Bearer {}", auth["accessToken"].as_str().unwrap());
+        let request = Request::builder().method(method).uri(path).header("authorization", bearer);
         self.send(request.body(Body::empty()).unwrap()).await
     }
 
     async fn explain(&self, id: &str) -> Value {
-        let response = self.get(&format!("/api/v1/matchmaking/explain?playerId={id}")).await;
+        let response = self
+            .request(id, Method::GET, &format!("/api/v1/matchmaking/explain?playerId={id}"))
+            .await;
         assert_eq!(response.status, 200, "{}", response.text());
         response.json()["data"].take()
     }
@@ -213,7 +220,7 @@ async fn explain_reports_reason_and_time_until_match() {
     }
 
     let block_path = format!("/api/v1/players/{bob}/blocks/{ann}");
-    assert_eq!(node.request(Method::PUT, &block_path).await.status, 200);
+    assert_eq!(node.request(&bob, Method::PUT, &block_path).await.status, 200);
     assert_eq!(node.explain(&ann).await["tickets"][0]["reason"], "nobody_allowed");
     let leave = LeaveQueue { session: session(&bob) };
     node.app().cluster.propose(leave, None).await.unwrap();
@@ -231,10 +238,11 @@ async fn player_can_block_and_unblock() {
     let (ann, bob) = (node.guest().await, node.guest().await);
     let list = format!("/api/v1/players/{ann}/blocks");
     let one = format!("{list}/{bob}");
-    let blocked = async || node.get(&list).await.json()["data"]["blocked"].take();
+    let blocked =
+        async || node.request(&ann, Method::GET, &list).await.json()["data"]["blocked"].take();
     assert_eq!(blocked().await, json!([]));
     for _ in 0..2 {
-        let response = node.request(Method::PUT, &one).await;
+        let response = node.request(&ann, Method::PUT, &one).await;
         let data = json!({"playerId": ann, "otherId": bob, "isBlocked": true});
         let expected = json!({"success": true, "message": "已屏蔽该玩家", "data": data});
         assert_eq!((response.status.as_u16(), response.json()), (200, expected));
@@ -243,17 +251,20 @@ async fn player_can_block_and_unblock() {
     assert_eq!((&listed[0]["playerId"], &listed[1]), (&json!(bob), &Value::Null));
     assert!(listed[0]["playerName"].is_string(), "{listed}");
     for _ in 0..2 {
-        assert_eq!(node.request(Method::DELETE, &one).await.json()["data"]["isBlocked"], false);
+        assert_eq!(
+            node.request(&ann, Method::DELETE, &one).await.json()["data"]["isBlocked"],
+            false
+        );
     }
     assert_eq!(blocked().await, json!([]));
 
-    let put = async |other: &str| node.request(Method::PUT, &format!("{list}/{other}")).await;
+    let put = async |other: &str| node.request(&ann, Method::PUT, &format!("{list}/{other}")).await;
     put(&ann).await.assert_error(400, "不能屏蔽自己", "CANNOT_BLOCK_YOURSELF");
     for unknown in [UNKNOWN_PLAYER, "x"] {
         put(unknown).await.assert_error(404, "对方玩家不存在", "OTHER_PLAYER_NOT_FOUND");
     }
     let unknown_owner = format!("/api/v1/players/{UNKNOWN_PLAYER}/blocks/{bob}");
-    node.request(Method::PUT, &unknown_owner).await.assert_error(
+    node.request(&ann, Method::PUT, &unknown_owner).await.assert_error(
         404,
         "玩家不存在",
         "PLAYER_NOT_FOUND",
