@@ -25,6 +25,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 pub mod fields;
 pub mod issue;
+mod legacy;
 mod peer_verifier;
 mod public;
 mod reload;

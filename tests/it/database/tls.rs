@@ -1,5 +1,6 @@
 //! TLS to a database whose certificate comes from a private CA.
 
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use super::failed_start;
@@ -112,4 +113,112 @@ async fn sslmode_is_enforced_for_private_ca_certificate() {
     let (code, text) =
         failed_start(options(&format!("{}?sslmode=require", plain.database().url))).await;
     assert_eq!(code, Some(1), "{text}");
+}
+
+/// Runs `openssl` in a directory. The arguments contain no spaces.
+fn openssl(dir: &Path, args: &str) {
+    let output = Command::new("openssl").args(args.split(' ')).current_dir(dir).output();
+    let output = output.expect("openssl is installed by `make setup`");
+    assert!(output.status.success(), "{args}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Creates certificates as PostgreSQL's manual does. Before OpenSSL 3.2, those without extensions are of version 1.
+fn create_manual_certificates(dir: &Path) {
+    std::fs::write(dir.join("ca.ext"), "basicConstraints = critical,CA:true\n")
+        .expect("access the file");
+    std::fs::write(dir.join("leaf.ext"), "basicConstraints = CA:false\n").expect("access the file");
+    let ec = "ec -pkeyopt ec_paramgen_curve:P-256";
+    for (name, subject, key, issuer) in [
+        ("root", "root", ec, "-signkey root.key -extfile ca.ext"),
+        // It has the same name as the real root.
+        ("other", "root", ec, "-signkey other.key -extfile ca.ext"),
+        ("middle", "middle", ec, "-CA root.crt -CAkey root.key -extfile ca.ext"),
+        ("leaf", "leaf", ec, "-CA root.crt -CAkey root.key -extfile leaf.ext"),
+        ("direct", "localhost", "rsa:2048", "-CA root.crt -CAkey root.key"),
+        ("chained", "localhost", ec, "-CA middle.crt -CAkey middle.key"),
+        ("illicit", "localhost", ec, "-CA leaf.crt -CAkey leaf.key"),
+        ("own", "localhost", ec, "-signkey own.key"),
+        ("client", "client", ec, "-CA root.crt -CAkey root.key"),
+    ] {
+        let files = format!("-keyout {name}.key -out {name}.csr");
+        openssl(dir, &format!("req -new -nodes -newkey {key} {files} -subj /CN={subject}"));
+        let files = format!("-in {name}.csr -out {name}.crt");
+        openssl(dir, &format!("x509 -req {files} -days 2 -set_serial 1 {issuer}"));
+    }
+}
+
+/// Restarts the server with a chain of certificates, its own first, and a maximum TLS version.
+async fn present(postgres: &mut Postgres, dir: &Path, chain: &[&str], version: &str) {
+    postgres.stop();
+    let data = postgres.data();
+    let read = |name: &&str| {
+        std::fs::read_to_string(dir.join(format!("{name}.crt"))).expect("access the file")
+    };
+    std::fs::write(data.join("server.crt"), chain.iter().map(read).collect::<String>())
+        .expect("access the file");
+    std::fs::copy(dir.join(format!("{}.key", chain[0])), data.join("server.key"))
+        .expect("access the file");
+    std::fs::copy(dir.join("root.crt"), data.join("root.crt")).expect("access the file");
+    for name in ["server.crt", "server.key", "root.crt"] {
+        chown_to_postgres(&data.join(name));
+    }
+    let conf = data.join("postgresql.conf");
+    let text = std::fs::read_to_string(&conf).expect("access the file");
+    let tls = format!("ssl = on\nssl_ca_file = 'root.crt'\nssl_max_protocol_version = '{version}'");
+    std::fs::write(&conf, format!("{text}\n{tls}\n")).expect("access the file");
+    postgres.start_again().await;
+}
+
+#[tokio::test]
+async fn certificates_from_the_manual_work_and_no_fallback_is_silent() {
+    const FALLBACK: &str = "connected to the database without TLS";
+    let certificates = tempfile::tempdir().unwrap();
+    let dir = certificates.path();
+    create_manual_certificates(dir);
+    let mut postgres = Postgres::start().await;
+    let database = postgres.database();
+    let options = |host: &str, query: &str| {
+        let query = query.replace("DIR", &dir.display().to_string());
+        let url = format!("{}?sslmode={query}", database.url.replace("127.0.0.1", host));
+        Options::default().env("DATABASE_URL", &url)
+    };
+    let accepts = async |query: &str| {
+        let server = options("localhost", query).start().await;
+        guest(&server).await;
+        let ssl = "select bool_and(ssl) from pg_stat_ssl join pg_stat_activity using (pid) \
+            where application_name = 'serverv2'";
+        assert_eq!(database.sql(ssl), "t", "{query}");
+        assert!(!server.has_logged(FALLBACK), "{query}");
+    };
+    let rejects = async |host: &str, query: &str, cause: &str| {
+        let (code, text) = failed_start(options(host, query)).await;
+        assert!(code == Some(1) && text.contains(cause), "{query}: {text}");
+    };
+    let falls_back = async |query: &str, cause: &str| {
+        let server = options("localhost", query).start().await;
+        server.wait_for_log(FALLBACK).await;
+        assert!(server.has_logged(cause), "{query}: {}", server.log_tail());
+    };
+    let verified = "verify-full&sslrootcert=DIR/root.crt";
+
+    falls_back("prefer", "does not offer TLS").await;
+
+    present(&mut postgres, dir, &["direct"], "TLSv1.3").await;
+    accepts("prefer").await;
+    accepts("require&channel_binding=require").await;
+    accepts(&format!("{verified}&sslcert=DIR/client.crt&sslkey=DIR/client.key")).await;
+    rejects("localhost", "require&sslcert=DIR/client.crt&sslkey=DIR/own.key", "not the key").await;
+    rejects("127.0.0.1", verified, "CN=localhost").await;
+    rejects("localhost", "verify-ca&sslrootcert=DIR/other.crt", "invalid peer certificate").await;
+    falls_back("prefer&sslrootcert=DIR/other.crt", "invalid peer certificate").await;
+
+    present(&mut postgres, dir, &["chained", "middle"], "TLSv1.2").await;
+    accepts(verified).await;
+
+    present(&mut postgres, dir, &["own"], "TLSv1.2").await;
+    accepts("verify-full&sslrootcert=DIR/own.crt").await;
+    rejects("localhost", verified, "no trusted CA").await;
+
+    present(&mut postgres, dir, &["illicit", "leaf"], "TLSv1.3").await;
+    rejects("localhost", verified, "invalid peer certificate").await;
 }

@@ -29,6 +29,16 @@ pub fn server_end_point_hash(certificate: &[u8]) -> Option<Vec<u8>> {
     })
 }
 
+/// Returns the encoded `SubjectPublicKeyInfo` of a certificate of any X.509 version.
+pub fn public_key_info(certificate: &[u8]) -> Option<&[u8]> {
+    super::legacy::Parts::parse(certificate).map(|parts| parts.key_info)
+}
+
+/// Returns the subject of a certificate, for error messages.
+pub(super) fn subject(certificate: &[u8]) -> Option<String> {
+    Some(Certificate::from_der(certificate).ok()?.tbs_certificate.subject.to_string())
+}
+
 /// Whether the certificate is valid at `now`, measured from the Unix epoch.
 pub(super) fn is_valid_at(certificate: &[u8], now: Duration) -> bool {
     Certificate::from_der(certificate).is_ok_and(|certificate| {

@@ -9,14 +9,18 @@ use tokio_rustls::rustls::client::danger::{
 use tokio_rustls::rustls::client::verify_server_name;
 use tokio_rustls::rustls::crypto::{
     CryptoProvider, verify_tls12_signature, verify_tls13_signature,
+    verify_tls13_signature_with_raw_key,
 };
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::pki_types::{
+    CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime,
+};
 use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::{
     CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
 
 use super::fields;
+use super::legacy::{self, Parts};
 
 /// Level of certificate verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +39,7 @@ pub enum VerifyMode {
 #[derive(Debug)]
 pub struct ServiceCertVerifier {
     provider: Arc<CryptoProvider>,
+    roots: Arc<RootCertStore>,
     authorities: Option<Arc<WebPkiServerVerifier>>,
     /// Pinned certificates, which are trusted directly. This allows self-signed server certificates.
     pinned: Vec<CertificateDer<'static>>,
@@ -50,8 +55,9 @@ impl ServiceCertVerifier {
         check: VerifyMode,
     ) -> Self {
         let roots = Arc::new(roots);
-        let authorities = WebPkiServerVerifier::builder_with_provider(roots, provider.clone());
-        Self { provider, authorities: authorities.build().ok(), pinned, check }
+        let authorities =
+            WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone());
+        Self { provider, roots, authorities: authorities.build().ok(), pinned, check }
     }
 }
 
@@ -70,11 +76,21 @@ impl ServerCertVerifier for ServiceCertVerifier {
         {
             return Ok(ServerCertVerified::assertion());
         }
-        let verified = if is_pinned {
-            let unix_time = std::time::Duration::from_secs(now.as_secs());
-            if !fields::is_valid_at(server, unix_time) {
-                return Err(CertificateError::Expired.into());
+        let is_version_1 = legacy::is_version_1(server);
+        let unix_time = std::time::Duration::from_secs(now.as_secs());
+        if (is_pinned || is_version_1) && !fields::is_valid_at(server, unix_time) {
+            return Err(CertificateError::Expired.into());
+        }
+        let verified = if is_version_1 {
+            if !is_pinned {
+                let algorithms = &self.provider.signature_verification_algorithms;
+                legacy::verify_path(server, intermediates, &self.roots, algorithms, unix_time)?;
             }
+            // It has no alternative names, so only its common name can match.
+            let presented = fields::subject(server).into_iter().collect();
+            let expected = name.to_owned();
+            Err(CertificateError::NotValidForNameContext { expected, presented }.into())
+        } else if is_pinned {
             verify_server_name(&ParsedCertificate::try_from(server)?, name)
         } else {
             let authorities = self.authorities.as_ref().ok_or(CertificateError::UnknownIssuer)?;
@@ -87,6 +103,12 @@ impl ServerCertVerifier for ServiceCertVerifier {
             )) if self.check == VerifyMode::Authority
                 || (self.check == VerifyMode::Name
                     && fields::common_name_matches(server, &name.to_str())) => {}
+            // OpenSSL marks a self-signed certificate as a CA. What it lacks is trust, not another flag.
+            Err(Error::InvalidCertificate(CertificateError::Other(_)))
+                if !is_pinned && Parts::parse(server).is_some_and(|it| it.is_self_issued()) =>
+            {
+                return Err(CertificateError::UnknownIssuer.into());
+            }
             other => other?,
         }
         Ok(ServerCertVerified::assertion())
@@ -99,7 +121,17 @@ impl ServerCertVerifier for ServiceCertVerifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signed, algorithms)
+        let Some(parts) = unsupported_parts(certificate) else {
+            return verify_tls12_signature(message, certificate, signed, algorithms);
+        };
+        // In TLS 1.2, a scheme does not determine the curve, so it stands for several algorithms.
+        let schemes = algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
+        let mut candidates = schemes.flat_map(|(_, candidates)| candidates.iter());
+        if candidates.any(|it| legacy::has_signed(parts.key, *it, message, signed.signature())) {
+            Ok(HandshakeSignatureValid::assertion())
+        } else {
+            Err(CertificateError::BadSignature.into())
+        }
     }
 
     fn verify_tls13_signature(
@@ -109,10 +141,20 @@ impl ServerCertVerifier for ServiceCertVerifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signed, algorithms)
+        let Some(parts) = unsupported_parts(certificate) else {
+            return verify_tls13_signature(message, certificate, signed, algorithms);
+        };
+        let key = SubjectPublicKeyInfoDer::from(parts.key_info);
+        verify_tls13_signature_with_raw_key(message, &key, signed, algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.provider.signature_verification_algorithms.supported_schemes()
     }
+}
+
+/// Returns the parts of a certificate that rustls does not parse, such as one of version 1. The handshake's signature
+/// is then verified with its public key alone.
+fn unsupported_parts<'a>(certificate: &'a CertificateDer<'a>) -> Option<Parts<'a>> {
+    ParsedCertificate::try_from(certificate).err().and_then(|_| Parts::parse(certificate))
 }

@@ -3,12 +3,14 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serverv2_config::addresses::postgres::{PostgresHost, PostgresTarget, SslMode};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tokio_postgres::config::{SslMode as DriverSslMode, SslNegotiation, TargetSessionAttrs};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Config};
+use tracing::warn;
 
 use super::error::{QueryError, is_read_only};
 use super::tls::PgTlsError;
@@ -33,6 +35,7 @@ pub(super) struct PgConnection {
     pub(super) client: Client,
     /// The time at which connecting started.
     pub(super) created: Instant,
+    is_encrypted: bool,
     _close_on_drop: oneshot::Sender<()>,
 }
 
@@ -41,11 +44,13 @@ pub(super) struct PgConnector {
     target: PostgresTarget,
     /// Index of the server that was last used successfully.
     last_host: AtomicUsize,
+    /// Why the latest connection fell back to plain text, if it did.
+    fallback: Mutex<Option<String>>,
 }
 
 impl PgConnector {
     pub(super) fn new(target: PostgresTarget) -> Self {
-        Self { target, last_host: AtomicUsize::new(0) }
+        Self { target, last_host: AtomicUsize::new(0), fallback: Mutex::new(None) }
     }
 
     /// Opens a connection. Host names are resolved again each time, because their addresses may have changed.
@@ -95,15 +100,34 @@ impl PgConnector {
                 (DriverSslMode::Require, None)
             }
         };
-        match (self.connect_with_mode(host, first, must_write).await, second) {
-            (Err(QueryError::Connect(error)), Some(second))
-                if should_try_other_tls_mode(&error) =>
-            {
-                // If the fallback fails too, the first error is more informative.
-                let fallback = self.connect_with_mode(host, second, must_write).await;
-                fallback.map_err(|_| QueryError::Connect(error))
-            }
-            (outcome, _) => outcome,
+        let (connection, failure) =
+            match (self.connect_with_mode(host, first, must_write).await, second) {
+                (Err(QueryError::Connect(error)), Some(second))
+                    if should_try_other_tls_mode(&error) =>
+                {
+                    let error = QueryError::Connect(error);
+                    match self.connect_with_mode(host, second, must_write).await {
+                        Ok(connection) => (connection, Some(error.describe())),
+                        // If the fallback fails too, the first error is more informative.
+                        Err(_) => return Err(error),
+                    }
+                }
+                (outcome, _) => (outcome?, None),
+            };
+        if mode == SslMode::Prefer {
+            let why = failure.unwrap_or_else(|| "the server does not offer TLS".to_owned());
+            self.record_fallback(host, (!connection.is_encrypted).then_some(why));
+        }
+        Ok(connection)
+    }
+
+    /// Logs a fallback to plain text, unless the previous connection fell back for the same reason.
+    fn record_fallback(&self, host: &PostgresHost, why: Option<String>) {
+        let why = why.map(|why| format!("{}:{}: {why}", host.name, host.port));
+        let previous = std::mem::replace(&mut *self.fallback.lock(), why.clone());
+        if let Some(why) = why.filter(|why| previous.as_ref() != Some(why)) {
+            let advice = "set sslmode=require in DATABASE_URL to forbid this, or sslmode=disable to accept it";
+            warn!(why, advice, "connected to the database without TLS");
         }
     }
 
@@ -149,6 +173,7 @@ impl PgConnector {
         }
         let created = Instant::now();
         let connector = super::tls::connector(&target.tls).map_err(QueryError::Tls)?;
+        let is_encrypted = connector.is_encrypted.clone();
         let connected = config.connect(connector).await.map_err(QueryError::Connect)?;
         let (client, mut connection) = connected;
         let (close_on_drop, dropped) = oneshot::channel::<()>();
@@ -160,7 +185,8 @@ impl PgConnector {
             }
             let _ = timeout(CLOSE_TIMEOUT, connection).await;
         });
-        Ok(PgConnection { client, created, _close_on_drop: close_on_drop })
+        let is_encrypted = is_encrypted.load(Ordering::Relaxed);
+        Ok(PgConnection { client, created, is_encrypted, _close_on_drop: close_on_drop })
     }
 }
 

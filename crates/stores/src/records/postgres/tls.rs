@@ -3,6 +3,7 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
@@ -17,7 +18,8 @@ use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream}
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
+use tokio_rustls::rustls::{self, CertificateError, ClientConfig, RootCertStore};
 
 /// Error in setting up TLS with a database server.
 #[derive(Debug, thiserror::Error)]
@@ -36,8 +38,15 @@ impl PgTlsError {
 
 impl From<io::Error> for PgTlsError {
     fn from(error: io::Error) -> Self {
-        let is_transient = !error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>());
-        Self { what: error.to_string(), is_transient }
+        let cause = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
+        let what = match cause {
+            Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => format!(
+                "{error}: no trusted CA has signed the server's certificate; set sslrootcert to the CA's \
+                 certificate, or to the server's own if it is self-signed"
+            ),
+            _ => error.to_string(),
+        };
+        Self { what, is_transient: cause.is_none() }
     }
 }
 
@@ -78,7 +87,10 @@ pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, 
         .map_err(|error| PgTlsError::new(error.to_string()))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(ServiceCertVerifier::new(
-            provider, roots, own, check,
+            provider.clone(),
+            roots,
+            own,
+            check,
         )));
     let mut config = match &options.client {
         None => config.with_no_client_auth(),
@@ -92,15 +104,25 @@ pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, 
                 .map_err(|_| {
                     PgTlsError::new("sslkey contains no unencrypted private key".into())
                 })?;
-            config
-                .with_client_auth_cert(chain, key)
-                .map_err(|error| PgTlsError::new(format!("sslcert and sslkey: {error}")))?
+            let key = provider.key_provider.load_private_key(key);
+            let key = key.map_err(|error| PgTlsError::new(format!("sslkey: {error}")))?;
+            // Compared here, because rustls does not parse certificates of version 1.
+            let certified = chain.first().and_then(|own| fields::public_key_info(own));
+            if key.public_key().is_some_and(|public| certified != Some(&*public)) {
+                return Err(PgTlsError::new("sslkey is not the key of sslcert".into()));
+            }
+            let identity = SingleCertAndKey::from(CertifiedKey::new(chain, key));
+            config.with_client_cert_resolver(Arc::new(identity))
         }
     };
     if options.is_direct {
         config.alpn_protocols = vec![b"postgresql".to_vec()];
     }
-    Ok(PgTlsConnector { config: Arc::new(config), needs_name: check == VerifyMode::Name })
+    Ok(PgTlsConnector {
+        config: Arc::new(config),
+        needs_name: check == VerifyMode::Name,
+        is_encrypted: Arc::default(),
+    })
 }
 
 fn read_error(parameter: &str, error: &io::Error) -> PgTlsError {
@@ -133,6 +155,8 @@ fn default_roots(only_system: bool) -> &'static RootCertStore {
 pub(super) struct PgTlsConnector {
     config: Arc<ClientConfig>,
     needs_name: bool,
+    /// Whether the latest connection attempt used TLS. The driver does not report that.
+    pub(super) is_encrypted: Arc<AtomicBool>,
 }
 
 impl<S> MakeTlsConnect<S> for PgTlsConnector
@@ -152,7 +176,9 @@ where
                 return Err(PgTlsError::new("the host name is not valid for a certificate".into()));
             }
         };
-        Ok(PgTlsHandshake { connector: self.config.clone().into(), name })
+        let is_encrypted = self.is_encrypted.clone();
+        is_encrypted.store(false, Ordering::Relaxed);
+        Ok(PgTlsHandshake { connector: self.config.clone().into(), name, is_encrypted })
     }
 }
 
@@ -160,6 +186,7 @@ where
 pub(super) struct PgTlsHandshake {
     connector: TlsConnector,
     name: ServerName<'static>,
+    is_encrypted: Arc<AtomicBool>,
 }
 
 impl<S> TlsConnect<S> for PgTlsHandshake
@@ -171,6 +198,7 @@ where
     type Future = BoxFuture<'static, Result<PgTlsStream<S>, PgTlsError>>;
 
     fn connect(self, stream: S) -> Self::Future {
+        self.is_encrypted.store(true, Ordering::Relaxed);
         Box::pin(async move { Ok(PgTlsStream(self.connector.connect(self.name, stream).await?)) })
     }
 }
