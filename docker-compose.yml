@@ -5,7 +5,7 @@
 #   docker compose up --detach --wait
 #
 # Players connect to port 8102. To store players in PostgreSQL, add `--profile database`, and set POSTGRES_PASSWORD=…
-# and DATABASE_URL=postgres://postgres:…@postgres/postgres in .env.
+# and DATABASE_URL=postgres://postgres:…@postgres/postgres?sslmode=disable in .env.
 #
 # For a dashboard and alerts, add `--profile watch`, and set GRAFANA_PASSWORD=… in .env. Grafana is then at
 # http://127.0.0.1:3000 (user admin), and Prometheus at http://127.0.0.1:9090. See docs/monitoring.md.
@@ -43,6 +43,7 @@ x-settings: &settings
   AGENT_BIND: 0.0.0.0:9102
   # Trust forwarded client addresses only from the load balancer.
   TRUST_PROXY: &balancer ${CLUSTER_NETWORK:-10.81.2}.2
+  CLIENT_IP_HEADER: X-Forwarded-For
   CORS_ORIGIN: ${CORS_ORIGIN:-}
 
 services:

@@ -106,6 +106,9 @@ spec:
             # The pod network of your ingress, such as 10.244.0.0/16. Its forwarded client addresses are trusted.
             - name: TRUST_PROXY
               value: ""
+            # The header that your ingress writes. All others are ignored.
+            - name: CLIENT_IP_HEADER
+              value: X-Forwarded-For
             # The origins of your web clients, such as https://game.example.
             - name: CORS_ORIGIN
               value: ""

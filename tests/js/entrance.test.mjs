@@ -12,8 +12,9 @@ import { promisify } from 'node:util'
 
 import { io } from 'socket.io-client'
 
+import { startBalancer } from './balancer.mjs'
 import { within } from './fighter.mjs'
-import { createGuest, freePorts, startServer } from './server.mjs'
+import { createGuest, freePorts, startCluster, startServer } from './server.mjs'
 
 const run = promisify(execFile)
 const binary = process.env.SERVERV2_BIN
@@ -68,7 +69,7 @@ test('players connect by TLS, and a new certificate needs no restart', async () 
 
 test('HAProxy says by the PROXY protocol who the client is', async () => {
   for (const version of ['send-proxy', 'send-proxy-v2']) {
-    const server = await startServer({ TRUST_PROXY: '127.0.0.1', RATE_LIMIT_ASSIGN: '2' })
+    const server = await startServer({ TRUST_PROXY: '127.0.0.1', PROXY_PROTOCOL: version === 'send-proxy' ? 'detect' : 'require', RATE_LIMIT_ASSIGN: '2' })
     const [port] = await freePorts(1)
     const path = join(folder, 'haproxy.cfg')
     const lines = [
@@ -96,5 +97,23 @@ test('HAProxy says by the PROXY protocol who the client is', async () => {
       await ended
       await server.stop()
     }
+  }
+})
+
+test('the recommended HAProxy configuration discards the addresses that a client sends', async () => {
+  const cluster = await startCluster({ TRUST_PROXY: '127.0.0.1', RATE_LIMIT_ASSIGN: '1' })
+  let balancer
+  try {
+    balancer = await startBalancer(cluster.nodes)
+    const claims = [{ 'X-Real-IP': '198.51.100.7' }, { Forwarded: 'for=198.51.100.7' }, { Forwarded: '"' }, { 'x-forwarded-FOR': '198.51.100.8' }]
+    const assign = (localAddress, headers) => ask(`${balancer.url}/api/v1/cluster/assign`, { localAddress, headers })
+    // Each node counts separately, so stay on one.
+    const first = await assign('127.0.0.8', {})
+    const cookie = first.headers['set-cookie'][0].split(';')[0]
+    for (const claim of claims) assert.equal((await assign('127.0.0.8', { cookie, ...claim })).status, 429, JSON.stringify(claim))
+    assert.ok(![403, 429].includes((await assign('127.0.0.9', { cookie, ...claims[0] })).status))
+  } finally {
+    await balancer?.stop()
+    await cluster.stop()
   }
 })

@@ -2,8 +2,8 @@
 
 use serverv2_machine::{Network, TokenLifetimes};
 
-use super::Secret;
 use super::setting::InvalidValue;
+use super::{Secret, TrustedProxies};
 use crate::addresses::mail::is_address;
 
 /// Token and rate limit settings.
@@ -33,8 +33,8 @@ pub struct AuthSettings {
     pub has_explicit_rate_email: bool,
     /// Whether the operator set the limit on verification codes per IP address. There is then no limit per player.
     pub has_explicit_codes_per_ip: bool,
-    /// Proxies whose `X-Forwarded-For` header is trusted.
-    pub trusted_proxies: Vec<Network>,
+    /// Proxies that are trusted to report the client's IP address.
+    pub trusted_proxies: TrustedProxies,
 }
 
 impl AuthSettings {
@@ -63,8 +63,8 @@ pub struct Lifetime {
 impl AuthSettings {
     /// Returns default settings that trust the given proxies.
     pub fn trusting(list: &str) -> Self {
-        let trusted_proxies =
-            networks(&super::normalise::split_list(list)).expect("a list of networks");
+        let networks = networks(&super::normalise::split_list(list)).expect("a list of networks");
+        let trusted_proxies = TrustedProxies { networks, ..TrustedProxies::default() };
         Self { trusted_proxies, ..Self::default() }
     }
 }

@@ -31,6 +31,7 @@ mod origin;
 mod pages;
 mod peers;
 mod platform;
+mod proxies;
 mod redis;
 mod reports;
 pub mod secret_files;
@@ -47,6 +48,7 @@ pub use mail::{MailProvider, MailSettings};
 pub use origin::origin;
 pub use pages::PageSettings;
 pub use peers::PeerTlsMode;
+pub use proxies::{ProxyProtocol, TrustedProxies};
 pub use redis::RedisSettings;
 pub use reports::ReportSettings;
 pub use reports::Retention;
@@ -342,6 +344,7 @@ fn check_constraints(settings: &Settings, problems: &mut Vec<SettingError>) {
         )));
     }
     peers::check(settings, problems);
+    proxies::check(settings, problems);
     mail::check(&settings.mail, problems);
     let (min, max) = (settings.raft_election_min, settings.raft_election_max);
     if min >= max {

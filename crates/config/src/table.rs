@@ -7,10 +7,11 @@ use std::time::Duration;
 use super::announce::events;
 use super::auth::{emails, networks};
 use super::normalise::split_list;
+use super::proxies::header_name;
 use super::setting::SettingDefault::{Always, ByMode, Unset};
 use super::setting::{Setting, SettingKind, concat_tables, list, number, row, secret, text};
 use super::value::{event_limits, is_filter, is_label, origins, peers};
-use super::{Lifetime, LogFormat, PeerTlsMode, Secret};
+use super::{Lifetime, LogFormat, PeerTlsMode, ProxyProtocol, Secret};
 
 mod services;
 
@@ -236,10 +237,23 @@ const CORE: &[Setting] = &[
         "Rate limit per client IP address for /api/v1/cluster/assign."),
     row("TRUST_PROXY", "trust-proxy", AUTH, Unset("none"),
         list("IP addresses and networks like 10.0.0.0/8", |s, v| {
-            networks(v).map(|v| s.auth.trusted_proxies = v)
+            networks(v).map(|v| s.auth.trusted_proxies.networks = v)
         }),
-        "Proxies that are trusted to report the client's IP address (X-Forwarded-For, Forwarded, X-Real-IP, or \
-         the PROXY protocol). Any other remote address is treated as the client."),
+        "Proxies that are trusted to report the client's IP address, in a header (CLIENT_IP_HEADER) or with the \
+         PROXY protocol (PROXY_PROTOCOL). Any other remote address is treated as the client."),
+    row("CLIENT_IP_HEADER", "client-ip-header", AUTH,
+        Unset("X-Forwarded-For, Forwarded and X-Real-IP, which must agree"),
+        text("the name of one header, such as X-Forwarded-For", |s, v| {
+            header_name(v).map(|v| s.auth.trusted_proxies.header = Some(v))
+        }),
+        "The header in which the proxies in TRUST_PROXY report the client's IP address. All other headers are \
+         ignored. If it is not set, a request whose headers name different clients is rejected with 403."),
+    row("PROXY_PROTOCOL", "proxy-protocol", AUTH, Always("detect"),
+        text("detect, require or off", |s, v| {
+            ProxyProtocol::parse(v).map(|v| s.auth.trusted_proxies.protocol = v)
+        }),
+        "Whether connections from the proxies in TRUST_PROXY start with a PROXY protocol header. `detect` reads \
+         it if it is there, `require` closes their connections without it, and `off` never reads it."),
 
     row("RAFT_HEARTBEAT_MS", "raft-heartbeat-ms", RAFT, Always("60"),
         number(MS, 5, 10_000, |s, n| s.raft_heartbeat = Duration::from_millis(n)),

@@ -191,7 +191,7 @@ impl LocalConnections {
 
     /// Returns the TLS and proxy configuration, or `None` for plain HTTP.
     pub fn entrance(&self) -> Option<&AcceptConfig> {
-        self.entrance.get().filter(|it| it.tls.is_some() || !it.proxies.is_empty())
+        self.entrance.get().filter(|it| it.tls.is_some() || !it.proxies.networks.is_empty())
     }
 
     /// Wraps an accepted stream, or drops and thereby closes it if the limit is reached.

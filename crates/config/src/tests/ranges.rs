@@ -9,6 +9,7 @@ use super::load_with;
 /// Other settings that a setting requires, according to `--help`.
 const PREREQUISITES: &[(&str, &[(&str, &str)])] = &[
     ("PEER_TLS", &[("PEER_CERTS", "/etc/serverv2/certs")]),
+    ("PROXY_PROTOCOL", &[("TRUST_PROXY", "10.0.0.1")]),
     ("REDIS_PORT", &[("REDIS_HOST", "cache")]),
     ("REDIS_SENTINEL_MASTER", &[("REDIS_HOST", "watcher")]),
     ("SMTP_USER", &[("SMTP_PASS", "secret")]),
@@ -55,6 +56,8 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
         ("REDIS_KEY_PREFIX" | "NODE_INTEROP_KEY", _) => return vec!["x".into(), "x".repeat(64)],
         ("EVENT_LIMITS", _) => &["ready=1", "GETSTATE=10000,createPrivateRoom:2"],
         ("BIND_HOST", _) => &["127.0.0.1", "::1"],
+        ("CLIENT_IP_HEADER", _) => &["X-Forwarded-For", "forwarded", "CF-Connecting-IP"],
+        ("PROXY_PROTOCOL", _) => &["detect", "require", "off"],
         ("GUEST_AUTH", _) => &["open", "token"],
         ("REDIS_SENTINEL_MASTER", _) => &["mymaster"],
         ("SMTP_CA_FILE", _) => DIRS,

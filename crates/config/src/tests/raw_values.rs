@@ -151,7 +151,7 @@ fn lists_accept_any_separator() {
     let settings = load_with(Mode::Dev, &[], &env, None).unwrap();
     assert_eq!(settings.auth.admin_emails, ["ann@game.example", "bob@game.example"]);
     assert_eq!(settings.cors_origins, ["https://a.example", "https://b.example"]);
-    assert_eq!(settings.auth.trusted_proxies.len(), 2);
+    assert_eq!(settings.auth.trusted_proxies.networks.len(), 2);
     assert_eq!(settings.announce.events, ["news", "shop"]);
     assert_eq!(settings.peers[&2], "b:2");
 }

@@ -7,6 +7,7 @@
 //! | anything else | HTTP |
 //!
 //! These are unambiguous, so one port accepts all of them. Detection is skipped if only HTTP is possible.
+//! `PROXY_PROTOCOL` can require the PROXY header of trusted proxies, or turn it off.
 
 use std::io;
 use std::pin::Pin;
@@ -15,9 +16,11 @@ use std::task::{Context, Poll};
 
 use proxy_header::{Error, ParseConfig, ProxyHeader};
 use serverv2_base::certificates::PublicTls;
-use serverv2_machine::Network;
+use serverv2_config::{ProxyProtocol, TrustedProxies};
+use serverv2_raft::OngoingCondition;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
+use tracing::warn;
 
 use super::Connection;
 
@@ -35,8 +38,8 @@ const READ_CHUNK_BYTES: usize = 512;
 pub struct AcceptConfig {
     /// TLS configuration, if no proxy terminates TLS.
     pub tls: Option<Arc<PublicTls>>,
-    /// Networks of trusted proxies.
-    pub proxies: Vec<Network>,
+    /// The trusted proxies.
+    pub proxies: TrustedProxies,
     /// Maximum number of connections per IP address, or 0 for no limit.
     pub per_address: usize,
 }
@@ -51,8 +54,7 @@ pub enum AcceptedStream<S> {
 
 impl AcceptConfig {
     fn trusts(&self, connection: &Connection) -> bool {
-        let peer = connection.0.peer.ip();
-        self.proxies.iter().any(|network| network.contains(peer))
+        self.proxies.contains(connection.0.peer.ip())
     }
 
     /// Whether the peer is a trusted proxy that has not reported a client address.
@@ -60,11 +62,11 @@ impl AcceptConfig {
         connection.0.client.get().is_none() && self.trusts(connection)
     }
 
-    /// Whether plain HTTP should be redirected to HTTPS: a certificate is configured, and the peer is neither local nor
-    /// a trusted proxy.
+    /// Whether plain HTTP should be redirected to HTTPS: a certificate is configured, and the client is neither local
+    /// nor a trusted proxy. If there was a PROXY header, the client is the one that it names.
     pub fn wants_tls(&self, connection: &Connection) -> bool {
-        let is_local = connection.0.peer.ip().to_canonical().is_loopback();
-        self.tls.is_some() && !is_local && !self.trusts(connection)
+        let client = connection.address();
+        self.tls.is_some() && !client.is_loopback() && !self.proxies.contains(client)
     }
 
     /// Reads the PROXY header and performs the TLS handshake, where present.
@@ -77,8 +79,15 @@ impl AcceptConfig {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let mut stream = PrefixedStream { prefix: Vec::new(), at: 0, stream };
-        if self.trusts(connection) {
-            read_header(&mut stream, connection).await?;
+        if self.trusts(connection) && self.proxies.protocol != ProxyProtocol::Off {
+            let has_header = read_header(&mut stream, connection).await?;
+            if !has_header && self.proxies.protocol == ProxyProtocol::Require {
+                // A TCP health check sends nothing.
+                if !stream.prefix.is_empty() {
+                    log_missing_header(connection);
+                }
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "PROXY: no header"));
+            }
         }
         let Some(tls) = &self.tls else { return Ok(AcceptedStream::Plain(stream)) };
         if stream.prefix.is_empty() && !stream.read_more().await? {
@@ -94,24 +103,34 @@ impl AcceptConfig {
     }
 }
 
-/// Reads a PROXY header, if there is one, and records its client address. Other bytes stay buffered.
+fn log_missing_header(connection: &Connection) {
+    static MISSING: OngoingCondition = OngoingCondition::new();
+    if let Some(times) = MISSING.occurred(&"missing") {
+        let proxy = connection.address();
+        warn!(%proxy, times, "a proxy sent no PROXY header; closing its connection");
+    }
+}
+
+/// Reads a PROXY header and records its client address. Returns whether there was one. Other bytes stay buffered.
 async fn read_header<S: AsyncRead + Unpin>(
     stream: &mut PrefixedStream<S>,
     connection: &Connection,
-) -> io::Result<()> {
+) -> io::Result<bool> {
     let invalid =
         |reason: &str| io::Error::new(io::ErrorKind::InvalidData, format!("PROXY: {reason}"));
     let config = ParseConfig { include_tlvs: false, ..ParseConfig::default() };
     loop {
         if !stream.read_more().await? {
-            return Ok(());
+            return Ok(false);
         }
         let prefix = &stream.prefix;
         let could_match = |signature: &&[u8]| {
             let common = prefix.len().min(signature.len());
             prefix[..common] == signature[..common]
         };
-        let Some(signature) = SIGNATURES.iter().find(|it| could_match(it)) else { return Ok(()) };
+        let Some(signature) = SIGNATURES.iter().find(|it| could_match(it)) else {
+            return Ok(false);
+        };
         if prefix.len() < signature.len() {
             continue;
         }
@@ -122,7 +141,7 @@ async fn read_header<S: AsyncRead + Unpin>(
                 }
                 stream.prefix.drain(..length);
                 connection.finish_request();
-                return Ok(());
+                return Ok(true);
             }
             Err(Error::BufferTooShort) if prefix.len() < HEADER_BYTES_MAX => {}
             Err(Error::BufferTooShort) => return Err(invalid("the header is too long")),
@@ -228,7 +247,7 @@ mod tests {
         let stream = connections.admit(near, peer.parse().unwrap()).unwrap();
         let connection = stream.connection().clone();
         let accept_config = AcceptConfig {
-            proxies: vec!["10.0.0.0/8".parse().unwrap()],
+            proxies: serverv2_config::AuthSettings::trusting("10.0.0.0/8").trusted_proxies,
             ..AcceptConfig::default()
         };
         let prefix = prefix.to_vec();
