@@ -24,10 +24,10 @@ class Guest extends BattleClient {
   ends = []
 
   static async create() {
-    const { playerId } = await createGuest(server.url)
+    const { playerId, token } = await createGuest(server.url)
     const network = { isUp: true }
     const connect = (url, options) => (network.socket = io(url, { ...options, autoConnect: network.isUp }))
-    const guest = Object.assign(new Guest(connect, { url: server.url, playerId }), { network })
+    const guest = Object.assign(new Guest(connect, { url: server.url, playerId, token }), { network })
     guest.on('end', end => guest.ends.push(end))
     open.push(guest)
     await guest.connect()
@@ -57,8 +57,8 @@ class Guest extends BattleClient {
 
 /** Queues a player who never sends `ready`, and returns a function that surrenders for them. */
 async function idleOpponent() {
-  const { playerId } = await createGuest(server.url)
-  const socket = io(server.url, { query: { playerId }, transports: ['websocket'], forceNew: true })
+  const { playerId, token } = await createGuest(server.url)
+  const socket = io(server.url, { query: { playerId }, auth: { token }, transports: ['websocket'], forceNew: true })
   socket.on('ping', () => socket.emit('pong'))
   open.push(socket)
   await socket.emitWithAck('joinMatchmaking', teamOf(1, playerId))

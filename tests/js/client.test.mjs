@@ -103,13 +103,13 @@ test('refusals say what was refused and why', async () => {
 
 /** A guest who is connected; `sockets` gets each of his sockets before it connects. */
 async function guest(url, options = {}, sockets = () => {}) {
-  const { playerId } = await createGuest([url].flat()[0])
+  const { playerId, token } = await createGuest([url].flat()[0])
   const watched = (...args) => {
     const socket = io(...args)
     sockets(socket)
     return socket
   }
-  const client = new BattleClient(watched, { url, playerId, ...options })
+  const client = new BattleClient(watched, { url, playerId, token, ...options })
   await client.connect()
   return client
 }

@@ -142,6 +142,26 @@ test('two tabs are two guests, and a battle goes on after one was loaded anew', 
   await close()
 })
 
+test('the page protects its guest, and claims a stored guest that has no token', async () => {
+  const { open, check, close } = await person()
+  const [ann, bob] = [await open(server.url, 'Ann'), await open(server.url, 'Bob')]
+  const { playerId } = await createGuest(server.url)
+  await bob.evaluate(guest => sessionStorage.setItem('play.player', JSON.stringify(guest)), { playerId, name: 'Bob' })
+  await match(ann, bob)
+  const guests = await Promise.all([ann, bob].map(page => page.evaluate(() => JSON.parse(sessionStorage.getItem('play.player')))))
+  assert.equal(guests[1].playerId, playerId)
+  for (const guest of guests) {
+    assert.ok(guest.token && guest.refreshToken)
+    const stranger = new BattleClient(io, { url: server.url, playerId: guest.playerId })
+    await assert.rejects(stranger.connect(), { code: 'TOKEN_REQUIRED_FOR_REGISTERED_USER' })
+  }
+  await bob.reload()
+  await bob.locator(FREE).first().waitFor()
+  await surrender(bob, ann)
+  check(server.url)
+  await close()
+})
+
 test('a page that is loaded anew while it looks for an opponent goes on looking', async () => {
   const { open, check, close } = await person()
   const [ann, bob] = [await open(server.url, 'Ann'), await open(server.url, 'Bob')]

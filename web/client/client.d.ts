@@ -20,14 +20,27 @@ export type Options = {
      */
     sessionId?: string;
     /**
-     * The access token; guests need none.
+     * The access token. Defaults to the one that this package remembers for the guest.
      */
     token?: string;
+    /**
+     * Lets the client renew `token`.
+     */
+    refreshToken?: string;
+    /**
+     * Whether to claim a guest that has no token, provided that the token can be stored: by a
+     * listener for `tokens`, or in a browser's `localStorage`. Defaults to true.
+     */
+    protect?: boolean;
     /**
      * Whether to request a second node from the server in advance, to fail over to.
      * Defaults to true if only one URL is given.
      */
     assign?: boolean;
+};
+export type Tokens = {
+    token: string;
+    refreshToken?: string;
 };
 export type End = {
     /**
@@ -61,6 +74,10 @@ export type OwnEvents<Rules, Messages> = {
      * The battle is over.
      */
     end: (end: End) => void;
+    /**
+     * The player has new tokens. Store them in place of the old ones.
+     */
+    tokens: (tokens: Tokens) => void;
 };
 export type Events<Rules, Messages> = ServerEventsOf<Rules, Messages> & OwnEvents<Rules, Messages>;
 export type Message = {
@@ -99,11 +116,13 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     state: ViewOf<Rules> | undefined;
     /** The access token. If the server rejects it, replace it and call `connect` again. @type {string | undefined} */
     token: string | undefined;
+    /** The refresh token. Replace it together with `token`. @type {string | undefined} */
+    refreshToken: string | undefined;
     /**
      * @param {typeof Io} io The `io` function of socket.io-client 4.
      * @param {Options} options
      */
-    constructor(io: typeof Io, { url, playerId, sessionId, token, assign }: Options);
+    constructor(io: typeof Io, { url, playerId, sessionId, token, refreshToken, protect, assign }: Options);
     /**
      * Adds a listener for an event. Returns a function that removes it.
      * @template {keyof Events<Rules, Messages>} Name
@@ -152,16 +171,29 @@ export type Deferred<Value> = {
     done: boolean;
 };
 /**
- * Creates a guest player. Without a name, the server generates one.
+ * Creates a guest player. Without a name, the server generates one. The guest cannot be used without its token, so
+ * store the whole result.
  * @param {string} url
  * @param {string} [name] 1 to 30 characters.
- * @returns {Promise<{ playerId: string, name: string, token?: string }>} `token` is set if the server requires one.
+ * @param {{ protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can act as the guest.
+ * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
+ *   the server issued none.
  */
-export declare function createGuest(url: string, name?: string): Promise<{
+export declare function createGuest(url: string, name?: string, options?: {
+    protect?: boolean;
+}): Promise<{
     playerId: string;
     name: string;
     token?: string;
+    refreshToken?: string;
 }>;
+/**
+ * Protects a guest that has no token: from now on, its ID alone is not enough. Store the result.
+ * @param {string} url
+ * @param {string} playerId
+ * @returns {Promise<Tokens>}
+ */
+export declare function claimGuest(url: string, playerId: string): Promise<Tokens>;
 /**
  * Renames a player.
  * @param {string} url

@@ -10,10 +10,15 @@ import { patched } from './delta.js'
  * @property {string} playerId The player's ID.
  * @property {string} [sessionId] Identifies one tab or process of this player. A client that reconnects with the same
  *   session ID resumes its battle.
- * @property {string} [token] The access token; guests need none.
+ * @property {string} [token] The access token. Defaults to the one that this package remembers for the guest.
+ * @property {string} [refreshToken] Lets the client renew `token`.
+ * @property {boolean} [protect] Whether to claim a guest that has no token, provided that the token can be stored: by a
+ *   listener for `tokens`, or in a browser's `localStorage`. Defaults to true.
  * @property {boolean} [assign] Whether to request a second node from the server in advance, to fail over to.
  *   Defaults to true if only one URL is given.
  */
+
+/** @typedef {{ token: string, refreshToken?: string }} Tokens */
 
 /**
  * @typedef {object} End The result of a battle.
@@ -33,6 +38,7 @@ import { patched } from './delta.js'
  * @property {(choices: ChoiceOf<Rules>[]) => void} choose It is this player's turn: pass one of the choices to
  *   `choose`. Emitted again if the opponent's move changes the choices.
  * @property {(end: End) => void} end The battle is over.
+ * @property {(tokens: Tokens) => void} tokens The player has new tokens. Store them in place of the old ones.
  */
 
 /**
@@ -57,6 +63,14 @@ const PACE_MS = 55
 const BURST = 40
 /** The server sends `updateState` every 10 s. Until it has named a second node, the request is repeated after this many. */
 const COUNTS_UNTIL_ASSIGN = 6
+/** Timeout and number of attempts for a request for tokens. */
+const TOKENS_MS = 5_000
+const TOKENS_ATTEMPTS = 3
+/** Number of guests that are remembered in memory and in `localStorage`. The least recently used is forgotten first. */
+const GUESTS_IN_MEMORY_MAX = 10_000
+const GUESTS_STORED_MAX = 200
+const STORAGE_KEY = 'serverv2.guests'
+const STORE_TOKENS = 'Store `token` and `refreshToken` with the player ID, and pass them to BattleClient.'
 
 /** Transient errors. The request is retried with the same request ID. */
 const TEMPORARY = ['BATTLE_OWNER_TEMP_UNAVAILABLE', 'CLUSTER_UNAVAILABLE', 'Failed to add to matchmaking queue', 'RATE_LIMIT_EXCEEDED']
@@ -92,6 +106,9 @@ export class BattleClient {
   state
   /** The access token. If the server rejects it, replace it and call `connect` again. @type {string | undefined} */
   token
+  /** The refresh token. Replace it together with `token`. @type {string | undefined} */
+  refreshToken
+  #protect
   #io
   #urls
   /** Index of the URL in use. */
@@ -140,12 +157,14 @@ export class BattleClient {
    * @param {typeof Io} io The `io` function of socket.io-client 4.
    * @param {Options} options
    */
-  constructor(io, { url, playerId, sessionId = randomId(), token, assign }) {
+  constructor(io, { url, playerId, sessionId = randomId(), token, refreshToken, protect = true, assign }) {
     this.#io = io
     this.#urls = [url].flat()
     this.#given = this.#urls.length
     this.#assign = assign ?? this.#given === 1
     this.token = token
+    this.refreshToken = refreshToken
+    this.#protect = protect
     this.playerId = playerId
     this.sessionId = sessionId
   }
@@ -287,12 +306,48 @@ export class BattleClient {
     if (this.#tokens < 0) await pause(-this.#tokens * PACE_MS)
   }
 
+  /** Brings the tokens up to date before a handshake. If that fails, the handshake reports the cause. @param {string} url */
+  async #updateTokens(url) {
+    const isHeard = Boolean(this.#listeners.get('tokens')?.size)
+    const known = recall(this.playerId)
+    // Another tab may have renewed them, and the server revokes a login whose old refresh token is used again.
+    if (known?.token && (!this.token || known.token === this.token || claimsOf(known.token).iat > claimsOf(this.token).iat)) {
+      if (!this.token && !isHeard && !storage()) warnOfLoss()
+      remember(this.playerId, known)
+      this.#setTokens({ token: known.token, refreshToken: known.refreshToken })
+    }
+    const { token, refreshToken } = this
+    if (!token) {
+      // A token that nobody stores would lock the guest out.
+      if (!this.#protect || known?.isOpen || !(isHeard || storage())) return
+      return this.#setTokens(await claimGuest(url, this.playerId).catch(() => undefined))
+    }
+    const isRemembered = known?.token === token
+    const { iat, exp } = claimsOf(token)
+    // Renewal uses up the refresh token, so it waits for the expiry unless the new one can be stored.
+    const due = isHeard || (isRemembered && storage()) ? (iat + exp) / 2 : exp
+    if (!refreshToken || !(Date.now() / 1_000 >= due)) return
+    const renewed = await requestTokens(url, 'refresh', { refreshToken }).then(tokensOf, () => undefined)
+    if (renewed && isRemembered) remember(this.playerId, renewed)
+    this.#setTokens(renewed)
+  }
+
+  /** @param {Tokens | undefined} tokens */
+  #setTokens(tokens) {
+    if (!tokens) return
+    const isNew = tokens.token !== this.token
+    this.token = tokens.token
+    this.refreshToken = tokens.refreshToken
+    if (isNew) this.#emit('tokens', tokens)
+  }
+
   #open() {
-    const { origin, pathname } = new URL(this.#urls[this.#at])
+    const url = this.#urls[this.#at]
+    const { origin, pathname } = new URL(url)
     const socket = this.#io(origin, {
       path: `${pathname.replace(/\/$/, '')}/socket.io/`,
       query: { playerId: this.playerId, sessionId: this.sessionId },
-      auth: this.token ? { token: this.token } : {},
+      auth: send => void this.#updateTokens(url).finally(() => send(this.token ? { token: this.token } : {})),
       // Polling needs a balancer that sends each request to the same node.
       transports: ['websocket'],
       // It may be another node's turn.
@@ -313,7 +368,8 @@ export class BattleClient {
       if (socket !== this.#socket) return
       // Such words are the server's. This one says that nobody can tell now.
       const refused = /^[A-Z_]+$/.test(message) && message !== 'AUTHENTICATION_ERROR'
-      if (refused) this.#stop(new BattleError('The server refused the connection', message))
+      const advice = message.startsWith('TOKEN_REQUIRED') ? `This player needs a token. ${STORE_TOKENS}` : ''
+      if (refused) this.#stop(new BattleError('The server refused the connection', message, advice))
       else this.#again(socket, message)
     })
     socket.on('disconnect', reason => {
@@ -573,7 +629,7 @@ export class BattleClient {
   }
 
   /**
-   * @template {'connection' | 'end'} Name
+   * @template {'connection' | 'end' | 'tokens'} Name
    * @param {Name} name
    * @param {Parameters<OwnEvents<Rules, Messages>[Name]>} args
    */
@@ -631,23 +687,134 @@ const isObject = value => Object(value) === value && !Array.isArray(value)
 /** @param {number} ms */
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
 
-/** Returns a random ID in the server's format. It is not suitable as a secret. */
+/** Returns a random ID in the server's format. It comes from Web Crypto where that exists, which excludes Node 18. */
 function randomId() {
   const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-'
-  return Array.from({ length: 21 }, () => letters[Math.floor(Math.random() * letters.length)]).join('')
+  const bytes = globalThis.crypto?.getRandomValues(new Uint8Array(21)) ?? new Uint8Array(21).map(() => Math.random() * 256)
+  return Array.from(bytes, byte => letters[byte % letters.length]).join('')
 }
 
 /**
- * Creates a guest player. Without a name, the server generates one.
+ * What this package remembers of its guests, least recently used first: their tokens, the idempotency key of a claim in
+ * progress, or that they were created without protection.
+ * @type {Map<string, Partial<Tokens> & { claimKey?: string, isOpen?: boolean }>}
+ */
+const guests = new Map()
+let hasWarned = false
+
+/** Returns the browser's `localStorage`, if it is available. */
+function storage() {
+  try {
+    return globalThis.window?.localStorage ?? undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** @returns {typeof guests} */
+function storedGuests() {
+  try {
+    return new Map(JSON.parse(storage()?.getItem(STORAGE_KEY) ?? '[]'))
+  } catch {
+    return new Map()
+  }
+}
+
+/** @param {string} playerId */
+const recall = playerId => storedGuests().get(playerId) ?? guests.get(playerId)
+
+/**
+ * @param {string} playerId
+ * @param {NonNullable<ReturnType<typeof recall>>} guest
+ */
+function remember(playerId, guest) {
+  /** @param {typeof guests} all @param {number} max */
+  const put = (all, max) => {
+    all.delete(playerId)
+    all.set(playerId, guest)
+    const [oldest] = all.keys()
+    if (all.size > max) all.delete(oldest)
+    return all
+  }
+  put(guests, GUESTS_IN_MEMORY_MAX)
+  try {
+    storage()?.setItem(STORAGE_KEY, JSON.stringify([...put(storedGuests(), GUESTS_STORED_MAX)]))
+  } catch {
+    warnOfLoss()
+  }
+}
+
+/** Warns once that a guest's token is only in memory. */
+function warnOfLoss() {
+  const text = `this guest's token is only in memory, and the guest cannot connect without it. ${STORE_TOKENS}`
+  if (!hasWarned) console.warn(`serverv2-client: ${text} To do without tokens, pass { protect: false } to createGuest.`)
+  hasWarned = true
+}
+
+/** Returns a token's times of issue and expiry in seconds, or NaN if it is malformed. @param {string} token */
+function claimsOf(token) {
+  try {
+    const { iat, exp } = JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/')))
+    return { iat: Number(iat), exp: Number(exp) }
+  } catch {
+    return { iat: NaN, exp: NaN }
+  }
+}
+
+/** @param {{ accessToken: string, refreshToken: string }} auth @returns {Tokens} */
+const tokensOf = ({ accessToken, refreshToken }) => ({ token: accessToken, refreshToken })
+
+/**
+ * Creates a guest player. Without a name, the server generates one. The guest cannot be used without its token, so
+ * store the whole result.
  * @param {string} url
  * @param {string} [name] 1 to 30 characters.
- * @returns {Promise<{ playerId: string, name: string, token?: string }>} `token` is set if the server requires one.
+ * @param {{ protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can act as the guest.
+ * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
+ *   the server issued none.
  */
-export async function createGuest(url, name) {
-  const { playerId, playerName, auth } = await rest(url, 'POST', 'create-guest')
-  const token = auth?.accessToken
-  if (name) await rename(url, { playerId, name, token })
-  return { playerId, name: name ?? playerName, token }
+export async function createGuest(url, name, options) {
+  const protect = options?.protect ?? true
+  const { playerId, playerName, auth } = await rest(url, 'POST', 'create-guest', protect ? { token: true } : {})
+  const tokens = auth ? tokensOf(auth) : undefined
+  if (tokens || !protect) remember(playerId, tokens ?? { isOpen: true })
+  if (name) await rename(url, { playerId, name })
+  return { playerId, name: name ?? playerName, token: undefined, ...tokens }
+}
+
+/**
+ * Protects a guest that has no token: from now on, its ID alone is not enough. Store the result.
+ * @param {string} url
+ * @param {string} playerId
+ * @returns {Promise<Tokens>}
+ */
+export async function claimGuest(url, playerId) {
+  // A guest can be claimed only once. With the same key, a retry gets the same tokens, even after a reload.
+  const known = recall(playerId)
+  const claimKey = known?.claimKey ?? randomId()
+  remember(playerId, { ...known, claimKey })
+  const tokens = tokensOf((await requestTokens(url, 'claim-guest', { playerId }, claimKey)).auth)
+  remember(playerId, tokens)
+  return tokens
+}
+
+/**
+ * Sends a request for tokens, and repeats it while its outcome is unknown.
+ * @param {string} url
+ * @param {string} route
+ * @param {object} body
+ * @param {string} [key] The idempotency key.
+ */
+async function requestTokens(url, route, body, key) {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await rest(url, 'POST', route, body, key ? { 'idempotency-key': key } : {}, AbortSignal.timeout(TOKENS_MS))
+    } catch (error) {
+      const isUnknown = !(error instanceof BattleError) || /_UNAVAILABLE$|^HTTP (200|5)/.test(error.code)
+      if (!isUnknown || attempt === TOKENS_ATTEMPTS) throw error
+      await pause(RETRY_MS)
+    }
+  }
 }
 
 /**
@@ -655,8 +822,8 @@ export async function createGuest(url, name) {
  * @param {string} url
  * @param {{ playerId: string, name: string, token?: string }} player
  */
-export async function rename(url, { playerId, name, token }) {
-  await rest(url, 'PUT', 'update-player-name', { playerId, name }, token)
+export async function rename(url, { playerId, name, token = recall(playerId)?.token }) {
+  await rest(url, 'PUT', 'update-player-name', { playerId, name }, token ? { authorization: `Bearer ${token}` } : {})
 }
 
 /**
@@ -664,11 +831,11 @@ export async function rename(url, { playerId, name, token }) {
  * @param {string} method
  * @param {string} route
  * @param {object} body
- * @param {string} [token]
+ * @param {Record<string, string>} headers
+ * @param {AbortSignal} [signal]
  */
-async function rest(url, method, route, body = {}, token) {
-  const headers = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) }
-  const request = { method, headers, body: JSON.stringify(body) }
+async function rest(url, method, route, body, headers = {}, signal = undefined) {
+  const request = { method, headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(body), signal }
   const answer = await fetch(`${url.replace(/\/$/, '')}/api/v1/auth/${route}`, request)
   const { success, data, code, message } = await answer.json().catch(() => ({ code: `HTTP ${answer.status}` }))
   if (!success) throw new BattleError(route, code, message)

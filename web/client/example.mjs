@@ -11,8 +11,8 @@ const pet = (/** @type {string} */ species, /** @type {string[]} */ ...skills) =
 
 /** Plays one battle. */
 async function play(/** @type {string} */ name, /** @type {ReturnType<typeof pet>[]} */ team) {
-  const { playerId } = await createGuest(url, name)
-  const client = new BattleClient({ url, playerId })
+  const { playerId, token } = await createGuest(url, name)
+  const client = new BattleClient({ url, playerId, token })
   client.on('choose', choices => client.choose(choices[0]))
   client.on('state', (state, message) => {
     if (message?.type === 'TURN_END') console.log(`${name} after turn ${message.data.turn}:`, lives(state, playerId))

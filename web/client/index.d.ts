@@ -6,7 +6,7 @@ import type { Options } from './client.js';
 import type { BuiltIn } from './game.js';
 export type BattleView = import('./protocol.js').BattleView;
 import { BattleClient as Client } from './client.js';
-export { BattleError, createGuest, rename } from './client.js';
+export { BattleError, claimGuest, createGuest, rename } from './client.js';
 /**
  * A client for one player that connects with the `socket.io-client` package.
  * @template [Rules=BuiltIn] The type of the game's rules, for scripted rules.

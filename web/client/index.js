@@ -6,7 +6,7 @@ import { io } from 'socket.io-client'
 
 import { BattleClient as Client } from './client.js'
 
-export { BattleError, createGuest, rename } from './client.js'
+export { BattleError, claimGuest, createGuest, rename } from './client.js'
 
 /**
  * A client for one player that connects with the `socket.io-client` package.

@@ -6,7 +6,10 @@ import { BattleClient, BattleError, createGuest, rename } from '../web/client/cl
 /** Where the server is; a proxy may have put it below a path. */
 const SERVER = new URL('..', location.href).href
 
-/** @typedef {{ playerId: string, sessionId?: string, name: string, token?: string }} Guest */
+/** @typedef {{ playerId: string, sessionId?: string, name: string, token?: string, refreshToken?: string }} Guest */
+
+/** Errors after which a stored guest is of no use: the server has forgotten it, or does not accept its token. */
+const GUEST_LOST = /^(PLAYER_NOT_FOUND|INVALID_TOKEN|TOKEN_.*|.*_TOKEN_MISMATCH)$/
 
 export class Seat {
   /** @type {BattleClient | undefined} */
@@ -37,12 +40,14 @@ export class Seat {
   async take(name) {
     const known = this.guest
     const guest = known ?? (await createGuest(SERVER, name))
-    if (guest.name !== name) await rename(SERVER, { ...guest, name })
     try {
-      return await this.#connect({ ...guest, name })
+      // Connecting renews the token, so it comes first.
+      const client = await this.#connect(guest)
+      if (guest.name !== name) await rename(SERVER, { playerId: guest.playerId, name, token: client.token })
+      this.#store({ name })
+      return client
     } catch (error) {
-      // The server may have forgotten everybody.
-      if (!known || !(error instanceof BattleError) || error.code !== 'PLAYER_NOT_FOUND') throw error
+      if (!known || !(error instanceof BattleError) || !GUEST_LOST.test(error.code)) throw error
       this.leave()
       return await this.take(name)
     }
@@ -59,10 +64,17 @@ export class Seat {
   async #connect(guest) {
     if (this.client?.playerId !== guest.playerId) {
       this.client = new BattleClient(io, { ...guest, url: SERVER })
+      this.client.on('tokens', tokens => this.#store(tokens))
       this.#attach(this.client)
     }
-    sessionStorage.setItem(this.#key, JSON.stringify({ ...guest, sessionId: this.client.sessionId }))
-    await this.client.connect()
-    return this.client
+    const { client } = this
+    this.#store({ ...guest, sessionId: client.sessionId })
+    await client.connect()
+    return client
+  }
+
+  /** @param {Partial<Guest>} changes */
+  #store(changes) {
+    sessionStorage.setItem(this.#key, JSON.stringify({ ...this.guest, ...changes }))
   }
 }

@@ -57,8 +57,8 @@ after(async () => {
 
 /** A guest who is connected. */
 async function enter(url, connect = io) {
-  const { playerId } = await createGuest(url)
-  const client = new BattleClient(connect, { url, playerId })
+  const { playerId, token } = await createGuest(url)
+  const client = new BattleClient(connect, { url, playerId, token })
   clients.push(client)
   await client.connect()
   return client
