@@ -6,6 +6,7 @@
 //! access`.
 
 mod events;
+mod learn;
 mod operators;
 mod rest;
 
@@ -23,6 +24,7 @@ use crate::harness::relay::SmtpRelay;
 use crate::harness::{Http, Server, guest};
 
 const ADMIN: &str = "admin@game.example";
+const ANN: &str = "ann@game.example";
 const PAGE: &str = "docs/protocol/access.md";
 
 /// A kind of caller, and the player that its requests refer to.
@@ -70,12 +72,16 @@ struct AccessFixture {
 
 impl AccessFixture {
     async fn start() -> Self {
+        Self::start_with(Options::default()).await
+    }
+
+    async fn start_with(options: Options) -> Self {
         let relay = SmtpRelay::start().await;
-        let options = relay.configure(Options::default()).env("JWT_SECRET", SECRET);
+        let options = relay.configure(options).env("JWT_SECRET", SECRET);
         let options = options.env("CLUSTER_ENABLED", "true").env("SOCKET_EVENTS_BURST", "10000");
         let server = options.env("ADMIN_EMAILS", ADMIN).start().await;
         let player = async |email| register(&server, &relay, email).await.0;
-        let (ann, cat) = (player("ann@game.example").await, player("cat@game.example").await);
+        let (ann, cat) = (player(ANN).await, player("cat@game.example").await);
         success_output(&run_cli(&server, &["ban", "player", &cat]).await);
         let console_token = async |command: &[&str]| {
             let output = success_output(&run_cli(&server, command).await);

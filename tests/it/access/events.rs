@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{AccessFixture, AccessTable, Caller, Credential};
 use crate::harness::{Client, ClientBuilder, Http, RawSocket, Server, TestPlayer, team};
 
-async fn events(server: &Server) -> Vec<String> {
+pub(super) async fn events(server: &Server) -> Vec<String> {
     let document = Http::get(server, "/asyncapi.json").send().await.json();
     let operations = document["operations"].as_object().expect("operations").iter();
     let received = operations.filter(|(name, it)| it["action"] == "receive" && *name != "pong");
@@ -49,7 +49,7 @@ async fn no_event_is_handled_after_a_rejected_handshake() {
 
 /// The state that a private room must be in for an event to apply.
 #[derive(Clone, Copy, PartialEq)]
-enum RoomStage {
+pub(super) enum RoomStage {
     /// The second player has switched to spectating, so a seat is free.
     SeatFree,
     Waiting,
@@ -58,7 +58,7 @@ enum RoomStage {
     InBattle,
 }
 
-fn stage(event: &str) -> RoomStage {
+pub(super) fn stage(event: &str) -> RoomStage {
     match event {
         "joinPrivateRoom" | "switchToPlayer" => RoomStage::SeatFree,
         "sendPrivateRoomPeerSignal" => RoomStage::WaitingP2p,
@@ -69,16 +69,16 @@ fn stage(event: &str) -> RoomStage {
 }
 
 /// A private room and its members.
-struct RoomFixture {
-    host: TestPlayer,
-    player: TestPlayer,
-    spectator: TestPlayer,
-    code: Value,
-    battle: Value,
+pub(super) struct RoomFixture {
+    pub(super) host: TestPlayer,
+    pub(super) player: TestPlayer,
+    pub(super) spectator: TestPlayer,
+    pub(super) code: Value,
+    pub(super) battle: Value,
 }
 
 impl RoomFixture {
-    async fn in_stage(server: &Server, stage: RoomStage) -> Self {
+    pub(super) async fn in_stage(server: &Server, stage: RoomStage) -> Self {
         let new = |team| TestPlayer::new(server, team);
         let (host, player, spectator) = tokio::join!(new(0), new(1), new(2));
         let mode = if stage == RoomStage::WaitingP2p { "p2p" } else { "server" };
@@ -109,7 +109,7 @@ impl RoomFixture {
 
     /// Returns a valid payload for the event. A payload that names a player names the host, or a player other than the
     /// sender.
-    fn payload(&self, event: &str, sender: &str) -> Option<Value> {
+    pub(super) fn payload(&self, event: &str, sender: &str) -> Option<Value> {
         let Self { host, player, .. } = self;
         let other = if sender == player.id { &host.id } else { &player.id };
         Some(match event {
@@ -142,7 +142,7 @@ impl RoomFixture {
     }
 
     /// Whether the event has its intended effect for this sender.
-    async fn succeeds(&self, event: &str, sender: &str, client: &Client) -> bool {
+    pub(super) async fn succeeds(&self, event: &str, sender: &str, client: &Client) -> bool {
         if matches!(event, "endAnimation" | "reportAnimationEnd") {
             return self.resumes_clocks(event, client).await;
         }

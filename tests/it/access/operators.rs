@@ -13,13 +13,20 @@ use crate::harness::Http;
 
 const NOBODY_UID: u32 = 65_534;
 
+/// Returns the path and method of each operator route.
+pub(super) fn routes() -> Vec<(String, String)> {
+    let mut found = BTreeSet::new();
+    find_routes(&Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/node/src"), &mut found);
+    Vec::from_iter(found)
+}
+
 /// Collects the operator routes. No API document lists them, so this scans the sources under the directory for
 /// `.route("/v1/…", method(…))`.
-fn routes(dir: &Path, found: &mut BTreeSet<(String, String)>) {
+fn find_routes(dir: &Path, found: &mut BTreeSet<(String, String)>) {
     for entry in fs::read_dir(dir).expect("read the sources") {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
-            routes(&path, found);
+            find_routes(&path, found);
             continue;
         }
         let text: String =
@@ -68,9 +75,7 @@ async fn operator_route_access_matches_the_docs() {
     for path in [server.dir(), &socket] {
         fs::set_permissions(path, Permissions::from_mode(0o777)).expect("the test owns the path");
     }
-    let mut found = BTreeSet::new();
-    routes(&Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/node/src"), &mut found);
-    let mut found = Vec::from_iter(found);
+    let mut found = routes();
     found.sort_by_key(|(route, _)| route == "/v1/drain");
 
     let names = callers.iter().map(|caller| caller.name);

@@ -6,6 +6,20 @@ use serde_json::{Value, json};
 use super::{AccessFixture, AccessTable, Caller};
 use crate::harness::{Http, Server};
 
+/// Returns the path and method of each route.
+pub(super) async fn routes(server: &Server) -> Vec<(String, Method)> {
+    let document: Value = Http::get(server, "/api-docs.json").send().await.json();
+    let mut routes = Vec::new();
+    for (path, operations) in document["paths"].as_object().expect("the document has paths") {
+        for method in [Method::GET, Method::POST, Method::PUT, Method::PATCH, Method::DELETE] {
+            if operations.get(method.as_str().to_lowercase()).is_some() {
+                routes.push((path.clone(), method));
+            }
+        }
+    }
+    routes
+}
+
 async fn is_allowed(server: &Server, method: &Method, route: &str, caller: &Caller) -> bool {
     let path = route
         .replace("{otherId}", "AAAAAAAAAAAAAAAAAAAAA")
@@ -34,24 +48,13 @@ async fn is_allowed(server: &Server, method: &Method, route: &str, caller: &Call
 #[tokio::test]
 async fn rest_route_access_matches_the_docs() {
     let AccessFixture { server, callers, _relay } = AccessFixture::start().await;
-    let document: Value = Http::get(&server, "/api-docs.json").send().await.json();
-    let paths = document["paths"].as_object().expect("the document has paths");
     let mut table = AccessTable::new("Route", callers.iter().map(|caller| caller.name));
     // Try the routes that unbind or erase the caller's own account last.
-    let mut paths: Vec<_> = paths.iter().collect();
-    paths.sort_by_key(|(path, _)| (path.ends_with("/data"), path.ends_with("/unbind")));
-    for (path, operations) in paths {
-        for method in [Method::GET, Method::POST, Method::PUT, Method::PATCH, Method::DELETE] {
-            if operations.get(method.as_str().to_lowercase()).is_none() {
-                continue;
-            }
-            for caller in &callers {
-                table.record(
-                    path,
-                    method.as_str(),
-                    is_allowed(&server, &method, path, caller).await,
-                );
-            }
+    let mut routes = routes(&server).await;
+    routes.sort_by_key(|(path, _)| (path.ends_with("/data"), path.ends_with("/unbind")));
+    for (path, method) in &routes {
+        for caller in &callers {
+            table.record(path, method.as_str(), is_allowed(&server, method, path, caller).await);
         }
     }
     table.assert_matches_docs();
