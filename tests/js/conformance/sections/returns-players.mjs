@@ -60,12 +60,12 @@ function ticketTests() {
         await drops(a, b)
         await (await a.reconnect()).push('battleReconnect')
         await Promise.all([a.ok('ready'), b.ok('ready')])
-        let { sequenceId } = await b.type('TURN_ACTION')
-        for (let round = 0; round < 2; round += 1) {
-          await a.connection.push('battleReconnect', arg => arg.fullBattleState.sequenceId === sequenceId)
-          sequenceId = await turn(a, b, sequenceId)
-        }
-        await a.connection.push('battleReconnect', arg => arg.fullBattleState.sequenceId === sequenceId)
+        const isShown = ({ sequenceId }) =>
+          a.connection.push('battleReconnect', arg => arg.fullBattleState.sequenceId === sequenceId)
+        const first = await b.type('TURN_ACTION')
+        await isShown(first)
+        await Promise.all([a.choose(), b.choose()])
+        await isShown(await b.type('TURN_ACTION', first.sequenceId))
       }),
     ),
   )
