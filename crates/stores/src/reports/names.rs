@@ -101,7 +101,9 @@ impl LocalNames {
             if let Ok(Reply::Player(player) | Reply::Issued(Issued { player, .. })) =
                 &applied.outcome
             {
-                let name = Some(lower(&player.name));
+                // The reply to a repeated request has the name that the player had when it was first sent.
+                let now = self.cluster.read(|_, records| records.player(player.id)).value;
+                let name = Some(lower(now.as_ref().map_or("", |now| &*now.name)));
                 self.state.lock().change(player.id, |recent| recent.name = name);
             }
         }
@@ -159,20 +161,44 @@ impl LocalNames {
         term: &str,
         limit: usize,
     ) -> Result<Vec<PlayerId>, NameSearchError> {
-        // Wait for the index to catch up, so that every acknowledged player is found.
-        let index = self.cluster.read(|_, _| ()).index;
-        let mut processed = self.processed.subscribe();
-        let caught_up = processed.wait_for(|processed| *processed >= index);
-        tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await.map_err(|_| NameSearchError)?.ok();
-        let (index, recent) = match self.current().await {
-            Ok(current) => current,
-            // The index was invalidated while it was being built.
-            Err(NameSearchError) => self.current().await?,
-        };
+        let (index, recent) = self.caught_up().await?;
         let term = lower(term);
         // A million names take a few milliseconds, too long for a thread that serves sockets.
         let searching = tokio::task::spawn_blocking(move || index.search(&recent, &term, limit));
         searching.await.map_err(|_| NameSearchError)
+    }
+
+    /// Returns up to `limit` players who have exactly this name.
+    pub(crate) async fn named(
+        &self,
+        name: &str,
+        limit: usize,
+    ) -> Result<Vec<PlayerId>, NameSearchError> {
+        let (index, recent) = self.caught_up().await?;
+        let (cluster, name) = (self.cluster.clone(), name.to_owned());
+        let searching = tokio::task::spawn_blocking(move || {
+            // The index ignores letter case, so the accounts decide.
+            let has_name = |id: &PlayerId| {
+                let account = cluster.read(|_, records| records.player(*id)).value;
+                account.is_some_and(|account| *account.name == *name)
+            };
+            let similar = index.named(&recent, &lower(&name));
+            similar.into_iter().filter(has_name).take(limit).collect::<Vec<_>>()
+        });
+        searching.await.map_err(|_| NameSearchError)
+    }
+
+    /// Returns the index and the overlay once they include every entry that this node has applied.
+    async fn caught_up(&self) -> Result<(Arc<NameIndex>, NameChanges), NameSearchError> {
+        let index = self.cluster.read(|_, _| ()).index;
+        let mut processed = self.processed.subscribe();
+        let caught_up = processed.wait_for(|processed| *processed >= index);
+        tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await.map_err(|_| NameSearchError)?.ok();
+        match self.current().await {
+            Ok(current) => Ok(current),
+            // The index was invalidated while it was being built.
+            Err(NameSearchError) => self.current().await,
+        }
     }
 
     /// Returns the index and the overlay, building or rebuilding the index if needed.

@@ -124,6 +124,20 @@ impl NameIndex {
         best.into_sorted_vec().into_iter().map(|(_, _, player)| player).collect()
     }
 
+    /// Returns all players whose whole name is `name`.
+    pub(super) fn named(
+        &self,
+        recent: &BTreeMap<PlayerId, NameChange>,
+        name: &str,
+    ) -> Vec<PlayerId> {
+        let indexed = (0..self.ids.len()).filter(|at| self.name(*at) == name.as_bytes());
+        let unchanged = indexed
+            .map(|at| self.ids[at])
+            .filter(|id| recent.get(id).is_none_or(|change| change.name.is_none()));
+        let changed = recent.iter().filter(|(_, change)| change.name.as_deref() == Some(name));
+        unchanged.chain(changed.map(|(id, _)| *id)).collect()
+    }
+
     fn set_last_rank(&mut self, rank: SearchRank) {
         if let Some(last) = self.ranks.last_mut() {
             *last = rank;
@@ -189,6 +203,9 @@ mod tests {
         ]);
         let found = index.search(&recent, "fox", 9);
         assert_eq!(names(&found), ["f", "d", "z", "a"]);
+        for (name, ids) in [("fox", &[][..]), ("dog", &["b"][..]), ("fox too", &["d"][..])] {
+            assert_eq!(names(&index.named(&recent, name)), ids, "{name}");
+        }
         let merged = index.merged_with(&recent);
         assert_eq!(merged.search(&BTreeMap::new(), "fox", 9), found);
         assert_eq!(names(&merged.search(&BTreeMap::new(), "dog", 9)), ["b"]);
