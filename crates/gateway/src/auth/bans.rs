@@ -48,6 +48,29 @@ pub struct BanRequest {
     pub by: String,
 }
 
+impl BanRequest {
+    /// Returns the active ban that this one would replace, if that ban would have lasted longer.
+    pub async fn shortens(&self, cluster: &Cluster) -> Result<Option<BanRow>, ProposeError> {
+        let Some(until) = self.duration.map(expiry) else { return Ok(None) };
+        let longer = active(cluster, self.target).await?;
+        let longer = longer.filter(|ban| ban.until.is_none_or(|end| end > until));
+        Ok(longer.map(|ban| BanRow::new(self.target, &ban, None)))
+    }
+}
+
+/// Returns the end of a ban that starts now.
+fn expiry(duration: Duration) -> WallTime {
+    let ms = u64::try_from(duration.min(BAN_DURATION_MAX).as_millis()).unwrap_or(u64::MAX);
+    WallTime(random::wall_ms().saturating_add(ms))
+}
+
+/// Returns the active ban of exactly this player or network, even if it was just issued through another node.
+async fn active(cluster: &Cluster, target: BanTarget) -> Result<Option<Ban>, ProposeError> {
+    let now = WallTime(random::wall_ms());
+    let read = cluster.read_linearizable(|_, records| BansView::new(records).get(target, now));
+    Ok(read.await?.value)
+}
+
 /// Error returned when a ban is not applied.
 #[derive(Debug, thiserror::Error)]
 pub enum BanError {
@@ -91,21 +114,30 @@ pub async fn put(cluster: &Cluster, order: BanRequest) -> Result<u32, BanError> 
     if reason.len() > BAN_TEXT_BYTES_MAX || by.len() > BAN_TEXT_BYTES_MAX {
         return Err(BanError::TooLong);
     }
-    let until = duration.map(|duration| {
-        let ms = u64::try_from(duration.min(BAN_DURATION_MAX).as_millis()).unwrap_or(u64::MAX);
-        WallTime(random::wall_ms().saturating_add(ms))
-    });
+    let until = duration.map(expiry);
     let ban = PutBan { target, until, reason: reason.into(), by: by.into() };
     Ok(cluster.propose(ban, None).await?.reply.sessions)
 }
 
 /// Lifts a ban. Returns whether the player or network was banned.
 pub async fn lift(cluster: &Cluster, target: BanTarget) -> Result<bool, ProposeError> {
-    let now = WallTime(random::wall_ms());
-    let was_banned =
-        cluster.read(|_, records| BansView::new(records).get(target, now).is_some()).value;
+    let was_banned = active(cluster, target).await?.is_some();
     cluster.propose(LiftBan { target }, None).await?;
     Ok(was_banned)
+}
+
+/// Returns the smallest banned network that contains all of this one.
+pub fn covering(cluster: &Cluster, network: Network) -> Option<Network> {
+    let (text, now) = (network.to_string(), WallTime(random::wall_ms()));
+    let address = text.split('/').next()?;
+    let prefixes = (0..=network.family_and_prefix().1).rev();
+    let wider: Vec<Network> =
+        prefixes.filter_map(|bits| format!("{address}/{bits}").parse().ok()).collect();
+    let found = cluster.read(|_, records| {
+        let view = BansView::new(records);
+        wider.into_iter().find(|wider| view.get(BanTarget::Network(*wider), now).is_some())
+    });
+    found.value
 }
 
 /// A page of active bans.

@@ -7,16 +7,23 @@ use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
 use serverv2_gateway::announce::{AnnounceError, Announcement, NoticeReach, To};
 use serverv2_machine::limits::BLOCKS_MAX;
-use serverv2_machine::{AbortBattle, BlockPlayer, NodeId, Rejection, RoomId};
+use serverv2_machine::{
+    AbortBattle, BlockPlayer, BlocksView, NodeId, PlayerId, RatingsView, Rejection, ReportsView,
+    RoomId,
+};
 use serverv2_raft::{MembershipChange, ProposeError};
+use tokio::time::{Instant, sleep};
 use tracing::info;
 
-use super::players::account;
+use super::players::resolve::{self, Reference, account, catch_up, is_connected, label};
 use super::{Operator, OperatorError, OperatorState};
-use crate::rest::{self, ErasePlayerError, Receipt};
+use crate::rest::{self, App, ErasePlayerError, Receipt};
 
 /// Timeout for a leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for a player's sessions to close, if not every node has confirmed the request.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of attempts to close a room whose players keep submitting inputs.
 const CLOSE_ATTEMPTS: usize = 50;
 
@@ -99,11 +106,28 @@ pub(super) async fn kick(
     player: &str,
 ) -> Result<ActionResult, OperatorError> {
     let player = account(&state.app, player).await?;
+    let (name, was_connected) = (label(&player), is_connected(&state.app, player.id));
+    // Sent in any case, because a socket is open shortly before its session is committed.
     let reach = state.app.announcer.disconnect(player.id).await;
     let NoticeReach { nodes, total } = reach.map_err(|error| announce_error(&error))?;
-    let (name, id) = (player.name.escape_debug(), player.id);
-    Ok(state
-        .record_action(by, format!("{name} ({id}) was disconnected on {nodes} of {total} nodes")))
+    if !was_connected {
+        return Err(not_connected(&name));
+    }
+    let started = Instant::now();
+    while nodes < total && is_connected(&state.app, player.id) {
+        if started.elapsed() > DISCONNECT_TIMEOUT {
+            let text = format!(
+                "{name} may still be connected, because the request reached only {nodes} of {total} nodes: try again"
+            );
+            return Err(OperatorError::retryable("NODE_AWAY", text));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok(state.record_action(by, format!("{name} was disconnected on {nodes} of {total} nodes")))
+}
+
+fn not_connected(name: &str) -> OperatorError {
+    OperatorError::not_found("PLAYER_OFFLINE", format!("{name} is not connected"))
 }
 
 /// Blocks or unblocks another player on a player's behalf. Blocked players are not matched with each other.
@@ -114,10 +138,23 @@ pub(super) async fn block(
     OtherPlayer { other }: &OtherPlayer,
     blocked: bool,
 ) -> Result<ActionResult, OperatorError> {
-    let (player, other) = (account(&state.app, player).await?, account(&state.app, other).await?);
+    let (app, player) = (&*state.app, account(&state.app, player).await?);
+    let blocks = app.cluster.read(|_, records| BlocksView::new(records).list(player.id)).value;
+    // A block can outlast the account of the blocked player.
+    let other = resolve::player(app, other, |id| !blocked && blocks.contains(&id)).await?;
     if player.id == other.id {
         return Err(OperatorError::new("SAME_PLAYER", "a player cannot block themselves"));
     }
+    let (name, other_name) = (label(&player), other.label());
+    let message = match (blocks.contains(&other.id), blocked) {
+        (false, true) => format!("{name} has blocked {other_name}: they will no longer be matched"),
+        (true, true) => format!("{name} had already blocked {other_name}"),
+        (true, false) => format!("{name} no longer blocks {other_name}"),
+        (false, false) => {
+            let text = format!("{name} has not blocked {other_name}");
+            return Err(OperatorError::new("NOT_BLOCKED", text));
+        }
+    };
     let command = BlockPlayer { by: player.id, target: other.id, blocked };
     state.app.cluster.propose(command, None).await.map_err(|error| match error {
         ProposeError::Rejected(full @ Rejection::BlocksFull) => {
@@ -130,12 +167,6 @@ pub(super) async fn block(
         }
         other => OperatorError::proposal(&other),
     })?;
-    let [player, other] =
-        [&player, &other].map(|it| format!("{} ({})", it.name.escape_debug(), it.id));
-    let message = match blocked {
-        true => format!("{player} has blocked {other}: they will no longer be matched"),
-        false => format!("{player} no longer blocks {other}"),
-    };
     Ok(state.record_action(by, message))
 }
 
@@ -155,8 +186,9 @@ pub(super) async fn export_data(
     player: &str,
 ) -> Result<Response, OperatorError> {
     let player = account(&state.app, player).await?;
-    state.record_action(by, format!("the data of player {} was exported", player.id));
+    let id = player.id;
     let body = rest::export(state.app.clone(), player).await?;
+    state.record_action(by, format!("the data of player {id} was exported"));
     Ok(([(CONTENT_TYPE, "application/json")], body).into_response())
 }
 
@@ -166,11 +198,7 @@ pub(super) async fn erase(
     by: &Operator,
     player: &str,
 ) -> Result<EraseResult, OperatorError> {
-    let id = match player.parse() {
-        // An id is accepted without an account, so that an interrupted erasure can be resumed.
-        Ok(id) => id,
-        Err(_) => account(&state.app, player).await?.id,
-    };
+    let id = player_to_erase(&state.app, player).await?;
     let receipt = rest::erase(&state.app, id).await.map_err(|error| match error {
         ErasePlayerError::BattleRunning => {
             OperatorError::retryable("BATTLE_RUNS", error.to_string())
@@ -188,6 +216,33 @@ pub(super) async fn erase(
     let ActionResult { message } =
         state.record_action(by, format!("player {id} was erased{battles}"));
     Ok(EraseResult { message, receipt })
+}
+
+/// Resolves the player to erase. An id needs no account if the cluster has data about it, as after an interrupted
+/// erasure or a restore. An erasure by id also starts while the database is down, so that the player is locked out.
+async fn player_to_erase(app: &App, text: &str) -> Result<PlayerId, OperatorError> {
+    let error = match resolve::player(app, text, |id| has_data(app, id)).await {
+        Ok(player) => return Ok(player.id),
+        Err(error) => error,
+    };
+    let is_database_down = error.retryable && app.reports.database.is_some();
+    let Reference { id, name } = Reference::parse(text);
+    id.filter(|id| is_database_down && (name.is_none() || has_data(app, *id))).ok_or(error)
+}
+
+/// Returns whether the state machine has anything that an erasure of this player would remove.
+fn has_data(app: &App, player: PlayerId) -> bool {
+    let read = app.cluster.read(|machine, records| {
+        let reports = ReportsView::new(records);
+        machine.sessions_of(player).next().is_some()
+            || machine.logins_of(player).next().is_some()
+            || machine.live_rooms_of(player).next().is_some()
+            || reports.count_of(player) > 0
+            || reports.has_unwritten(player)
+            || !RatingsView::new(records).for_player(player).is_empty()
+            || !BlocksView::new(records).list(player).is_empty()
+    });
+    read.value && !player.is_erased()
 }
 
 /// Aborts a battle without a winner.
@@ -237,7 +292,16 @@ pub(super) async fn announce(
         );
         return Err(OperatorError::new("EVENT_NOT_ALLOWED", text));
     }
+    catch_up(&state.app).await;
+    let exists = |room| state.app.cluster.read(|machine, _| machine.room(room).is_some()).value;
     let recipients = match to {
+        To::Player(player) if !is_connected(&state.app, player) => {
+            return Err(not_connected(&format!("player {player}")));
+        }
+        To::Room(room) if !exists(room) => {
+            let text = format!("there is no room {room}");
+            return Err(OperatorError::not_found("ROOM_UNKNOWN", text));
+        }
         To::All => "all players".to_owned(),
         To::Player(player) => format!("player {player}"),
         To::Room(room) => format!("room {room}"),

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serverv2_gateway::auth::bans::{self, BanError, BanRequest, Bans};
+use serverv2_gateway::auth::bans::{self, BanError, BanRequest, BanRow, Bans};
 use serverv2_machine::{BanTarget, Network, PlayerId};
 
 use super::actions::ActionResult;
-use super::players::account;
+use super::players::resolve;
 use super::{Operator, OperatorError, OperatorState, ROWS_MAX};
 use crate::rest::App;
 
@@ -33,22 +33,22 @@ pub struct PutBanRequest {
     /// Duration of the ban. Until it is lifted if absent.
     #[serde(default)]
     pub seconds: Option<u64>,
+    /// Whether to fail with `BAN_IS_LONGER` instead of shortening an existing ban, so that the operator can be asked.
+    #[serde(default, rename = "keepLonger")]
+    pub keep_longer: bool,
 }
 
 impl BanSubject {
-    /// Resolves the target, and returns it with its display name.
-    async fn resolve(&self, app: &App) -> Result<(BanTarget, String), OperatorError> {
+    /// Resolves the target, and returns it with its display name. An id needs no account if `applies` returns true.
+    async fn resolve(
+        &self,
+        app: &App,
+        applies: impl Fn(PlayerId) -> bool,
+    ) -> Result<(BanTarget, String), OperatorError> {
         match self {
             Self { player: Some(player), network: None } => {
-                // A player whose account no longer exists may still be banned.
-                if let (Ok(id), Ok(None)) =
-                    (player.parse::<PlayerId>(), account_exists(app, player).await)
-                {
-                    return Ok((BanTarget::Player(id), player.clone()));
-                }
-                let player = account(app, player).await?;
-                let name = format!("{} ({})", player.name.escape_debug(), player.id);
-                Ok((BanTarget::Player(player.id), name))
+                let player = resolve::player(app, player, applies).await?;
+                Ok((BanTarget::Player(player.id), player.label()))
             }
             Self { player: None, network: Some(network) } => {
                 let network: Network = network.parse().map_err(|error| {
@@ -61,11 +61,6 @@ impl BanSubject {
     }
 }
 
-async fn account_exists(app: &App, id: &str) -> Result<Option<()>, OperatorError> {
-    let Ok(id) = id.parse() else { return Ok(Some(())) };
-    Ok(app.records.player(id).await?.map(drop))
-}
-
 /// Lists the active bans, starting after `after` if it is set.
 pub(super) async fn list(app: &App, after: &BanSubject) -> Result<Bans, OperatorError> {
     let after = match after {
@@ -73,7 +68,7 @@ pub(super) async fn list(app: &App, after: &BanSubject) -> Result<Bans, Operator
         BanSubject { player: Some(id), .. } if let Ok(id) = id.parse() => {
             Some(BanTarget::Player(id))
         }
-        named => Some(named.resolve(app).await?.0),
+        named => Some(named.resolve(app, |_| false).await?.0),
     };
     Ok(bans::list(&app.cluster, &*app.records, after, ROWS_MAX).await)
 }
@@ -83,10 +78,17 @@ pub(super) async fn put(
     by: &Operator,
     body: PutBanRequest,
 ) -> Result<ActionResult, OperatorError> {
-    let PutBanRequest { subject: target, reason, seconds } = body;
-    let (target, name) = target.resolve(&state.app).await?;
+    let PutBanRequest { subject: target, reason, seconds, keep_longer } = body;
+    let (target, name) = target.resolve(&state.app, |_| false).await?;
     let duration = seconds.map(Duration::from_secs);
     let request = BanRequest { target, duration, reason, by: by.0.to_string() };
+    let longer = request.shortens(&state.app.cluster).await;
+    let longer = longer.map_err(|error| OperatorError::proposal(&error))?.as_ref().map(describe);
+    if keep_longer && let Some(longer) = &longer {
+        let text =
+            format!("{name} already has a longer ban, which this one would replace: {longer}");
+        return Err(OperatorError::new("BAN_IS_LONGER", text));
+    }
     let closed = bans::put(&state.app.cluster, request).await.map_err(to_operator_error)?;
     let sessions = match closed {
         0 => "no connections were open".to_owned(),
@@ -94,7 +96,21 @@ pub(super) async fn put(
         closed => format!("{closed} connections were closed"),
     };
     let duration = seconds.map_or_else(|| " until the ban is lifted".to_owned(), format_duration);
-    Ok(state.record_action(by, format!("{name} is banned{duration}; {sessions}")))
+    let shortened =
+        longer.map(|longer| format!("; this shortens and replaces an earlier ban: {longer}"));
+    let shortened = shortened.unwrap_or_default();
+    Ok(state.record_action(by, format!("{name} is banned{duration}; {sessions}{shortened}")))
+}
+
+/// Returns the end, issuer and reason of a ban.
+fn describe(BanRow { until, by, reason, .. }: &BanRow) -> String {
+    let end =
+        until.as_ref().map_or_else(|| "permanent".to_owned(), |until| format!("until {until}"));
+    if reason.is_empty() {
+        format!("{end}, by {by}")
+    } else {
+        format!("{end}, by {by}, for {reason:?}")
+    }
 }
 
 fn format_duration(seconds: u64) -> String {
@@ -110,12 +126,30 @@ pub(super) async fn lift(
     by: &Operator,
     subject: &BanSubject,
 ) -> Result<ActionResult, OperatorError> {
-    let (subject, name) = subject.resolve(&state.app).await?;
-    let lifted = bans::lift(&state.app.cluster, subject).await;
-    if !lifted.map_err(|error| to_operator_error(BanError::Proposal(error)))? {
-        return Err(OperatorError::new("NOT_BANNED", format!("{name} is not banned")));
+    let cluster = &state.app.cluster;
+    // A ban outlasts the account of an erased player.
+    let is_banned = |id| bans::find(cluster, Some(id), None).is_some();
+    let (subject, name) = subject.resolve(&state.app, is_banned).await?;
+    let lifted = bans::lift(cluster, subject).await;
+    let was_banned = lifted.map_err(|error| to_operator_error(BanError::Proposal(error)))?;
+    let wider = match subject {
+        BanTarget::Network(network) => bans::covering(cluster, network),
+        BanTarget::Player(_) => None,
+    };
+    let message = match (was_banned, wider) {
+        (true, None) => format!("{name} is no longer banned"),
+        (true, Some(wider)) => {
+            format!("the ban on {name} was lifted, but the ban on {wider} still covers it")
+        }
+        (false, None) => format!("{name} is not banned"),
+        (false, Some(wider)) => {
+            format!("{name} has no ban of its own, but the ban on {wider} covers it")
+        }
+    };
+    if !was_banned {
+        return Err(OperatorError::new("NOT_BANNED", message));
     }
-    Ok(state.record_action(by, format!("{name} is no longer banned")))
+    Ok(state.record_action(by, message))
 }
 
 fn to_operator_error(error: BanError) -> OperatorError {

@@ -13,9 +13,9 @@ pub struct OperatorError {
     /// Always `false`, as in the error responses of `/api/v1/auth`.
     success: bool,
     /// Human-readable message.
-    pub(crate) message: String,
+    pub message: String,
     /// Stable, machine-readable code.
-    pub(crate) code: String,
+    pub code: String,
     /// Whether the same command may succeed later.
     pub(crate) retryable: bool,
     /// HTTP status, if it is not the default 409 or 503.

@@ -1,19 +1,20 @@
 //! Operator routes for players: their connections, addresses and activity.
 
+pub(super) mod resolve;
+
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
 use serverv2_base::text::time::zulu;
 use serverv2_gateway::auth::bans::BanRow;
-use serverv2_machine::{BanTarget, BansView, BlocksView, Player, PlayerId, WallTime};
+use serverv2_machine::{BanTarget, BansView, BlocksView, PlayerId, WallTime};
 use serverv2_stores::reports::{PlayerReport, RankedRating};
 
+pub(super) use self::resolve::account;
 use super::{ListQuery, OperatorError};
 use crate::rest::App;
 
 /// Number of battles shown per player.
 const BATTLES_SHOWN: usize = 10;
-/// Maximum number of players listed in the error for an ambiguous name.
-const SAME_NAME_SHOWN: usize = 10;
 
 /// A list of connected players, or of players that match a search.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -153,12 +154,7 @@ pub(super) async fn list(app: &App, params: &ListQuery) -> Result<PlayerList, Op
 
 async fn find(app: &App, term: &str, limit: usize) -> Result<PlayerList, OperatorError> {
     let found = app.reports.store.search(term, limit).await?;
-    let is_online = |id: &str| {
-        let id = id.parse::<PlayerId>();
-        id.is_ok_and(|id| {
-            app.cluster.read(|machine, _| machine.sessions_of(id).next().is_some()).value
-        })
-    };
+    let is_online = |id: &str| id.parse().is_ok_and(|id| resolve::is_connected(app, id));
     let players: Vec<_> = found
         .into_iter()
         .map(|player| PlayerSummary {
@@ -170,38 +166,6 @@ async fn find(app: &App, term: &str, limit: usize) -> Result<PlayerList, Operato
         })
         .collect();
     Ok(PlayerList { total: players.len(), players })
-}
-
-/// Finds an account by id or unique name.
-pub(super) async fn account(app: &App, id_or_name: &str) -> Result<Player, OperatorError> {
-    let unknown = || {
-        OperatorError::not_found(
-            "PLAYER_UNKNOWN",
-            format!("no player has the id or name {id_or_name:?}"),
-        )
-    };
-    if let Ok(id) = id_or_name.parse::<PlayerId>()
-        && let Some(player) = app.records.player(id).await?
-    {
-        return Ok(player);
-    }
-    let found = app.reports.store.search(id_or_name, SAME_NAME_SHOWN + 1).await?;
-    let same_name: Vec<_> = found.iter().filter(|player| player.name == id_or_name).collect();
-    match same_name.as_slice() {
-        [] => Err(unknown()),
-        [one] => {
-            let id = one.id.parse().map_err(|_| unknown())?;
-            app.records.player(id).await?.ok_or_else(unknown)
-        }
-        several => {
-            let ids: Vec<&str> = several.iter().map(|player| &*player.id).collect();
-            let text = format!(
-                "several players have the name {id_or_name:?}. Specify one by id, such as {}",
-                ids[..ids.len().min(SAME_NAME_SHOWN)].join(", ")
-            );
-            Err(OperatorError::new("PLAYER_AMBIGUOUS", text))
-        }
-    }
 }
 
 /// Returns the details of a player.

@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serverv2_battle::schema::NanoIdText;
-use serverv2_gateway::auth::bans::{self, BanError, BanRequest, Bans};
+use serverv2_gateway::auth::bans::{self, BanError, BanRequest, BanRow, Bans};
 use serverv2_gateway::net::client;
 use serverv2_machine::{BanTarget, Network, PlayerId};
 use utoipa::{IntoParams, ToSchema};
@@ -115,12 +115,15 @@ async fn list(
 struct BanResult {
     /// Number of sessions that the ban ended.
     ended_sessions: u32,
+    /// The earlier ban that this one replaced, if it would have lasted longer. Otherwise null.
+    #[schema(required = true)]
+    shortened_ban: Option<BanRow>,
 }
 
 /// Ban a player or a network.
 ///
 /// Admins only. Affected players are disconnected from every node, lose their battles, and cannot connect until the ban
-/// ends. Replaces an earlier ban of the same player or network.
+/// ends. Replaces an earlier ban of the same player or network, and returns it if it would have lasted longer.
 #[utoipa::path(
     post, path = "/api/v1/bans", operation_id = "ban", tag = "Operation",
     request_body = BanForm,
@@ -172,9 +175,14 @@ async fn ban(
     }
     let duration = seconds.map(Duration::from_secs);
     let order = BanRequest { target, duration, reason, by: format!("admin {admin}") };
+    let longer = order.shortens(&app.cluster).await;
+    let shortened_ban = longer.map_err(|error| to_api_error(BanError::Proposal(error)))?;
     let ended_sessions = bans::put(&app.cluster, order).await.map_err(to_api_error)?;
-    tracing::info!(operator = %admin, sessions = ended_sessions, "{target} was banned");
-    Ok(Success::response(Some("封禁成功"), BanResult { ended_sessions }))
+    let shortened = shortened_ban.is_some();
+    tracing::info!(operator = %admin, sessions = ended_sessions, shortened, "{target} was banned");
+    let message =
+        if shortened { "封禁成功，原有的封禁已被缩短" } else { "封禁成功" };
+    Ok(Success::response(Some(message), BanResult { ended_sessions, shortened_ban }))
 }
 
 /// Whether a ban existed.
@@ -214,8 +222,11 @@ async fn lift(
     let subject = from_query(subject)?.parse_required()?;
     let lifted = bans::lift(&app.cluster, subject).await;
     let was_banned = lifted.map_err(|error| to_api_error(BanError::Proposal(error)))?;
-    tracing::info!(operator = %admin, "the ban of {subject} was lifted");
-    Ok(Success::response(Some("已解除封禁"), Lifted { was_banned }))
+    if was_banned {
+        tracing::info!(operator = %admin, "the ban of {subject} was lifted");
+    }
+    let message = if was_banned { "已解除封禁" } else { "没有该封禁" };
+    Ok(Success::response(Some(message), Lifted { was_banned }))
 }
 
 fn from_query(

@@ -1,0 +1,148 @@
+//! Resolves an operator's reference to exactly one player. Every route that takes a player uses this module.
+//!
+//! Players choose their names, so a name can look like an id, or be another player's id. A reference is therefore
+//! looked up as both, and neither takes precedence. `id:` or `name:` in front of it selects one of the two, so that no
+//! choice of name puts a player out of reach. Names must match exactly, including letter case.
+
+use std::time::Duration;
+
+use serverv2_base::text::time::zulu;
+use serverv2_machine::{Player, PlayerId};
+use tokio::time::timeout;
+
+use crate::operator::OperatorError;
+use crate::rest::App;
+
+/// Maximum number of candidates listed in the error for an ambiguous reference.
+const CANDIDATES_SHOWN: usize = 10;
+/// Timeout for catching up with the leader. After it, this node's state is used, so that queries work without a quorum.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The possible meanings of a reference.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::operator) struct Reference<'a> {
+    pub(in crate::operator) id: Option<PlayerId>,
+    pub(in crate::operator) name: Option<&'a str>,
+}
+
+impl<'a> Reference<'a> {
+    pub(in crate::operator) fn parse(text: &'a str) -> Self {
+        match text.split_once(':') {
+            Some(("id", id)) => Self { id: id.parse().ok(), name: None },
+            Some(("name", name)) => Self { id: None, name: Some(name) },
+            _ => Self { id: text.parse().ok(), name: Some(text) },
+        }
+    }
+}
+
+/// A player, whose account may no longer exist.
+pub(in crate::operator) struct Resolved {
+    pub(in crate::operator) id: PlayerId,
+    account: Option<Player>,
+}
+
+impl Resolved {
+    /// Returns the name and the id, for messages.
+    pub(in crate::operator) fn label(&self) -> String {
+        self.account.as_ref().map_or_else(|| self.id.to_string(), label)
+    }
+}
+
+/// Returns a player's name and id, for messages.
+pub(in crate::operator) fn label(player: &Player) -> String {
+    format!("{} ({})", player.name.escape_debug(), player.id)
+}
+
+/// Resolves a reference to an account.
+pub(in crate::operator) async fn account(app: &App, text: &str) -> Result<Player, OperatorError> {
+    player(app, text, |_| false).await?.account.ok_or_else(|| unknown(text))
+}
+
+/// Resolves a reference to an account, or to an id without an account for which `applies` returns true.
+pub(in crate::operator) async fn player(
+    app: &App,
+    text: &str,
+    applies: impl Fn(PlayerId) -> bool,
+) -> Result<Resolved, OperatorError> {
+    catch_up(app).await;
+    let Reference { id, name } = Reference::parse(text);
+    let mut found = Vec::new();
+    if let Some(id) = id {
+        let account = app.records.player(id).await?;
+        if account.is_some() || applies(id) {
+            found.push(Resolved { id, account });
+        }
+    }
+    if let Some(name) = name {
+        for named in app.reports.store.named(name, CANDIDATES_SHOWN + 1).await? {
+            if Some(named) != id
+                && let Some(account) = app.records.player(named).await?
+                && *account.name == *name
+            {
+                found.push(Resolved { id: named, account: Some(account) });
+            }
+        }
+    }
+    if found.len() > 1 {
+        return Err(ambiguous(app, name.unwrap_or(text), &found));
+    }
+    found.pop().ok_or_else(|| unknown(text))
+}
+
+/// Waits briefly until this node has applied everything that any node has acknowledged.
+pub(in crate::operator) async fn catch_up(app: &App) {
+    let _ = timeout(CATCH_UP_TIMEOUT, app.cluster.read_linearizable(|_, _| ())).await;
+}
+
+/// Returns whether the player has a session on any node.
+pub(in crate::operator) fn is_connected(app: &App, player: PlayerId) -> bool {
+    app.cluster.read(|machine, _| machine.sessions_of(player).next().is_some()).value
+}
+
+fn unknown(text: &str) -> OperatorError {
+    let message = match Reference::parse(text).name {
+        Some(name) => format!(
+            "no player has the id or name {name:?}. A name must match in full, including letter case: search with \
+             `serverv2 player list --search TEXT`"
+        ),
+        None => format!("no player has the id {:?}", text.strip_prefix("id:").unwrap_or(text)),
+    };
+    OperatorError::not_found("PLAYER_UNKNOWN", message)
+}
+
+fn ambiguous(app: &App, text: &str, found: &[Resolved]) -> OperatorError {
+    let describe = |candidate: &Resolved| {
+        let Some(account) = &candidate.account else {
+            return format!("{}, which has no account", candidate.id);
+        };
+        let state = if is_connected(app, account.id) { "online" } else { "offline" };
+        format!("{}, created {}, {state}", label(account), zulu(account.created))
+    };
+    let listed: Vec<String> = found.iter().take(CANDIDATES_SHOWN).map(describe).collect();
+    let more = if found.len() > CANDIDATES_SHOWN { "; and more" } else { "" };
+    let message = format!(
+        "several players have the id or name {text:?}, so nothing was done. Specify one by id, with --id: {}{more}",
+        listed.join("; ")
+    );
+    OperatorError::new("PLAYER_AMBIGUOUS", message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_prefix_selects_the_meaning() {
+        let id = "xX_DarkLord_Slayer_Xx".parse().ok();
+        assert!(id.is_some());
+        for (text, id, name) in [
+            ("xX_DarkLord_Slayer_Xx", id, Some("xX_DarkLord_Slayer_Xx")),
+            ("id:xX_DarkLord_Slayer_Xx", id, None),
+            ("name:id:xX_DarkLord_Slayer_Xx", None, Some("id:xX_DarkLord_Slayer_Xx")),
+            ("id:Ann", None, None),
+            ("clan:Ann", None, Some("clan:Ann")),
+        ] {
+            assert_eq!(Reference::parse(text), Reference { id, name }, "{text}");
+        }
+    }
+}
