@@ -1,20 +1,23 @@
 //! `serverv2 ban …`: manages bans of players and networks.
 
+use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, ArgAction, ArgMatches, Command};
 use hyper::Method;
-use serverv2_base::system::output::print;
+use serverv2_base::system::output::{print, print_styled};
 use serverv2_gateway::auth::bans::{BAN_DURATION_MAX, Bans};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, BanSubject, PutBanRequest};
 
-use super::operate::{Target, is_json, print_success, with_target};
+use super::operate::{Target, is_json, print_json, print_success, with_target};
+use super::player::{by_id_flag, reference};
 use super::table::table;
 
 const SUBJECT: &str = "WHOM";
 const REASON: &str = "REASON";
 const FOR: &str = "FOR";
+const YES: &str = "YES";
 
 /// Defines the `ban` command.
 pub(super) fn command() -> Command {
@@ -33,6 +36,10 @@ pub(super) fn command() -> Command {
     let duration = Arg::new(FOR).long("for").value_name("TIME").value_parser(parse_duration).help(
         "Duration of the ban, such as 30m, 12h, 7d or 2w.\n[default: until the ban is lifted]",
     );
+    let yes = Arg::new(YES)
+        .long("yes")
+        .action(ArgAction::SetTrue)
+        .help("Shorten an existing ban without asking. The command asks only on a terminal.");
     let verb = |name: &'static str, about: &'static str, subject: Arg| {
         with_target(Command::new(name).about(about).arg(subject))
     };
@@ -49,12 +56,13 @@ pub(super) fn command() -> Command {
                 "Ban a player, which disconnects them on all nodes and forfeits their battle",
                 player(),
             )
-            .args([duration.clone(), reason.clone()]),
+            .args([by_id_flag(), duration.clone(), reason.clone(), yes.clone()]),
         )
         .subcommand(
-            verb("network", "Ban an IP address or a network", network()).args([duration, reason]),
+            verb("network", "Ban an IP address or a network", network())
+                .args([duration, reason, yes]),
         )
-        .subcommand(verb("lift-player", "Lift the ban on a player", player()))
+        .subcommand(verb("lift-player", "Lift the ban on a player", player()).arg(by_id_flag()))
         .subcommand(verb("lift-network", "Lift the ban on a network", network()))
 }
 
@@ -85,39 +93,71 @@ pub(super) async fn run(
     flags: &ArgMatches,
 ) -> Result<(), ControlError> {
     if verb == "list" {
-        let all = all(target).await?;
-        let text = serde_json::to_string(&all);
-        print(&if is_json(flags) { text.unwrap_or_default() } else { format_bans(&all) });
+        let all = all(target, flags).await?;
+        if is_json(flags) {
+            print_json(&all);
+        } else {
+            print(&format_bans(&all));
+        }
         return Ok(());
     }
     let named = flags.get_one::<String>(SUBJECT).cloned();
     let subject = match verb {
-        "player" | "lift-player" => BanSubject { player: named, network: None },
+        "player" | "lift-player" => {
+            BanSubject { player: named.map(|named| reference(flags, &named)), network: None }
+        }
         _ => BanSubject { player: None, network: named },
     };
-    let mut node = target.node().await?;
     let done: ActionResult = if verb.starts_with("lift") {
-        node.request(Method::POST, "/v1/bans/lift", &subject, target.timeout).await?
+        target.ask(flags, Method::POST, "/v1/bans/lift", &subject).await?
     } else {
-        let reason = flags.get_one::<String>(REASON).cloned().unwrap_or_default();
-        let wanted = PutBanRequest { subject, reason, seconds: flags.get_one(FOR).copied() };
-        node.request(Method::POST, "/v1/bans/put", &wanted, target.timeout).await?
+        put(target, flags, subject).await?
     };
     print_success(flags, &done.message);
     Ok(())
 }
 
+/// Issues a ban. On a terminal, asks before shortening an existing one.
+async fn put(
+    target: &Target,
+    flags: &ArgMatches,
+    subject: BanSubject,
+) -> Result<ActionResult, ControlError> {
+    let is_terminal = io::stdin().is_terminal() && io::stderr().is_terminal();
+    let mut wanted = PutBanRequest {
+        subject,
+        reason: flags.get_one::<String>(REASON).cloned().unwrap_or_default(),
+        seconds: flags.get_one(FOR).copied(),
+        keep_longer: is_terminal && !flags.get_flag(YES) && !is_json(flags),
+    };
+    let longer = match target.ask(flags, Method::POST, "/v1/bans/put", &wanted).await {
+        Err(ControlError::Rejected(error)) if error.code == "BAN_IS_LONGER" => error.message,
+        result => return result,
+    };
+    if !confirm(&format!("{longer}\nShorten the ban?")) {
+        return Err(ControlError::Failed("the existing ban was kept".to_owned()));
+    }
+    wanted.keep_longer = false;
+    target.ask(flags, Method::POST, "/v1/bans/put", &wanted).await
+}
+
+/// Asks a question on the terminal. Anything but a yes is a no.
+fn confirm(question: &str) -> bool {
+    print_styled(&format!("{question} [y/N] "), true);
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).is_ok()
+        && matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
+}
+
 /// Fetches all pages of bans.
-async fn all(target: &Target) -> Result<Bans, ControlError> {
-    let mut node = target.node().await?;
+async fn all(target: &Target, flags: &ArgMatches) -> Result<Bans, ControlError> {
     let mut all = Bans { bans: Vec::new(), more: true };
     while all.more {
         let after = all.bans.last().map_or_else(String::new, |last| {
             let kind = if last.network.is_some() { "network" } else { "player" };
             format!("?{kind}={}", last.target())
         });
-        let page: Bans =
-            node.request(Method::GET, &format!("/v1/bans{after}"), &(), target.timeout).await?;
+        let page: Bans = target.ask(flags, Method::GET, &format!("/v1/bans{after}"), &()).await?;
         all.bans.extend(page.bans);
         all.more = page.more;
     }
@@ -132,7 +172,7 @@ fn format_bans(all: &Bans) -> String {
         [
             ban.target().to_owned(),
             ban.player_name.clone().unwrap_or_default(),
-            ban.until.clone().unwrap_or_else(|| "lifted".to_owned()),
+            ban.until.clone().unwrap_or_else(|| "permanent".to_owned()),
             ban.by.clone(),
             ban.reason.clone(),
         ]

@@ -14,11 +14,11 @@ use serverv2_node::operator::{
     ActionResult, BattleList, BattleRow, PlayerDetails, PlayerList, QueueList, RoomList, RoomRow,
 };
 
-use super::operate::{self, Target, is_json, print_success, with_target};
+use super::operate::{self, Target, is_json, print_json, print_success, with_target};
 use super::table::{format_duration, table};
 use super::{export, personal, player};
 
-const ID: &str = "ID";
+pub(super) const ID: &str = "ID";
 const SEARCH: &str = "SEARCH";
 const STATE: &str = "STATE";
 const LIMIT: &str = "LIMIT";
@@ -48,7 +48,7 @@ pub(super) fn commands() -> [Command; 4] {
         .value_parser(value_parser!(u64))
         .default_value("0")
         .help("Number of rows to skip.");
-    let player_help = "The player's id, or their name if it is unique.";
+    let player_args = [id("The player's id, or their name if it is unique."), player::by_id_flag()];
     [
         group("room", "List, show or close battle rooms")
             .subcommand(with_target(
@@ -77,6 +77,7 @@ pub(super) fn commands() -> [Command; 4] {
                         Arg::new(SEARCH)
                             .long("search")
                             .value_name("TEXT")
+                            .allow_hyphen_values(true)
                             .help("List players whose name contains this text, connected or not."),
                     ],
                 ),
@@ -84,26 +85,26 @@ pub(super) fn commands() -> [Command; 4] {
             .subcommand(with_target(
                 Command::new("show")
                     .about("Show a player's connections, battles and statistics")
-                    .arg(id(player_help)),
+                    .args(player_args.clone()),
             ))
             .subcommand(with_target(
                 Command::new("kick")
                     .about(
                         "Disconnect all sessions of a player; their client does not reconnect automatically",
                     )
-                    .arg(id(player_help)),
+                    .args(player_args.clone()),
             ))
-            .subcommands(player::block_commands(&id(player_help)))
-            .subcommands(personal::commands(&id(player_help))),
+            .subcommands(player::block_commands(&player_args))
+            .subcommands(personal::commands(&player_args)),
         group("queue", "Inspect the matchmaking queue")
             .subcommand(with_target(Command::new("list").about("List waiting players, longest wait first")))
             .subcommand(with_target(
-                Command::new("show").about("Show a player's tickets in the queue").arg(id(player_help)),
+                Command::new("show").about("Show a player's tickets in the queue").args(player_args.clone()),
             ))
             .subcommand(with_target(
                 Command::new("explain")
                     .about("Explain why a player has no opponent yet, and when that may change")
-                    .arg(id(player_help)),
+                    .args(player_args),
             )),
         group("battle", "List, show or export battle reports")
             .subcommand(with_target(
@@ -126,7 +127,9 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
     let full = format!("{name} {verb}");
     operate::command(&full, flags, async |target: &Target, flags: &ArgMatches| match (name, verb) {
         ("room", "list") => show(target, flags, &query("/v1/rooms", flags), rooms).await,
-        ("room", "close") => post_action(target, flags, "/v1/rooms", "close").await,
+        ("room", "close") => {
+            post_action(target, flags, &path_with_id("/v1/rooms", flags), "close").await
+        }
         ("room", _) => {
             show(target, flags, &path_with_id("/v1/rooms", flags), |room: &Json| {
                 let row = serde_json::from_value::<RoomRow>(room.clone());
@@ -139,16 +142,18 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
             .await
         }
         ("player", "list") => show(target, flags, &query("/v1/players", flags), players).await,
-        ("player", "kick") => post_action(target, flags, "/v1/players", "kick").await,
+        ("player", "kick") => {
+            post_action(target, flags, &player::path("/v1/players", flags), "kick").await
+        }
         ("player", "export") => personal::export(target, flags).await,
         ("player", "erase") => personal::erase(target, flags).await,
         ("player", "block" | "unblock") => player::block(target, flags, verb).await,
         ("player", _) => {
-            show(target, flags, &path_with_id("/v1/players", flags), player::format_player).await
+            show(target, flags, &player::path("/v1/players", flags), player::format_player).await
         }
         ("queue", "list") => show(target, flags, "/v1/queue", queue).await,
         ("queue", "explain") => {
-            show(target, flags, &path_with_id("/v1/queue", flags), player::format_explanation).await
+            show(target, flags, &player::path("/v1/queue", flags), player::format_explanation).await
         }
         ("queue", _) => show_player_tickets(target, flags).await,
         (_, "list") => show(target, flags, &query("/v1/battles", flags), battles).await,
@@ -174,43 +179,35 @@ async fn show<T: DeserializeOwned + Serialize>(
     path: &str,
     describe: impl Fn(&T) -> String,
 ) -> Result<(), ControlError> {
-    let answer: T = target.node().await?.request(Method::GET, path, &(), target.timeout).await?;
-    print_reply(flags, &answer, describe)
+    let answer: T = target.ask(flags, Method::GET, path, &()).await?;
+    print_reply(flags, &answer, describe);
+    Ok(())
 }
 
-fn print_reply<T: Serialize>(
-    flags: &ArgMatches,
-    answer: &T,
-    describe: impl Fn(&T) -> String,
-) -> Result<(), ControlError> {
+fn print_reply<T: Serialize>(flags: &ArgMatches, answer: &T, describe: impl Fn(&T) -> String) {
     if is_json(flags) {
-        let text = serde_json::to_string(answer);
-        print(&text.map_err(|error| ControlError::Failed(error.to_string()))?);
+        print_json(answer);
     } else {
         print(&describe(answer));
     }
-    Ok(())
 }
 
 async fn post_action(
     target: &Target,
     flags: &ArgMatches,
-    what: &str,
+    path: &str,
     verb: &str,
 ) -> Result<(), ControlError> {
-    let path = format!("{}/{verb}", path_with_id(what, flags));
     let done: ActionResult =
-        target.node().await?.request(Method::POST, &path, &(), target.timeout).await?;
+        target.ask(flags, Method::POST, &format!("{path}/{verb}"), &()).await?;
     print_success(flags, &done.message);
     Ok(())
 }
 
 async fn show_player_tickets(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
-    let mut node = target.node().await?;
-    let about: PlayerDetails =
-        node.request(Method::GET, &path_with_id("/v1/players", flags), &(), target.timeout).await?;
-    let mut all: QueueList =
-        target.node().await?.request(Method::GET, "/v1/queue", &(), target.timeout).await?;
+    let path = player::path("/v1/players", flags);
+    let about: PlayerDetails = target.ask(flags, Method::GET, &path, &()).await?;
+    let mut all: QueueList = target.ask(flags, Method::GET, "/v1/queue", &()).await?;
     all.tickets.retain(|ticket| ticket.player_id == about.player_id);
     if all.tickets.is_empty() {
         let why = match (&about.ticket, &about.room_id) {
@@ -220,13 +217,18 @@ async fn show_player_tickets(target: &Target, flags: &ArgMatches) -> Result<(), 
         };
         return Err(ControlError::Failed(format!("{} {why}", about.player_name)));
     }
-    print_reply(flags, &all, queue)
+    print_reply(flags, &all, queue);
+    Ok(())
 }
 
 /// Appends the percent-encoded `ID` argument to `path`.
 pub(super) fn path_with_id(path: &str, flags: &ArgMatches) -> String {
-    let id = flags.get_one::<String>(ID).map(String::as_str).unwrap_or_default();
-    format!("{path}/{}", percent_encoding::utf8_percent_encode(id, PATH_SEGMENT))
+    join_path(path, flags.get_one::<String>(ID).map_or("", String::as_str))
+}
+
+/// Appends a percent-encoded segment to `path`.
+pub(super) fn join_path(path: &str, segment: &str) -> String {
+    format!("{path}/{}", percent_encoding::utf8_percent_encode(segment, PATH_SEGMENT))
 }
 
 fn query(path: &str, flags: &ArgMatches) -> String {

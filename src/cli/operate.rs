@@ -2,6 +2,9 @@
 //! control socket.
 //!
 //! Results are printed to standard output in human-readable form. Errors go to standard error, with exit code 1.
+//!
+//! Any string in a response about players or battles may have been chosen by a player. [`Target::ask`] escapes them
+//! all, so the code that formats a response need not know which.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -11,7 +14,11 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use serverv2_base::system::output::{print, print_error};
+use hyper::Method;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
+use serverv2_base::system::output::{escape_controls, escape_controls_json, print, print_error};
 use serverv2_config::{self as config, InvalidSettings, SETTINGS, Settings, Sources};
 use serverv2_node::control::client::{ControlClient, ControlError};
 use serverv2_node::control::running_below;
@@ -70,6 +77,58 @@ impl Target {
         }
         node
     }
+
+    /// Sends a request whose response will be printed. Without `--json`, every string in the response or error is
+    /// escaped by [`one_line`].
+    pub(super) async fn ask<T: DeserializeOwned>(
+        &self,
+        flags: &ArgMatches,
+        method: Method,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, ControlError> {
+        let reply = self.node().await?.request::<Json>(method, path, body, self.timeout).await;
+        let reply = match reply {
+            reply if is_json(flags) => reply?,
+            Err(ControlError::Rejected(mut error)) => {
+                error.message = one_line(&error.message);
+                return Err(ControlError::Rejected(error));
+            }
+            reply => escape_strings(reply?),
+        };
+        serde_json::from_value(reply).map_err(|error| {
+            ControlError::Failed(format!(
+                "cannot read the node's response ({error}); it may run a different version"
+            ))
+        })
+    }
+}
+
+/// Escapes tabs, line ends, terminal escape sequences and characters that change the text direction.
+pub(super) fn one_line(text: &str) -> String {
+    escape_controls(text, |_| false).replace('\t', "\\t")
+}
+
+/// Applies [`one_line`] to all strings and keys.
+fn escape_strings(value: Json) -> Json {
+    match value {
+        Json::String(text) => Json::String(one_line(&text)),
+        Json::Array(values) => Json::Array(values.into_iter().map(escape_strings).collect()),
+        Json::Object(fields) => Json::Object(
+            fields.into_iter().map(|(key, it)| (one_line(&key), escape_strings(it))).collect(),
+        ),
+        other => other,
+    }
+}
+
+/// Prints a value as one line of JSON.
+pub(super) fn print_json(value: &impl Serialize) {
+    print(&json_line(value));
+}
+
+/// Serialises a value, using JSON's own escapes for the characters that a terminal would interpret.
+fn json_line(value: &impl Serialize) -> String {
+    escape_controls_json(&serde_json::to_string(value).unwrap_or_default()).into_owned()
 }
 
 /// Adds the flags that select the node, and `--timeout`.
@@ -117,7 +176,7 @@ pub(super) fn is_json(flags: &ArgMatches) -> bool {
 /// Prints a success message.
 pub(super) fn print_success(flags: &ArgMatches, message: &str) {
     if is_json(flags) {
-        print(&serde_json::json!({"success": true, "message": message}).to_string());
+        print_json(&serde_json::json!({"success": true, "message": message}));
     } else {
         print(message);
     }
@@ -126,9 +185,9 @@ pub(super) fn print_success(flags: &ArgMatches, message: &str) {
 /// Prints an error and returns the failure exit code.
 pub(super) fn failed(name: &str, flags: &ArgMatches, error: &dyn std::fmt::Display) -> ExitCode {
     if is_json(flags) {
-        print_error(
-            &serde_json::json!({"success": false, "message": error.to_string()}).to_string(),
-        );
+        print_error(&json_line(
+            &serde_json::json!({"success": false, "message": error.to_string()}),
+        ));
     } else {
         print_error(&format!("serverv2 {name}: {error}"));
     }
@@ -183,5 +242,28 @@ pub(super) fn command(
     match runtime.block_on(run(&target, flags)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const FORGED: &str = "a\n\r\t\u{1b}[2J\u{85}\u{202e}\u{2028}b";
+
+    #[test]
+    fn nested_strings_and_keys_are_escaped() {
+        let shown = r"a\n\r\t\u{1b}[2J\u{85}\u{202e}\u{2028}b";
+        let value = |text: &str| json!({ text: [{ "name": text }, 1, null] });
+        assert_eq!(escape_strings(value(FORGED)), value(shown));
+    }
+
+    #[test]
+    fn json_output_is_plain_and_decodes_to_the_original() {
+        let line = json_line(&json!([FORGED]));
+        assert_eq!(one_line(&line), line);
+        assert_eq!(serde_json::from_str::<Json>(&line).unwrap(), json!([FORGED]));
     }
 }

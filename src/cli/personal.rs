@@ -10,14 +10,14 @@ use serverv2_base::system::output::print;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{EraseResult, PlayerDetails};
 
-use super::inspect::path_with_id;
-use super::operate::{Target, is_json, print_success, with_target};
+use super::operate::{Target, is_json, print_json, print_success, with_target};
+use super::player;
 
 const OUTPUT: &str = "OUTPUT";
 const YES: &str = "YES";
 
-/// Returns the `export` and `erase` commands. `id` is the argument that identifies the player.
-pub(super) fn commands(id: &Arg) -> [Command; 2] {
+/// Returns the `export` and `erase` commands. `player` has the arguments that identify the player.
+pub(super) fn commands(player: &[Arg]) -> [Command; 2] {
     let output = Arg::new(OUTPUT)
         .long("output")
         .short('o')
@@ -32,21 +32,22 @@ pub(super) fn commands(id: &Arg) -> [Command; 2] {
         with_target(
             Command::new("export")
                 .about("Export all data stored about a player to a file, to hand to that player")
-                .args([id.clone(), output]),
+                .args(player)
+                .arg(output),
         ),
         with_target(
             Command::new("erase")
                 .about("Delete a player and all their data; this cannot be undone")
-                .args([id.clone(), yes]),
+                .args(player)
+                .arg(yes),
         ),
     ]
 }
 
 /// Writes the player's data to a file.
 pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
-    let path = path_with_id("/v1/players", flags);
-    let player: PlayerDetails =
-        target.node().await?.request(Method::GET, &path, &(), target.timeout).await?;
+    let path = player::path("/v1/players", flags);
+    let player: PlayerDetails = target.ask(flags, Method::GET, &path, &()).await?;
     let file = flags.get_one::<PathBuf>(OUTPUT).cloned();
     let file = file.unwrap_or_else(|| PathBuf::from(format!("{}.json", player.player_id)));
     let failed =
@@ -56,7 +57,7 @@ pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), Co
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     let mut output_file = options.open(&file).map_err(failed)?;
-    let path = format!("/v1/players/{}/data", player.player_id);
+    let path = format!("/v1/players/{}/data", player::reference(flags, &player.player_id));
     let downloaded =
         target.node().await?.download(&path, &mut output_file, target.timeout, |_| ()).await;
     let downloaded = downloaded.and_then(|()| output_file.flush().map_err(failed));
@@ -71,10 +72,9 @@ pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), Co
 
 /// Erases the player. Without `--yes`, only reports which player would be erased.
 pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
-    let path = path_with_id("/v1/players", flags);
+    let path = player::path("/v1/players", flags);
     if !flags.get_flag(YES) {
-        let player: PlayerDetails =
-            target.node().await?.request(Method::GET, &path, &(), target.timeout).await?;
+        let player: PlayerDetails = target.ask(flags, Method::GET, &path, &()).await?;
         let battles = player.stats.as_ref().map_or(0, |stats| stats.battles);
         return Err(ControlError::Failed(format!(
             "{} ({}), created {}, {battles} battles, would be erased permanently: confirm with --yes",
@@ -82,10 +82,9 @@ pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), Con
         )));
     }
     let path = format!("{path}/erase");
-    let erased: EraseResult =
-        target.node().await?.request(Method::POST, &path, &(), target.timeout).await?;
+    let erased: EraseResult = target.ask(flags, Method::POST, &path, &()).await?;
     if is_json(flags) {
-        print(&serde_json::to_string(&erased).unwrap_or_default());
+        print_json(&erased);
     } else {
         print(&format!("{}\n{}", erased.message, BACKUP_NOTICE));
     }

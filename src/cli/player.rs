@@ -1,27 +1,51 @@
-//! Human-readable output for `player show` and `queue explain`, and the `player block|unblock` commands.
+//! The arguments that name a player, the output of `player show` and `queue explain`, and `player block|unblock`.
 
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, ArgAction, ArgMatches, Command};
 use hyper::Method;
-use serverv2_base::system::output::escape_controls;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, OtherPlayer, PlayerDetails};
 use serverv2_node::rest::Explained;
 
-use super::inspect::path_with_id;
+use super::inspect::{ID, join_path};
 use super::operate::{Target, print_success, with_target};
 use super::table::{format_duration, table};
 
 const OTHER: &str = "OTHER";
+const BY_ID: &str = "BY_ID";
 
-/// Returns the `player block` and `player unblock` commands. `id` is the argument that identifies the player.
-pub(super) fn block_commands(id: &Arg) -> [Command; 2] {
+/// Returns the `--id` flag, which every command that takes a player has.
+pub(super) fn by_id_flag() -> Arg {
+    Arg::new(BY_ID)
+        .long("id")
+        .action(ArgAction::SetTrue)
+        .help("Look players up only by id, never by name. Use this in scripts.")
+}
+
+/// Converts an id or name to the reference that the node resolves, in which `id:` and `name:` are prefixes.
+pub(super) fn reference(flags: &ArgMatches, text: &str) -> String {
+    if flags.get_flag(BY_ID) {
+        format!("id:{text}")
+    } else if text.starts_with("id:") || text.starts_with("name:") {
+        format!("name:{text}")
+    } else {
+        text.to_owned()
+    }
+}
+
+/// Appends the player in the `ID` argument to `path`.
+pub(super) fn path(path: &str, flags: &ArgMatches) -> String {
+    join_path(path, &reference(flags, flags.get_one::<String>(ID).map_or("", String::as_str)))
+}
+
+/// Returns the `player block` and `player unblock` commands. `player` has the arguments that identify the player.
+pub(super) fn block_commands(player: &[Arg]) -> [Command; 2] {
     let other = Arg::new(OTHER)
         .value_name("OTHER")
         .required(true)
         .allow_hyphen_values(true)
         .help("The other player's id, or their name if it is unique.");
     let block = |name: &'static str, about: &'static str| {
-        with_target(Command::new(name).about(about).args([id.clone(), other.clone()]))
+        with_target(Command::new(name).about(about).args(player).arg(other.clone()))
     };
     [
         block("block", "Stop matching two players, as if the first had blocked the second"),
@@ -35,10 +59,9 @@ pub(super) async fn block(
     flags: &ArgMatches,
     verb: &str,
 ) -> Result<(), ControlError> {
-    let path = format!("{}/{verb}", path_with_id("/v1/players", flags));
-    let other = OtherPlayer { other: flags.get_one::<String>(OTHER).cloned().unwrap_or_default() };
-    let done: ActionResult =
-        target.node().await?.request(Method::POST, &path, &other, target.timeout).await?;
+    let path = format!("{}/{verb}", path("/v1/players", flags));
+    let other = reference(flags, flags.get_one::<String>(OTHER).map_or("", String::as_str));
+    let done: ActionResult = target.ask(flags, Method::POST, &path, &OtherPlayer { other }).await?;
     print_success(flags, &done.message);
     Ok(())
 }
@@ -84,8 +107,7 @@ pub(super) fn format_player(player: &PlayerDetails) -> String {
     if let Some(ban) = &player.ban {
         let until = ban.until.as_ref().map_or_else(String::new, |until| format!(" until {until}"));
         let separator = if ban.reason.is_empty() { "" } else { ": " };
-        let reason = escape_controls(&ban.reason, |_| false);
-        text += &format!("\nis banned{until} by {}{separator}{reason}", ban.by);
+        text += &format!("\nis banned{until} by {}{separator}{}", ban.by, ban.reason);
     }
     if !player.blocked.is_empty() {
         let blocked =

@@ -1,7 +1,6 @@
 //! Table formatting for all commands. Columns fit their contents and are two spaces apart.
 //!
-//! Cells can contain names chosen by players, so control characters are neutralised. Wide characters, such as Chinese,
-//! count as two columns.
+//! Control characters are escaped before a cell is measured. Wide characters, such as Chinese, count as two columns.
 
 use serverv2_base::system::output::escape_controls;
 use unicode_width::UnicodeWidthStr as _;

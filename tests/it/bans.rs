@@ -179,8 +179,12 @@ async fn admins_can_ban_over_rest_and_temporary_bans_expire() {
     }
     let listed = success_output(&run_cli(&server, &["ban", "list"]).await);
     assert_eq!(listed.matches("198.51.100.").count(), 256, "the list spans more than one page");
-    let network = json!({"network": "192.0.2.0/24"});
-    assert_eq!(request_bans(post, "", Some(network)).await.status, 200);
+    let network = json!({"network": "192.0.2.0/24", "reason": "bots"});
+    let first = request_bans(post.clone(), "", Some(network)).await.json();
+    assert_eq!(first["data"], json!({"endedSessions": 0, "shortenedBan": null}));
+    let shorter = json!({"network": "192.0.2.0/24", "seconds": 3_600});
+    let second = request_bans(post, "", Some(shorter)).await.json();
+    assert_eq!(second["data"]["shortenedBan"]["reason"], "bots", "{second}");
     let lifted = request_bans(delete, "?network=192.0.2.0%2F24", None).await.json();
     assert_eq!(lifted["data"]["wasBanned"], true, "{lifted}");
 }

@@ -1,5 +1,7 @@
 //! Tests for operator commands and the console API.
 
+mod players;
+
 use serde_json::{Value, json};
 
 use crate::control::{failure_output, run_cli, success_output};

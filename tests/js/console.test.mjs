@@ -115,6 +115,33 @@ test('a player is disconnected after a yes, and not before', async () => {
   }
 })
 
+test('a ban that would shorten an existing one needs a second confirmation', async () => {
+  const node = cluster.nodes[1]
+  const folder = node.args[node.args.indexOf('--data-dir') + 1]
+  const run = (...words) => promisify(execFile)(process.env.SERVERV2_BIN, [...words, '--data-dir', folder])
+  const fighter = await Fighter.create(node.url, 0, ['websocket'])
+  const page = await open(node)
+  try {
+    await page.getByRole('link', { name: 'Players' }).first().click()
+    await page.locator(`a[href$="${fighter.id}"]`).click()
+    await page.getByRole('button', { name: 'Ban…' }).click()
+    const question = page.getByRole('dialog')
+    await question.getByLabel('Reason').fill('rudeness')
+    await run('ban', 'player', fighter.id, '--reason', 'cheating')
+    // The browser logs the refusal, which is expected here.
+    page.removeAllListeners('console')
+    await question.getByRole('button', { name: 'Ban' }).click()
+    await question.getByText('cheating').waitFor()
+    assert.match((await run('ban', 'list')).stdout, /permanent.*cheating/)
+    await question.getByRole('button', { name: 'Shorten the ban' }).click()
+    await page.getByText('this shortens and replaces an earlier ban').first().waitFor()
+    assert.match((await run('ban', 'list')).stdout, /rudeness/)
+  } finally {
+    fighter.close()
+    await page.context().close()
+  }
+})
+
 test('a banned player is out until the ban is lifted', async () => {
   const node = cluster.nodes[1]
   const fighter = await Fighter.create(node.url, 0, ['websocket'])

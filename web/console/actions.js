@@ -2,7 +2,7 @@
 
 import { h, show } from '../web/dom.js'
 import { prose } from '../web/words.js'
-import { ask, Refusal } from './api.js'
+import { ask, byId, Refusal } from './api.js'
 import { label, machine, majority } from './cluster.js'
 import { app } from './state.js'
 
@@ -13,13 +13,14 @@ import { app } from './state.js'
  * @property {string | null} [warning]
  * @property {string} yes the button's word
  * @property {string} path
- * @property {(text: string, picked: number | null) => unknown} [body] from the text that was written, and what was picked
+ * @property {(text: string, picked: number | null) => object} [body] from the text that was written, and what was picked
  * @property {string} [field] name of the text to write, if one is needed
  * @property {{name: string, options: [string, number | null][]}} [pick] one of these, the first if nobody picks
+ * @property {(refusal: Refusal, sent: object) => Question | null} [next] the question to ask if the node refuses
  */
 
 /** @param {Question} question */
-function confirm({ title, means, warning, yes, path, body = () => ({}), field, pick }) {
+function confirm({ title, means, warning, yes, path, body = () => ({}), field, pick, next }) {
   const trouble = h('p', { class: 'trouble', role: 'alert' })
   const text = /** @type {HTMLTextAreaElement} */ (h('textarea', { rows: 3, required: true, maxlength: 2000, id: 'written' }))
   const picked = /** @type {HTMLSelectElement} */ (h('select', { id: 'picked' }, pick?.options.map(([name], at) => h('option', { value: at }, name))))
@@ -43,13 +44,21 @@ function confirm({ title, means, warning, yes, path, body = () => ({}), field, p
   )
   const send = async () => {
     act.disabled = true
+    const sent = body(text.value, pick?.options[picked.selectedIndex][1] ?? null)
     try {
-      const { message } = await ask(path, { body: body(text.value, pick?.options[picked.selectedIndex][1] ?? null) })
+      const { message } = await ask(path, { body: sent })
       dialog.close()
       tell(message)
       app.refresh()
     } catch (error) {
       const isRefused = error instanceof Refusal
+      const question = isRefused && next?.(error, sent)
+      if (question) {
+        dialog.close()
+        dialog.remove()
+        confirm(question)
+        return
+      }
       show(trouble, isRefused ? error.message : 'The server did not respond, but the action may have succeeded. Check the result before you retry.')
       act.disabled = false
     }
@@ -107,7 +116,7 @@ export function kick(playerId, name) {
     title: `Disconnect ${name || playerId}?`,
     means: ['All of this player’s connections are closed. Their client does not reconnect automatically.', 'The player can connect again: their tokens stay valid, and a running battle waits for them as after any lost connection.'],
     yes: 'Disconnect',
-    path: `players/${encodeURIComponent(playerId)}/kick`,
+    path: `players/${encodeURIComponent(byId(playerId))}/kick`,
   })
 }
 
@@ -130,7 +139,18 @@ export function ban(playerId, name) {
     },
     yes: 'Ban',
     path: 'bans/put',
-    body: (reason, seconds) => ({ player: playerId, reason, seconds }),
+    body: (reason, seconds) => ({ player: byId(playerId), reason, seconds, keepLonger: true }),
+    next: ({ code, message }, sent) =>
+      code === 'BAN_IS_LONGER'
+        ? {
+            title: `Shorten the ban on ${name || playerId}?`,
+            means: ['The player can play again as soon as the new ban ends.'],
+            warning: message,
+            yes: 'Shorten the ban',
+            path: 'bans/put',
+            body: () => ({ ...sent, keepLonger: false }),
+          }
+        : null,
   })
 }
 
@@ -141,7 +161,7 @@ export function liftBan(playerId, name) {
     means: ['The player can play again immediately.'],
     yes: 'Lift the ban',
     path: 'bans/lift',
-    body: () => ({ player: playerId }),
+    body: () => ({ player: byId(playerId) }),
   })
 }
 

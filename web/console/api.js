@@ -31,6 +31,9 @@ export const token = () => sessionStorage.getItem(KEY)
 export const keepToken = text => sessionStorage.setItem(KEY, text)
 export const forgetToken = () => sessionStorage.removeItem(KEY)
 
+/** Refers to a player by id alone, because another player may have that id as their name. @param {string} id */
+export const byId = id => `id:${id}`
+
 /**
  * Asks, or with a `body` tells. Throws a `Refusal` or `Silence`.
  * @param {string} path below `api/v1/`

@@ -3,7 +3,7 @@
 import { h } from '../web/dom.js'
 import { count, number, span, time } from '../web/words.js'
 import { announce, ban, kick, liftBan } from './actions.js'
-import { ask } from './api.js'
+import { ask, byId } from './api.js'
 import { button, head, nothing, player as link, state, table } from './parts.js'
 import { app, mayAct } from './state.js'
 
@@ -53,7 +53,7 @@ const RESULTS = { won: 'good', lost: 'off', draw: 'off', open: 'note', abandoned
 /** @param {string} id @param {AbortSignal} signal */
 export async function player(id, signal) {
   /** @type {import('./types.js').Player} */
-  const found = await ask(`players/${encodeURIComponent(id)}`, { signal })
+  const found = await ask(`players/${encodeURIComponent(byId(id))}`, { signal })
   const { playerId, playerName, sessions, stats, ratings, blocked, battles, ban: banned } = found
   return () => [
     head('#/players', 'Players', h('bdi', null, playerName || playerId)),
