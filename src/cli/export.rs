@@ -37,6 +37,7 @@ pub(super) async fn run(
         if let Some(reason) =
             battle["withoutMessages"].as_str().filter(|reason| reason.contains("rules failed"))
         {
+            let reason = super::operate::one_line(reason);
             let room = battle["roomId"].as_str().unwrap_or("ROOM");
             return Err(ControlError::Failed(format!(
                 "this battle is stored as failed-battles/{room}.json in the data directory of the node that ended \

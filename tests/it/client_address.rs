@@ -18,7 +18,8 @@ fn behind_proxy() -> Options {
 
 /// Sends a request after `prefix`. Returns the response, which is empty if the server just closes the connection.
 async fn send(server: &Server, prefix: &str, line: &str, headers: &[&str]) -> String {
-    let headers = [headers, &["Host: localhost", "Content-Length: 0", "Connection: close"]].concat();
+    let headers =
+        [headers, &["Host: localhost", "Content-Length: 0", "Connection: close"]].concat();
     let request = format!("{prefix}{line} HTTP/1.1\r\n{}\r\n\r\n", headers.join("\r\n"));
     let mut stream = TcpStream::connect(server.address()).await.expect("connect");
     stream.write_all(request.as_bytes()).await.expect("send the request");

@@ -12,6 +12,7 @@ mod balance;
 mod bans;
 mod battle;
 mod bots;
+mod client_address;
 mod clocks;
 mod cluster;
 mod control;

@@ -51,7 +51,9 @@ async fn rest_route_access_matches_the_docs() {
     let mut table = AccessTable::new("Route", callers.iter().map(|caller| caller.name));
     // Try the routes that claim, unbind or erase the caller's own account last.
     let mut routes = routes(&server).await;
-    routes.sort_by_key(|(path, _)| ["/data", "/unbind", "/claim-guest"].map(|end| path.ends_with(end)));
+    routes.sort_by_key(|(path, _)| {
+        ["/data", "/unbind", "/claim-guest"].map(|end| path.ends_with(end))
+    });
     for (path, method) in &routes {
         for caller in &callers {
             table.record(path, method.as_str(), is_allowed(&server, method, path, caller).await);

@@ -70,7 +70,8 @@ fn base64url(bytes: &[u8]) -> String {
     text
 }
 
-fn from_base64url(text: &str) -> Vec<u8> {
+/// Decodes Base64 with the URL alphabet and without padding.
+pub(crate) fn from_base64url(text: &str) -> Vec<u8> {
     let bits = text.chars().map(|char| DIGITS.find(char).expect("a base64url digit") as u32);
     let (mut bytes, mut buffer, mut count) = (Vec::new(), 0u32, 0);
     for six in bits {

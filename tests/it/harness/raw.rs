@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::{SinkExt, StreamExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
@@ -18,7 +19,18 @@ pub(crate) type Stream = WebSocketStream<TcpStream>;
 
 /// Opens a WebSocket at the Socket.IO path. `query` must be empty or end in `&`.
 pub(crate) async fn dial(server: SocketAddr, from: Ipv4Addr, query: &str) -> Stream {
-    let opening = tokio::time::timeout(DEADLINE, try_dial(server, from, query)).await;
+    dial_for(server, from, query, None).await
+}
+
+/// Like [`dial`], as a proxy that names its client in `X-Forwarded-For`.
+pub(crate) async fn dial_for(
+    server: SocketAddr,
+    from: Ipv4Addr,
+    query: &str,
+    client: Option<&str>,
+) -> Stream {
+    let opening = Box::pin(try_dial_for(server, from, query, client));
+    let opening = tokio::time::timeout(DEADLINE, opening).await;
     opening.expect("a websocket opens in time").expect("the server accepts a websocket")
 }
 
@@ -28,14 +40,27 @@ pub(crate) async fn try_dial(
     from: Ipv4Addr,
     query: &str,
 ) -> Result<Stream, Error> {
+    Box::pin(try_dial_for(server, from, query, None)).await
+}
+
+async fn try_dial_for(
+    server: SocketAddr,
+    from: Ipv4Addr,
+    query: &str,
+    client: Option<&str>,
+) -> Result<Stream, Error> {
     let socket = TcpSocket::new_v4().expect("create a socket");
     socket.bind(SocketAddr::from((from, 0))).expect("bind a local address");
     socket.set_nodelay(true).expect("set an option");
     let stream = socket.connect(server).await?;
     let url = format!("ws://{server}/socket.io/?{query}EIO=4&transport=websocket");
+    let mut request = url.into_client_request()?;
+    if let Some(client) = client {
+        request.headers_mut().insert("x-forwarded-for", client.parse().expect("a header value"));
+    }
     // Thousands of clients may be open at once.
     let config = Some(WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES));
-    Ok(tokio_tungstenite::client_async_with_config(url, stream, config).await?.0)
+    Ok(tokio_tungstenite::client_async_with_config(request, stream, config).await?.0)
 }
 
 /// A WebSocket client that enforces no protocol rules.

@@ -20,7 +20,7 @@ use tokio_tungstenite::tungstenite::Message;
 use super::codec;
 use super::inbound::Inbound;
 pub(crate) use super::inbound::{Event, Record, events};
-use super::raw::{Stream, dial};
+use super::raw::{Stream, dial_for};
 use super::{DEADLINE, Server};
 
 /// Minimum interval between events. It stays below a socket's limit of 20 per second with a burst of 60.
@@ -34,6 +34,7 @@ pub(crate) struct ClientBuilder {
     query: String,
     token: Option<String>,
     from: Ipv4Addr,
+    forwarded_for: Option<&'static str>,
 }
 
 impl ClientBuilder {
@@ -49,6 +50,7 @@ impl ClientBuilder {
             query: query.to_owned(),
             token: None,
             from: Ipv4Addr::LOCALHOST,
+            forwarded_for: None,
         }
     }
 
@@ -76,6 +78,12 @@ impl ClientBuilder {
         self
     }
 
+    /// Connects as a proxy that names this client.
+    pub(crate) fn forwarded_for(mut self, client: &'static str) -> Self {
+        self.forwarded_for = Some(client);
+        self
+    }
+
     /// Connects. Panics if the handshake is rejected.
     pub(crate) async fn open(self) -> Client {
         self.try_open().await.unwrap_or_else(|text| panic!("the handshake was rejected: {text}"))
@@ -83,7 +91,8 @@ impl ClientBuilder {
 
     /// Connects, or returns the rejection message.
     pub(crate) async fn try_open(self) -> Result<Client, String> {
-        let client = Client::start(dial(self.address, self.from, &self.query).await);
+        let stream = dial_for(self.address, self.from, &self.query, self.forwarded_for).await;
+        let client = Client::start(stream);
         client.send(codec::connect(self.token.as_deref())).await;
         let reply = client.wait("reply to CONNECT", |records| {
             records.iter().find_map(|record| match record {

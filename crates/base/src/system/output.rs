@@ -177,7 +177,7 @@ fn escaped(
 
 /// Returns whether a terminal or an editor interprets the character instead of displaying it.
 fn is_control(character: char) -> bool {
-    let is_separator_or_bidi = matches!(character, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let is_separator_or_bidi = matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     (character.is_control() && character != '\t') || is_separator_or_bidi
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_base::events::Event;
-use serverv2_config::Network;
+use serverv2_config::TrustedProxies;
 use serverv2_machine::Clocks;
 use serverv2_stores::credentials::{CodeKey, TokenKeys};
 use serverv2_stores::records::Records;
@@ -37,7 +37,7 @@ pub struct GatewaySettings {
     /// Whether guests must also authenticate with a token.
     pub guests_need_tokens: bool,
     /// Proxies that are trusted to report the client's IP address.
-    pub trusted_proxies: Vec<Network>,
+    pub trusted_proxies: TrustedProxies,
     /// Maximum number of sockets that are open or whose close is not yet in the Raft log, as happens while there is no
     /// quorum. New clients are refused at this limit.
     pub sockets_max: usize,

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use serverv2_gateway::announce::{AnnounceError, Announcement, NoticeReach, To};
 use serverv2_machine::limits::BLOCKS_MAX;
 use serverv2_machine::{
-    AbortBattle, BlockPlayer, BlocksView, NodeId, PlayerId, RatingsView, Rejection, ReportsView,
-    RoomId,
+    AbortBattle, BlockPlayer, BlocksView, ErasuresView, NodeId, PlayerId, RatingsView, Rejection,
+    ReportsView, RoomId,
 };
 use serverv2_raft::{MembershipChange, ProposeError};
 use tokio::time::{Instant, sleep};
@@ -237,6 +237,7 @@ fn has_data(app: &App, player: PlayerId) -> bool {
         machine.sessions_of(player).next().is_some()
             || machine.logins_of(player).next().is_some()
             || machine.live_rooms_of(player).next().is_some()
+            || ErasuresView::new(records).pending_of(player).is_some()
             || reports.count_of(player) > 0
             || reports.has_unwritten(player)
             || !RatingsView::new(records).for_player(player).is_empty()

@@ -258,7 +258,11 @@ pub(crate) async fn serve_http<S>(
             let connection = handle.clone();
             let mut request = request.map(|body| TimedBody::body(body, connection));
             request.extensions_mut().insert(handle.clone());
-            let Ok(response) = service.oneshot(request).await;
+            let rejection = net::client::rejection(&handle, request.headers());
+            let Ok(response) = match rejection {
+                Some(response) => Ok(response),
+                None => service.oneshot(request).await,
+            };
             if response.status() != StatusCode::SWITCHING_PROTOCOLS {
                 handle.finish_request();
             }

@@ -141,6 +141,12 @@ impl Reports for EmbeddedReports {
         Box::pin(async move { Ok(read()) })
     }
 
+    fn named<'a>(&'a self, name: &'a str, limit: usize) -> RecordsFuture<'a, Vec<PlayerId>> {
+        Box::pin(
+            async move { self.names.named(name, limit).await.map_err(|_| RecordsError::NoCluster) },
+        )
+    }
+
     fn search<'a>(&'a self, term: &'a str, limit: usize) -> RecordsFuture<'a, Vec<FoundPlayer>> {
         Box::pin(async move {
             let found = self.names.search(term, limit).await;

@@ -18,7 +18,8 @@ use std::sync::Arc;
 
 use serverv2_config::Retention;
 use serverv2_machine::{
-    MissingReason, PlayerStats, ReportDetails, ReportId, ReportRow, ReportStatistics, ReportsView,
+    MissingReason, PlayerId, PlayerStats, ReportDetails, ReportId, ReportRow, ReportStatistics,
+    ReportsView,
 };
 use serverv2_raft::Cluster;
 use tokio::time::{Instant, sleep, timeout};
@@ -162,6 +163,10 @@ impl Reports for PostgresReports {
 
     fn statistics(&self, _today: u32) -> RecordsFuture<'_, ReportStatistics> {
         Box::pin(self.read(move |_| read::statistics(&self.database.pool)))
+    }
+
+    fn named<'a>(&'a self, name: &'a str, limit: usize) -> RecordsFuture<'a, Vec<PlayerId>> {
+        Box::pin(self.read(move |_| read::named(&self.database.pool, name, limit)))
     }
 
     fn search<'a>(&'a self, term: &'a str, limit: usize) -> RecordsFuture<'a, Vec<FoundPlayer>> {

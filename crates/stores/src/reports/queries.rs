@@ -45,6 +45,9 @@ pub trait Reports: Send + Sync {
     /// Returns statistics over all ended battles. `today` is in days since 1970-01-01; a database uses its own date.
     fn statistics(&self, today: u32) -> RecordsFuture<'_, ReportStatistics>;
 
+    /// Returns up to `limit` players who have exactly this name, including letter case.
+    fn named<'a>(&'a self, name: &'a str, limit: usize) -> RecordsFuture<'a, Vec<PlayerId>>;
+
     /// Returns the players whose name contains `term`.
     fn search<'a>(&'a self, term: &'a str, limit: usize) -> RecordsFuture<'a, Vec<FoundPlayer>>;
 }

@@ -216,6 +216,25 @@ pub(super) async fn statistics(pool: &Arc<PgPool>) -> Result<ReportStatistics, Q
     })
 }
 
+pub(super) async fn named(
+    pool: &Arc<PgPool>,
+    name: &str,
+    limit: usize,
+) -> Result<Vec<PlayerId>, QueryError> {
+    if contains_nul(name) {
+        return Ok(Vec::new());
+    }
+    let sql = "select id from players where name = $1 and id <> all ($3) order by id limit $2";
+    let placeholders = Seat::BOTH.map(|seat| PlayerId::erased(seat).to_string()).to_vec();
+    let values = [name.into(), offset_and_limit(0, limit).1.into(), placeholders.into()];
+    let mut found = Vec::new();
+    for row in rows(pool, sql, &values).await? {
+        // A row with a malformed ID is not an account.
+        found.extend(row.try_get::<_, String>(0)?.parse::<PlayerId>().ok());
+    }
+    Ok(found)
+}
+
 pub(super) async fn search(
     pool: &Arc<PgPool>,
     term: &str,
