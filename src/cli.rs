@@ -25,6 +25,7 @@ mod cluster;
 mod console;
 mod dev_cluster;
 mod drain;
+mod erasure;
 mod export;
 mod inspect;
 mod lifecycle;
@@ -127,6 +128,13 @@ fn run(matches: &ArgMatches) -> ExitCode {
                 ban::run(verb, target, flags).await
             })
         }
+        Some(("erasure", flags)) => {
+            let (verb, sub_flags) = flags.subcommand().unwrap_or(("status", flags));
+            let name = format!("erasure {verb}");
+            operate::command(&name, sub_flags, async |target: &_, flags: &_| {
+                erasure::run(verb, target, flags).await
+            })
+        }
         Some(("console", flags)) => operate::command("console", flags, console::console),
         Some(("drain", flags)) => operate::command("drain", flags, drain::drain),
         Some(("ready", flags)) => operate::command("ready", flags, ready::ready),
@@ -168,6 +176,7 @@ fn command() -> Command {
         .subcommand(cluster::command().subcommands(lifecycle::cluster_commands()))
         .subcommands(inspect::commands())
         .subcommand(ban::command())
+        .subcommand(erasure::command())
         .subcommand(rules::command())
         .subcommand(operate::with_target(console::command()))
         .subcommand(operate::with_target(drain::command()))

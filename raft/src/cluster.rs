@@ -18,6 +18,7 @@ use crate::consensus::{failover, status};
 use crate::environment;
 use crate::node::upgrade::{FeatureLevels, UpgradeError};
 use crate::node::{NodeConfig, RaftNode};
+use crate::scrub::ScrubError;
 use crate::state::feed::{EffectFeed, FeedGate};
 use crate::state::metrics::ConsensusMetrics;
 use crate::state::requests::RequestGuard;
@@ -298,6 +299,14 @@ impl Cluster {
     /// Starts a backup of everything that this node has applied.
     pub async fn backup(&self) -> Result<Backup, BackupError> {
         Backup::start(self.0.clone()).await
+    }
+
+    /// Removes from this node's data directory everything that was deleted by the entries applied so far. This purges
+    /// the Raft log and copies all records.
+    pub async fn scrub(&self) -> Result<(), ScrubError> {
+        // Run on the consensus runtime, whose timers openraft uses.
+        let scrubbing = self.0.handle.spawn(self.0.clone().scrub());
+        scrubbing.await.unwrap_or(Err(ScrubError::Stopped))
     }
 
     /// Waits until the node has stopped and returns the reason. Unless the stop was requested, the process must exit

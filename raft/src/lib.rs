@@ -36,6 +36,7 @@
 //!   nodes as dead, and different builds can run in one cluster.
 //! * [`backup`]: the whole state of a live node in one file.
 //! * [`offline`]: restoring a data directory from a backup, or turning a surviving node into a single-node cluster.
+//! * [`scrub`]: removing deleted data from a running node's files.
 //! * [`cluster`]: the facade that the rest of the server uses.
 
 mod backup;
@@ -57,6 +58,7 @@ mod log_limit;
 mod membership;
 mod node;
 mod offline;
+mod scrub;
 #[cfg(feature = "simulation")]
 pub mod simulation;
 mod state;
@@ -72,6 +74,7 @@ pub use node::upgrade::{FeatureLevels, UpgradeError};
 pub use node::waiting::WaitStatus;
 pub use node::{ClusterSecret, NodeConfig};
 pub use offline::{DataDirStatus, OfflineError, check_backup, inspect, recover, restore};
+pub use scrub::ScrubError;
 pub use serverv2_storage::{DurationHistogram, HistogramCounts};
 pub use state::feed::{EffectFeed, FeedItem};
 pub use state::metrics::{ConsensusMetrics, ProposalCounts};

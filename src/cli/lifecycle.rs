@@ -15,6 +15,7 @@ use serverv2_base::text::time::zulu;
 use serverv2_machine::{NodeId, WallTime};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::control::{ActivatePackRequest, ActivePack, LevelsState};
+use serverv2_node::rest::apply_erasures_at_start;
 use serverv2_raft::{BackupMetadata, DataDirStatus};
 
 use super::BAD_SETTINGS;
@@ -25,10 +26,11 @@ const TO: &str = "TO";
 const FROM: &str = "FROM";
 const NODE_ID: &str = "NODE_ID";
 const PEERS: &str = "PEERS";
+const ERASURES: &str = "ERASURES";
 const PACK: &str = "PACK";
 const LOSE_THE_OTHERS: &str = "LOSE_THE_OTHERS";
 
-fn file_arg(id: &'static str, flag: &'static str, help: &'static str) -> Arg {
+pub(super) fn file_arg(id: &'static str, flag: &'static str, help: &'static str) -> Arg {
     Arg::new(id)
         .long(flag)
         .value_name("FILE")
@@ -58,10 +60,12 @@ pub(super) fn restore_command() -> Command {
         .help(
             "Peer list that the node will be started with. It gives the node's own peer address.\n[env: PEERS]",
         );
+    let help = "List from `serverv2 erasure export`. The node erases these players before it serves clients.";
+    let erasures = file_arg(ERASURES, "erasures", help).required(false);
     operate::with_dir(
         Command::new("restore")
             .about("Restore a backup into a new data directory, as the first node of a new cluster")
-            .args([from, node, peers]),
+            .args([from, erasures, node, peers]),
     )
 }
 
@@ -211,12 +215,24 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
             return ExitCode::from(BAD_SETTINGS);
         }
     };
+    let list = flags.get_one::<PathBuf>(ERASURES).map(|file| super::erasure::read_list(file));
+    let list = match list.transpose() {
+        Ok(list) => list,
+        Err(error) => return failed("restore", flags, &error),
+    };
     let progress = Progress::new("restore");
     let on_progress = |done, of| progress.update(done, Some(of));
     let restored = serverv2_raft::restore(&from, &dir, NodeId(node), &address, &on_progress);
     drop(progress);
     match restored {
         Ok(about) => {
+            if let Some(Err(error)) = list.map(|list| apply_erasures_at_start(&dir, &list)) {
+                let text = format!(
+                    "store the list of erasures: {error}; delete {} and restore again",
+                    dir.display()
+                );
+                return failed("restore", flags, &text);
+            }
             print_success(
                 flags,
                 &format!(

@@ -67,6 +67,12 @@ impl Database {
         files::sync_dir(dir.path())
     }
 
+    /// Returns this database after its directory was renamed. sled itself uses its path only when it opens, and for
+    /// blobs.
+    pub(crate) fn renamed_to(self, path: &Path) -> Self {
+        Self { path: path.into(), ..self }
+    }
+
     /// Opens a table, or creates it.
     pub(crate) fn table(&self, name: impl AsRef<[u8]>) -> Result<Table, StorageError> {
         let tree = table::guarded_read("open a table", || self.db.open_tree(name))?;

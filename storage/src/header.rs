@@ -190,17 +190,24 @@ impl DataDir {
         self.path.join(RECORDS)
     }
 
+    /// Returns the paths of the new and the old records during a rewrite.
+    pub(crate) fn rewrite_paths(&self) -> [PathBuf; 2] {
+        ["new", "old"].map(|extension| self.records_path().with_extension(extension))
+    }
+
     pub(crate) fn high_water_mark_path(&self) -> PathBuf {
         self.path.join(HIGH_WATER_MARK)
     }
 
     /// Removes the snapshots and records, for a caller that can rebuild them.
     pub fn discard_state(&self) -> Result<(), StorageError> {
+        self.remove(self.rewrite_paths())?;
         self.remove([self.snapshots_path(), self.records_path()])
     }
 
     fn reset(&mut self) -> Result<(), StorageError> {
         self.set_current_format()?;
+        self.remove(self.rewrite_paths())?;
         self.remove([self.log_path(), self.wal_path(), self.snapshots_path(), self.records_path()])
     }
 

@@ -23,6 +23,7 @@
 //! lock        held exclusively by the running process
 //! wal/        the Raft log: append-only `<number>.wal` files, and `spare`, a file kept for reuse
 //! records/    sled: one table of records per generation, one of which is active
+//! records.new/, records.old/   exist only while the records are rewritten
 //! witness     high-water mark of the Raft log
 //! unfinished  marker of an offline operation; exists only until the operation finishes
 //! snapshots/  <position>-<number>.snap files and `current`, which names the valid one

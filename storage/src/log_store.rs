@@ -55,6 +55,8 @@ enum Write<R> {
     TruncateFrom(u64),
     Purge(PurgedPosition),
     Committed(Vec<u8>),
+    Seal,
+    DropPurged,
 }
 
 /// An open Raft log. There is one per data directory, shared by reference.
@@ -216,6 +218,19 @@ impl<R: Record> LogStore<R> {
         self.durable.push(Write::Purge(purged), None)
     }
 
+    /// Continues the log in a new file, and stops the existing files from being reused. `done` is called once that is
+    /// durable. Purging the entries that exist at that time then leaves none of their bytes in any file, provided that
+    /// the store is not reopened in between.
+    pub fn seal(&self, done: WriteCallback) -> Result<(), StorageError> {
+        self.durable.push(Write::Seal, Some(done))
+    }
+
+    /// Calls `done` once all purges so far are durable and their files are gone.
+    pub fn flush_purges(&self, done: WriteCallback) -> Result<(), StorageError> {
+        let _order = self.write_order.lock();
+        self.durable.push(Write::DropPurged, Some(done))
+    }
+
     /// Returns the log's entries in a range, in order. Stops early once their size exceeds `bytes_max`, but always
     /// returns the first.
     pub fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<R>, StorageError> {
@@ -314,6 +329,8 @@ impl<R: Record> WriteBackend for LogWriter<R> {
                     has_purged = true;
                 }
                 Write::Committed(bytes) => self.wal.committed(&bytes)?,
+                Write::Seal => self.wal.seal()?,
+                Write::DropPurged => has_purged = true,
             }
         }
         self.wal.sync()?;

@@ -16,13 +16,14 @@
 //! position, and verified on opening by reading all records. A missing or stale record is reported as corruption.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
 mod checksum;
 mod progress;
+mod rewrite;
 mod stream;
 
 pub use stream::RecordStream;
@@ -56,17 +57,35 @@ pub struct RecordStore {
 }
 
 struct RecordsState {
-    db: Database,
-    meta: Table,
+    /// The database and its metadata table. A rewrite replaces them.
+    db: RwLock<(Database, Table)>,
+    /// Held while the base advances, is replaced or is rewritten.
+    write_lock: Mutex<()>,
+    /// The error of a rewrite that stopped halfway. Nothing is durable after it.
+    failed: OnceLock<StorageError>,
     /// Whether a generation is being filled. Only one can be at a time.
     filling: AtomicBool,
+}
+
+impl RecordsState {
+    fn db(&self) -> Database {
+        self.db.read().0.clone()
+    }
+
+    fn meta(&self) -> Table {
+        self.db.read().1.clone()
+    }
+
+    fn sync(&self) -> Result<(), StorageError> {
+        self.failed.get().map_or_else(|| self.db().sync(), |error| Err(error.clone()))
+    }
 }
 
 /// The records of one generation. Clones share them.
 #[derive(Clone)]
 pub struct RecordBase {
     shared: Arc<RecordsState>,
-    table: Table,
+    table: Arc<RwLock<Table>>,
     generation: u64,
     progress: Arc<Mutex<Progress>>,
     streaming: Arc<Mutex<StreamState>>,
@@ -76,6 +95,7 @@ impl RecordStore {
     /// Opens a data directory's records with `generation` as the active one, and drops all others. A generation that
     /// was never filled is empty and at position 0.
     pub fn open(dir: &DataDir, generation: u64) -> Result<Self, StorageError> {
+        rewrite::clean_up(dir)?;
         let path = dir.records_path();
         let is_new = !Database::exists_at(&path);
         let db = Database::open(&path, DatabaseKind::Records)?;
@@ -91,7 +111,12 @@ impl RecordStore {
                 "{path} is truncated or belongs to another data directory"
             )));
         }
-        let shared = Arc::new(RecordsState { db, meta, filling: AtomicBool::new(false) });
+        let shared = Arc::new(RecordsState {
+            db: RwLock::new((db, meta)),
+            write_lock: Mutex::default(),
+            failed: OnceLock::new(),
+            filling: AtomicBool::new(false),
+        });
         let active = RecordBase::open(&shared, generation)?;
         active.verify().map_err(|error| error.in_database(&path))?;
         let active = Mutex::new(active);
@@ -109,8 +134,8 @@ impl RecordStore {
     pub fn begin_generation(&self) -> Result<Option<GenerationWriter>, StorageError> {
         let Some(permit) = FillPermit::try_acquire(&self.shared) else { return Ok(None) };
         let generation = self.active.lock().generation + 1;
-        self.shared.db.drop_table(keys::generation_name(generation))?;
-        self.shared.meta.remove(keys::generation_position(generation))?;
+        self.shared.db().drop_table(keys::generation_name(generation))?;
+        self.shared.meta().remove(keys::generation_position(generation))?;
         let base = RecordBase::open(&self.shared, generation)?;
         Ok(Some(GenerationWriter {
             base,
@@ -123,6 +148,7 @@ impl RecordStore {
     /// Activates the next generation, once it has been filled. The previous generation's records stay until
     /// [`Self::drop_inactive`], because they may still have readers.
     pub fn switch_to(&self, generation: u64) -> Result<RecordBase, StorageError> {
+        let _guard = self.shared.write_lock.lock();
         let base = RecordBase::open(&self.shared, generation)?;
         if base.position() == 0 {
             return Err(StorageError::Corrupt(format!(
@@ -139,9 +165,9 @@ impl RecordStore {
         let active = self.active.lock().generation;
         // A generation that is being filled is not a leftover.
         let Some(_permit) = FillPermit::try_acquire(&self.shared) else { return Ok(()) };
-        for name in self.shared.db.table_names() {
+        for name in self.shared.db().table_names() {
             if keys::parse_generation(&name).is_some_and(|generation| generation != active) {
-                self.shared.db.drop_table(name)?;
+                self.shared.db().drop_table(name)?;
             }
         }
         Ok(())
@@ -150,19 +176,23 @@ impl RecordStore {
 
 impl RecordBase {
     fn open(shared: &Arc<RecordsState>, generation: u64) -> Result<Self, StorageError> {
-        let table = shared.db.table(keys::generation_name(generation))?;
-        let stored = shared.meta.get(keys::generation_position(generation))?;
+        let table = shared.db().table(keys::generation_name(generation))?;
+        let stored = shared.meta().get(keys::generation_position(generation))?;
         let progress = match stored {
             None => Progress::default(),
             Some(bytes) => Progress::decode(&bytes)?,
         };
         Ok(Self {
             shared: Arc::clone(shared),
-            table,
+            table: Arc::new(RwLock::new(table)),
             generation,
             progress: Arc::new(Mutex::new(progress)),
             streaming: Arc::default(),
         })
+    }
+
+    fn table(&self) -> Table {
+        self.table.read().clone()
     }
 
     /// Verifies the checksum, because the database may have lost records without reporting it.
@@ -197,14 +227,14 @@ impl RecordBase {
     }
 
     fn read(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
-        let found = table::values(self.table.prefix(keys::record_prefix(key)))?;
+        let found = table::values(self.table().prefix(keys::record_prefix(key)))?;
         if found.is_empty() { Ok(None) } else { join_value(key, &found).map(Some) }
     }
 
     /// Iterates over all records, ordered by key length and then by key. While the base advances, the result is not
     /// consistent with any single position.
     pub fn iter(&self) -> impl Iterator<Item = Result<KeyValue, StorageError>> + use<> {
-        stream::records(self.table.iter(), self.rereader())
+        stream::records(self.table().iter(), self.rereader())
     }
 
     /// Returns a function that rereads a record whose pieces were inconsistent.
@@ -223,7 +253,7 @@ impl RecordBase {
         to: &[u8],
         backward: bool,
     ) -> Box<dyn Iterator<Item = Result<KeyValue, StorageError>>> {
-        let pieces = self.table.range(keys::record_prefix(from)..=keys::last_piece(to));
+        let pieces = self.table().range(keys::record_prefix(from)..=keys::last_piece(to));
         if backward {
             Box::new(stream::records_backward(pieces.rev(), self.rereader()))
         } else {
@@ -238,6 +268,7 @@ impl RecordBase {
         position: u64,
         changes: impl Iterator<Item = RecordChange<'a>>,
     ) -> Result<(), StorageError> {
+        let _guard = self.shared.write_lock.lock();
         self.streaming.lock().is_advancing = true;
         // The last change to each key wins.
         let changes: BTreeMap<_, _> = changes.collect();
@@ -259,7 +290,7 @@ impl RecordBase {
                 unsynced += std::mem::take(&mut bytes);
             }
             if unsynced > SYNC_BYTES {
-                self.shared.db.sync()?;
+                self.shared.sync()?;
                 unsynced = 0;
             }
         }
@@ -270,7 +301,7 @@ impl RecordBase {
             )));
         }
         self.put_progress(Progress { position, sum, target: None })?;
-        self.shared.db.sync()?;
+        self.shared.sync()?;
         *self.progress.lock() = Progress { position, sum, target: None };
         self.streaming.lock().is_advancing = false;
         Ok(())
@@ -294,7 +325,7 @@ impl RecordBase {
 
     fn put_progress(&self, progress: Progress) -> Result<(), StorageError> {
         let key = keys::generation_position(self.generation);
-        self.shared.meta.insert(key, progress.encode())?;
+        self.shared.meta().insert(key, progress.encode())?;
         Ok(())
     }
 
@@ -305,19 +336,19 @@ impl RecordBase {
             return Ok(());
         }
         for (key, value) in changes {
-            let before = table::keys(self.table.prefix(keys::record_prefix(key)))?;
+            let before = table::keys(self.table().prefix(keys::record_prefix(key)))?;
             if streaming.needs_old_value(key) {
                 streaming.save_old_value(key, self.read(key)?);
             }
             let pieces = value.map_or_else(|| Ok(Vec::new()), |value| split_value(key, value))?;
             let count = pieces.len();
             for (at, piece) in pieces.into_iter().enumerate() {
-                self.table.insert(keys::record_piece(key, at), piece)?;
+                self.table().insert(keys::record_piece(key, at), piece)?;
             }
             // Remove old pieces after writing the new ones, so that a single-piece record is never missing.
             let end = keys::record_piece(key, count);
             for old in before.into_iter().filter(|old| **old >= end[..]) {
-                self.table.remove(old)?;
+                self.table().remove(old)?;
             }
         }
         Ok(())
@@ -343,11 +374,11 @@ impl GenerationWriter {
         self.sum.add(key, value);
         for (at, piece) in split_value(key, value)?.into_iter().enumerate() {
             self.unsynced += piece.len();
-            self.base.table.insert(keys::record_piece(key, at), piece)?;
+            self.base.table().insert(keys::record_piece(key, at), piece)?;
         }
         if self.unsynced > SYNC_BYTES {
             self.unsynced = 0;
-            self.base.shared.db.sync()?;
+            self.base.shared.sync()?;
         }
         Ok(())
     }
@@ -355,7 +386,7 @@ impl GenerationWriter {
     /// Marks the generation as complete. It is durable when this returns.
     pub fn finish(self, position: u64) -> Result<(), StorageError> {
         self.base.put_progress(Progress { position, sum: self.sum, target: None })?;
-        self.base.shared.db.sync()
+        self.base.shared.sync()
     }
 }
 

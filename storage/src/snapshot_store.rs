@@ -146,6 +146,27 @@ impl SnapshotStore {
         *file.dir == *self.path && file.name.ends_with(".tmp")
     }
 
+    /// Removes the prepared snapshots that the predicate selects. It must select none that may still be published.
+    pub fn remove_prepared(
+        &self,
+        is_abandoned: impl Fn(&SnapshotFile) -> bool,
+    ) -> Result<(), StorageError> {
+        // This also waits until a snapshot that is being published has replaced the previous one.
+        let _guard = self.publish_lock.lock();
+        for item in fs::read_dir(&self.path).map_err(StorageError::io("list", &self.path))? {
+            let item = item.map_err(StorageError::io("list", &self.path))?;
+            let name = item.file_name().into_string().unwrap_or_default();
+            // A file that cannot be opened is still being written.
+            if name.ends_with(".tmp")
+                && open_file(self.dir, &self.path, &name).is_ok_and(|file| is_abandoned(&file))
+            {
+                let path = item.path();
+                fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;
+            }
+        }
+        files::sync_dir(&self.path)
+    }
+
     /// Returns the position of the newest snapshot, or 0 if there is none.
     pub fn position(&self) -> u64 {
         self.current.lock().position

@@ -9,7 +9,7 @@
 //! counts frames, and detects a log that has lost its end.
 //!
 //! A full segment is synced before the next one starts. Each segment starts with a summary of the preceding state, so
-//! segments whose entries are all purged are no longer needed. One of them is kept for reuse.
+//! segments whose entries are all purged are no longer needed. One of them is kept for reuse, unless it was sealed.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -50,6 +50,8 @@ pub(crate) struct Wal {
     syncs: Arc<DurationHistogram>,
     file: File,
     segment: u32,
+    /// The segments before this one are never reused.
+    first_unsealed: u32,
     /// Offset of the next write.
     at: u64,
     /// Allocated length of the file.
@@ -91,6 +93,7 @@ impl Wal {
             syncs: Arc::default(),
             file,
             segment: 1,
+            first_unsealed: 0,
             at: 0,
             length,
             link: 0,
@@ -136,6 +139,7 @@ impl Wal {
             syncs: Arc::default(),
             file,
             segment: recovered.segment,
+            first_unsealed: 0,
             at: recovered.end,
             length: recovered.length,
             link: recovered.link,
@@ -215,10 +219,20 @@ impl Wal {
     pub(crate) fn drop_purged(&self) -> Result<(), StorageError> {
         let needed = self.reader.locations.lock().first_segment().unwrap_or(self.segment);
         for number in self.reader.segments.numbers()? {
-            if number < needed {
+            if number < needed.min(self.first_unsealed) {
+                self.reader.segments.remove(number)?;
+            } else if number < needed {
                 self.reader.segments.discard(number)?;
             }
         }
+        Ok(())
+    }
+
+    /// Continues in a new, empty file. Once the entries so far are purged, no file contains their bytes.
+    pub(crate) fn seal(&mut self) -> Result<(), StorageError> {
+        self.reader.segments.remove_spare()?;
+        self.next_segment()?;
+        self.first_unsealed = self.segment;
         Ok(())
     }
 

@@ -1,5 +1,7 @@
 //! Tests for exporting and erasing a player's data, with each account store.
 
+mod erasure;
+
 use hyper::Method;
 use serde_json::{Value, json};
 
@@ -9,19 +11,29 @@ use crate::harness::{
     ClientBuilder, DEADLINE, Duel, Http, HttpResponse, Server, eventually, guest,
 };
 use crate::reports::surrender;
+use crate::tokens::request_with_token;
 
 for_each_account_storage! {
     player_exports_and_erases_own_data
     operator_exports_and_erases_player_by_command
 }
 
-async fn data(server: &Server, method: Method, player: &str) -> HttpResponse {
-    Http::new(server, method, &format!("/api/v1/players/{player}/data")).send().await
+/// Protects a guest, and returns their access token.
+async fn claim(server: &Server, player: &str) -> String {
+    let request = Http::post(server, "/api/v1/auth/claim-guest").json(&json!({"playerId": player}));
+    let claimed = request.send().await.json();
+    let token = claimed["data"]["auth"]["accessToken"].as_str();
+    token.unwrap_or_else(|| panic!("no token in {claimed}")).to_owned()
+}
+
+async fn data(server: &Server, method: Method, player: &str, token: &str) -> HttpResponse {
+    let path = format!("/api/v1/players/{player}/data");
+    request_with_token(token, server, method, &path).send().await
 }
 
 /// Waits until the battle's report has its messages, and returns the loser's exported data.
-async fn wait_for_export(server: &Server, duel: &Duel) -> Value {
-    let poll = async || data(server, Method::GET, &duel.a.id).await.json();
+async fn wait_for_export(server: &Server, duel: &Duel, token: &str) -> Value {
+    let poll = async || data(server, Method::GET, &duel.a.id, token).await.json();
     let is_complete = |data: &Value| {
         let messages = data["battles"][0]["messages"].as_array();
         messages.is_some_and(|it| it.len() > 3) && data["statistics"].is_object()
@@ -39,17 +51,17 @@ async fn player_exports_and_erases_own_data(store: AccountStorage) {
     let duel = Duel::started(&server).await;
     surrender(&duel.a, &duel.b).await;
     let ann = duel.a.id.clone();
-    let export = wait_for_export(&server, &duel).await;
+    let token = claim(&server, &ann).await;
+    let export = wait_for_export(&server, &duel, &token).await;
     assert_eq!((&export["playerId"], &export["statistics"]["losses"]), (&json!(ann), &json!(1)));
-    assert_eq!(export["connections"][0]["address"], "127.0.0.1", "{export}");
+    assert_eq!(export["ratings"][0]["history"][0]["result"], "loss", "{export}");
     assert_eq!(export["battles"].as_array().map(Vec::len), Some(1));
 
-    let erased = data(&server, Method::DELETE, &ann).await;
+    let erased = data(&server, Method::DELETE, &ann, &token).await;
     assert_eq!(erased.json()["data"]["battles"], 1, "{erased:?}");
-    // After restoring a backup, operators use these log lines to know which players to erase again.
     server.wait_for_log(&format!("player {ann} was erased")).await;
     duel.a.client.closed_within(DEADLINE).await;
-    data(&server, Method::GET, &ann).await.assert_error(404, "PLAYER_NOT_FOUND", None);
+    data(&server, Method::GET, &ann, &token).await.assert_error(404, "PLAYER_NOT_FOUND", None);
     let connect_error = ClientBuilder::player(&server, &ann).try_open().await.err();
     assert_eq!(connect_error.as_deref(), Some("PLAYER_NOT_FOUND"));
     assert_eq!(history(&server, &ann).await, json!([]));
@@ -61,7 +73,8 @@ async fn player_exports_and_erases_own_data(store: AccountStorage) {
     let report = Http::get(&server, &format!("/api/v1/battles/{id}")).send().await.json();
     assert_eq!(report["battle_messages"], json!([]));
     let name = export["playerName"].as_str().expect("the export has a name");
-    let bobs = data(&server, Method::GET, &duel.b.id).await.json();
+    let token = claim(&server, &duel.b.id).await;
+    let bobs = data(&server, Method::GET, &duel.b.id, &token).await.json();
     for text in [left.to_string(), report.to_string(), bobs.to_string()] {
         assert!(!text.contains(&ann) && text.contains("已注销玩家"), "{text}");
         // Guests created in the same second have the same name.
@@ -96,6 +109,14 @@ async fn operator_exports_and_erases_player_by_command(store: AccountStorage) {
     let text = std::fs::read_to_string(&file).expect("the file was written");
     let export: Value = serde_json::from_str(&text).expect("the file is JSON");
     assert_eq!(export["playerId"], json!(ann));
+    assert_eq!(export["connections"][0]["address"], "127.0.0.1", "{export}");
+    // A database gets the row of a running battle shortly after it starts.
+    let battles = export["battles"].as_array().expect("the export has battles");
+    assert!(
+        battles.iter().all(|it| it["result"] == "running" && it["reason"].is_null()),
+        "{export}"
+    );
+    assert!(!battles.is_empty() || matches!(store, AccountStorage::Postgres(_)), "{export}");
     let again = failure_output(&run_cli(&server, &command).await);
     assert!(again.contains("exists"), "an existing file is not overwritten: {again}");
 
@@ -112,20 +133,21 @@ async fn operator_exports_and_erases_player_by_command(store: AccountStorage) {
 }
 
 #[tokio::test]
-async fn guest_data_is_only_accessible_from_a_connected_ip() {
-    let server = Server::with("TRUST_PROXY", "127.0.0.1").start().await;
-    let ann = guest(&server).await;
-    let request_from = async |method: &Method, from: &str| {
-        let path = format!("/api/v1/players/{ann}/data");
-        Http::new(&server, method.clone(), &path).header("x-forwarded-for", from).send().await
-    };
-    let _client = ClientBuilder::player(&server, &ann).from([127, 0, 0, 9].into()).open().await;
-    // A client is connected shortly before its session is committed.
-    let poll = async || request_from(&Method::GET, "127.0.0.9").await.status;
-    eventually("committed session", poll, |status| *status == 200).await;
+async fn guest_data_needs_the_guests_own_token() {
+    let server = Server::start().await;
+    let (ann, bob) = (guest(&server).await, guest(&server).await);
+    let _client = ClientBuilder::player(&server, &ann).open().await;
+    let (path, bobs) = (format!("/api/v1/players/{ann}/data"), claim(&server, &bob).await);
     for method in [Method::GET, Method::DELETE] {
-        let from_other_ip = request_from(&method, "192.0.2.1").await;
-        from_other_ip.assert_error(401, "NOT_CONNECTED_FROM_HERE", None);
-        assert_eq!(request_from(&method, "127.0.0.9").await.status, 200, "{method}");
+        assert_eq!(Http::new(&server, method.clone(), &path).send().await.status, 401, "{method}");
+        data(&server, method, &ann, &bobs).await.assert_error(
+            403,
+            "PLAYER_ID_TOKEN_MISMATCH",
+            None,
+        );
+    }
+    let token = claim(&server, &ann).await;
+    for method in [Method::GET, Method::DELETE] {
+        assert_eq!(data(&server, method, &ann, &token).await.status, 200);
     }
 }

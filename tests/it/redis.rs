@@ -3,7 +3,7 @@
 
 mod blacklist;
 mod connection;
-mod erased;
+pub(crate) mod erased;
 mod failover;
 mod mirror;
 mod monitoring;

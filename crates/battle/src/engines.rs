@@ -269,7 +269,7 @@ impl Engines {
     }
 
     /// Returns the directory set by [`Self::set_failures_dir`].
-    pub(super) fn failures_dir(&self) -> Option<&Path> {
+    pub fn failures_dir(&self) -> Option<&Path> {
         self.failures_dir.get().map(PathBuf::as_path)
     }
 

@@ -22,6 +22,7 @@ mod battles;
 mod checks;
 mod codes;
 mod erase;
+mod erasures;
 mod external_accounts;
 mod nodes;
 mod packs;
@@ -42,6 +43,7 @@ pub use battles::*;
 pub use checks::*;
 pub use codes::*;
 pub use erase::*;
+pub use erasures::*;
 pub use external_accounts::*;
 pub use nodes::*;
 pub use packs::*;
@@ -114,6 +116,7 @@ table::commands! {
         RecheckTicket => Done,
         StartCheckedPrivateRoom => InPrivateRoom,
         Spectate => Done,
+        AdvanceErasure => Done,
     }
 }
 

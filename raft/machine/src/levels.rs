@@ -30,6 +30,7 @@
 //! | 8 | 0.3.0 | [`Spectate`](crate::Spectate); tickets and spectators survive a disconnect, and absent members leave their private room ([`PRESENCE_LEVEL`]) |
 //! | 8 | 0.3.0 | [`Input::Surrender`](crate::Input::Surrender); a battle has no winner if both players stay away, or if a ready player leaves before the start |
 //! | 8 | 0.3.0 | an ended room is kept for a player who is away; a kicked player cannot rejoin at once |
+//! | 8 | 0.3.0 | [`AdvanceErasure`](crate::AdvanceErasure): erasures are listed, finish by themselves and leave no id behind ([`COMPLETE_ERASURE_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -69,3 +70,6 @@ pub(crate) const CHECKS_LEVEL: u32 = 7;
 /// From this level on, a session that reconnects gets back all that it was in, and no player waits for an absent one
 /// indefinitely.
 pub const PRESENCE_LEVEL: u32 = 8;
+
+/// From this level on, an erasure is replicated until it is finished, and the nodes then scrub their files.
+pub const COMPLETE_ERASURE_LEVEL: u32 = 8;

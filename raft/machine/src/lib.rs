@@ -44,8 +44,8 @@
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `queues`,
-//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `private_rooms`, `effect`,
-//! `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `erasures`, `private_rooms`,
+//! `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
 //!
@@ -68,6 +68,7 @@ mod codec;
 mod commands;
 mod effect;
 mod entry;
+mod erasures;
 mod ids;
 mod input;
 mod levels;
@@ -95,6 +96,7 @@ pub use codec::CodecError;
 pub use commands::*;
 pub use effect::Effect;
 pub use entry::{Entry, Proposal, decode_entry, encode_entry, encoded_len};
+pub use erasures::{ErasedId, ErasuresView, InvalidErasedId, Mention, MentionKind, PendingErasure};
 pub use ids::{
     ClientKey, Email, FamilyId, Incarnation, InvalidId, NanoId, NodeId, PlayerId, PrivateRoomCode,
     RequestId, RoomId, RuleSetId, Seat, SessionId, SessionKey, SocketId, TokenId,
@@ -103,7 +105,9 @@ pub use input::{
     BattleSetup, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason, NumberedInput, Outcome,
     PackRef, SetupSeat,
 };
-pub use levels::{FIRST_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, SCRIPTED_LEVEL};
+pub use levels::{
+    COMPLETE_ERASURE_LEVEL, FIRST_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, SCRIPTED_LEVEL,
+};
 pub use networks::{InvalidNetwork, Network};
 pub use packs::{PacksView, StoredPack};
 pub use private_rooms::{

@@ -16,4 +16,4 @@ pub use calculation::{RATING_MAX, RATING_MIN, RATING_START};
 pub use rows::{GlickoState, RatedGame, Rating, Score};
 pub use view::RatingsView;
 
-pub(crate) use rows::{EndedBattle, RatingsWriter};
+pub(crate) use rows::{EndedBattle, RatingsWriter, read_game};

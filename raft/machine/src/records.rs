@@ -88,9 +88,18 @@ impl KeyKind {
     pub(crate) const REPORT_DETAILS: Self = Self::new(b'x', NUMBER_KEY);
     /// Chunks of checkpoints, by room, input number and chunk number.
     pub(crate) const CHECKPOINT: Self = Self::new(b'y', crate::ids::NANO_ID_LEN + 4 + 1);
+    /// Erased players, by the hash of their id.
+    pub(crate) const ERASED: Self = Self::new(b'E', 32);
+    /// Unfinished erasures, by player id.
+    pub(crate) const PENDING_ERASURE: Self = Self::new(b'P', PLAYER_KEY);
+    /// The latest request to scrub that a node has carried out, by node id.
+    pub(crate) const SCRUBBED: Self = Self::new(b'S', NUMBER_KEY);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 25] = [
+    pub(crate) const ALL: [Self; 28] = [
+        Self::ERASED,
+        Self::PENDING_ERASURE,
+        Self::SCRUBBED,
         Self::REPORT_CHUNK,
         Self::PLAYER_REPORT,
         Self::COUNTER,
@@ -131,6 +140,11 @@ impl KeyKind {
             "all keys of a kind must have the same length"
         );
         key
+    }
+
+    /// Returns whether a key is of this kind.
+    pub(crate) fn contains(self, key: &[u8]) -> bool {
+        key.first() == Some(&self.tag) && key.len() == 1 + self.suffix_len
     }
 
     /// Returns the first and last possible keys with this prefix.
@@ -184,6 +198,12 @@ pub(crate) enum Counter {
     Bans = 9,
     /// Total size of all checkpoints.
     CheckpointBytes = 10,
+    /// Number of erased players.
+    Erasures = 11,
+    /// Number of the latest request to scrub the nodes' files.
+    ScrubRequested = 12,
+    /// Number of the latest such request that must not be postponed.
+    ScrubUrgent = 13,
 }
 
 /// Direction of a range scan.

@@ -24,6 +24,7 @@ pub(crate) mod checks;
 pub(crate) mod codes;
 pub(crate) mod dedup;
 pub(crate) mod due;
+mod erasures;
 pub(crate) mod kicks;
 pub(crate) mod last_opponents;
 pub(crate) mod lines;

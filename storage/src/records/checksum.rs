@@ -71,8 +71,8 @@ impl RecordBase {
 
     fn pairs_of(&self, (from, to): &KeyRange) -> crate::table::Pairs {
         match to {
-            Some(to) => self.table.range(&from[..]..&to[..]),
-            None => self.table.range(&from[..]..),
+            Some(to) => self.table().range(&from[..]..&to[..]),
+            None => self.table().range(&from[..]..),
         }
     }
 

@@ -98,7 +98,7 @@ impl RecordStream {
         let mut found = BTreeMap::new();
         let (mut size, mut last) = (0, None);
         let from = keys::after_record(&reader.last_key);
-        let pieces = self.base.table.range::<Vec<u8>>((Bound::Included(from), Bound::Unbounded));
+        let pieces = self.base.table().range::<Vec<u8>>((Bound::Included(from), Bound::Unbounded));
         // There are no writes while the lock is held.
         for record in records(pieces, |_, error| Err(error)) {
             let (key, value) = record?;

@@ -247,9 +247,9 @@ fn corrupt_record_is_never_returned() {
     let base = store.active();
     base.redo(1, [(&b"k"[..], Some(&b"value"[..]))].into_iter()).unwrap();
     let stored = keys::record_piece(b"k", 0);
-    let mut piece = base.table.get(&stored).unwrap().unwrap().to_vec();
+    let mut piece = base.table().get(&stored).unwrap().unwrap().to_vec();
     *piece.last_mut().unwrap() ^= 1;
-    base.table.insert(stored, piece).unwrap();
+    base.table().insert(stored, piece).unwrap();
     assert!(matches!(base.get(b"k"), Err(StorageError::Corrupt(_))));
     assert!(matches!(base.iter().next(), Some(Err(StorageError::Corrupt(_)))));
 }
@@ -275,10 +275,10 @@ fn records_lost_by_the_database_are_detected() {
     let base = open().unwrap().active();
     redo(&base, &mut model, 1, &mixed_changes(1));
     redo(&base, &mut model, 2, &mixed_changes(2));
-    let all: Vec<_> = base.table.iter().map(Result::unwrap).collect();
+    let all: Vec<_> = base.table().iter().map(Result::unwrap).collect();
     let small = all.iter().find(|(_, piece)| piece.len() < 1000).unwrap().clone();
-    base.table.remove(&small.0).unwrap();
-    base.shared.db.sync().unwrap();
+    base.table().remove(&small.0).unwrap();
+    base.shared.sync().unwrap();
     drop(base);
     let error = open().err().unwrap();
     assert!(error.to_string().contains("records of position 2 are missing"), "{error}");

@@ -58,6 +58,22 @@ impl Segments {
         Ok((file, length))
     }
 
+    /// Durably removes a segment.
+    pub(crate) fn remove(&self, number: u32) -> Result<(), StorageError> {
+        let path = self.path(number);
+        fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;
+        files::sync_dir(&self.dir)
+    }
+
+    /// Removes the spare, if there is one. This is durable once the next segment is created.
+    pub(crate) fn remove_spare(&self) -> Result<(), StorageError> {
+        let spare = self.dir.join(SPARE);
+        match fs::remove_file(&spare) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.map_err(StorageError::io("remove", &spare)),
+        }
+    }
+
     /// Removes a segment that is no longer needed, or keeps it as the spare.
     pub(crate) fn discard(&self, number: u32) -> Result<(), StorageError> {
         let (path, spare) = (self.path(number), self.dir.join(SPARE));

@@ -8,7 +8,7 @@ use crate::harness::{eventually, team};
 use crate::tokens::{GuestTokens, require_tokens};
 
 /// Returns the keys whose name or value contains `text`, except those that only hold a fence against a previous leader.
-fn keys_mentioning(redis: &Redis, text: &str) -> Vec<String> {
+pub(crate) fn keys_mentioning(redis: &Redis, text: &str) -> Vec<String> {
     let mentions = |key: &String| {
         let read = |command| {
             redis.try_query::<Vec<String>>(redis::cmd(command).arg(key)).unwrap_or_default()

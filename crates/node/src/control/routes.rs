@@ -43,6 +43,7 @@ struct ControlState {
 pub fn router(context: OperatorState, drain: CancellationToken) -> Router {
     let app = context.app.clone();
     let operator_routes = operator::query_routes(context.clone())
+        .merge(operator::erasure_routes(context.clone()))
         .merge(operator::action_routes(context))
         .layer(from_fn(identify_operator));
     let lifecycle_routes = Router::new()

@@ -4,10 +4,10 @@
 //! Operators can do the same (`operator/actions.rs`). `docs/privacy.md` lists what is stored where, and for how long.
 
 mod battles;
+pub(crate) mod erasure;
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, Request, State};
@@ -19,30 +19,23 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::system::random;
 use serverv2_base::text::time::zulu;
-use serverv2_gateway::auth::bans::{self, BanError, BanRequest, BanRow};
+use serverv2_gateway::auth::bans::BanRow;
+use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
-    BanTarget, BansView, BlocksView, ErasePlayer, Player, PlayerId, Rejection, ReportsView,
-    WallTime,
+    BanTarget, BansView, BlocksView, Player, PlayerId, RatedGame, RatingsView, Rejection,
+    RuleSetId, Score, WallTime,
 };
-use serverv2_raft::ProposeError;
 use serverv2_stores::records::RecordsError;
-use tokio::time::{Instant, sleep};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use self::battles::BattleExport;
+pub use self::erasure::ErasePlayerError;
 use super::error::{ApiError, ErrorBody, JSON_UTF8, Success};
 use super::{App, guard, responses};
 
 const FAILED: (&str, &str) = ("删除玩家数据失败", "ERASE_PLAYER_ERROR");
-/// Duration of the ban on a player who is being erased. It expires by itself if the erasure is interrupted.
-const ERASURE_BAN: Duration = Duration::from_secs(600);
-/// Timeout for the player's last battle to end and its report to be written.
-const BATTLE_END_TIMEOUT: Duration = Duration::from_secs(20);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Recorded as the issuer of that ban, for operators.
-const ERASURE_BAN_ISSUER: &str = "the erasing of this player's data";
 
 /// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
@@ -114,6 +107,38 @@ struct OwnRating {
     wins: u32,
     losses: u32,
     draws: u32,
+    /// The latest battles that changed this rating, newest first.
+    history: Vec<OwnRatedGame>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct OwnRatedGame {
+    room_id: String,
+    opponent_id: String,
+    /// `win`, `loss` or `draw`.
+    result: String,
+    rating_before: u32,
+    rating_after: u32,
+    ended_at: String,
+}
+
+impl OwnRatedGame {
+    fn new(game: &RatedGame) -> Self {
+        let result = match game.score {
+            Score::Won => "win",
+            Score::Lost => "loss",
+            Score::Drew => "draw",
+        };
+        Self {
+            room_id: game.room.to_string(),
+            opponent_id: game.opponent.to_string(),
+            result: result.to_owned(),
+            rating_before: game.before,
+            rating_after: game.after,
+            ended_at: zulu(game.at),
+        }
+    }
 }
 
 /// A battle with all its messages.
@@ -126,8 +151,11 @@ struct OwnBattle {
     ended_at: Option<String>,
     player_ids: [String; 2],
     player_names: [String; 2],
+    /// `running` until the battle has ended.
     result: String,
-    reason: String,
+    /// Null until the battle has ended.
+    #[schema(required = true)]
+    reason: Option<String>,
     /// Null if the report has no messages.
     #[schema(value_type = Option<Vec<Object>>, required = true)]
     messages: Option<Box<RawValue>>,
@@ -135,8 +163,8 @@ struct OwnBattle {
 
 /// Export all of a player's data.
 ///
-/// Only for the player themselves, even if banned. A guest without a token must be connected to the game from the same
-/// IP address. The response is a file download and may be large, because it includes all battles.
+/// Only for the player themselves, with their access token, even if banned. A guest gets a token from `create-guest`
+/// or `claim-guest`. The response is a file download and may be large, because it includes all battles.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/data", operation_id = "export_player", tag = "Players",
     params(responses::PlayerInPath),
@@ -167,8 +195,8 @@ async fn export_player(
 /// Delete a player and all their data.
 ///
 /// This cannot be undone. Authentication is the same as for exporting. The player is disconnected and loses any running
-/// battle. Their battles stay in their opponents' lists, without their name, their ID or the messages. Repeating the
-/// request after it has completed returns `PLAYER_NOT_FOUND`.
+/// battle. Their battles stay in their opponents' lists, without their name, their ID or the messages. An erasure that
+/// has begun finishes by itself, even if the response is an error. Repeating the request returns `PLAYER_NOT_FOUND`.
 #[utoipa::path(
     delete, path = "/api/v1/players/{playerId}/data", operation_id = "erase_player", tag = "Players",
     params(responses::PlayerInPath),
@@ -201,7 +229,6 @@ async fn erase_player(
     let erasing = tokio::spawn(async move { erase(&app, player.id).await });
     let receipt =
         erasing.await.unwrap_or(Err(ErasePlayerError::BattleRunning)).map_err(to_api_error)?;
-    // Same wording as for an erasure by an operator, because these log lines are searched for after restoring a backup.
     tracing::info!("player {} was erased, at their request", receipt.player_id);
     Ok(Success::response(Some("玩家数据已删除"), receipt))
 }
@@ -215,7 +242,9 @@ fn to_api_error(error: ErasePlayerError) -> ApiError {
             let text = "集群升级尚未完成，暂时无法删除玩家数据";
             ApiError::new(StatusCode::CONFLICT, text, Rejection::NotEverywhere.code())
         }
-        ErasePlayerError::Records(error) => ApiError::from_proposal(error, FAILED),
+        ErasePlayerError::Records(error) | ErasePlayerError::Unfinished(error) => {
+            ApiError::from_proposal(error, FAILED)
+        }
     }
 }
 
@@ -257,6 +286,12 @@ async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, Rec
             (connections.collect(), logins.collect(), blocked, ban)
         })
         .value;
+    let history = |rule_set: &RuleSetId| -> Vec<OwnRatedGame> {
+        let limit = RATING_HISTORY_MAX as usize;
+        let games =
+            app.cluster.read(|_, records| RatingsView::new(records).games(id, rule_set, limit));
+        games.value.iter().map(OwnRatedGame::new).collect()
+    };
     Ok(PersonalData {
         exported_at: zulu(now),
         player_id: id.to_string(),
@@ -283,6 +318,7 @@ async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, Rec
                 wins: rated.rating.wins,
                 losses: rated.rating.losses,
                 draws: rated.rating.draws,
+                history: history(&rated.rule_set),
             })
             .collect(),
         blocked: blocked.iter().map(PlayerId::to_string).collect(),
@@ -302,83 +338,9 @@ pub struct Receipt {
     pub(crate) battles: u64,
 }
 
-/// Error returned when a player was not fully erased.
-#[derive(Debug, thiserror::Error)]
-pub enum ErasePlayerError {
-    /// The player's last battle or its report did not finish in time.
-    #[error("the player's last battle has not ended yet: try again shortly")]
-    BattleRunning,
-    /// The cluster may still contain an older build.
-    #[error("erasing players requires a higher feature level: run `serverv2 cluster upgrade`")]
-    UpgradeIncomplete,
-    /// The cluster or the database did not respond, or rejected the request.
-    #[error(transparent)]
-    Records(#[from] RecordsError),
-}
-
-impl From<ProposeError> for ErasePlayerError {
-    fn from(error: ProposeError) -> Self {
-        match error {
-            ProposeError::Rejected(Rejection::NotEverywhere) => Self::UpgradeIncomplete,
-            other => Self::Records(other.into()),
-        }
-    }
-}
-
-/// Erases a player from the state machine and the database. Idempotent: calling it again completes an interrupted
-/// erasure.
+/// Erases a player from the state machine and the database. Idempotent.
 pub async fn erase(app: &App, player: PlayerId) -> Result<Receipt, ErasePlayerError> {
-    // Ban the player so that they cannot reconnect during the erasure, unless they are already banned.
-    let is_banned = bans::find(&app.cluster, Some(player), None).is_some();
-    let target = BanTarget::Player(player);
-    if !is_banned {
-        let (duration, by) = (Some(ERASURE_BAN), ERASURE_BAN_ISSUER.to_owned());
-        let order = BanRequest { target, duration, reason: String::new(), by };
-        bans::put(&app.cluster, order).await.map_err(|error| match error {
-            BanError::Proposal(error) => error.into(),
-            BanError::TooWide(_) | BanError::TooLong => {
-                ErasePlayerError::Records(RecordsError::Failed)
-            }
-        })?;
-    }
-    let erased = erase_all(app, player).await;
-    if !is_banned && let Err(error) = bans::lift(&app.cluster, target).await {
-        tracing::debug!(%error, "failed to lift the ban for an erasure; it will expire");
-    }
-    Ok(Receipt {
-        player_id: player.to_string(),
-        erased_at: zulu(WallTime(random::wall_ms())),
-        battles: erased?,
-    })
-}
-
-async fn erase_all(app: &App, player: PlayerId) -> Result<u64, ErasePlayerError> {
-    let started = Instant::now();
-    let mut battles = 0;
-    loop {
-        let swept = app.cluster.propose(ErasePlayer { player }, None).await?.reply;
-        battles += u64::from(swept.reports);
-        if swept.next.is_none() {
-            break;
-        }
-        if swept.reports == 0 {
-            wait(started).await?;
-        }
-    }
-    // A report that has yet to be written to the database would recreate the player there.
-    let has_unwritten_report = |app: &App| {
-        app.cluster.read(|_, records| ReportsView::new(records).has_unwritten(player)).value
-    };
-    while app.reports.database.is_some() && has_unwritten_report(app) {
-        wait(started).await?;
-    }
-    Ok(battles + app.records.erase(player).await?)
-}
-
-async fn wait(started: Instant) -> Result<(), ErasePlayerError> {
-    if started.elapsed() > BATTLE_END_TIMEOUT {
-        return Err(ErasePlayerError::BattleRunning);
-    }
-    sleep(POLL_INTERVAL).await;
-    Ok(())
+    let battles = Box::pin(erasure::erase(app, player)).await?;
+    let erased_at = zulu(WallTime(random::wall_ms()));
+    Ok(Receipt { player_id: player.to_string(), erased_at, battles })
 }

@@ -28,7 +28,7 @@ use crate::balance::Balance;
 use crate::balance::registry::{InstanceMetadata, Registration};
 use crate::mail::{MailSetupError, Mailer};
 use crate::packs;
-use crate::rest::{App, BodyBudget, RateLimits};
+use crate::rest::{App, BodyBudget, RateLimits, erasure};
 
 /// Interval between readiness checks.
 const READINESS_PERIOD: Duration = Duration::from_millis(100);
@@ -207,6 +207,7 @@ pub async fn start(
         stats: LocalStats::default(),
         metrics: Arc::default(),
     });
+    erasure::tasks::start(&app).await;
     app.readiness.set_ready(can_serve(&app.cluster));
     tokio::spawn(watch_readiness(app.clone()));
     Ok(app)

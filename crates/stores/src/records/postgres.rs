@@ -21,9 +21,9 @@ use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 use serverv2_config::addresses::postgres::PostgresTarget;
 use serverv2_machine::{
-    Command, CreatePlayer, Email, IssueTokens, Issued, OpenSession, OpenSessionOutside, Player,
-    PlayerId, RefreshTokens, RefreshTokensOutside, Rejection, RenamePlayer, ScopedKey,
-    TokenLifetimes,
+    Command, CreatePlayer, Email, ErasuresView, IssueTokens, Issued, OpenSession,
+    OpenSessionOutside, Player, PlayerId, RefreshTokens, RefreshTokensOutside, Rejection,
+    RenamePlayer, ScopedKey, TokenLifetimes,
 };
 use serverv2_raft::{Cluster, log_limited};
 use tokio::sync::Semaphore;
@@ -37,7 +37,7 @@ use crate::credentials::CodeKey;
 mod auth_cache;
 mod codes;
 mod connect;
-mod erase;
+pub(crate) mod erase;
 pub(crate) mod error;
 mod migrations;
 mod players;
@@ -201,6 +201,12 @@ impl PostgresRecords {
         self.database.query(work).await
     }
 
+    /// Returns whether a row with this id is not an account: a placeholder, or a player who is being erased.
+    fn is_erased(&self, id: PlayerId) -> bool {
+        id.is_erased()
+            || self.cluster.read(|_, records| ErasuresView::new(records).contains(id)).value
+    }
+
     /// Issues the first token pair to a client that has proved to be this player.
     async fn issue_tokens(
         &self,
@@ -232,8 +238,7 @@ async fn wait_for_database(database: Weak<Database>, expected: [u8; 16]) {
 
 impl Records for PostgresRecords {
     fn player(&self, id: PlayerId) -> RecordsFuture<'_, Option<Player>> {
-        if id.is_erased() {
-            // The placeholder rows for erased players are not accounts.
+        if self.is_erased(id) {
             return Box::pin(async { Ok(None) });
         }
         Box::pin(self.query(move |_| players::by_id(&self.database.pool, id)))
@@ -255,7 +260,8 @@ impl Records for PostgresRecords {
 
     fn player_by_email(&self, email: Email) -> RecordsFuture<'_, Option<Player>> {
         Box::pin(async move {
-            self.query(|_| players::by_email_address(&self.database.pool, &email)).await
+            let found = self.query(|_| players::by_email_address(&self.database.pool, &email));
+            Ok(found.await?.filter(|player| !self.is_erased(player.id)))
         })
     }
 

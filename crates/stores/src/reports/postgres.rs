@@ -26,6 +26,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{
     FoundPlayer, Page, PlayerReport, RENDER_POLL, RENDER_TIMEOUT, Report, ReportBody, Reports,
 };
+use crate::records::postgres::erase;
 use crate::records::postgres::error::QueryError;
 use crate::records::postgres::pool::CONNECTION_TIMEOUT;
 use crate::records::{Database, RecordsError, RecordsFuture};
@@ -55,6 +56,16 @@ impl PostgresReports {
     /// Returns whether the last query got no response.
     pub fn is_unreachable(&self) -> bool {
         self.database.is_unreachable()
+    }
+
+    /// Returns a page of the hashes of the players who were erased from this database. Start after the empty string.
+    pub async fn tombstones(&self, after: &str) -> Result<Vec<String>, RecordsError> {
+        self.database.query(|_| erase::tombstones(&self.database.pool, after)).await
+    }
+
+    /// Returns a page of the ids in the table `players`. Start after the empty string.
+    pub async fn player_ids(&self, after: &str) -> Result<Vec<String>, RecordsError> {
+        self.database.query(|_| erase::player_ids(&self.database.pool, after)).await
     }
 
     /// Checks that the database is reachable.

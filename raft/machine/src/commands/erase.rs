@@ -22,8 +22,8 @@ use crate::state::{ApplyContext, Machine};
 /// stripped of messages. Last, their ratings, blocks and logins are removed, along with their account if the cluster
 /// stores it.
 ///
-/// Short-lived data (cached replies, recent opponents, codes) expires by itself within minutes. Other players' lists
-/// may still contain the id, which no longer resolves.
+/// The id remains in short-lived data and in other players' records, until [`AdvanceErasure`](crate::AdvanceErasure)
+/// removes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErasePlayer {
     /// The player to erase.

@@ -104,6 +104,7 @@ impl CommandHandler for IssueTokens {
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Issued, Rejection> {
         check_size(&self.player)?;
+        super::check_not_erased(ctx, self.player.id)?;
         ctx.emit(Effect::PlayerVerified { player: self.player.id });
         Ok(machine.issue(ctx, self.player.clone(), self.lifetimes))
     }
@@ -136,6 +137,7 @@ impl CommandHandler for RefreshTokensOutside {
         ctx: &mut ApplyContext<'_>,
     ) -> Result<Issued, Rejection> {
         check_size(&self.player)?;
+        super::check_not_erased(ctx, self.player.id)?;
         if self.player.id != self.refresh.player {
             return Err(Rejection::PlayerUnknown);
         }

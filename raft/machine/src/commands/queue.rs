@@ -201,6 +201,10 @@ impl CommandHandler for BlockPlayer {
         if blocked && !known.contains(&target) && known.len() >= BLOCKS_MAX {
             return Err(Rejection::BlocksFull);
         }
+        if blocked {
+            super::check_not_erased(ctx, by)?;
+            super::check_not_erased(ctx, target)?;
+        }
         blocks::set(ctx.records, by, target, blocked);
         if !blocked {
             machine.search_again(by);

@@ -60,6 +60,7 @@ impl OpenSession {
         ctx: &mut ApplyContext<'_>,
         name: Option<Arc<str>>,
     ) -> Result<Opened, Rejection> {
+        super::check_not_erased(ctx, self.session.player)?;
         let address = self.address.parse().ok();
         if BansView::new(ctx.records).find(self.session.player, address, ctx.wall).is_some() {
             return Err(Rejection::Banned);

@@ -288,13 +288,19 @@ impl RatingsWriter<'_> {
     /// Erases the player's id from the opponent's entry for the same battle, if it is still stored.
     fn erase_from_opponent(&mut self, player: PlayerId, set: [u8; 8], game: &RatedGame) {
         let span = KeyKind::RATED_GAME.span(&[game.opponent.as_str().as_bytes(), &set]);
-        let found = self.0.range(&span.0, &span.1, Order::Descending).find_map(|(key, value)| {
-            let theirs = read_game(self.0, &value);
-            (theirs.room == game.room).then_some((key, theirs))
-        });
-        if let Some((key, theirs)) = found.filter(|(_, theirs)| theirs.opponent == player) {
-            let theirs = RatedGame { opponent: PlayerId::erased(Seat::A), ..theirs };
-            self.0.set(key, Some(codec::encode(ROW_FORMAT, &theirs).into()));
+        let is_same = |(_, value): &KeyValue| read_game(self.0, value).room == game.room;
+        let found = self.0.range(&span.0, &span.1, Order::Descending).find(is_same);
+        if let Some((key, _)) = found {
+            self.erase_opponent(&key, player);
+        }
+    }
+
+    /// Anonymises the opponent in the game with this key, if it is this player.
+    pub(crate) fn erase_opponent(&mut self, key: &[u8], player: PlayerId) {
+        let game = self.0.get(key).map(|value| read_game(self.0, &value));
+        if let Some(game) = game.filter(|game| game.opponent == player) {
+            let game = RatedGame { opponent: PlayerId::erased(Seat::A), ..game };
+            self.0.set(key.to_vec(), Some(codec::encode(ROW_FORMAT, &game).into()));
         }
     }
 
@@ -329,7 +335,7 @@ impl RatingsWriter<'_> {
     }
 }
 
-pub(super) fn read_game(records: &dyn Records, value: &[u8]) -> RatedGame {
+pub(crate) fn read_game(records: &dyn Records, value: &[u8]) -> RatedGame {
     codec::decode_record(ROW_FORMAT, value).unwrap_or_else(|error| records.unreadable(&error))
 }
 

@@ -117,7 +117,7 @@ impl Machine {
         self.due.add(deadline, Due::Absence(key.clone()));
     }
 
-    fn cancel_absence(&mut self, key: &SessionKey) {
+    pub(super) fn cancel_absence(&mut self, key: &SessionKey) {
         if let Some(deadline) = self.absences.0.remove(key) {
             self.due.cancel(deadline, Due::Absence(key.clone()));
         }

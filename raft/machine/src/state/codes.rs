@@ -122,6 +122,14 @@ impl Codes {
         self.by_opening = windows.map(|(key, window)| (window.opened, key.clone())).collect();
     }
 
+    /// Removes the codes and the rate limit window of an email address, and all that have expired.
+    pub(crate) fn forget(&mut self, email: &str, now: LogTime) {
+        self.remove_expired(now);
+        self.codes.retain(|(to, _), _| !to.as_str().eq_ignore_ascii_case(email));
+        self.windows.remove(&RateLimitKey::Address(email.to_ascii_lowercase().into()));
+        self.reindex();
+    }
+
     fn remove_expired(&mut self, now: LogTime) {
         while let Some((_, code_key)) = self.by_age.first()
             && self.codes.get(code_key).is_none_or(|code| code.is_expired(now))

@@ -225,3 +225,44 @@ fn truncated_scope(scope: &KeyScope) -> KeyScope {
         KeyScope::Address(address) => KeyScope::Address(truncated(address, ADDRESS_LEN_MAX)),
     }
 }
+
+/// Returns the player whose account a reply contains.
+fn account_in(reply: &Reply) -> Option<PlayerId> {
+    match reply {
+        Reply::Player(player) => Some(player.id),
+        Reply::Issued(issued) => Some(issued.player.id),
+        _ => None,
+    }
+}
+
+impl DedupWindows {
+    /// Replaces the replies that contain a player's account. Their requests are still not applied twice.
+    pub(crate) fn forget(&mut self, player: PlayerId) {
+        for answer in self.0.values_mut().flat_map(|window| window.answers.values_mut()) {
+            if answer.as_ref().is_ok_and(|reply| account_in(reply) == Some(player)) {
+                *answer = Err(Rejection::PlayerUnknown);
+            }
+        }
+    }
+}
+
+impl ClientKeys {
+    pub(crate) fn players(&self) -> impl Iterator<Item = PlayerId> {
+        let owners = self.scopes.keys().filter_map(|scope| match scope {
+            KeyScope::Player(player) => Some(*player),
+            KeyScope::Address(_) => None,
+        });
+        owners.chain(self.scopes.values().flatten().filter_map(|it| account_in(&it.reply)))
+    }
+
+    /// Removes a player's request ids, and the replies that contain their account.
+    pub(crate) fn forget(&mut self, player: PlayerId) {
+        let mut keys = Vec::new();
+        for (scope, replies) in &self.scopes {
+            let is_own = *scope == KeyScope::Player(player);
+            let found = replies.iter().filter(|it| is_own || account_in(&it.reply) == Some(player));
+            keys.extend(found.map(|it| ScopedKey { scope: scope.clone(), key: it.key.clone() }));
+        }
+        keys.iter().for_each(|key| self.remove(key));
+    }
+}

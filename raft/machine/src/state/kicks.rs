@@ -31,6 +31,17 @@ impl Kicks {
         kicks.push((player, now.plus_ms(KICK_MS)));
     }
 
+    pub(crate) fn players(&self) -> impl Iterator<Item = PlayerId> {
+        self.0.values().flatten().map(|(player, _)| *player)
+    }
+
+    pub(crate) fn forget(&mut self, player: PlayerId) {
+        self.0.retain(|_, kicks| {
+            kicks.retain(|(kicked, _)| *kicked != player);
+            !kicks.is_empty()
+        });
+    }
+
     pub(crate) fn remove_room(&mut self, code: &PrivateRoomCode) {
         self.0.remove(code);
     }

@@ -47,6 +47,20 @@ impl LastOpponents {
         expiry(one, other).max(expiry(other, one))
     }
 
+    pub(crate) fn players(&self) -> impl Iterator<Item = PlayerId> {
+        self.last.iter().flat_map(|(player, (other, _))| [*player, *other])
+    }
+
+    pub(crate) fn forget(&mut self, erased: PlayerId) {
+        self.last.retain(|player, (other, at)| {
+            let is_kept = *player != erased && *other != erased;
+            if !is_kept {
+                self.by_time.remove(&(*at, *player));
+            }
+            is_kept
+        });
+    }
+
     pub(crate) fn reindex(&mut self) {
         self.by_time = self.last.iter().map(|(player, (_, at))| (*at, *player)).collect();
     }

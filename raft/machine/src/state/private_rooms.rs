@@ -17,7 +17,7 @@ use super::{ApplyContext, Machine};
 use crate::applied::Rejection;
 use crate::clock::LogTime;
 use crate::effect::Effect;
-use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, SessionKey};
+use crate::ids::{NanoId, PlayerId, PrivateRoomCode, RoomId, Seat, SessionKey};
 use crate::input::Outcome;
 use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{
@@ -66,6 +66,19 @@ impl PrivateRooms {
         let from = SessionKey::lower_bound(player);
         let keys = self.by_session.range(from..).map(|(key, _)| key);
         keys.take_while(|key| key.player == player).cloned().collect()
+    }
+
+    /// Anonymises a former member in the results of the last battles.
+    pub(crate) fn forget(&mut self, player: PlayerId) {
+        for private_room in self.by_code.values_mut() {
+            for seat in Seat::BOTH {
+                if private_room.last_result.is_some_and(|it| it.players[seat.index()] == player)
+                    && let Some(result) = &mut Arc::make_mut(private_room).last_result
+                {
+                    result.players[seat.index()] = PlayerId::erased(seat);
+                }
+            }
+        }
     }
 
     pub(crate) fn reindex(&mut self) {

@@ -147,6 +147,12 @@ impl Rooms {
         ids.filter_map(|id| Some((*id, self.get(*id)?))).filter(|(_, room)| room.is_live())
     }
 
+    /// Returns the rooms in which any session of this player has a seat, including ended ones.
+    pub(crate) fn ids_of_player(&self, player: PlayerId) -> Vec<RoomId> {
+        let ids = self.by_player.get(&player).into_iter().flat_map(BTreeMap::values).flatten();
+        ids.copied().collect()
+    }
+
     /// Assigns a seat to another session.
     pub(crate) fn reseat(&mut self, id: RoomId, seat: Seat, to: &SessionKey) {
         let Some(room) = self.edit(id) else { return };

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Machine;
 use crate::applied::Rejection;
-use crate::ids::{RoomId, SessionKey};
+use crate::ids::{PlayerId, RoomId, SessionKey};
 use crate::limits::SESSIONS_MAX;
 
 /// The watched battle of each session.
@@ -27,6 +27,10 @@ impl Spectators {
         }
         self.0.insert(key.clone(), room);
         Ok(())
+    }
+
+    pub(crate) fn forget(&mut self, player: PlayerId) {
+        self.0.retain(|key, _| key.player != player);
     }
 
     pub(crate) fn remove(&mut self, key: &SessionKey) {

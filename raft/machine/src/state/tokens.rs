@@ -233,7 +233,7 @@ impl Machine {
         Ok(())
     }
 
-    fn remove_family(&mut self, id: FamilyId) -> Option<LogTime> {
+    pub(super) fn remove_family(&mut self, id: FamilyId) -> Option<LogTime> {
         let end = self.tokens.remove(id)?;
         self.due.cancel(end, Due::FamilyEnd(id));
         Some(end)

@@ -1,9 +1,9 @@
 //! Fixtures for feature level 8: surrender, spectators, absent sessions and kicked players.
 
 use serverv2_machine::{
-    AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, Entry, Input,
-    JoinPrivateRoom, Machine, MemoryRecords, NodeUp, OpenPrivateRoom, OpenSession,
-    PrivateRoomChange, RaiseLevel, RoomId, Seat, Spectate,
+    AdvanceErasure, AppendInput, ChangePrivateRoom, CloseSession, Command, CreatePlayer, Entry,
+    ErasureStep, Input, JoinPrivateRoom, Machine, MemoryRecords, NodeUp, OpenPrivateRoom,
+    OpenSession, PrivateRoomChange, RaiseLevel, RoomId, Seat, Spectate,
 };
 
 use crate::matchmaking::config;
@@ -13,10 +13,18 @@ use crate::{player, proposal, scripted_state_with, session};
 pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
     let room: RoomId = "r".repeat(21).parse().unwrap();
     let (session, input) = (session("ann", "1"), Input::Surrender(Seat::B));
-    let commands: [(&str, Command); 3] = [
+    let (ann, erasure) = (player("ann"), |step| Command::from(AdvanceErasure { step }));
+    let commands: [(&str, Command); 10] = [
         ("surrender", AppendInput { session: session.clone(), room, input }.into()),
         ("spectate", Spectate { session: session.clone(), room: Some(room) }.into()),
         ("stop-spectating", Spectate { session, room: None }.into()),
+        ("erasure-begin", erasure(ErasureStep::Begin(ann))),
+        ("erasure-deleted", erasure(ErasureStep::Deleted(ann))),
+        ("erasure-remove-mentions", erasure(ErasureStep::RemoveMentions(ann, vec![vec![1, 2]]))),
+        ("erasure-finish", erasure(ErasureStep::Finish(ann))),
+        ("erasure-list", erasure(ErasureStep::List(vec![ann.into()]))),
+        ("erasure-scrub-now", erasure(ErasureStep::ScrubNow)),
+        ("erasure-scrubbed", erasure(ErasureStep::Scrubbed(7))),
     ];
     let named = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];

@@ -75,14 +75,16 @@ impl BattleExport {
 fn own_battle(report: Report, messages: Option<Box<RawValue>>) -> OwnBattle {
     let Report { id, sides, started, end, result, reason, .. } = report;
     let [a, b] = sides;
+    // The stored result of a running battle is the one that it gets if it never ends.
+    let has_ended = end.is_some();
     OwnBattle {
         battle_id: id,
         started_at: zulu(started),
         ended_at: end.map(|end| zulu(end.at)),
         player_ids: [a.player, b.player],
         player_names: [a.name, b.name],
-        result: result.into_owned(),
-        reason: reason.into_owned(),
+        result: if has_ended { result.into_owned() } else { "running".to_owned() },
+        reason: has_ended.then(|| reason.into_owned()),
         messages,
     }
 }

@@ -2,10 +2,15 @@
 //!
 //! Battle records reference players, so two placeholder rows represent all erased players, one per seat because a
 //! player cannot battle themselves. The placeholders are not accounts and cannot be logged in to.
+//!
+//! A *tombstone* with the hash of the id remains, so that a cluster restored from a backup does not write the player
+//! back. Tombstones are rows of `serverv2.requests` that never expire. A table of their own would need a migration,
+//! after which released nodes could not start.
 
 use std::sync::Arc;
 
-use serverv2_machine::{ERASED_NAME, PlayerId, Seat};
+use serverv2_machine::{ERASED_NAME, ErasedId, PlayerId, Seat};
+use tokio_postgres::Row;
 
 use super::error::QueryError;
 use super::pool::{PgPool, PgTransaction};
@@ -22,7 +27,13 @@ pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, 
     for seat in Seat::BOTH {
         battles += anonymise_battles(&mut tx, &id, seat).await?;
     }
+    let sql = "insert into serverv2.requests (scope, key, kind, player, at) \
+               values ('erased', $1, 'erasure', '', 'infinity') on conflict do nothing";
+    tx.run(sql, &[ErasedId::from(player).to_string().into()]).await?;
     for sql in [
+        "delete from serverv2.code_windows where counted in \
+         (select 'address ' || lower(email) from players where id = $1 union \
+          select 'address ' || lower(email) from email_verification_codes where player_id = $1)",
         "delete from email_verification_codes where player_id = $1 \
          or email = (select email from players where id = $1)",
         "delete from serverv2.requests where scope = 'player ' || $1 \
@@ -36,6 +47,40 @@ pub(super) async fn player(pool: &Arc<PgPool>, player: PlayerId) -> Result<u64, 
     }
     tx.commit().await?;
     Ok(battles)
+}
+
+/// Returns for each player whether they have a tombstone.
+pub(crate) async fn are_erased(
+    tx: &mut PgTransaction,
+    players: [PlayerId; 2],
+) -> Result<[bool; 2], QueryError> {
+    let hashes = players.map(|player| ErasedId::from(player).to_string());
+    let sql = "select key from serverv2.requests where scope = 'erased' and key = any($1)";
+    let found = texts(tx.rows(sql, &[hashes.to_vec().into()]).await?)?;
+    Ok(hashes.map(|hash| found.contains(&hash)))
+}
+
+/// Returns the next page of tombstones.
+pub(crate) async fn tombstones(pool: &Arc<PgPool>, after: &str) -> Result<Vec<String>, QueryError> {
+    let sql = "select key from serverv2.requests where scope = 'erased' and key > $1 \
+               order by key limit 1000";
+    page(pool, sql, after).await
+}
+
+/// Returns the next page of player ids.
+pub(crate) async fn player_ids(pool: &Arc<PgPool>, after: &str) -> Result<Vec<String>, QueryError> {
+    page(pool, "select id from players where id > $1 order by id limit 5000", after).await
+}
+
+async fn page(pool: &Arc<PgPool>, sql: &str, after: &str) -> Result<Vec<String>, QueryError> {
+    let mut tx = pool.begin().await?;
+    let rows = tx.rows(sql, &[after.into()]).await?;
+    tx.end_read_only();
+    texts(rows)
+}
+
+fn texts(rows: Vec<Row>) -> Result<Vec<String>, QueryError> {
+    rows.into_iter().map(|row| row.try_get(0).map_err(QueryError::from)).collect()
 }
 
 async fn anonymise_battles(
@@ -59,6 +104,8 @@ async fn anonymise_battles(
          winner_id = case when winner_id = $1 then $2 else winner_id end, \
          battle_messages = '[]', final_state = '{{}}', \
          metadata = coalesce(metadata, '{{}}') || '{{\"battleMessages\": \"missing: a player was erased\"}}' \
+         || case when metadata->>'endReason' <> 'total_time_timeout' \
+             then '{{\"endReason\": \"finished\"}}'::jsonb else '{{}}'::jsonb end \
          where {side}_id = $1"
     );
     tx.run(&sql, &[id.into(), (&placeholder).into(), ERASED_NAME.into()]).await

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use serde_json::json;
 use serverv2_machine::{
-    MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Seat,
+    ERASED_NAME, MissingReason, PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Seat,
 };
 
+use crate::records::postgres::erase;
 use crate::records::postgres::error::QueryError;
 use crate::records::postgres::pool::{PgPool, PgTransaction};
 use crate::reports::{Report, ReportBody, ReportMetadata, rules_failed};
@@ -24,6 +25,18 @@ pub(crate) enum ReportWrite {
     Written,
     /// The outcome had already been written.
     AlreadyWritten,
+}
+
+/// Returns the report with placeholders for the players who were erased from the database. The cluster may not know of
+/// them, if it was restored from an older backup.
+async fn without_erased(tx: &mut PgTransaction, row: &ReportRow) -> Result<ReportRow, QueryError> {
+    let are_erased = erase::are_erased(tx, row.players).await?;
+    let mut row = row.clone();
+    for seat in Seat::BOTH.into_iter().filter(|seat| are_erased[seat.index()]) {
+        row.players[seat.index()] = PlayerId::erased(seat);
+        row.names[seat.index()] = ERASED_NAME.into();
+    }
+    Ok(row)
 }
 
 /// Inserts the rows of the battle's players if they were deleted in the meantime (contract 6.1). `conflict_action` is
@@ -50,8 +63,8 @@ fn seconds(ms: u64) -> f64 {
 
 pub(super) async fn open(pool: &Arc<PgPool>, row: &ReportRow) -> Result<(), QueryError> {
     let mut tx = pool.begin().await?;
-    ensure_players(&mut tx, row, "update set last_login_at = now()").await?;
-    let mut opened = row.clone();
+    let mut opened = without_erased(&mut tx, row).await?;
+    ensure_players(&mut tx, &opened, "update set last_login_at = now()").await?;
     opened.end = None;
     let report = Report::from_row(&opened, &ReportDetails::default());
     let [a, b] = &report.sides;
@@ -83,7 +96,18 @@ pub(super) async fn close(
 ) -> Result<ReportWrite, QueryError> {
     // The caller has checked that the battle has ended.
     let Some(end) = row.end else { return Ok(ReportWrite::AlreadyWritten) };
-    let report = Report::from_row(row, details);
+    let mut tx = pool.begin().await?;
+    tx.run(SET_STATEMENT_TIMEOUT, &[]).await?;
+    let row = &without_erased(&mut tx, row).await?;
+    let mut details = details.clone();
+    let (body, fault) = if row.players.iter().any(|player| player.is_erased()) {
+        // The messages and the texts from the rules may name the player.
+        details.reason = details.reason.map(|_| "finished".into());
+        (Err(MissingReason::PlayerErased), None)
+    } else {
+        (body, fault)
+    };
+    let report = Report::from_row(row, &details);
     let [a, b] = &report.sides;
     let winner = report.winner.map(|side| &*report.sides[side].player);
     let why = body.as_ref().err().copied();
@@ -91,8 +115,6 @@ pub(super) async fn close(
         Ok(Some(body)) => (replace_nul(body.messages.get()), replace_nul(body.final_state.get())),
         Ok(None) | Err(_) => ("[]".to_owned(), "{}".to_owned()),
     };
-    let mut tx = pool.begin().await?;
-    tx.run(SET_STATEMENT_TIMEOUT, &[]).await?;
     ensure_players(&mut tx, row, "nothing").await?;
     let sql = "insert into battle_records as r (id, player_a_id, player_a_name, player_b_id, player_b_name, \
                started_at, battle_result, end_reason, metadata, ended_at, duration_seconds, winner_id, \
@@ -145,7 +167,7 @@ async fn update_stats(
     let sql = "insert into player_stats as s (player_id, total_battles, wins, losses, draws, updated_at) \
                select id, 1, wins, losses, draws, to_timestamp($5) \
                from unnest($1::text[], $2::int[], $3::int[], $4::int[]) as p (id, wins, losses, draws) \
-               order by id \
+               where id <> all($6::text[]) order by id \
                on conflict (player_id) do update set \
                total_battles = coalesce(s.total_battles, 0) + 1, \
                wins = coalesce(s.wins, 0) + excluded.wins, \
@@ -158,6 +180,7 @@ async fn update_stats(
         column(|winner, seat| winner == Some(seat.opponent())).into(),
         column(|winner, _| winner.is_none()).into(),
         seconds(end.at.0).into(),
+        Seat::BOTH.map(|seat| PlayerId::erased(seat).to_string()).to_vec().into(),
     ];
     tx.run(sql, &values).await?;
     Ok(())

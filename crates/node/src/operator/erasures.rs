@@ -1,0 +1,120 @@
+//! Routes for the list of erasures and for scrubbing. Only the control socket serves them.
+
+use axum::extract::State;
+use axum::extract::rejection::JsonRejection;
+use axum::routing::{get, post};
+use axum::{Extension, Json, Router};
+use serde::{Deserialize, Serialize};
+use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, NodeId, Rejection};
+use serverv2_stores::records::RecordsError;
+
+use super::{
+    ActionResult, JsonResult, Operator, OperatorError, OperatorState, invalid, parse_body,
+};
+use crate::rest::{ErasePlayerError, erasure};
+
+/// Number of hashes in a page of the list, and the maximum number of unfinished erasures that are counted.
+const PAGE: usize = 2_000;
+
+/// The progress of all erasures.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ErasureStatus {
+    /// Length of the list of erasures.
+    pub erased: u64,
+    /// Number of erasures that are not finished, counted up to 2,000.
+    pub unfinished: usize,
+    /// Whether they are waiting for the database.
+    pub waits_for_database: bool,
+    /// Members whose files may still contain erased data.
+    pub unscrubbed_nodes: Vec<u64>,
+    /// Those of them that an operator has asked to scrub now.
+    pub scrubbing_nodes: Vec<u64>,
+}
+
+/// Returns the routes. Each request must have an [`Operator`] extension.
+pub(crate) fn erasure_routes(state: OperatorState) -> Router {
+    Router::new()
+        .route("/v1/erasures", get(status))
+        .route("/v1/erasures/list", post(list))
+        .route("/v1/erasures/apply", post(apply))
+        .route("/v1/erasures/scrub", post(scrub))
+        .with_state(state)
+}
+
+impl From<ErasePlayerError> for OperatorError {
+    fn from(error: ErasePlayerError) -> Self {
+        let text = error.to_string();
+        match error {
+            ErasePlayerError::BattleRunning => Self::retryable("BATTLE_RUNS", text),
+            ErasePlayerError::UpgradeIncomplete => Self::new(Rejection::NotEverywhere.code(), text),
+            ErasePlayerError::Records(cause) | ErasePlayerError::Unfinished(cause) => {
+                let mut converted = Self::from(cause);
+                converted.message = text;
+                converted
+            }
+        }
+    }
+}
+
+async fn status(State(state): State<OperatorState>) -> JsonResult<ErasureStatus> {
+    let members = state.app.cluster.members().await.members;
+    let waits_for_database = erasure::check_database(&state.app).is_err();
+    let status = state.app.cluster.read_linearizable(|_, records| {
+        let view = ErasuresView::new(records);
+        let behind = |request: u64| -> Vec<u64> {
+            let nodes = members.iter().map(|member| member.node);
+            nodes.filter(|node| view.scrubbed(NodeId(*node)) < request).collect()
+        };
+        let unfinished = view.pending(None, PAGE).len();
+        ErasureStatus {
+            erased: view.count(),
+            unfinished,
+            waits_for_database: waits_for_database && unfinished > 0,
+            unscrubbed_nodes: behind(view.scrub_requested()),
+            scrubbing_nodes: behind(view.scrub_urgent()),
+        }
+    });
+    Ok(Json(status.await.map_err(ErasePlayerError::from)?.value))
+}
+
+fn parse_hash(text: &str) -> Result<ErasedId, OperatorError> {
+    text.parse::<ErasedId>().map_err(|error| invalid(error.to_string()))
+}
+
+/// Returns the page of the list that follows the hash in the body, or the first page for `null`.
+async fn list(
+    State(state): State<OperatorState>,
+    after: Result<Json<Option<String>>, JsonRejection>,
+) -> JsonResult<Vec<String>> {
+    let after = parse_body(after)?.as_deref().map(parse_hash).transpose()?;
+    let cluster = &state.app.cluster;
+    let page = cluster.read_linearizable(|_, all| ErasuresView::new(all).list(after, PAGE)).await;
+    let page = page.map_err(ErasePlayerError::from)?.value;
+    Ok(Json(page.iter().map(ErasedId::to_string).collect()))
+}
+
+/// Applies a list, and returns the number of listed players of whom there was data.
+async fn apply(
+    State(state): State<OperatorState>,
+    Extension(by): Extension<Operator>,
+    hashes: Result<Json<Vec<String>>, JsonRejection>,
+) -> JsonResult<usize> {
+    let hashes = parse_body(hashes)?;
+    let hashes = hashes.iter().map(|text| parse_hash(text)).collect::<Result<Vec<_>, _>>()?;
+    let app = state.app.clone();
+    // Spawned, so that it continues if the command times out.
+    let applying = tokio::spawn(async move { Box::pin(erasure::list::apply(&app, hashes)).await });
+    let stopped = |_| ErasePlayerError::Records(RecordsError::NoCluster);
+    let players = applying.await.map_err(stopped)??;
+    state.record_action(&by, format!("applied a list of erasures; players found: {players}"));
+    Ok(Json(players))
+}
+
+async fn scrub(
+    State(state): State<OperatorState>,
+    Extension(by): Extension<Operator>,
+) -> JsonResult<ActionResult> {
+    erasure::propose(&state.app, ErasureStep::ScrubNow).await?;
+    Ok(Json(state.record_action(&by, "requested that all nodes scrub their files".to_owned())))
+}

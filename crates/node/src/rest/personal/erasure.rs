@@ -1,0 +1,154 @@
+//! Erases players. `docs/design/erasure.md` describes the steps.
+//!
+//! The node that receives a request begins the erasure and deletes the player's own data. The leader does the rest, and
+//! takes over if that node was interrupted (`erasure/tasks.rs`).
+
+mod files;
+pub(crate) mod list;
+pub(crate) mod tasks;
+
+use std::time::Duration;
+
+use serverv2_gateway::auth::bans::{self, BanError, BanRequest};
+use serverv2_machine::{
+    AdvanceErasure, BanTarget, COMPLETE_ERASURE_LEVEL, ErasePlayer, ErasureStep, PlayerId,
+    Rejection, ReportsView,
+};
+use serverv2_raft::ProposeError;
+use serverv2_stores::records::RecordsError;
+use tokio::time::{Instant, sleep};
+
+use super::App;
+
+/// Duration of the ban that locks a player out below [`COMPLETE_ERASURE_LEVEL`].
+const ERASURE_BAN: Duration = Duration::from_secs(600);
+/// Recorded as the issuer of that ban, for operators.
+const ERASURE_BAN_ISSUER: &str = "the erasing of this player's data";
+/// Timeout for the player's last battle to end and its report to be written.
+const BATTLE_END_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Error returned when a player was not fully erased.
+#[derive(Debug, thiserror::Error)]
+pub enum ErasePlayerError {
+    /// The player's last battle or its report did not finish in time.
+    #[error("the player's last battle has not ended yet: try again shortly")]
+    BattleRunning,
+    /// The cluster may still contain an older build.
+    #[error("erasing players requires a higher feature level: run `serverv2 cluster upgrade`")]
+    UpgradeIncomplete,
+    /// The cluster or the database did not respond, or rejected the request.
+    #[error(transparent)]
+    Records(#[from] RecordsError),
+    /// The same, after the erasure had begun.
+    #[error(
+        "the erasure has begun, but {0}. The player is locked out, and the erasure finishes by itself: check with \
+         `serverv2 erasure status`"
+    )]
+    Unfinished(RecordsError),
+}
+
+impl From<ProposeError> for ErasePlayerError {
+    fn from(error: ProposeError) -> Self {
+        match error {
+            ProposeError::Rejected(Rejection::NotEverywhere) => Self::UpgradeIncomplete,
+            other => Self::Records(other.into()),
+        }
+    }
+}
+
+/// Erases a player and returns the number of their battles.
+pub(super) async fn erase(app: &App, player: PlayerId) -> Result<u64, ErasePlayerError> {
+    if !is_replicated(app) {
+        return erase_under_ban(app, player).await;
+    }
+    propose(app, ErasureStep::Begin(player)).await?;
+    // Count first, because the leader may take over some of the work.
+    let mut stored = 0;
+    if check_database(app).is_ok() {
+        let page = app.reports.store.page_of(player.as_str(), 0, 1).await;
+        stored = page.map_or(0, |page| page.total);
+    }
+    match delete(app, player, BATTLE_END_TIMEOUT).await {
+        Ok(battles) => Ok(battles.max(stored)),
+        Err(ErasePlayerError::Records(error)) => Err(ErasePlayerError::Unfinished(error)),
+        Err(other) => Err(other),
+    }
+}
+
+/// Returns whether the feature level allows erasures to be recorded in the Raft log.
+fn is_replicated(app: &App) -> bool {
+    app.cluster.read(|machine, _| machine.level()).value >= COMPLETE_ERASURE_LEVEL
+}
+
+pub(crate) async fn propose(app: &App, step: ErasureStep) -> Result<(), ErasePlayerError> {
+    app.cluster.propose(AdvanceErasure { step }, None).await?;
+    Ok(())
+}
+
+/// Deletes a player's own data while a temporary ban locks them out. If this is interrupted, it must be repeated.
+async fn erase_under_ban(app: &App, player: PlayerId) -> Result<u64, ErasePlayerError> {
+    let is_banned = bans::find(&app.cluster, Some(player), None).is_some();
+    let target = BanTarget::Player(player);
+    if !is_banned {
+        let (duration, by) = (Some(ERASURE_BAN), ERASURE_BAN_ISSUER.to_owned());
+        let order = BanRequest { target, duration, reason: String::new(), by };
+        bans::put(&app.cluster, order).await.map_err(|error| match error {
+            BanError::Proposal(error) => error.into(),
+            _ => ErasePlayerError::Records(RecordsError::Failed),
+        })?;
+    }
+    let battles = delete(app, player, BATTLE_END_TIMEOUT).await?;
+    if !is_banned && let Err(error) = bans::lift(&app.cluster, target).await {
+        tracing::debug!(%error, "failed to lift the ban for an erasure; it will expire");
+    }
+    Ok(battles)
+}
+
+/// Deletes a player's own data from the state machine and the database, and returns the number of their battles.
+/// `timeout` is the time to wait for their last battle.
+async fn delete(app: &App, player: PlayerId, timeout: Duration) -> Result<u64, ErasePlayerError> {
+    let deadline = Instant::now() + timeout;
+    let mut battles = 0;
+    loop {
+        let swept = app.cluster.propose(ErasePlayer { player }, None).await?.reply;
+        battles += u64::from(swept.reports);
+        if swept.next.is_none() {
+            break;
+        }
+        if swept.reports == 0 {
+            if Instant::now() >= deadline {
+                return Err(ErasePlayerError::BattleRunning);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+    // A report that is being written could recreate the player in the database.
+    while has_unwritten_report(app, player) && Instant::now() < deadline {
+        check_database(app)?;
+        sleep(POLL_INTERVAL).await;
+    }
+    // At a lower feature level, no later step would remove them again.
+    let is_replicated = is_replicated(app);
+    if !is_replicated && has_unwritten_report(app, player) {
+        return Err(ErasePlayerError::BattleRunning);
+    }
+    battles += app.records.erase(player).await?;
+    if is_replicated {
+        propose(app, ErasureStep::Deleted(player)).await?;
+    }
+    Ok(battles)
+}
+
+fn has_unwritten_report(app: &App, player: PlayerId) -> bool {
+    app.reports.database.is_some()
+        && app.cluster.read(|_, records| ReportsView::new(records).has_unwritten(player)).value
+}
+
+/// Fails if there is a database and it did not respond to the last query.
+pub(crate) fn check_database(app: &App) -> Result<(), RecordsError> {
+    if app.reports.database.as_ref().is_some_and(|database| database.is_unreachable()) {
+        return Err(RecordsError::NoDatabase);
+    }
+    Ok(())
+}

@@ -1,0 +1,44 @@
+//! Deletes the files of failed battles that name an erased player.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{self, ErrorKind};
+
+use serverv2_machine::{ErasuresView, PlayerId};
+
+use crate::rest::App;
+
+/// Deletes those files. The list has only hashes, so it is checked for each word that could be an id.
+pub(super) async fn remove_failed_battles(app: &App) -> io::Result<()> {
+    let Some(dir) = app.engines.failures_dir().map(ToOwned::to_owned) else { return Ok(()) };
+    let cluster = app.cluster.clone();
+    let removing = tokio::task::spawn_blocking(move || -> io::Result<()> {
+        let is_erased =
+            |id: PlayerId| cluster.read(|_, all| ErasuresView::new(all).contains(id)).value;
+        let Some(items) = existing(fs::read_dir(&dir))? else { return Ok(()) };
+        for item in items {
+            let path = item?.path();
+            // A newer failure may displace the file at any time.
+            if path.is_file()
+                && let Some(bytes) = existing(fs::read(&path))?
+                && possible_ids(&String::from_utf8_lossy(&bytes)).into_iter().any(is_erased)
+            {
+                existing(fs::remove_file(&path))?;
+            }
+        }
+        fs::File::open(&dir)?.sync_all()
+    });
+    removing.await.map_err(io::Error::other)?
+}
+
+fn existing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+fn possible_ids(text: &str) -> BTreeSet<PlayerId> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '-'));
+    words.filter_map(|word| word.parse().ok()).collect()
+}

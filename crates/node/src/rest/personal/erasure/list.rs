@@ -1,0 +1,170 @@
+//! Applies a list of erasures that were made elsewhere, and finds the records that name the listed players.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind, Write as _};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serverv2_machine::{ErasedId, ErasureStep, ErasuresView, MentionKind, PlayerId};
+use serverv2_stores::records::RecordsError;
+
+use super::{ErasePlayerError, delete, erase_under_ban, is_replicated, propose};
+use crate::rest::App;
+
+/// File in the data directory with the list that a restored node has yet to apply.
+const RESTORED_LIST: &str = "erasures-to-apply";
+/// Number of records read at a time. Applying entries is blocked during a read.
+const SCAN_PAGE: usize = 256;
+/// Number of hashes or keys in one proposal.
+pub(super) const PROPOSAL_ITEMS: usize = 500;
+
+type Hashes = Arc<BTreeSet<ErasedId>>;
+
+/// Parses a list with one hash or player id per line. Ignores empty lines and those that start with `#`.
+pub fn parse_erasures(text: &str) -> Result<Vec<ErasedId>, String> {
+    let lines = text.lines().map(str::trim).enumerate();
+    let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
+    let parse = |(at, line): (usize, &str)| {
+        line.parse::<ErasedId>().map_err(|error| format!("line {}: {error}", at + 1))
+    };
+    lines.map(parse).collect()
+}
+
+/// Stores a list in a restored data directory. The node applies it before it serves clients.
+pub fn apply_erasures_at_start(dir: &Path, list: &[ErasedId]) -> io::Result<()> {
+    let text: String = list.iter().map(|id| id.to_string() + "\n").collect();
+    let mut file = std::fs::File::create(dir.join(RESTORED_LIST))?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    std::fs::File::open(dir)?.sync_all()
+}
+
+/// Applies the list that a restore has left in the data directory, if any, and then removes it.
+pub(super) async fn apply_restored(app: &App) -> Result<(), String> {
+    let path = app.settings.data_dir.join(RESTORED_LIST);
+    let failed = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
+    let text = match std::fs::read_to_string(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        text => text.map_err(|error| failed(&error))?,
+    };
+    let list = parse_erasures(&text).map_err(|error| failed(&error))?;
+    let players = apply(app, list).await.map_err(|error| failed(&error))?;
+    tracing::info!(players, "applied the list of erasures");
+    std::fs::remove_file(&path).map_err(|error| failed(&error))
+}
+
+/// Applies the database's tombstones that the cluster does not know, as after the restore of an older backup.
+pub(super) async fn apply_tombstones(app: &App) -> Result<(), ErasePlayerError> {
+    let Some(database) = &app.reports.database else { return Ok(()) };
+    let is_unknown = |id: &ErasedId| {
+        !app.cluster.read(|_, records| ErasuresView::new(records).contains(*id)).value
+    };
+    let (mut unknown, mut after) = (Vec::new(), String::new());
+    loop {
+        let mut page = database.tombstones(&after).await?;
+        let hashes = page.iter().filter_map(|hash| hash.parse::<ErasedId>().ok());
+        unknown.extend(hashes.filter(is_unknown));
+        let Some(last) = page.pop() else { break };
+        after = last;
+    }
+    if !unknown.is_empty() {
+        apply(app, unknown).await?;
+    }
+    Ok(())
+}
+
+/// Adds these hashes to the list, and begins to erase the players of whom there is data. Returns their number.
+pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, ErasePlayerError> {
+    let wanted: Hashes = Arc::new(list.iter().copied().collect());
+    let is_wanted = |player: &PlayerId| wanted.contains(&ErasedId::from(*player));
+    let mut found = app.cluster.read(|machine, _| machine.mentioned_players()).value;
+    found.retain(is_wanted);
+    let kinds = [
+        MentionKind::Account,
+        MentionKind::Rating,
+        MentionKind::Block,
+        MentionKind::Game,
+        MentionKind::Report,
+    ];
+    for kind in kinds {
+        let mentions = scan(app, kind, Arc::clone(&wanted)).await?;
+        found.extend(mentions.into_iter().map(|(player, _)| player));
+    }
+    found.retain(|player| !player.is_erased());
+    // Lock everyone out before the database is needed. List the others last, because a listed tombstone is not retried.
+    for player in &found {
+        begin(app, *player).await?;
+    }
+    if is_replicated(app) {
+        for hashes in list.chunks(PROPOSAL_ITEMS) {
+            propose(app, ErasureStep::List(hashes.to_vec())).await?;
+        }
+    }
+    let mut after = String::new();
+    while let Some(database) = &app.reports.database {
+        let mut page = database.player_ids(&after).await?;
+        let players = page.iter().filter_map(|id| id.parse::<PlayerId>().ok());
+        let players: Vec<_> = players.filter(|it| is_wanted(it) && !it.is_erased()).collect();
+        for player in players {
+            if found.insert(player) {
+                begin(app, player).await?;
+            }
+        }
+        let Some(last) = page.pop() else { break };
+        after = last;
+    }
+    Ok(found.len())
+}
+
+async fn begin(app: &App, player: PlayerId) -> Result<(), ErasePlayerError> {
+    if !is_replicated(app) {
+        return Box::pin(erase_under_ban(app, player)).await.map(drop);
+    }
+    propose(app, ErasureStep::Begin(player)).await?;
+    if let Err(error) = delete(app, player, Duration::ZERO).await {
+        tracing::debug!(%error, "an erasure is left to the leader");
+    }
+    Ok(())
+}
+
+/// Returns the keys of all records of one kind that name a wanted player, each with that player.
+pub(super) async fn scan(
+    app: &App,
+    kind: MentionKind,
+    wanted: Hashes,
+) -> Result<Vec<(PlayerId, Vec<u8>)>, RecordsError> {
+    let cluster = app.cluster.clone();
+    let scanning = tokio::task::spawn_blocking(move || {
+        let (mut found, mut after) = (Vec::new(), None::<Vec<u8>>);
+        loop {
+            let from = after.take();
+            let page =
+                cluster.read(|_, all| ErasuresView::new(all).mentions(kind, from, SCAN_PAGE));
+            for mention in page.value {
+                let players = mention.players.into_iter();
+                let players = players.filter(|player| wanted.contains(&ErasedId::from(*player)));
+                found.extend(players.map(|player| (player, mention.key.clone())));
+                after = Some(mention.key);
+            }
+            if after.is_none() {
+                return found;
+            }
+        }
+    });
+    // The task fails only if the node stops.
+    scanning.await.map_err(|_| RecordsError::NoCluster)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn list_accepts_hashes_ids_and_comments_and_names_a_bad_line() {
+        let id = "JfuCIYBO2GNPW3gyWodtF";
+        let hash: ErasedId = id.parse().unwrap();
+        assert_eq!(parse_erasures(&format!("# note\n\n{hash}\r\n {id}\n")), Ok(vec![hash, hash]));
+        assert!(parse_erasures(&format!("{hash}\nAnn\n")).unwrap_err().starts_with("line 2"));
+    }
+}

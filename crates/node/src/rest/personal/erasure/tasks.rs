@@ -1,0 +1,184 @@
+//! Background tasks: the leader finishes erasures, and every node scrubs its own files afterwards.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use serverv2_gateway::health::ReadinessState;
+use serverv2_machine::{
+    ErasedId, ErasureStep, ErasuresView, MentionKind, PendingErasure, PlayerId,
+};
+use serverv2_raft::log_limited;
+use tokio::time::{Instant, sleep};
+
+use super::files::remove_failed_battles;
+use super::list::{self, PROPOSAL_ITEMS};
+use super::{
+    ErasePlayerError, check_database, delete, has_unwritten_report, is_replicated, propose,
+};
+use crate::rest::App;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// Delay after a failure. For scrubbing, which is expensive, it doubles up to the maximum.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(600);
+/// Time for which the leader leaves an erasure to the node that began it, in milliseconds of log time.
+const TAKEOVER_MS: u64 = 5_000;
+/// Number of erasures that the leader advances together.
+const BATCH: usize = 256;
+
+/// Applies the list of a restored node, and starts the tasks. They end when the node starts to drain.
+pub(crate) async fn start(app: &Arc<App>) {
+    let is_applied = Box::pin(list::apply_restored(app)).await.is_ok();
+    if !is_applied {
+        tokio::spawn(retry_restored(Arc::downgrade(app)));
+    }
+    tokio::spawn(finish_erasures(Arc::downgrade(app)));
+    tokio::spawn(watch_failed_battles(Arc::downgrade(app)));
+    tokio::spawn(scrub_when_due(Arc::downgrade(app)));
+}
+
+/// Waits, and returns the node unless it is stopping.
+async fn after(delay: Duration, app: &Weak<App>) -> Option<Arc<App>> {
+    sleep(delay).await;
+    app.upgrade().filter(|app| app.readiness.now().0 != ReadinessState::Draining)
+}
+
+fn log_unfinished(error: &str) {
+    log_limited!(warn, error; %error, "an erasure is not finished yet; retrying");
+}
+
+fn log_unscrubbed(error: &str) {
+    log_limited!(warn, error; %error, "failed to remove erased data from this node's files; retrying");
+}
+
+async fn retry_restored(node: Weak<App>) {
+    while let Some(app) = after(RETRY_DELAY, &node).await {
+        match Box::pin(list::apply_restored(&app)).await {
+            Ok(()) => return,
+            Err(error) => log_unfinished(&error),
+        }
+    }
+}
+
+async fn finish_erasures(node: Weak<App>) {
+    let (mut delay, mut cursor, mut has_tombstones) = (CHECK_INTERVAL, None::<PlayerId>, false);
+    while let Some(app) = after(delay, &node).await {
+        delay = CHECK_INTERVAL;
+        if !app.cluster.status().is_leader || !is_replicated(&app) {
+            continue;
+        }
+        let batch = app.cluster.read(|_, all| ErasuresView::new(all).pending(cursor, BATCH)).value;
+        // Wrap around after the last one, so that erasures that are stuck do not block the others.
+        cursor = batch.last().filter(|_| batch.len() == BATCH).map(|(player, _)| *player);
+        let mut result = Box::pin(advance(&app, &batch)).await;
+        if !has_tombstones && check_database(&app).is_ok() {
+            let applied = Box::pin(list::apply_tombstones(&app)).await;
+            has_tombstones = applied.is_ok();
+            result = result.and(applied);
+        }
+        if let Err(error) = result {
+            log_unfinished(&error.to_string());
+            delay = RETRY_DELAY;
+        }
+    }
+}
+
+/// Takes the next step of each erasure. Returns the first error.
+async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), ErasePlayerError> {
+    let now = app.cluster.log_time();
+    let (mut result, mut due, mut has_old_games) = (Ok(()), Vec::new(), false);
+    for (player, pending) in batch {
+        check_database(app)?;
+        if pending.deleted.is_none() && now.ms_since(pending.since) >= TAKEOVER_MS {
+            let deleted = delete(app, *player, Duration::ZERO).await;
+            result = result.and(deleted.map(drop));
+        } else if pending.can_finish(now) && !has_unwritten_report(app, *player) {
+            due.push(*player);
+            has_old_games |= pending.has_old_games;
+        }
+    }
+    if due.is_empty() {
+        return result;
+    }
+    let wanted: Arc<BTreeSet<_>> = Arc::new(due.iter().copied().map(ErasedId::from).collect());
+    let mut mentions = list::scan(app, MentionKind::Block, Arc::clone(&wanted)).await?;
+    if has_old_games {
+        mentions.extend(list::scan(app, MentionKind::Game, wanted).await?);
+    }
+    for player in due {
+        let own = mentions.iter().filter(|(named, _)| *named == player);
+        let keys: Vec<_> = own.map(|(_, key)| key.clone()).collect();
+        let finished = finish(app, player, &keys).await;
+        result = result.and(finished);
+    }
+    result
+}
+
+/// Finishes an erasure. `keys` are those of the other players' records that name the player.
+async fn finish(app: &App, player: PlayerId, keys: &[Vec<u8>]) -> Result<(), ErasePlayerError> {
+    for keys in keys.chunks(PROPOSAL_ITEMS) {
+        propose(app, ErasureStep::RemoveMentions(player, keys.to_vec())).await?;
+    }
+    // A transaction that was running during the first deletion did not see the tombstone.
+    app.records.erase(player).await?;
+    propose(app, ErasureStep::Finish(player)).await
+}
+
+/// Deletes the files of failed battles whenever an erasure begins or finishes, because that is cheap.
+async fn watch_failed_battles(node: Weak<App>) {
+    let (mut delay, mut checked) = (CHECK_INTERVAL, (0, 0));
+    while let Some(app) = after(delay, &node).await {
+        delay = CHECK_INTERVAL;
+        let current = app.cluster.read(|_, records| {
+            let view = ErasuresView::new(records);
+            (view.count(), view.scrub_requested())
+        });
+        if current.value != checked {
+            match remove_failed_battles(&app).await {
+                Ok(()) => checked = current.value,
+                Err(error) => {
+                    log_unscrubbed(&error.to_string());
+                    delay = RETRY_DELAY;
+                }
+            }
+        }
+    }
+}
+
+/// Scrubs after each erasure, but at most once per `ERASURE_SCRUB_INTERVAL` unless an operator asks for it.
+async fn scrub_when_due(node: Weak<App>) {
+    let (mut delay, mut last_start) = (CHECK_INTERVAL, None::<Instant>);
+    while let Some(app) = after(delay, &node).await {
+        let me = app.cluster.node();
+        let requests = app.cluster.read(|_, records| {
+            let view = ErasuresView::new(records);
+            (view.scrubbed(me), view.scrub_requested(), view.scrub_urgent())
+        });
+        let (done, requested, urgent) = requests.value;
+        let interval = app.settings.erasure_scrub_interval;
+        let is_allowed = urgent > done || last_start.is_none_or(|at| at.elapsed() >= interval);
+        if requested <= done || !is_allowed {
+            delay = CHECK_INTERVAL;
+            continue;
+        }
+        let started = Instant::now();
+        match scrub(&app, requested).await {
+            Ok(()) => {
+                let ms = started.elapsed().as_millis();
+                tracing::info!(ms, "removed erased data from this node's files");
+                (delay, last_start) = (CHECK_INTERVAL, Some(started));
+            }
+            Err(error) => {
+                log_unscrubbed(&error);
+                delay = (delay * 2).clamp(RETRY_DELAY, RETRY_DELAY_MAX);
+            }
+        }
+    }
+}
+
+async fn scrub(app: &App, request: u64) -> Result<(), String> {
+    app.cluster.scrub().await.map_err(|error| error.to_string())?;
+    remove_failed_battles(app).await.map_err(|error| error.to_string())?;
+    propose(app, ErasureStep::Scrubbed(request)).await.map_err(|error| error.to_string())
+}

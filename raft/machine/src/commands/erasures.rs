@@ -1,0 +1,138 @@
+//! The steps of an erasure from [`COMPLETE_ERASURE_LEVEL`] on. Storage is in [`crate::erasures`].
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::sessions::expel;
+use super::{CommandHandler, ErasePlayer};
+use crate::applied::{Done, Rejection};
+use crate::erasures::{self, ErasedId, ErasuresView, PendingErasure};
+use crate::ids::PlayerId;
+use crate::levels::COMPLETE_ERASURE_LEVEL;
+use crate::limits::RATING_HISTORY_MAX;
+use crate::ratings::RatingsView;
+use crate::state::{ApplyContext, Machine};
+
+/// Records one step of an erasure. Every step is safe to repeat, and one that is out of order changes nothing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AdvanceErasure {
+    /// The step.
+    pub step: ErasureStep,
+}
+
+/// A step of an erasure. Append-only.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ErasureStep {
+    /// Lists the player as erased, which locks them out permanently. [`ErasePlayer`] follows.
+    Begin(PlayerId),
+    /// Records that the player's own data is gone from the cluster and the database.
+    Deleted(PlayerId),
+    /// Removes the player from the records of other players that have these keys.
+    RemoveMentions(PlayerId, Vec<Vec<u8>>),
+    /// Removes the player from the rest of the state, and asks the nodes to scrub their files.
+    Finish(PlayerId),
+    /// Lists players who were erased elsewhere, and of whom this cluster has no data.
+    List(Vec<ErasedId>),
+    /// Asks the nodes to scrub their files without delay.
+    ScrubNow,
+    /// Records that the proposing node has carried out the requests to scrub up to this one.
+    Scrubbed(u64),
+}
+
+impl CommandHandler for AdvanceErasure {
+    const POSITION: u32 = 55;
+    const KIND: u8 = 70;
+    const LEVEL: u32 = COMPLETE_ERASURE_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        match &self.step {
+            ErasureStep::Begin(player) => begin(machine, ctx, *player)?,
+            ErasureStep::Deleted(player) => {
+                if let Some(pending) = ErasuresView::new(ctx.records).pending_of(*player) {
+                    let deleted = Some(pending.deleted.unwrap_or(ctx.now));
+                    let pending = PendingErasure { deleted, ..pending };
+                    erasures::set_pending(ctx.records, *player, Some(pending));
+                }
+            }
+            ErasureStep::RemoveMentions(player, keys) => {
+                if ErasuresView::new(ctx.records).contains(*player) {
+                    keys.iter().for_each(|key| erasures::remove_mention(ctx.records, *player, key));
+                }
+            }
+            ErasureStep::Finish(player) => finish(machine, ctx, *player)?,
+            ErasureStep::List(ids) => ids.iter().for_each(|id| erasures::add(ctx.records, *id)),
+            ErasureStep::ScrubNow => erasures::request_scrub(ctx.records, true),
+            ErasureStep::Scrubbed(request) => {
+                erasures::set_scrubbed(ctx.records, ctx.request.node, *request);
+            }
+        }
+        Ok(Done)
+    }
+}
+
+fn begin(
+    machine: &mut Machine,
+    ctx: &mut ApplyContext<'_>,
+    player: PlayerId,
+) -> Result<(), Rejection> {
+    if player.is_erased() {
+        return Err(Rejection::PlayerUnknown);
+    }
+    if ErasuresView::new(ctx.records).pending_of(player).is_none() {
+        let ratings = RatingsView::new(ctx.records).for_player(player);
+        // Battles that end because of the erasure also push games out of the history.
+        let running = u32::try_from(machine.live_rooms_of(player).count()).unwrap_or(u32::MAX);
+        let has_old_games =
+            ratings.iter().any(|(_, it)| it.games().saturating_add(running) > RATING_HISTORY_MAX);
+        let pending = PendingErasure { since: ctx.now, deleted: None, has_old_games };
+        erasures::set_pending(ctx.records, player, Some(pending));
+        erasures::add(ctx.records, player.into());
+    }
+    if let Some(email) = ctx.records.player(player).and_then(|account| account.email) {
+        machine.codes.forget(&email, ctx.now);
+    }
+    expel(machine, ctx, player);
+    Ok(())
+}
+
+fn finish(
+    machine: &mut Machine,
+    ctx: &mut ApplyContext<'_>,
+    player: PlayerId,
+) -> Result<(), Rejection> {
+    let pending = ErasuresView::new(ctx.records).pending_of(player);
+    // Erasing again removes what proposals that were in flight have added.
+    if pending.is_some_and(|pending| pending.can_finish(ctx.now))
+        && (ErasePlayer { player }).apply(machine, ctx)?.next.is_none()
+    {
+        machine.forget_player(ctx, player);
+        erasures::set_pending(ctx.records, player, None);
+        erasures::request_scrub(ctx.records, false);
+    }
+    Ok(())
+}
+
+/// Rejects a command that would store data about an erased player.
+pub(super) fn check_not_erased(ctx: &ApplyContext<'_>, player: PlayerId) -> Result<(), Rejection> {
+    if ErasuresView::new(ctx.records).contains(player) {
+        return Err(Rejection::PlayerUnknown);
+    }
+    Ok(())
+}
+
+impl fmt::Display for AdvanceErasure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.step {
+            ErasureStep::Begin(player) => write!(f, "erasure begin {player}"),
+            ErasureStep::Deleted(player) => write!(f, "erasure deleted {player}"),
+            ErasureStep::RemoveMentions(player, keys) => {
+                write!(f, "erasure remove-mentions {player} records={}", keys.len())
+            }
+            ErasureStep::Finish(player) => write!(f, "erasure finish {player}"),
+            ErasureStep::List(ids) => write!(f, "erasure list players={}", ids.len()),
+            ErasureStep::ScrubNow => f.write_str("erasure scrub-now"),
+            ErasureStep::Scrubbed(request) => write!(f, "erasure scrubbed {request}"),
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! `serverv2 erasure`: shows the progress of erasures, scrubs the nodes' files, and exports and applies the list of
+//! erased players.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::{ArgMatches, Command};
+use hyper::Method;
+use serverv2_base::system::output::print;
+use serverv2_machine::ErasedId;
+use serverv2_node::control::client::ControlError;
+use serverv2_node::operator::{ActionResult, ErasureStatus};
+use serverv2_node::rest::parse_erasures;
+use tokio::time::{Instant, sleep};
+
+use super::lifecycle::file_arg;
+use super::operate::{Target, is_json, print_success, with_target};
+
+const TO: &str = "TO";
+const FROM: &str = "FROM";
+/// Number of hashes in one request, which keeps its body below the control socket's limit.
+const REQUEST_HASHES: usize = 20_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(super) fn command() -> Command {
+    let to = file_arg(TO, "to", "File to create. An existing file is not overwritten.");
+    let from = file_arg(FROM, "from", "File with one hash or player id per line.");
+    let verbs = [
+        Command::new("status").about(
+            "Show unfinished erasures, and the nodes whose files may still contain erased data",
+        ),
+        Command::new("scrub").about("Remove erased data from the files of all nodes now"),
+        Command::new("export")
+            .about("Write the list of erased players to a file, to apply after a restore")
+            .arg(to),
+        Command::new("apply").about("Erase all players in an exported list").arg(from),
+    ];
+    Command::new("erasure")
+        .about("Follow erasures to their end, and repeat them after a restore")
+        .subcommand_required(true)
+        .arg_required_else_help(true)
+        .subcommands(verbs.map(with_target))
+}
+
+pub(super) async fn run(
+    verb: &str,
+    target: &Target,
+    flags: &ArgMatches,
+) -> Result<(), ControlError> {
+    let file = |id: &str| flags.get_one::<PathBuf>(id).cloned().unwrap_or_default();
+    let message = match verb {
+        "scrub" => scrub(target).await?,
+        "export" => export(target, &file(TO)).await?,
+        "apply" => apply(target, &file(FROM)).await?,
+        _ => {
+            let status = status(target).await?;
+            if is_json(flags) {
+                print(&serde_json::to_string(&status).unwrap_or_default());
+                return Ok(());
+            }
+            describe(&status)
+        }
+    };
+    print_success(flags, &message);
+    Ok(())
+}
+
+/// Reads a list of erasures.
+pub(super) fn read_list(file: &Path) -> Result<Vec<ErasedId>, String> {
+    let text = fs::read_to_string(file).map_err(|error| error.to_string());
+    text.and_then(|text| parse_erasures(&text)).map_err(|error| {
+        format!("read {}: {error}; use a file from `serverv2 erasure export`", file.display())
+    })
+}
+
+async fn status(target: &Target) -> Result<ErasureStatus, ControlError> {
+    target.node().await?.request(Method::GET, "/v1/erasures", &(), target.timeout).await
+}
+
+fn describe(status: &ErasureStatus) -> String {
+    let ErasureStatus { erased, unfinished, .. } = status;
+    let cause = if status.waits_for_database { " (the database is unreachable)" } else { "" };
+    let nodes: Vec<String> = status.unscrubbed_nodes.iter().map(u64::to_string).collect();
+    let nodes = if nodes.is_empty() { "none".to_owned() } else { nodes.join(", ") };
+    format!(
+        "erased players: {erased}; unfinished erasures: {unfinished}{cause}; nodes that have yet to scrub their \
+         files: {nodes}"
+    )
+}
+
+/// Polls the status until it satisfies the condition, for at most the command's timeout.
+async fn wait_until(
+    target: &Target,
+    is_done: fn(&ErasureStatus) -> bool,
+) -> Result<(), ControlError> {
+    let deadline = Instant::now() + target.timeout;
+    loop {
+        let status = status(target).await?;
+        if is_done(&status) {
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            return Err(ControlError::Failed(format!(
+                "not done after {} s: {}. The work continues: check that all nodes are running, and follow it with \
+                 `serverv2 erasure status`",
+                target.timeout.as_secs(),
+                describe(&status)
+            )));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn scrub(target: &Target) -> Result<String, ControlError> {
+    // One erasure that is stuck must not keep the others on disk.
+    let finished = wait_until(target, |status| status.unfinished == 0).await;
+    let mut node = target.node().await?;
+    let _: ActionResult =
+        node.request(Method::POST, "/v1/erasures/scrub", &(), target.timeout).await?;
+    finished?;
+    wait_until(target, |status| status.scrubbing_nodes.is_empty()).await?;
+    Ok("all nodes have removed the erased data from their files".to_owned())
+}
+
+async fn export(target: &Target, to: &Path) -> Result<String, ControlError> {
+    let mut node = target.node().await?;
+    let mut hashes: Vec<String> = Vec::new();
+    loop {
+        let after = hashes.last().cloned();
+        let page: Vec<String> =
+            node.request(Method::POST, "/v1/erasures/list", &after, target.timeout).await?;
+        if page.is_empty() {
+            break;
+        }
+        hashes.extend(page);
+    }
+    let failed =
+        |error: io::Error| ControlError::Failed(format!("write {}: {error}", to.display()));
+    let mut file =
+        OpenOptions::new().write(true).create_new(true).mode(0o600).open(to).map_err(failed)?;
+    let text = format!("# SHA-256 hashes of the ids of erased players\n{}\n", hashes.join("\n"));
+    if let Err(error) = file.write_all(text.as_bytes()).and_then(|()| file.sync_all()) {
+        // A partial file could be mistaken for a complete one.
+        let _ = fs::remove_file(to);
+        return Err(failed(error));
+    }
+    Ok(format!("{}: {} erased players", to.display(), hashes.len()))
+}
+
+async fn apply(target: &Target, from: &Path) -> Result<String, ControlError> {
+    let list = read_list(from).map_err(ControlError::Failed)?;
+    let mut node = target.node().await?;
+    let mut erased = 0;
+    for hashes in list.chunks(REQUEST_HASHES) {
+        let hashes: Vec<String> = hashes.iter().map(ErasedId::to_string).collect();
+        let found: usize =
+            node.request(Method::POST, "/v1/erasures/apply", &hashes, target.timeout).await?;
+        erased += found;
+    }
+    wait_until(target, |status| status.unfinished == 0).await?;
+    Ok(format!(
+        "erased {erased} of the {} listed players; there was no data of the others",
+        list.len()
+    ))
+}
