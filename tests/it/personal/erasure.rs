@@ -63,9 +63,10 @@ async fn cli(server: &Server, command: &[&str]) -> String {
     success_output(&run_cli(server, command).await)
 }
 
+/// Returns the status, or null while there is no leader.
 async fn status(server: &Server) -> Value {
-    let text = cli(server, &["erasure", "status", "--json"]).await;
-    serde_json::from_str(&text).expect("the status is JSON")
+    let output = run_cli(server, &["erasure", "status", "--json"]).await;
+    serde_json::from_slice(&output.stdout).unwrap_or_default()
 }
 
 /// Waits until this many players are erased, and all nodes have scrubbed their files by themselves.
