@@ -22,6 +22,7 @@ mod battles;
 mod checks;
 mod codes;
 mod erase;
+mod erasures;
 mod external_accounts;
 mod guests;
 mod nodes;
@@ -43,6 +44,7 @@ pub use battles::*;
 pub use checks::*;
 pub use codes::*;
 pub use erase::*;
+pub use erasures::*;
 pub use external_accounts::*;
 pub use guests::*;
 pub use nodes::*;
@@ -118,6 +120,7 @@ table::commands! {
         Spectate => Done,
         ProtectGuest => Done,
         ClaimGuest => Issued,
+        AdvanceErasure => Done,
     }
 }
 

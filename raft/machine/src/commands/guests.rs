@@ -28,6 +28,7 @@ impl CommandHandler for ProtectGuest {
     const LEVEL: u32 = PROTECTION_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
+        super::check_not_erased(ctx, self.player)?;
         if !machine.uses_external_database() && ctx.records.player(self.player).is_none() {
             return Err(Rejection::PlayerUnknown);
         }

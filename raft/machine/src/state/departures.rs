@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Machine;
 use crate::clock::LogTime;
-use crate::ids::{PrivateRoomCode, SessionKey};
+use crate::ids::{PlayerId, PrivateRoomCode, SessionKey};
 use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{DEPARTURE_MS, DEPARTURES_MAX};
 
@@ -46,6 +46,17 @@ impl Departures {
         if let Some((at, _)) = self.by_session.remove(key) {
             self.by_time.remove(&(at, key.clone()));
         }
+    }
+
+    pub(crate) fn forget(&mut self, player: PlayerId) {
+        let keys = self.by_session.range(SessionKey::lower_bound(player)..).map(|(key, _)| key);
+        for key in keys.take_while(|key| key.player == player).cloned().collect::<Vec<_>>() {
+            self.remove(&key);
+        }
+    }
+
+    pub(crate) fn players(&self) -> impl Iterator<Item = PlayerId> {
+        self.by_session.keys().map(|key| key.player)
     }
 
     /// Removes the departures that have expired, and the oldest ones beyond the limit.

@@ -4,6 +4,7 @@ use serverv2_machine::{
     AppendInput, ChangePrivateRoom, ClaimGuest, CloseSession, Command, CreatePlayer, Entry, Input,
     JoinPrivateRoom, Machine, MemoryRecords, NodeUp, OpenPrivateRoom, OpenSession, Player,
     PrivateRoomChange, ProtectGuest, RaiseLevel, RoomId, Seat, Spectate, TokenLifetimes, WallTime,
+AdvanceErasure, ErasureStep,
 };
 
 use crate::matchmaking::config;
@@ -13,6 +14,7 @@ use crate::{player, proposal, scripted_state_with, session};
 pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
     let room: RoomId = "r".repeat(21).parse().unwrap();
     let (session, input) = (session("ann", "1"), Input::Surrender(Seat::B));
+    let (ann, erasure) = (player("ann"), |step| Command::from(AdvanceErasure { step }));
     let (at, name) = (WallTime(1_000), "Ann".into());
     let guest = Player {
         id: session.player,
@@ -23,12 +25,19 @@ pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
         email_bound: None,
     };
     let lifetimes = TokenLifetimes { access_ms: 20_000, refresh_ms: 50_000 };
-    let commands: [(&str, Command); 5] = [
+    let commands: [(&str, Command); 12] = [
         ("surrender", AppendInput { session: session.clone(), room, input }.into()),
         ("spectate", Spectate { session: session.clone(), room: Some(room) }.into()),
         ("stop-spectating", Spectate { session, room: None }.into()),
         ("protect-guest", ProtectGuest { player: guest.id }.into()),
         ("claim-guest", ClaimGuest { player: guest, lifetimes }.into()),
+        ("erasure-begin", erasure(ErasureStep::Begin(ann))),
+        ("erasure-deleted", erasure(ErasureStep::Deleted(ann))),
+        ("erasure-remove-mentions", erasure(ErasureStep::RemoveMentions(ann, vec![vec![1, 2]]))),
+        ("erasure-finish", erasure(ErasureStep::Finish(ann))),
+        ("erasure-list", erasure(ErasureStep::List(vec![ann.into()]))),
+        ("erasure-scrub-now", erasure(ErasureStep::ScrubNow)),
+        ("erasure-scrubbed", erasure(ErasureStep::Scrubbed(7))),
     ];
     let named = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
