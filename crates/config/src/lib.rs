@@ -140,6 +140,8 @@ pub struct Settings {
     pub raft_snapshot_entries: u64,
     /// Number of Raft log entries retained before the latest snapshot.
     pub raft_keep_entries: u64,
+    /// Minimum interval at which this node removes erased data from its files.
+    pub erasure_scrub_interval: Duration,
     /// Maximum number of this node's proposals waiting to be committed. Further proposals are rejected as busy.
     pub proposals_waiting_max: usize,
 
@@ -271,6 +273,7 @@ impl Settings {
             raft_election_max: Duration::ZERO,
             raft_snapshot_entries: 0,
             raft_keep_entries: 0,
+            erasure_scrub_interval: Duration::ZERO,
             proposals_waiting_max: 0,
             packs_dir: None,
             arcadia_packs_dir: None,

@@ -271,6 +271,10 @@ const CORE: &[Setting] = &[
     row("RAFT_KEEP_ENTRIES", "raft-keep-entries", RAFT, Always("100000"),
         number("", 100, 100_000_000, |s, n| s.raft_keep_entries = n),
         "Number of Raft log entries retained before the latest snapshot, for lagging nodes."),
+    row("ERASURE_SCRUB_INTERVAL", "erasure-scrub-interval", RAFT, Always("1h"),
+        text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.erasure_scrub_interval = Duration::from_millis(v.ms))),
+        "Longest time for which a node postpones removing an erased player from its files. It does so at most once \
+         per interval, because it copies all records and purges the Raft log."),
     row("WAITING_PROPOSALS_MAX", "waiting-proposals-max", RAFT, Always("4096"),
         number("", 16, 16_384, |s, n| s.proposals_waiting_max = n as usize),
         "Maximum number of this node's requests waiting to be committed. Further requests are rejected as busy."),

@@ -56,7 +56,7 @@ pub use body::BodyBudget;
 pub use matchmaking::{ExplainContext, Explained, Waiting, explain_player};
 pub(crate) use personal::erasure;
 pub use personal::erasure::list::{apply_erasures_at_start, parse_erasures};
-pub use personal::{ErasePlayerError, Receipt, erase, export};
+pub use personal::{ErasePlayerError, Receipt, Recipient, erase, export};
 pub use rate::RateLimits;
 pub(crate) use sessions::admin_label;
 pub use starting::starting_router;

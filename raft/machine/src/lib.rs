@@ -108,7 +108,8 @@ pub use input::{
     PackRef, SetupSeat,
 };
 pub use levels::{
-    COMPLETE_ERASURE_LEVEL, FIRST_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL, SCRIPTED_LEVEL,
+    COMPLETE_ERASURE_LEVEL, FIRST_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL,
+    SCRIPTED_LEVEL,
 };
 pub use networks::{InvalidNetwork, Network};
 pub use packs::{PacksView, StoredPack};

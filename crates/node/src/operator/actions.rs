@@ -17,7 +17,7 @@ use tracing::info;
 
 use super::players::resolve::{self, Reference, account, catch_up, is_connected, label};
 use super::{Operator, OperatorError, OperatorState};
-use crate::rest::{self, App, ErasePlayerError, Receipt};
+use crate::rest::{self, App, Receipt, Recipient};
 
 /// Timeout for a leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -187,7 +187,7 @@ pub(super) async fn export_data(
 ) -> Result<Response, OperatorError> {
     let player = account(&state.app, player).await?;
     let id = player.id;
-    let body = rest::export(state.app.clone(), player).await?;
+    let body = rest::export(state.app.clone(), player, Recipient::Operator).await?;
     state.record_action(by, format!("the data of player {id} was exported"));
     Ok(([(CONTENT_TYPE, "application/json")], body).into_response())
 }
@@ -199,15 +199,7 @@ pub(super) async fn erase(
     player: &str,
 ) -> Result<EraseResult, OperatorError> {
     let id = player_to_erase(&state.app, player).await?;
-    let receipt = rest::erase(&state.app, id).await.map_err(|error| match error {
-        ErasePlayerError::BattleRunning => {
-            OperatorError::retryable("BATTLE_RUNS", error.to_string())
-        }
-        ErasePlayerError::UpgradeIncomplete => {
-            OperatorError::new(Rejection::NotEverywhere.code(), error.to_string())
-        }
-        ErasePlayerError::Records(error) => error.into(),
-    })?;
+    let receipt = rest::erase(&state.app, id).await?;
     let battles = match receipt.battles {
         0 => String::new(),
         1 => "; one battle stays in an opponent's list, without a name".to_owned(),

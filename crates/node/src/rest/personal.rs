@@ -188,7 +188,9 @@ async fn export_player(
     let (parts, _) = request.into_parts();
     let player = guard::owner(&app, &parts, &player).await?;
     let file = format!("attachment; filename=\"{}.json\"", player.id);
-    let body = export(app, player).await.map_err(|error| ApiError::from_lookup(&error))?;
+    let body = export(app, player, Recipient::Player)
+        .await
+        .map_err(|error| ApiError::from_lookup(&error))?;
     Ok(([(CONTENT_TYPE, JSON_UTF8)], [(CONTENT_DISPOSITION, file)], body).into_response())
 }
 
@@ -248,9 +250,19 @@ fn to_api_error(error: ErasePlayerError) -> ApiError {
     }
 }
 
+/// The recipient of an export.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Recipient {
+    /// An operator.
+    Operator,
+    /// The holder of the player's token, who may have taken over a guest. They are not told about connections that were
+    /// opened by id alone, because those may be someone else's.
+    Player,
+}
+
 /// Streams all of a player's data as one JSON document, one battle at a time.
-pub async fn export(app: Arc<App>, player: Player) -> Result<Body, RecordsError> {
-    let data = all_but_battles(&app, &player).await?;
+pub async fn export(app: Arc<App>, player: Player, to: Recipient) -> Result<Body, RecordsError> {
+    let data = all_but_battles(&app, &player, to).await?;
     let mut head = serde_json::to_string(&data).map_err(|_| RecordsError::Failed)?;
     // Remove the closing brace, so that the battles can be appended.
     head.pop();
@@ -263,7 +275,11 @@ pub async fn export(app: Arc<App>, player: Player) -> Result<Body, RecordsError>
     Ok(Body::from_stream(parts))
 }
 
-async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, RecordsError> {
+async fn all_but_battles(
+    app: &App,
+    player: &Player,
+    to: Recipient,
+) -> Result<PersonalData, RecordsError> {
     let (id, now) = (player.id, WallTime(random::wall_ms()));
     let metadata = app.records.metadata(id).await?;
     let statistics = app.reports.store.stats(id.as_str()).await?;
@@ -271,7 +287,10 @@ async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, Rec
     let (connections, logins, blocked, ban) = app
         .cluster
         .read(|machine, records| {
-            let connections = machine.sessions_of(id).map(|(key, session)| OpenConnection {
+            let sessions = machine
+                .sessions_of(id)
+                .filter(|(_, it)| it.authenticated || to == Recipient::Operator);
+            let connections = sessions.map(|(key, session)| OpenConnection {
                 session_id: key.session.as_str().to_owned(),
                 address: session.address.to_owned(),
                 since: zulu(session.opened),

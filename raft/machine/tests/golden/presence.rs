@@ -1,10 +1,10 @@
 //! Fixtures for feature level 8: surrender, spectators, absent sessions, kicked players and protected guests.
 
 use serverv2_machine::{
-    AppendInput, ChangePrivateRoom, ClaimGuest, CloseSession, Command, CreatePlayer, Entry, Input,
-    JoinPrivateRoom, Machine, MemoryRecords, NodeUp, OpenPrivateRoom, OpenSession, Player,
-    PrivateRoomChange, ProtectGuest, RaiseLevel, RoomId, Seat, Spectate, TokenLifetimes, WallTime,
-AdvanceErasure, ErasureStep,
+    AdvanceErasure, AppendInput, ChangePrivateRoom, ClaimGuest, CloseSession, Command,
+    CreatePlayer, Entry, ErasureStep, Input, JoinPrivateRoom, Machine, MemoryRecords, NodeUp,
+    OpenPrivateRoom, OpenSession, Player, PrivateRoomChange, ProtectGuest, RaiseLevel, RoomId,
+    Seat, Spectate, TokenLifetimes, WallTime,
 };
 
 use crate::matchmaking::config;
