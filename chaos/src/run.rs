@@ -227,11 +227,12 @@ async fn run_workload(
     cluster: &Arc<Cluster>,
 ) -> Result<(), HarnessError> {
     let history = &cluster.history;
-    let (world, stop) = WorkloadContext::new(cluster.clone(), config.seed);
+    let (context, stop) = WorkloadContext::new(cluster.clone(), config.seed);
     history.phase("healthy");
     let npm = (config.workload.npm > 0).then(NpmClient::start).transpose()?;
-    let actors = workload::start(&world, config.workload, config.client_behaviour(), npm.as_ref());
-    let injecting = inject_faults(config, plan, &world);
+    let actors =
+        workload::start(&context, config.workload, config.client_behaviour(), npm.as_ref());
+    let injecting = inject_faults(config, plan, &context);
     if let Some(planted) = config.planted.filter(|it| it.is_enabled) {
         tokio::select! {
             () = planted.until_detected(history) => return Ok(()),
@@ -246,7 +247,7 @@ async fn run_workload(
     if config.planted.is_some() {
         // A bug may keep an actor in a battle indefinitely.
         let _ = tokio::time::timeout(PLANTED_TIMEOUT, actors.join_all()).await;
-        return final_checks::run_short(&world).await;
+        return final_checks::run_short(&context).await;
     }
     actors.join_all().await;
     if npm.is_some_and(|npm| !npm.has_served()) {
@@ -255,7 +256,7 @@ async fn run_workload(
             "no socket connected, or Node.js exited",
         ));
     }
-    final_checks::run_full(&world).await
+    final_checks::run_full(&context).await
 }
 
 /// Returns how many players use the official client.
@@ -294,15 +295,15 @@ fn installed_games(config: &RunConfig) -> Result<Vec<Game>, HarnessError> {
 async fn inject_faults(
     config: &RunConfig,
     plan: &FaultPlan,
-    world: &WorkloadContext,
+    context: &WorkloadContext,
 ) -> Result<(), HarnessError> {
     let started_at = tokio::time::Instant::now();
     let mut rows = JoinSet::new();
     for row in plan.sequences() {
-        rows.spawn(inject_sequence(world.clone(), row, started_at));
+        rows.spawn(inject_sequence(context.clone(), row, started_at));
     }
     tokio::time::sleep_until(started_at + config.warm_up()).await;
-    world.history.phase("faults");
+    context.history.phase("faults");
     while let Some(row) = rows.join_next().await {
         row.context("inject faults")?;
     }
@@ -312,12 +313,12 @@ async fn inject_faults(
 
 /// Injects one group's sequence of faults.
 async fn inject_sequence(
-    world: WorkloadContext,
+    context: WorkloadContext,
     steps: Vec<(u32, PlannedFault)>,
     started_at: tokio::time::Instant,
 ) {
     let is_node_sequence = steps.iter().all(|(_, step)| step.kind.lane() != Lane::Redis);
-    let mut operator = Operator::new(&world).filter(|_| is_node_sequence);
+    let mut operator = Operator::new(&context).filter(|_| is_node_sequence);
     let last = steps.last().map(|(number, _)| *number);
     for (number, step) in steps {
         tokio::time::sleep_until(started_at + step.at).await;
@@ -327,7 +328,7 @@ async fn inject_sequence(
                 operator.change_game().await;
             }
         };
-        tokio::join!(inject_one(&world.cluster, number, &step, started_at), changing);
+        tokio::join!(inject_one(&context.cluster, number, &step, started_at), changing);
     }
 }
 

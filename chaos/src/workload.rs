@@ -146,59 +146,59 @@ impl WorkloadContext {
 
 /// Starts all actors. They finish soon after the context is stopped.
 pub(crate) fn start(
-    world: &WorkloadContext,
+    context: &WorkloadContext,
     mix: WorkloadMix,
     behaviour: ClientBehaviour,
     npm_client: Option<&NpmClient>,
 ) -> JoinSet<()> {
     let mut actors = JoinSet::new();
     // The actors that use rule sets, private rooms and spectating only know those of the built-in game.
-    let is_built_in_game = world.cluster.spec.games.is_empty();
+    let is_built_in_game = context.cluster.spec.games.is_empty();
     for number in 0..mix.fighters {
         let npm_client = npm_client.filter(|_| number < mix.npm).cloned();
         let is_newer_client = number % NEWER_CLIENT_EVERY == 1 && is_built_in_game;
         let rule_set = Some(CASUAL).filter(|_| is_newer_client);
         let client =
-            TestClient { npm: npm_client, rule_set, ..TestClient::new(world, 100 + number) };
+            TestClient { npm: npm_client, rule_set, ..TestClient::new(context, 100 + number) };
         actors.spawn(fighter::run(client, behaviour));
     }
-    for at in world.cluster.all() {
+    for at in context.cluster.all() {
         for number in 0..mix.probes {
             let actor = 200 + u32::try_from(at).unwrap_or_default() * mix.probes + number;
-            actors.spawn(guests::probe(TestClient::new(world, actor), at));
+            actors.spawn(guests::probe(TestClient::new(context, actor), at));
         }
     }
     for number in 0..mix.token_clients {
-        actors.spawn(tokens::run(TestClient::new(world, 300 + number)));
+        actors.spawn(tokens::run(TestClient::new(context, 300 + number)));
     }
     for number in 0..mix.late_retriers {
-        actors.spawn(late_retries::run(TestClient::new(world, 500 + number)));
+        actors.spawn(late_retries::run(TestClient::new(context, 500 + number)));
     }
     for number in 0..mix.rename_groups {
-        actors.spawn(names::run(world.clone(), 400 + 10 * number));
+        actors.spawn(names::run(context.clone(), 400 + 10 * number));
     }
     if is_built_in_game {
-        start_newer_clients(world, mix, behaviour, &mut actors);
+        start_newer_clients(context, mix, behaviour, &mut actors);
     }
     actors
 }
 
 /// Starts the actors that use features only newer clients have.
 fn start_newer_clients(
-    world: &WorkloadContext,
+    context: &WorkloadContext,
     mix: WorkloadMix,
     behaviour: ClientBehaviour,
     actors: &mut JoinSet<()>,
 ) {
     for number in 0..2 * mix.competitive_pairs {
         let client =
-            TestClient { rule_set: Some(COMPETITIVE), ..TestClient::new(world, 150 + number) };
+            TestClient { rule_set: Some(COMPETITIVE), ..TestClient::new(context, 150 + number) };
         actors.spawn(fighter::run(client, behaviour));
     }
     for number in 0..mix.private_rooms {
-        actors.spawn(private_room::run(world.clone(), behaviour, 700 + 10 * number));
+        actors.spawn(private_room::run(context.clone(), behaviour, 700 + 10 * number));
     }
     for number in 0..mix.spectators {
-        actors.spawn(watcher::run(TestClient::new(world, 800 + number)));
+        actors.spawn(watcher::run(TestClient::new(context, 800 + number)));
     }
 }

@@ -27,69 +27,69 @@ const FIRST_BATTLE_ACTOR: u32 = 900;
 /// Timeout for the mirror to catch up with the Raft log.
 const MIRROR_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) async fn run_full(world: &WorkloadContext) -> Result<(), HarnessError> {
+pub(super) async fn run_full(context: &WorkloadContext) -> Result<(), HarnessError> {
     // Use a new context, because the workload's context is stopping.
-    let (world, _stop) = WorkloadContext::new(world.cluster.clone(), world.seed ^ 0xF1AA1E);
-    converge(&world, "converged").await;
-    play_battle(&world, FIRST_BATTLE_ACTOR).await;
-    read_back(&world, "final-reads").await?;
-    check_mirror(&world).await;
-    world.history.phase("all-killed");
-    for at in world.cluster.all() {
-        world.cluster.kill(at).await;
+    let (context, _stop) = WorkloadContext::new(context.cluster.clone(), context.seed ^ 0xF1AA1E);
+    converge(&context, "converged").await;
+    play_battle(&context, FIRST_BATTLE_ACTOR).await;
+    read_back(&context, "final-reads").await?;
+    check_mirror(&context).await;
+    context.history.phase("all-killed");
+    for at in context.cluster.all() {
+        context.cluster.kill(at).await;
     }
-    if let Err(error) = world.cluster.start_nodes(&world.cluster.all()).await {
-        record_observation(&world, "not-ready", 0, "the last restart", &error.to_string());
+    if let Err(error) = context.cluster.start_nodes(&context.cluster.all()).await {
+        record_observation(&context, "not-ready", 0, "the last restart", &error.to_string());
         return Ok(());
     }
-    converge(&world, "converged-again").await;
-    read_back(&world, "last-reads").await?;
-    if !world.cluster.spec.games.is_empty() {
-        world.history.phase("reports");
-        reports::read(&world).await;
+    converge(&context, "converged-again").await;
+    read_back(&context, "last-reads").await?;
+    if !context.cluster.spec.games.is_empty() {
+        context.history.phase("reports");
+        reports::read(&context).await;
     }
-    play_battle(&world, FIRST_BATTLE_ACTOR + 10).await;
-    world.history.phase("end");
+    play_battle(&context, FIRST_BATTLE_ACTOR + 10).await;
+    context.history.phase("end");
     Ok(())
 }
 
 /// Shorter final phase for runs with a planted bug, which only looks for lost data.
-pub(super) async fn run_short(world: &WorkloadContext) -> Result<(), HarnessError> {
-    let (world, _stop) = WorkloadContext::new(world.cluster.clone(), world.seed ^ 0xF1AA1E);
-    converge(&world, "converged").await;
-    read_back(&world, "final-reads").await?;
-    world.history.phase("end");
+pub(super) async fn run_short(context: &WorkloadContext) -> Result<(), HarnessError> {
+    let (context, _stop) = WorkloadContext::new(context.cluster.clone(), context.seed ^ 0xF1AA1E);
+    converge(&context, "converged").await;
+    read_back(&context, "final-reads").await?;
+    context.history.phase("end");
     Ok(())
 }
 
 pub(super) fn record_observation(
-    world: &WorkloadContext,
+    context: &WorkloadContext,
     about: &str,
     node: usize,
     item: &str,
     result: &str,
 ) {
     let (about, item, result) = (about.to_owned(), item.to_owned(), result.to_owned());
-    world.history.write(|t| HistoryLine::Found { t, about, node, item, answer: result });
+    context.history.write(|t| HistoryLine::Found { t, about, node, item, answer: result });
 }
 
 /// Waits until all nodes are ready, follow the same leader and have applied the same index.
-async fn converge(world: &WorkloadContext, phase: &str) {
+async fn converge(context: &WorkloadContext, phase: &str) {
     let started_at = Instant::now();
     loop {
-        let statuses = world.cluster.statuses().await;
-        if statuses.len() == world.cluster.size() && are_converged(&statuses) {
+        let statuses = context.cluster.statuses().await;
+        if statuses.len() == context.cluster.size() && are_converged(&statuses) {
             let took = format!("{:.3}", started_at.elapsed().as_secs_f64());
-            record_observation(world, phase, 0, "seconds", &took);
+            record_observation(context, phase, 0, "seconds", &took);
             break;
         }
         if started_at.elapsed() > CONVERGE_TIMEOUT {
-            record_observation(world, "not-converged", 0, phase, &format!("{statuses:?}"));
+            record_observation(context, "not-converged", 0, phase, &format!("{statuses:?}"));
             break;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    world.history.phase(phase);
+    context.history.phase(phase);
 }
 
 fn are_converged(statuses: &[(usize, RaftStatus)]) -> bool {
@@ -104,11 +104,11 @@ fn are_converged(statuses: &[(usize, RaftStatus)]) -> bool {
 }
 
 /// Plays a full battle between two new players on different nodes.
-async fn play_battle(world: &WorkloadContext, first: u32) {
+async fn play_battle(context: &WorkloadContext, first: u32) {
     let mut fighting = Vec::new();
     for number in 0..2 {
-        let mut client = TestClient::new(world, first + number);
-        let node = usize::try_from(number).unwrap_or_default() % world.cluster.size();
+        let mut client = TestClient::new(context, first + number);
+        let node = usize::try_from(number).unwrap_or_default() % context.cluster.size();
         fighting.push(tokio::spawn(async move {
             let Some(guest) = client.create_guest().await else {
                 return "could not create a guest".to_owned();
@@ -129,16 +129,16 @@ async fn play_battle(world: &WorkloadContext, first: u32) {
                 "the battle did not end in time".to_owned()
             }
         };
-        record_observation(world, "duel", number, &first.to_string(), &end);
+        record_observation(context, "duel", number, &first.to_string(), &end);
     }
 }
 
 /// Reads back the acknowledged guests, and the ratings if the built-in game is played.
-async fn read_back(world: &WorkloadContext, phase: &str) -> Result<(), HarnessError> {
-    world.history.phase(phase);
-    world.history.flush()?;
-    let guests = guests(world)?;
-    let nodes = world.cluster.size();
+async fn read_back(context: &WorkloadContext, phase: &str) -> Result<(), HarnessError> {
+    context.history.phase(phase);
+    context.history.flush()?;
+    let guests = guests(context)?;
+    let nodes = context.cluster.size();
     let mut reads = Vec::new();
     let step = (guests.len() / GUESTS_READ_ON_ALL_NODES).max(1);
     for (number, player) in guests.iter().enumerate() {
@@ -148,17 +148,18 @@ async fn read_back(world: &WorkloadContext, phase: &str) -> Result<(), HarnessEr
             }
         }
     }
-    let requests = reads.into_iter().map(|(node, player)| check_guest(world, phase, node, player));
+    let requests =
+        reads.into_iter().map(|(node, player)| check_guest(context, phase, node, player));
     futures::stream::iter(requests).buffer_unordered(CONCURRENT_READS).collect::<Vec<()>>().await;
-    if world.cluster.spec.games.is_empty() {
-        ratings::read(world, phase).await?;
+    if context.cluster.spec.games.is_empty() {
+        ratings::read(context, phase).await?;
     }
     Ok(())
 }
 
 /// Returns the guests that have been acknowledged so far.
-fn guests(world: &WorkloadContext) -> Result<BTreeSet<String>, HarnessError> {
-    let dir = world.history.dir();
+fn guests(context: &WorkloadContext) -> Result<BTreeSet<String>, HarnessError> {
+    let dir = context.history.dir();
     let (mut invoked, mut guests) = (BTreeMap::new(), BTreeSet::new());
     for line in crate::record::read(dir)? {
         match line {
@@ -176,21 +177,21 @@ fn guests(world: &WorkloadContext) -> Result<BTreeSet<String>, HarnessError> {
     Ok(guests)
 }
 
-async fn check_guest(world: &WorkloadContext, phase: &str, node: usize, player: String) {
+async fn check_guest(context: &WorkloadContext, phase: &str, node: usize, player: String) {
     let path = format!("/api/v1/auth/check-player/{player}");
-    let status = response(world, node, &path).await.map(|response| response.status.to_string());
+    let status = response(context, node, &path).await.map(|response| response.status.to_string());
     let status = status.unwrap_or_else(|| "no answer".to_owned());
-    record_observation(world, &format!("guest {phase}"), node, &player, &status);
+    record_observation(context, &format!("guest {phase}"), node, &player, &status);
 }
 
 /// Sends a GET request to a node, retrying on connection and server errors.
 pub(super) async fn response(
-    world: &WorkloadContext,
+    context: &WorkloadContext,
     node: usize,
     path: &str,
 ) -> Option<HttpResponse> {
     for _ in 0..ATTEMPTS_MAX {
-        match HttpRequest::get(world.cluster.address(node), path).send(TIMEOUT).await {
+        match HttpRequest::get(context.cluster.address(node), path).send(TIMEOUT).await {
             Ok(response) if response.status < 500 => return Some(response),
             _ => tokio::time::sleep(POLL_INTERVAL).await,
         }
@@ -199,8 +200,8 @@ pub(super) async fn response(
 }
 
 /// Waits until the Redis mirror matches the cluster's queue size and applied index, and records the result.
-async fn check_mirror(world: &WorkloadContext) {
-    let Some(address) = world.cluster.redis_address else { return };
+async fn check_mirror(context: &WorkloadContext) {
+    let Some(address) = context.cluster.redis_address else { return };
     let started_at = Instant::now();
     let members = {
         let mut command = ::redis::cmd("SMEMBERS");
@@ -215,9 +216,9 @@ async fn check_mirror(world: &WorkloadContext) {
     loop {
         let queued = redis::query::<Vec<String>>(address, &members).await;
         let applied = redis::query::<Option<u64>>(address, &index).await;
-        let status = world.cluster.status(0).await.map(|status| status.applied_index);
+        let status = context.cluster.status(0).await.map(|status| status.applied_index);
         let queue =
-            HttpRequest::get(world.cluster.address(0), "/cluster/status").send(TIMEOUT).await;
+            HttpRequest::get(context.cluster.address(0), "/cluster/status").send(TIMEOUT).await;
         let queue = queue.ok().and_then(|it| it.body["stats"]["matchmaking"]["queueSize"].as_u64());
         let is_in_sync = match (&queued, &applied, status, queue) {
             (Ok(queued), Ok(Some(applied)), Some(status), Some(queue)) => {
@@ -229,11 +230,11 @@ async fn check_mirror(world: &WorkloadContext) {
             format!("queued {queued:?}, of {queue:?}; applied {applied:?} of {status:?}");
         if is_in_sync {
             let took = format!("{:.3}", started_at.elapsed().as_secs_f64());
-            record_observation(world, "mirror-alike", 0, "seconds", &took);
+            record_observation(context, "mirror-alike", 0, "seconds", &took);
             return;
         }
         if started_at.elapsed() > MIRROR_TIMEOUT {
-            record_observation(world, "mirror-differs", 0, "queue and index", &description);
+            record_observation(context, "mirror-differs", 0, "queue and index", &description);
             return;
         }
         tokio::time::sleep(POLL_INTERVAL).await;

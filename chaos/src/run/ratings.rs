@@ -15,8 +15,8 @@ const PLAYERS_MAX: usize = 300;
 const CONCURRENT_READS: usize = 12;
 
 /// Reads the ratings and records them in the history.
-pub(super) async fn read(world: &WorkloadContext, phase: &str) -> Result<(), HarnessError> {
-    let lines = crate::record::read(world.history.dir())?;
+pub(super) async fn read(context: &WorkloadContext, phase: &str) -> Result<(), HarnessError> {
+    let lines = crate::record::read(context.history.dir())?;
     let fought = lines.into_iter().filter_map(|line| match line {
         HistoryLine::Received {
             player,
@@ -28,18 +28,18 @@ pub(super) async fn read(world: &WorkloadContext, phase: &str) -> Result<(), Har
     let fought: BTreeSet<String> = fought.collect();
     let step = fought.len().div_ceil(PLAYERS_MAX).max(1);
     let players: Vec<String> = fought.into_iter().step_by(step).collect();
-    let nodes = world.cluster.all();
+    let nodes = context.cluster.all();
     let reads = players.iter().flat_map(|player| nodes.iter().map(move |node| (*node, player)));
-    let requests = reads.map(|(node, player)| read_player(world, phase, node, player));
+    let requests = reads.map(|(node, player)| read_player(context, phase, node, player));
     futures::stream::iter(requests).buffer_unordered(CONCURRENT_READS).collect::<Vec<()>>().await;
     Ok(())
 }
 
-async fn read_player(world: &WorkloadContext, phase: &str, node: usize, player: &str) {
-    let ratings = response(world, node, &format!("/api/v1/elo/player/{player}")).await;
+async fn read_player(context: &WorkloadContext, phase: &str, node: usize, player: &str) {
+    let ratings = response(context, node, &format!("/api/v1/elo/player/{player}")).await;
     let ratings = ratings.map_or(Value::Null, |response| match response.status {
         200 => response.body["data"].clone(),
         status => Value::from(status),
     });
-    record_observation(world, &format!("ratings {phase}"), node, player, &ratings.to_string());
+    record_observation(context, &format!("ratings {phase}"), node, player, &ratings.to_string());
 }

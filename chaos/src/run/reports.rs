@@ -16,11 +16,12 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Reads all reports from one node and records them in the history. No battle may be in progress.
-pub(super) async fn read(world: &WorkloadContext) {
+pub(super) async fn read(context: &WorkloadContext) {
     let (started_at, mut page) = (Instant::now(), 0);
     loop {
         let path = format!("/api/v1/battles?limit={PAGE_SIZE}&offset={}", page * PAGE_SIZE);
-        let response = HttpRequest::get(world.cluster.address(0), path).send(REQUEST_TIMEOUT).await;
+        let response =
+            HttpRequest::get(context.cluster.address(0), path).send(REQUEST_TIMEOUT).await;
         // The checks detect missing reports.
         let Ok(response) = response else { return };
         let reports = response.body["data"].as_array().map(Vec::as_slice).unwrap_or_default();
@@ -29,7 +30,7 @@ pub(super) async fn read(world: &WorkloadContext) {
             tokio::time::sleep(POLL_INTERVAL).await;
             continue;
         }
-        reports.iter().for_each(|report| record_report(world, report));
+        reports.iter().for_each(|report| record_report(context, report));
         if response.body["has_more"] != true {
             return;
         }
@@ -37,10 +38,10 @@ pub(super) async fn read(world: &WorkloadContext) {
     }
 }
 
-fn record_report(world: &WorkloadContext, report: &Value) {
+fn record_report(context: &WorkloadContext, report: &Value) {
     let room = report["metadata"]["battleId"].as_str().unwrap_or_default().to_owned();
     let battle_messages = report["battle_messages"].as_array().into_iter().flatten();
     let kind = |message: &Value| message["type"].as_str().unwrap_or_default().to_owned();
     let messages = battle_messages.map(|message| (kind(message), hasher(message))).collect();
-    world.history.write(|t| HistoryLine::Report { t, room, messages });
+    context.history.write(|t| HistoryLine::Report { t, room, messages });
 }

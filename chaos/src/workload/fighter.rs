@@ -106,10 +106,10 @@ pub(crate) struct Fighter {
 
 /// Plays matches until the run stops.
 pub(super) async fn run(mut client: TestClient, behaviour: ClientBehaviour) {
-    while !client.world.is_stopping() {
+    while !client.context.is_stopping() {
         let Some(guest) = client.create_guest().await else { continue };
         for _ in 0..client.rng.random_range(SESSIONS) {
-            if client.world.is_stopping() {
+            if client.context.is_stopping() {
                 return;
             }
             let mut fighter = Fighter::new(client, guest.clone(), behaviour);
@@ -215,12 +215,12 @@ impl Fighter {
     }
 
     fn is_stopping(&self) -> bool {
-        self.visit.client.world.is_stopping()
+        self.visit.client.context.is_stopping()
     }
 
     /// Whether a scripted game is played instead of the built-in one.
     fn has_scripted_rules(&self) -> bool {
-        !self.visit.client.world.cluster.spec.games.is_empty()
+        !self.visit.client.context.cluster.spec.games.is_empty()
     }
 
     /// Tries nodes in turn until a connection succeeds, then resynchronises the session's state.
@@ -288,7 +288,7 @@ impl Fighter {
                 let data = &argument["data"];
                 let (room, opponent) = (text(&data["roomId"]), text(&data["opponent"]["id"]));
                 self.visit.record_event(ServerEvent::Matched { room: room.clone(), opponent });
-                self.visit.client.world.record_match(&room);
+                self.visit.client.context.record_match(&room);
                 self.enter(room);
             }
             "battleReconnect" => {

@@ -7,7 +7,7 @@ use super::test_client::TestClient;
 const PAUSE_MS: std::ops::Range<u64> = 60..140;
 
 pub(super) async fn probe(mut client: TestClient, node: usize) {
-    while !client.world.is_stopping() {
+    while !client.context.is_stopping() {
         client.try_create_guest(node, None).await;
         client.think(PAUSE_MS).await;
     }

@@ -14,7 +14,7 @@ const PAUSE_MS: std::ops::Range<u64> = 100..250;
 
 pub(super) async fn run(mut client: TestClient) {
     let mut tracked: VecDeque<(Instant, String)> = VecDeque::new();
-    while !client.world.is_stopping() {
+    while !client.context.is_stopping() {
         let node = client.random_node();
         let due = tracked.front().is_some_and(|(since, _)| since.elapsed() >= REPEAT_AFTER);
         if due && let Some((_, request)) = tracked.pop_front() {

@@ -14,15 +14,15 @@ use crate::record::Call;
 const OPS_PER_ACTOR: usize = 40;
 const PAUSE_MS: std::ops::Range<u64> = 20..120;
 
-pub(super) async fn run(world: WorkloadContext, first: u32) {
-    let mut creator = TestClient::new(&world, first);
+pub(super) async fn run(context: WorkloadContext, first: u32) {
+    let mut creator = TestClient::new(&context, first);
     let mut round = 0;
-    while !world.is_stopping() {
+    while !context.is_stopping() {
         let Some(guest) = creator.create_guest().await else { continue };
         let guest = Arc::new(guest);
         let mut actors = tokio::task::JoinSet::new();
         for number in 1..=3 {
-            let client = TestClient::new(&world, first + number);
+            let client = TestClient::new(&context, first + number);
             actors.spawn(use_name(client, guest.clone(), round));
         }
         actors.join_all().await;
@@ -34,7 +34,7 @@ async fn use_name(mut client: TestClient, guest: Arc<Guest>, round: u64) {
     // Use a different part of the RNG stream for each player.
     client.rng.set_word_pos(u128::from(round) << 32);
     for op_number in 0..OPS_PER_ACTOR {
-        if client.world.is_stopping() {
+        if client.context.is_stopping() {
             break;
         }
         let node = client.random_node();
@@ -64,7 +64,7 @@ async fn rename(
     request: &str,
 ) -> OpResult {
     let player = guest.player.clone();
-    let address = client.world.cluster.address(node);
+    let address = client.context.cluster.address(node);
     let http = HttpRequest::put(address, "/api/v1/auth/update-player-name")
         .request(Some(request))
         .token(&guest.access)
@@ -81,7 +81,7 @@ async fn rename(
 
 async fn read_name(client: &TestClient, node: usize, guest: &Guest) {
     let player = guest.player.clone();
-    let address = client.world.cluster.address(node);
+    let address = client.context.cluster.address(node);
     let http = HttpRequest::get(address, format!("/api/v1/auth/check-player/{player}"));
     let read = |response: &HttpResponse| match response.status {
         200 => OpResult::ok(json!({ "name": response.body["data"]["playerName"] })),

@@ -24,22 +24,22 @@ pub(crate) struct Operator {
 
 impl Operator {
     /// Returns an operator if the run has several games. A new cluster plays the first one.
-    pub(crate) fn new(world: &WorkloadContext) -> Option<Self> {
-        let has_several = world.cluster.spec.games.len() > 1;
-        has_several.then(|| Self { client: TestClient::new(world, ACTOR), current_game: 0 })
+    pub(crate) fn new(context: &WorkloadContext) -> Option<Self> {
+        let has_several = context.cluster.spec.games.len() > 1;
+        has_several.then(|| Self { client: TestClient::new(context, ACTOR), current_game: 0 })
     }
 
     /// Activates the next game, and waits until battles of it have started.
     pub(crate) async fn change_game(&mut self) {
-        let games = &self.client.world.cluster.spec.games;
+        let games = &self.client.context.cluster.spec.games;
         self.current_game = (self.current_game + 1) % games.len();
         let pack = games[self.current_game].name();
         let started_at = Instant::now();
         while !self.activate(pack).await && started_at.elapsed() < ACTIVATION_TIMEOUT {
             self.client.back_off().await;
         }
-        let (started_at, before) = (Instant::now(), self.client.world.match_count());
-        while self.client.world.match_count() < before + MATCHES_REQUIRED
+        let (started_at, before) = (Instant::now(), self.client.context.match_count());
+        while self.client.context.match_count() < before + MATCHES_REQUIRED
             && started_at.elapsed() < MATCH_TIMEOUT
         {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -51,7 +51,7 @@ impl Operator {
         let node = self.client.random_node();
         let op = self.client.invoke(node, Call::Activate { pack: pack.to_owned() });
         let command = ["cluster", "activate-pack", pack];
-        let result = match self.client.world.cluster.command(node, &command).await {
+        let result = match self.client.context.cluster.command(node, &command).await {
             Ok(()) => OpResult::ok(Value::Null),
             Err(error) => OpResult::info(error.to_string()),
         };

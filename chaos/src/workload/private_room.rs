@@ -39,8 +39,8 @@ struct RoomPlan {
 
 impl RoomPlan {
     /// Whether the actors should stop waiting and leave.
-    fn is_over(&self, world: &WorkloadContext) -> bool {
-        world.is_stopping() || self.started_at.elapsed() > ROOM_TIME_MAX
+    fn is_over(&self, context: &WorkloadContext) -> bool {
+        context.is_stopping() || self.started_at.elapsed() > ROOM_TIME_MAX
     }
 
     /// Returns the room code, or backs off and returns `None` if it is not known yet.
@@ -54,9 +54,9 @@ impl RoomPlan {
 }
 
 /// Runs one private room after another until the run stops.
-pub(super) async fn run(world: WorkloadContext, behaviour: ClientBehaviour, first: u32) {
-    let mut host = TestClient::new(&world, first);
-    while !world.is_stopping() {
+pub(super) async fn run(context: WorkloadContext, behaviour: ClientBehaviour, first: u32) {
+    let mut host = TestClient::new(&context, first);
+    while !context.is_stopping() {
         let plan = Arc::new(RoomPlan {
             code: watch::Sender::new(None),
             battles: host.rng.random_range(BATTLES),
@@ -66,7 +66,7 @@ pub(super) async fn run(world: WorkloadContext, behaviour: ClientBehaviour, firs
         // Use a different part of the RNG stream for each round.
         let word = host.rng.get_word_pos() << 32;
         let client = |number: u32| {
-            let mut client = TestClient::new(&world, first + number);
+            let mut client = TestClient::new(&context, first + number);
             client.rng.set_word_pos(word);
             client
         };

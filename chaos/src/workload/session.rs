@@ -45,7 +45,7 @@ impl PlayerSession {
     /// Tries nodes in turn until a connection succeeds. Returns false if the run stops first.
     pub(super) async fn reconnect(&mut self) -> bool {
         while !self.connect().await {
-            if self.client.world.is_stopping() {
+            if self.client.context.is_stopping() {
                 return false;
             }
             self.client.back_off().await;
@@ -57,7 +57,7 @@ impl PlayerSession {
     /// Makes one attempt to connect to the current node.
     pub(super) async fn connect(&mut self) -> bool {
         let options = ConnectOptions {
-            address: self.client.world.cluster.address(self.node),
+            address: self.client.context.cluster.address(self.node),
             from: self.client.from,
             player: self.guest.player.clone(),
             session: self.session.clone(),
@@ -158,7 +158,7 @@ impl PlayerSession {
         let socket = self.socket.as_ref().map(|socket| socket.id().to_owned());
         let (actor, node) = (self.client.actor, self.node);
         let socket = socket.unwrap_or_default();
-        self.client.world.history.write(|t| HistoryLine::Received {
+        self.client.context.history.write(|t| HistoryLine::Received {
             t,
             actor,
             node,

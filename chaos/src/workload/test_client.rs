@@ -66,7 +66,7 @@ pub(crate) struct Guest {
 
 /// The client of one actor.
 pub(crate) struct TestClient {
-    pub(crate) world: WorkloadContext,
+    pub(crate) context: WorkloadContext,
     pub(crate) actor: ActorId,
     pub(crate) rng: ChaCha8Rng,
     /// Source IP address that only this actor uses.
@@ -80,21 +80,21 @@ pub(crate) struct TestClient {
 }
 
 impl TestClient {
-    pub(crate) fn new(world: &WorkloadContext, actor: ActorId) -> Self {
+    pub(crate) fn new(context: &WorkloadContext, actor: ActorId) -> Self {
         let [_, _, high, low] = actor.to_be_bytes();
         let from = Ipv4Addr::new(127, 1, high, low);
-        let (rng, team) = (world.rng(actor), actor as usize);
-        Self { world: world.clone(), actor, rng, from, npm: None, team, rule_set: None }
+        let (rng, team) = (context.rng(actor), actor as usize);
+        Self { context: context.clone(), actor, rng, from, npm: None, team, rule_set: None }
     }
 
     /// Returns a random node.
     pub(crate) fn random_node(&mut self) -> usize {
-        self.rng.random_range(0..self.world.cluster.size())
+        self.rng.random_range(0..self.context.cluster.size())
     }
 
     /// Returns a random node other than the given one, if there is another.
     pub(crate) fn other_node(&mut self, excluded: usize) -> usize {
-        let size = self.world.cluster.size();
+        let size = self.context.cluster.size();
         if size < 2 { excluded } else { (excluded + self.rng.random_range(1..size)) % size }
     }
 
@@ -110,16 +110,16 @@ impl TestClient {
     /// Sleeps for a random think time.
     pub(crate) async fn think(&mut self, ms: std::ops::Range<u64>) {
         let pause = Duration::from_millis(self.rng.random_range(ms));
-        self.world.sleep(pause).await;
+        self.context.sleep(pause).await;
     }
 
     pub(crate) fn invoke(&self, node: usize, call: Call) -> OpId {
-        self.world.history.invoke(self.actor, node, call)
+        self.context.history.invoke(self.actor, node, call)
     }
 
     pub(crate) fn record_return(&self, op: OpId, result: &OpResult) {
         let OpResult { class, code, out } = result.clone();
-        self.world.history.write(|t| HistoryLine::Return { t, op, class, code, out });
+        self.context.history.write(|t| HistoryLine::Return { t, op, class, code, out });
     }
 
     /// Sends an HTTP request. `read` interprets every response except 5xx and 429.
@@ -197,7 +197,7 @@ impl TestClient {
                 }
                 return Some(guest);
             }
-            if self.world.is_stopping() {
+            if self.context.is_stopping() {
                 return None;
             }
             self.think(RETRY_DELAY_MS).await;
@@ -212,7 +212,7 @@ impl TestClient {
         node: usize,
         request: Option<String>,
     ) -> Option<Guest> {
-        let address = self.world.cluster.address(node);
+        let address = self.context.cluster.address(node);
         let http =
             HttpRequest::post(address, "/api/v1/auth/create-guest").request(request.as_deref());
         let created = parking_lot::Mutex::new(None);

@@ -22,7 +22,7 @@ const LOGOUT_ATTEMPTS_MAX: usize = 20;
 pub(super) async fn run(mut client: TestClient) {
     // Stagger the actors. If they all logged out together, a fault could start and end between two rounds of logouts.
     client.think(0..TRY_REVOKED_MS).await;
-    while !client.world.is_stopping() {
+    while !client.context.is_stopping() {
         let Some(mut guest) = client.create_guest().await else { continue };
         for _ in 0..REQUESTS_BEFORE_LOGOUT {
             let node = client.random_node();
@@ -35,20 +35,20 @@ pub(super) async fn run(mut client: TestClient) {
         }
         log_out(&mut client, &guest).await;
         let (started_at, mut node) = (Instant::now(), 0);
-        while started_at.elapsed() < TRY_REVOKED_FOR && !client.world.is_stopping() {
+        while started_at.elapsed() < TRY_REVOKED_FOR && !client.context.is_stopping() {
             if client.with_probability(0.1) {
                 connect_with_token(&client, node, &guest).await;
             } else {
                 verify(&client, node, &guest).await;
             }
-            node = (node + 1) % client.world.cluster.size();
+            node = (node + 1) % client.context.cluster.size();
             client.think(PAUSE_MS).await;
         }
     }
 }
 
 async fn verify(client: &TestClient, node: usize, guest: &Guest) {
-    let http = HttpRequest::get(client.world.cluster.address(node), "/api/v1/auth/verify");
+    let http = HttpRequest::get(client.context.cluster.address(node), "/api/v1/auth/verify");
     let call = Call::Verify { family: guest.player.clone() };
     let read = |response: &HttpResponse| match response.status {
         200 => OpResult::ok(json!({ "counts": true })),
@@ -61,7 +61,7 @@ async fn verify(client: &TestClient, node: usize, guest: &Guest) {
 /// Connects a socket with the token, then disconnects.
 async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
     let options = ConnectOptions {
-        address: client.world.cluster.address(node),
+        address: client.context.cluster.address(node),
         from: client.from,
         player: guest.player.clone(),
         session: format!("door-{}", client.actor),
@@ -94,7 +94,7 @@ async fn refresh_tokens(client: &mut TestClient, node: usize, guest: &mut Guest)
     let request = client.new_request_id();
     let mut at = node;
     for _ in 0..2 {
-        let http = HttpRequest::post(client.world.cluster.address(at), "/api/v1/auth/refresh")
+        let http = HttpRequest::post(client.context.cluster.address(at), "/api/v1/auth/refresh")
             .request(Some(&request))
             .json(&json!({ "refreshToken": token }));
         let call = Call::Refresh { family: guest.player.clone(), request: request.clone() };
@@ -131,7 +131,7 @@ async fn refresh_tokens(client: &mut TestClient, node: usize, guest: &mut Guest)
 async fn log_out(client: &mut TestClient, guest: &Guest) {
     let (request, mut node) = (client.new_request_id(), client.random_node());
     for _ in 0..LOGOUT_ATTEMPTS_MAX {
-        let http = HttpRequest::post(client.world.cluster.address(node), "/api/v1/auth/logout")
+        let http = HttpRequest::post(client.context.cluster.address(node), "/api/v1/auth/logout")
             .request(Some(&request))
             .token(&guest.access);
         let call = Call::Logout { family: guest.player.clone(), request: request.clone() };
@@ -142,7 +142,7 @@ async fn log_out(client: &mut TestClient, guest: &Guest) {
             })
             .await;
         let is_known = result.is_ok() || result.code.starts_with("401");
-        if is_known || client.world.is_stopping() {
+        if is_known || client.context.is_stopping() {
             return;
         }
         client.back_off().await;

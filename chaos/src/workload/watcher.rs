@@ -27,7 +27,7 @@ pub(super) struct SpectatedBattle {
 
 /// Spectates battles until the run stops.
 pub(super) async fn run(mut client: TestClient) {
-    while !client.world.is_stopping() {
+    while !client.context.is_stopping() {
         let Some(guest) = client.create_guest().await else { continue };
         let mut last = None;
         for _ in 0..BATTLES {
@@ -44,7 +44,7 @@ async fn watch_one(session: &mut PlayerSession, before: Option<String>) -> Optio
     let started_at = Instant::now();
     let mut room = None;
     let mut watched: Option<SpectatedBattle> = None;
-    while !session.client.world.is_stopping() && started_at.elapsed() < TIMEOUT {
+    while !session.client.context.is_stopping() && started_at.elapsed() < TIMEOUT {
         if session.socket.is_none() {
             watched = None;
             if !session.reconnect().await {
@@ -71,8 +71,11 @@ async fn watch_one(session: &mut PlayerSession, before: Option<String>) -> Optio
                 }
             }
             (None, None) => {
-                room =
-                    session.client.world.last_match().filter(|room| Some(room) != before.as_ref());
+                room = session
+                    .client
+                    .context
+                    .last_match()
+                    .filter(|room| Some(room) != before.as_ref());
                 session.client.back_off().await;
             }
         }

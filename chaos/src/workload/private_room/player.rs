@@ -76,7 +76,7 @@ impl RoomPlayer {
             self.fighter.enter(battle.to_owned());
             return true;
         }
-        let is_over = self.plan.is_over(&self.fighter.visit.client.world);
+        let is_over = self.plan.is_over(&self.fighter.visit.client.context);
         let transfers_host =
             self.creates_room && self.plan.transfers_host && !self.finished_battles.is_empty();
         let is_finished = self.finished_battles.len() >= self.plan.battles
@@ -92,7 +92,7 @@ impl RoomPlayer {
     /// Creates the room, or joins it with its code. Returns false if the player has already left it, or time is up.
     async fn enter_room(&mut self) -> bool {
         let session = &mut self.fighter.visit;
-        if self.was_inside || self.plan.is_over(&session.client.world) {
+        if self.was_inside || self.plan.is_over(&session.client.context) {
             // A battle may have started just as the player left.
             return !self.fighter.confirm_unmatched().await;
         }

@@ -41,7 +41,7 @@ impl RoomSpectator {
             self.watched = self.watched.take().filter(|watched| watched.is_over);
             self.session.refresh_private_room().await;
         }
-        let is_over = self.plan.is_over(&self.session.client.world);
+        let is_over = self.plan.is_over(&self.session.client.context);
         let Some(private_room) = self.session.private_room.clone() else {
             if self.was_inside || is_over {
                 return false;
