@@ -104,7 +104,7 @@ struct RunArgs {
     #[arg(long)]
     overlap: bool,
     /// Number of players that play battles.
-    #[arg(long, default_value_t = WorkloadMix::default().fighters)]
+    #[arg(long, default_value_t = WorkloadMix::default().players)]
     fighters: u32,
     /// Number of those players that use the official Socket.IO client; needs Node.js and the packages of `tests/js`.
     #[arg(long, default_value_t = WorkloadMix::default().npm)]
@@ -180,7 +180,7 @@ impl RunArgs {
             kinds,
             overlap: if self.overlap { FaultOverlap::Concurrent } else { FaultOverlap::Sequential },
             workload: WorkloadMix {
-                fighters: self.fighters,
+                players: self.fighters,
                 npm: self.npm,
                 token_clients: self.tokens,
                 ..WorkloadMix::default()

@@ -78,7 +78,7 @@ impl RunConfig {
             all if all == Kind::ALL.len() => String::new(),
             _ => format!(" --faults {}", names.join(",")),
         };
-        let WorkloadMix { fighters, npm, token_clients, .. } = workload;
+        let WorkloadMix { players, npm, token_clients, .. } = workload;
         let length = length.as_secs();
         let lying_disks = if self.lying_disks { " --lying-disks" } else { "" };
         let mode = self.mode;
@@ -89,7 +89,7 @@ impl RunConfig {
             _ => format!(" --games {}", games.join(",")),
         };
         format!(
-            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {fighters} --npm {npm} --tokens {token_clients}{faults}{lying_disks}{overlap}{games}"
+            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {players} --npm {npm} --tokens {token_clients}{faults}{lying_disks}{overlap}{games}"
         )
     }
 
@@ -261,7 +261,7 @@ async fn run_workload(
 
 /// Returns how many players use the official client.
 fn official_client_count(workload: WorkloadMix) -> u32 {
-    let wanted = workload.npm.min(workload.fighters);
+    let wanted = workload.npm.min(workload.players);
     if wanted > 0 && !NpmClient::is_installed() {
         println!("  the official client is not installed (make setup): skipping it");
         return 0;

@@ -43,7 +43,7 @@ impl Scenario {
 
 /// Workload dominated by clients that log in and out.
 const TOKEN_WORKLOAD: WorkloadMix = WorkloadMix {
-    fighters: 4,
+    players: 4,
     npm: 0,
     token_clients: 12,
     rename_groups: 0,

@@ -4,7 +4,7 @@
 //! Actors are independent, make their choices from the run's seed, and record every request. When a node does not
 //! respond they switch to another, like clients behind a load balancer.
 
-mod fighter;
+mod battle_client;
 mod guests;
 mod late_retries;
 mod names;
@@ -30,7 +30,7 @@ use crate::client::NpmClient;
 use crate::cluster::Cluster;
 use crate::record::{ActorId, CASUAL, COMPETITIVE, History};
 
-pub(crate) use self::fighter::{ClientBehaviour, Fighter, hasher};
+pub(crate) use self::battle_client::{BattleClient, ClientBehaviour, hasher};
 pub(crate) use self::operator::Operator;
 pub(crate) use self::test_client::TestClient;
 
@@ -38,7 +38,7 @@ pub(crate) use self::test_client::TestClient;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WorkloadMix {
     /// Players that play battles. With an odd number, one is always waiting.
-    pub(crate) fighters: u32,
+    pub(crate) players: u32,
     /// How many of those players use the official client.
     pub(crate) npm: u32,
     /// Actors per node that create guests, to measure its availability.
@@ -69,7 +69,7 @@ impl Default for WorkloadMix {
 impl WorkloadMix {
     /// Workload that uses only the features of legacy clients.
     pub(crate) const LEGACY: Self = Self {
-        fighters: 8,
+        players: 8,
         npm: 2,
         probes: 1,
         token_clients: 3,
@@ -154,13 +154,13 @@ pub(crate) fn start(
     let mut actors = JoinSet::new();
     // The actors that use rule sets, private rooms and spectating only know those of the built-in game.
     let is_built_in_game = context.cluster.spec.games.is_empty();
-    for number in 0..mix.fighters {
+    for number in 0..mix.players {
         let npm_client = npm_client.filter(|_| number < mix.npm).cloned();
         let is_newer_client = number % NEWER_CLIENT_EVERY == 1 && is_built_in_game;
         let rule_set = Some(CASUAL).filter(|_| is_newer_client);
         let client =
             TestClient { npm: npm_client, rule_set, ..TestClient::new(context, 100 + number) };
-        actors.spawn(fighter::run(client, behaviour));
+        actors.spawn(battle_client::run(client, behaviour));
     }
     for at in context.cluster.all() {
         for number in 0..mix.probes {
@@ -193,7 +193,7 @@ fn start_newer_clients(
     for number in 0..2 * mix.competitive_pairs {
         let client =
             TestClient { rule_set: Some(COMPETITIVE), ..TestClient::new(context, 150 + number) };
-        actors.spawn(fighter::run(client, behaviour));
+        actors.spawn(battle_client::run(client, behaviour));
     }
     for number in 0..mix.private_rooms {
         actors.spawn(private_room::run(context.clone(), behaviour, 700 + 10 * number));

@@ -11,7 +11,7 @@ use crate::broken::HarnessError;
 use crate::client::{HttpRequest, HttpResponse};
 use crate::cluster::{REDIS_PREFIX, redis};
 use crate::record::{Call, HistoryLine, OutcomeClass, RaftStatus};
-use crate::workload::{ClientBehaviour, Fighter, TestClient, WorkloadContext};
+use crate::workload::{BattleClient, ClientBehaviour, TestClient, WorkloadContext};
 
 /// Timeout for all nodes to converge.
 const CONVERGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -105,23 +105,24 @@ fn are_converged(statuses: &[(usize, RaftStatus)]) -> bool {
 
 /// Plays a full battle between two new players on different nodes.
 async fn play_battle(context: &WorkloadContext, first: u32) {
-    let mut fighting = Vec::new();
+    let mut tasks = Vec::new();
     for number in 0..2 {
         let mut client = TestClient::new(context, first + number);
         let node = usize::try_from(number).unwrap_or_default() % context.cluster.size();
-        fighting.push(tokio::spawn(async move {
+        tasks.push(tokio::spawn(async move {
             let Some(guest) = client.create_guest().await else {
                 return "could not create a guest".to_owned();
             };
-            let mut fighter = Fighter::new(client, guest, ClientBehaviour::simple()).on_node(node);
-            let end = fighter.fight().await;
-            fighter.close().await;
+            let mut battle_client =
+                BattleClient::new(client, guest, ClientBehaviour::simple()).on_node(node);
+            let end = battle_client.play_session().await;
+            battle_client.close().await;
             format!("{end:?}")
         }));
     }
-    for (number, fighter) in fighting.into_iter().enumerate() {
-        let stop = fighter.abort_handle();
-        let end = match tokio::time::timeout(BATTLE_TIMEOUT, fighter).await {
+    for (number, task) in tasks.into_iter().enumerate() {
+        let stop = task.abort_handle();
+        let end = match tokio::time::timeout(BATTLE_TIMEOUT, task).await {
             Ok(Ok(end)) => end,
             Ok(Err(error)) => format!("failed: {error}"),
             Err(_) => {

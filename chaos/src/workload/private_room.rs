@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::WorkloadContext;
-use super::fighter::ClientBehaviour;
+use super::battle_client::ClientBehaviour;
 use super::session::PlayerSession;
 use super::test_client::{OpResult, TestClient};
 use crate::record::{Call, OutcomeClass, PrivateRoomAction, PrivateRoomState};

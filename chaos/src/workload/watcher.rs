@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::fighter::battle_event;
+use super::battle_client::battle_event;
 use super::session::PlayerSession;
 use super::test_client::TestClient;
 use super::view::{BattleViewTracker, Revealed};

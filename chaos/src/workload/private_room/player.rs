@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 
 use super::{IDLE_POLL_AFTER, PAUSE, RoomPlan};
 use crate::record::{CASUAL, OutcomeClass, PrivateRoomAction, PrivateRoomState};
-use crate::workload::fighter::{ClientBehaviour, Fighter};
+use crate::workload::battle_client::{BattleClient, ClientBehaviour};
 use crate::workload::team;
 use crate::workload::test_client::TestClient;
 
 struct RoomPlayer {
-    fighter: Fighter,
+    battle_client: BattleClient,
     plan: Arc<RoomPlan>,
     /// Whether this player creates the room.
     creates_room: bool,
@@ -31,10 +31,10 @@ pub(super) async fn run(
     creates_room: bool,
 ) {
     let Some(guest) = client.create_guest().await else { return };
-    let fighter = Fighter::new(client, guest, behaviour);
+    let battle_client = BattleClient::new(client, guest, behaviour);
     let (finished_battles, pending_action) = (BTreeSet::new(), None);
     let mut player = RoomPlayer {
-        fighter,
+        battle_client,
         plan,
         creates_room,
         was_inside: false,
@@ -42,41 +42,41 @@ pub(super) async fn run(
         pending_action,
     };
     while player.step().await {}
-    player.fighter.close().await;
+    player.battle_client.close().await;
 }
 
 impl RoomPlayer {
     /// Performs one step. Returns false once the player has finished.
     async fn step(&mut self) -> bool {
-        if self.fighter.visit.socket.is_none() {
-            if !self.fighter.reconnect().await {
+        if self.battle_client.session.socket.is_none() {
+            if !self.battle_client.reconnect().await {
                 return false;
             }
-            if !self.fighter.is_fighting() {
-                self.fighter.visit.refresh_private_room().await;
+            if !self.battle_client.is_in_battle() {
+                self.battle_client.session.refresh_private_room().await;
                 // The end of the previous battle may have been repeated, and must not count as a message of the next.
-                self.fighter.drain_events().await;
+                self.battle_client.drain_events().await;
             }
         }
-        if self.fighter.is_fighting() {
-            self.finished_battles.extend(self.fighter.step().await);
+        if self.battle_client.is_in_battle() {
+            self.finished_battles.extend(self.battle_client.step().await);
             return true;
         }
-        let Some(private_room) = self.fighter.visit.private_room.clone() else {
+        let Some(private_room) = self.battle_client.session.private_room.clone() else {
             return self.enter_room().await;
         };
         self.was_inside = true;
         if self.creates_room && self.plan.code.borrow().is_none() {
             self.plan.code.send_replace(Some(private_room.code.clone()));
         }
-        let own = self.fighter.visit.guest.player.clone();
+        let own = self.battle_client.session.guest.player.clone();
         if let Some(battle) =
             battle_of(&private_room, &own).filter(|room| !self.finished_battles.contains(*room))
         {
-            self.fighter.enter(battle.to_owned());
+            self.battle_client.enter(battle.to_owned());
             return true;
         }
-        let is_over = self.plan.is_over(&self.fighter.visit.client.context);
+        let is_over = self.plan.is_over(&self.battle_client.session.client.context);
         let transfers_host =
             self.creates_room && self.plan.transfers_host && !self.finished_battles.is_empty();
         let is_finished = self.finished_battles.len() >= self.plan.battles
@@ -91,10 +91,10 @@ impl RoomPlayer {
 
     /// Creates the room, or joins it with its code. Returns false if the player has already left it, or time is up.
     async fn enter_room(&mut self) -> bool {
-        let session = &mut self.fighter.visit;
+        let session = &mut self.battle_client.session;
         if self.was_inside || self.plan.is_over(&session.client.context) {
             // A battle may have started just as the player left.
-            return !self.fighter.confirm_unmatched().await;
+            return !self.battle_client.confirm_unmatched().await;
         }
         if self.creates_room {
             self.act(PrivateRoomAction::Open, &PrivateRoomState::default()).await;
@@ -111,14 +111,17 @@ impl RoomPlayer {
     async fn act(&mut self, action: PrivateRoomAction, private_room: &PrivateRoomState) {
         let request = match self.pending_action.take() {
             Some((previous, request)) if previous == action => request,
-            _ => self.fighter.visit.client.new_request_id(),
+            _ => self.battle_client.session.client.new_request_id(),
         };
         let payload = self.payload(action, private_room);
-        let result =
-            self.fighter.visit.act(action, &private_room.code, &request, payload.as_ref()).await;
+        let result = self
+            .battle_client
+            .session
+            .act(action, &private_room.code, &request, payload.as_ref())
+            .await;
         // The events caused by an action arrive before its ack.
-        let is_disconnected = self.fighter.drain_events().await;
-        let session = &mut self.fighter.visit;
+        let is_disconnected = self.battle_client.drain_events().await;
+        let session = &mut self.battle_client.session;
         match result.class {
             OutcomeClass::Info => {
                 self.pending_action = Some((action, request));
@@ -136,7 +139,7 @@ impl RoomPlayer {
                 session.private_room = None;
                 // A battle that has already started must still be played after leaving the room.
                 if let Some(room) = started {
-                    self.fighter.enter(room);
+                    self.battle_client.enter(room);
                 }
             }
             OutcomeClass::Ok | OutcomeClass::Fail => {
@@ -151,7 +154,7 @@ impl RoomPlayer {
     }
 
     fn payload(&self, action: PrivateRoomAction, private_room: &PrivateRoomState) -> Option<Value> {
-        let session = &self.fighter.visit;
+        let session = &self.battle_client.session;
         let team = || team::allowed(session.client.team, CASUAL);
         let own = &session.guest.player;
         match action {
@@ -175,9 +178,9 @@ impl RoomPlayer {
 
     /// Waits for an event, and polls the room's state if none arrives.
     async fn wait_for_event(&mut self) {
-        match self.fighter.visit.next_event(IDLE_POLL_AFTER).await {
-            None => self.fighter.visit.refresh_private_room().await,
-            event => self.fighter.handle(event).await,
+        match self.battle_client.session.next_event(IDLE_POLL_AFTER).await {
+            None => self.battle_client.session.refresh_private_room().await,
+            event => self.battle_client.handle(event).await,
         }
     }
 }

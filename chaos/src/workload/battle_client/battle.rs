@@ -7,23 +7,23 @@ use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 use serde_json::{Value, json};
 
-use super::Fighter;
+use super::BattleClient;
 use crate::record::{Call, OutcomeClass, ServerEvent};
 use crate::workload::test_client::OpResult;
 
 /// Choice type for surrendering. Every game allows it, but scripted games do not list it as a choice.
 const SURRENDER: &str = "surrender";
 
-impl Fighter {
+impl BattleClient {
     pub(super) async fn get_ready(&mut self) {
-        let (player, session) = self.visit.ids();
+        let (player, session) = self.session.ids();
         let room = self.room.clone().unwrap_or_default();
         let call =
-            Call::Ready { player, session, room, request: self.visit.client.new_request_id() };
-        let result = self.visit.emit(call, ("ready", None), Value::clone).await;
+            Call::Ready { player, session, room, request: self.session.client.new_request_id() };
+        let result = self.session.emit(call, ("ready", None), Value::clone).await;
         match result.class {
             OutcomeClass::Ok => self.is_ready = true,
-            OutcomeClass::Info => self.visit.client.back_off().await,
+            OutcomeClass::Info => self.session.client.back_off().await,
             // There is no battle to be ready for. An event explains why, or already has.
             OutcomeClass::Fail => {
                 self.is_ready = true;
@@ -35,18 +35,18 @@ impl Fighter {
     pub(super) async fn battle_message(&mut self, message: &Value) {
         let Some(sequence) = message["sequenceId"].as_i64() else { return };
         let kind = message["type"].as_str().unwrap_or_default().to_owned();
-        let is_prompted = prompts_player(&kind, &message["data"], &self.visit.guest.player);
+        let is_prompted = prompts_player(&kind, &message["data"], &self.session.guest.player);
         let room = self.room.clone().unwrap_or_default();
-        self.visit.record_event(battle_event(room, sequence, message));
+        self.session.record_event(battle_event(room, sequence, message));
         self.record_view(|view| view.apply_message(message));
         if is_prompted {
-            self.visit.client.think(self.behaviour.thinks_ms.0..self.behaviour.thinks_ms.1).await;
-            if self.visit.client.with_probability(self.behaviour.leaves_and_returns) {
-                self.visit.switch_node();
+            self.session.client.think(self.behaviour.thinks_ms.0..self.behaviour.thinks_ms.1).await;
+            if self.session.client.with_probability(self.behaviour.leaves_and_returns) {
+                self.session.switch_node();
                 return;
             }
             self.choose_if_prompted().await;
-            if self.visit.client.with_probability(0.05) {
+            if self.session.client.with_probability(0.05) {
                 self.state().await;
             }
         }
@@ -58,31 +58,31 @@ impl Fighter {
             // The choice has an unknown outcome, so retry the same request on the current node.
             self.submit(&choice, request).await;
         }
-        let (player, session) = self.visit.ids();
+        let (player, session) = self.session.ids();
         let call = Call::Choices { player, session };
         let offered = parking_lot::Mutex::new(Vec::new());
         let read = |data: &Value| {
             *offered.lock() = data.as_array().cloned().unwrap_or_default();
             json!(offered.lock().len())
         };
-        let result = self.visit.emit(call, ("getAvailableSelection", None), read).await;
+        let result = self.session.emit(call, ("getAvailableSelection", None), read).await;
         if is_over(&result) {
             self.ended = true;
         }
         let offered = offered.into_inner();
         let Some(choice) = self.pick(&offered) else { return };
-        let request = self.visit.client.new_request_id();
+        let request = self.session.client.new_request_id();
         let result = self.submit(&choice, request.clone()).await;
         // A surrender is only rejected once the battle is over. This is the only signal for a player that was
         // disconnected at the end.
         self.ended |= self.has_scripted_rules()
             && choice["type"] == SURRENDER
             && result.code.ends_with("INVALID_SELECTION");
-        if result.is_ok() && self.visit.client.with_probability(self.behaviour.retries) {
+        if result.is_ok() && self.session.client.with_probability(self.behaviour.retries) {
             self.submit(&choice, request).await;
         }
         let mut accepted = result.is_ok();
-        while accepted && self.visit.client.with_probability(self.behaviour.changes_mind) {
+        while accepted && self.session.client.with_probability(self.behaviour.changes_mind) {
             accepted = self.replace_choice(&offered).await;
         }
     }
@@ -91,9 +91,9 @@ impl Fighter {
     /// false if it was not accepted.
     async fn replace_choice(&mut self, offered: &[Value]) -> bool {
         let (least, longest) = self.behaviour.thinks_ms;
-        self.visit.client.think(least..longest).await;
+        self.session.client.think(least..longest).await;
         let Some(choice) = self.pick(offered) else { return false };
-        let request = self.visit.client.new_request_id();
+        let request = self.session.client.new_request_id();
         self.submit(&choice, request).await.is_ok()
     }
 
@@ -102,24 +102,24 @@ impl Fighter {
             // Some games are long, so always surrender at the end of a run.
             let surrenders = self.is_stopping()
                 || (!offered.is_empty()
-                    && self.visit.client.with_probability(self.behaviour.surrenders / 4.0));
-            let choice = offered.choose(&mut self.visit.client.rng).cloned();
+                    && self.session.client.with_probability(self.behaviour.surrenders / 4.0));
+            let choice = offered.choose(&mut self.session.client.rng).cloned();
             return if surrenders { Some(json!({ "type": SURRENDER })) } else { choice };
         }
         let (last, rest) = offered.split_last()?;
         let surrenders =
-            rest.is_empty() || self.visit.client.rng.random_bool(self.behaviour.surrenders);
-        let choice = if surrenders { last } else { rest.choose(&mut self.visit.client.rng)? };
+            rest.is_empty() || self.session.client.rng.random_bool(self.behaviour.surrenders);
+        let choice = if surrenders { last } else { rest.choose(&mut self.session.client.rng)? };
         Some(choice.clone())
     }
 
     async fn submit(&mut self, choice: &Value, request: String) -> OpResult {
-        let (player, session) = self.visit.ids();
+        let (player, session) = self.session.ids();
         let room = self.room.clone().unwrap_or_default();
         let shown = choice["type"].as_str().map_or_else(|| choice.to_string(), str::to_owned);
         let call = Call::Submit { player, session, room, choice: shown, request: request.clone() };
         let event = ("submitPlayerSelection", Some(choice));
-        let result = self.visit.emit(call, event, Value::clone).await;
+        let result = self.session.emit(call, event, Value::clone).await;
         if result.class == OutcomeClass::Info {
             self.pending_choice = Some((choice.clone(), request));
         }

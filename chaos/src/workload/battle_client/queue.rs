@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use super::Fighter;
+use super::BattleClient;
 use crate::record::{Call, OutcomeClass};
 use crate::workload::team;
 use crate::workload::test_client::OpResult;
@@ -12,33 +12,33 @@ use crate::workload::test_client::OpResult;
 /// How long a player waits after cancelling to see whether they were matched anyway.
 const MATCH_GRACE: Duration = Duration::from_millis(300);
 
-impl Fighter {
+impl BattleClient {
     pub(super) async fn queue(&mut self) {
-        let request = self.visit.client.new_request_id();
+        let request = self.session.client.new_request_id();
         let result = self.join(&request).await;
         if result.class == OutcomeClass::Info {
             // Retry the same request, through another node if this one is down.
             self.has_unknown_join = true;
-            self.visit.client.back_off().await;
+            self.session.client.back_off().await;
             if self.drain_events().await || self.room.is_some() {
                 return;
             }
             self.has_unknown_join = !self.join(&request).await.is_ok();
         } else if result.is_ok() {
             self.queued = true;
-            if self.visit.client.with_probability(self.behaviour.joins_twice) {
+            if self.session.client.with_probability(self.behaviour.joins_twice) {
                 self.join_through_another_node(&request).await;
             }
         } else {
             // The scripted rules may require a different team.
-            self.visit.client.team += usize::from(self.has_scripted_rules());
-            self.visit.client.back_off().await;
+            self.session.client.team += usize::from(self.has_scripted_rules());
+            self.session.client.back_off().await;
         }
     }
 
     async fn join(&mut self, request: &str) -> OpResult {
-        let (player, session) = self.visit.ids();
-        let (number, rule_set) = (self.visit.client.team, self.visit.client.rule_set);
+        let (player, session) = self.session.ids();
+        let (number, rule_set) = (self.session.client.team, self.session.client.rule_set);
         let team = match rule_set {
             _ if self.has_scripted_rules() => team::scripted_game_payload(number),
             Some(rule_set) => team::wrapped(number, &player, rule_set),
@@ -46,25 +46,25 @@ impl Fighter {
         };
         let (request, rule_set) = (request.to_owned(), rule_set.map(str::to_owned));
         let call = Call::Join { player, session, request, rule_set };
-        let result = self.visit.emit(call, ("joinMatchmaking", Some(&team)), Value::clone).await;
+        let result = self.session.emit(call, ("joinMatchmaking", Some(&team)), Value::clone).await;
         self.queued |= result.is_ok();
         result
     }
 
     /// Repeats the join on a second connection of the same session, to another node.
     async fn join_through_another_node(&mut self, request: &str) {
-        let (node, previous) = (self.visit.node, self.visit.socket.take());
-        self.visit.node = self.visit.client.other_node(node);
-        if self.visit.connect().await {
+        let (node, previous) = (self.session.node, self.session.socket.take());
+        self.session.node = self.session.client.other_node(node);
+        if self.session.connect().await {
             self.join(request).await;
         } else {
-            self.visit.node = node;
-            self.visit.socket = previous;
+            self.session.node = node;
+            self.session.socket = previous;
         }
     }
 
     pub(super) async fn cancel_after_delay(&mut self) -> bool {
-        self.visit.client.think(0..100).await;
+        self.session.client.think(0..100).await;
         self.leave_queue().await
     }
 
@@ -75,16 +75,16 @@ impl Fighter {
     }
 
     async fn cancel(&mut self) -> OpResult {
-        let (player, session) = self.visit.ids();
-        let call = Call::Cancel { player, session, request: self.visit.client.new_request_id() };
-        self.visit.emit(call, ("cancelMatchmaking", None), Value::clone).await
+        let (player, session) = self.session.ids();
+        let call = Call::Cancel { player, session, request: self.session.client.new_request_id() };
+        self.session.emit(call, ("cancelMatchmaking", None), Value::clone).await
     }
 
     /// Briefly waits for a match event. Returns true if the player is still not in a battle.
     pub(in crate::workload) async fn confirm_unmatched(&mut self) -> bool {
         let until = Instant::now() + MATCH_GRACE;
-        while Instant::now() < until && self.room.is_none() && self.visit.socket.is_some() {
-            match self.visit.next_event(MATCH_GRACE).await {
+        while Instant::now() < until && self.room.is_none() && self.session.socket.is_some() {
+            match self.session.next_event(MATCH_GRACE).await {
                 None => break,
                 event => self.handle(event).await,
             }

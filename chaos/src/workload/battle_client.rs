@@ -86,9 +86,9 @@ pub(crate) enum SessionEnd {
     Stopped,
 }
 
-/// One session of a player.
-pub(crate) struct Fighter {
-    pub(super) visit: PlayerSession,
+/// A client that queues and plays a battle in one session.
+pub(crate) struct BattleClient {
+    pub(super) session: PlayerSession,
     behaviour: ClientBehaviour,
     queued: bool,
     room: Option<String>,
@@ -112,18 +112,18 @@ pub(super) async fn run(mut client: TestClient, behaviour: ClientBehaviour) {
             if client.context.is_stopping() {
                 return;
             }
-            let mut fighter = Fighter::new(client, guest.clone(), behaviour);
-            fighter.fight().await;
-            client = fighter.close().await;
+            let mut battle_client = BattleClient::new(client, guest.clone(), behaviour);
+            battle_client.play_session().await;
+            client = battle_client.close().await;
         }
     }
 }
 
-impl Fighter {
+impl BattleClient {
     pub(crate) fn new(client: TestClient, guest: Guest, behaviour: ClientBehaviour) -> Self {
         Self {
             view: BattleViewTracker::new(&guest.player),
-            visit: PlayerSession::new(client, guest),
+            session: PlayerSession::new(client, guest),
             behaviour,
             queued: false,
             room: None,
@@ -137,19 +137,19 @@ impl Fighter {
 
     /// Sets the node to connect to first.
     pub(crate) fn on_node(mut self, node: usize) -> Self {
-        self.visit.node = node;
+        self.session.node = node;
         self
     }
 
     /// Joins the queue and plays until the battle ends.
-    pub(crate) async fn fight(&mut self) -> SessionEnd {
+    pub(crate) async fn play_session(&mut self) -> SessionEnd {
         let started_at = Instant::now();
         loop {
             let is_leaving = self.is_stopping() && self.room.is_none();
             if is_leaving && !self.queued {
                 return SessionEnd::Stopped;
             }
-            if self.visit.socket.is_none() && !self.reconnect().await {
+            if self.session.socket.is_none() && !self.reconnect().await {
                 return SessionEnd::Stopped;
             }
             if is_leaving {
@@ -162,7 +162,7 @@ impl Fighter {
             }
             if self.room.is_none() && !self.queued {
                 self.queue().await;
-                if self.visit.client.with_probability(self.behaviour.cancels)
+                if self.session.client.with_probability(self.behaviour.cancels)
                     && self.cancel_after_delay().await
                 {
                     return SessionEnd::Unmatched;
@@ -187,7 +187,7 @@ impl Fighter {
         if self.room.is_some() && !self.is_ready {
             self.get_ready().await;
         }
-        let event = self.visit.next_event(IDLE_POLL_AFTER).await;
+        let event = self.session.next_event(IDLE_POLL_AFTER).await;
         self.handle(event).await;
         let room = self.room.take_if(|_| self.ended)?;
         self.ended = false;
@@ -195,7 +195,7 @@ impl Fighter {
     }
 
     /// Whether the player believes that they are in a battle.
-    pub(super) fn is_fighting(&self) -> bool {
+    pub(super) fn is_in_battle(&self) -> bool {
         self.room.is_some()
     }
 
@@ -203,7 +203,7 @@ impl Fighter {
     pub(super) fn enter(&mut self, room: String) {
         if self.room.as_ref() != Some(&room) {
             self.is_ready = false;
-            self.view = BattleViewTracker::new(&self.visit.guest.player);
+            self.view = BattleViewTracker::new(&self.session.guest.player);
         }
         self.room = Some(room);
         self.queued = false;
@@ -211,21 +211,21 @@ impl Fighter {
 
     /// Disconnects and returns the client.
     pub(crate) async fn close(self) -> TestClient {
-        self.visit.close().await
+        self.session.close().await
     }
 
     fn is_stopping(&self) -> bool {
-        self.visit.client.context.is_stopping()
+        self.session.client.context.is_stopping()
     }
 
     /// Whether a scripted game is played instead of the built-in one.
     fn has_scripted_rules(&self) -> bool {
-        !self.visit.client.context.cluster.spec.games.is_empty()
+        !self.session.client.context.cluster.spec.games.is_empty()
     }
 
     /// Tries nodes in turn until a connection succeeds, then resynchronises the session's state.
     pub(super) async fn reconnect(&mut self) -> bool {
-        let connected = self.visit.reconnect().await;
+        let connected = self.session.reconnect().await;
         if connected && (self.queued || self.room.is_some()) {
             self.resync().await;
         }
@@ -249,7 +249,7 @@ impl Fighter {
 
     /// Fetches the player's view of the battle.
     async fn state(&mut self) -> OpResult {
-        let (player, session) = self.visit.ids();
+        let (player, session) = self.session.ids();
         let full_state = parking_lot::Mutex::new(Value::Null);
         let read = |data: &Value| {
             full_state.lock().clone_from(data);
@@ -258,7 +258,7 @@ impl Fighter {
             json!({ "players": players, "status": data["status"], "sequence": data["sequenceId"] })
         };
         let result =
-            self.visit.emit(Call::State { player, session }, ("getState", None), read).await;
+            self.session.emit(Call::State { player, session }, ("getState", None), read).await;
         let full_state = full_state.into_inner();
         self.record_view(|view| view.apply_state(&full_state));
         result
@@ -268,7 +268,13 @@ impl Fighter {
     fn record_view(&mut self, update: impl FnOnce(&mut BattleViewTracker) -> Option<Revealed>) {
         let Some(room) = self.room.clone().filter(|_| !self.has_scripted_rules()) else { return };
         if let Some(Revealed { sequence, seen, open }) = update(&mut self.view) {
-            self.visit.record_event(ServerEvent::Seen { room, sequence, plays: true, seen, open });
+            self.session.record_event(ServerEvent::Seen {
+                room,
+                sequence,
+                plays: true,
+                seen,
+                open,
+            });
         }
     }
 
@@ -287,8 +293,8 @@ impl Fighter {
             "matchSuccess" => {
                 let data = &argument["data"];
                 let (room, opponent) = (text(&data["roomId"]), text(&data["opponent"]["id"]));
-                self.visit.record_event(ServerEvent::Matched { room: room.clone(), opponent });
-                self.visit.client.context.record_match(&room);
+                self.session.record_event(ServerEvent::Matched { room: room.clone(), opponent });
+                self.session.client.context.record_match(&room);
                 self.enter(room);
             }
             "battleReconnect" => {
@@ -297,7 +303,7 @@ impl Fighter {
                 if self.closed_rooms.contains(&room) {
                     return;
                 }
-                self.visit.record_event(ServerEvent::Resumed { room: room.clone() });
+                self.session.record_event(ServerEvent::Resumed { room: room.clone() });
                 self.enter(room);
                 self.record_view(|view| view.apply_state(&argument["fullBattleState"]));
             }
@@ -305,7 +311,7 @@ impl Fighter {
                 let room = text(&argument["roomId"]);
                 self.ended |= self.room.as_ref() == Some(&room);
                 self.closed_rooms.insert(room.clone());
-                self.visit.record_event(ServerEvent::RoomClosed { room });
+                self.session.record_event(ServerEvent::RoomClosed { room });
             }
             "battleEvent" => self.battle_message(&argument).await,
             _ => {}
@@ -315,9 +321,9 @@ impl Fighter {
     /// Handles all queued events, which may include a disconnect or a match. Returns whether the socket is
     /// disconnected.
     pub(super) async fn drain_events(&mut self) -> bool {
-        while let Some(event) = self.visit.try_next_event() {
+        while let Some(event) = self.session.try_next_event() {
             self.handle(Some(event)).await;
         }
-        self.visit.socket.is_none()
+        self.session.socket.is_none()
     }
 }
