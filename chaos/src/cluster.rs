@@ -171,7 +171,7 @@ impl Cluster {
 
     /// Records a lifecycle event of a node's process in the history.
     pub(crate) fn record_lifecycle(&self, at: usize, event: LifecycleEvent) {
-        self.history.write(|t| HistoryLine::Node { t, node: at, life: event });
+        self.history.write(|t| HistoryLine::Node { t, node: at, lifecycle: event });
     }
 
     /// Concurrently starts those of the given nodes that are not running, and waits until they are ready.

@@ -251,8 +251,8 @@ impl Evidence {
                 HistoryLine::FaultEnds { t, fault, outcome } => {
                     evidence.fault_ends(t, fault, outcome);
                 }
-                HistoryLine::Node { t, node, life } => {
-                    evidence.lifecycle_events.push((t, node, life));
+                HistoryLine::Node { t, node, lifecycle } => {
+                    evidence.lifecycle_events.push((t, node, lifecycle));
                 }
                 HistoryLine::Sample { t, node, status } => evidence.samples.push((t, node, status)),
                 HistoryLine::Footprint { t: at, node, resident_kib, open_files, dir_bytes } => {
@@ -301,7 +301,7 @@ impl Evidence {
             .lifecycle_events
             .iter()
             .filter(|(when, event_node, _)| *event_node == node && *when <= at);
-        let wiped = events.filter_map(|(when, _, life)| match life {
+        let wiped = events.filter_map(|(when, _, lifecycle)| match lifecycle {
             LifecycleEvent::Replaced { id } => Some((*when, *id)),
             _ => None,
         });

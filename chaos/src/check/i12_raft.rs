@@ -181,9 +181,9 @@ mod tests {
         let late = [sample(1, 0, 1, 1, 1, 5), restart, sample(3, 0, 1, 1, 1, 4)];
         assert_eq!(count_violations(&late), 0, "a new process starts at its snapshot");
         let wiped = json!({"ev": "node", "t": 2, "node": 0, "life": "replaced", "id": 4});
-        let forgets = |life: &[Value]| {
+        let forgets = |lifecycle: &[Value]| {
             count_violations(
-                &[&[sample(1, 0, 1, 5, 1, 5)], life, &[sample(3, 0, 1, 4, 1, 4)]].concat(),
+                &[&[sample(1, 0, 1, 5, 1, 5)], lifecycle, &[sample(3, 0, 1, 4, 1, 4)]].concat(),
             )
         };
         assert_eq!(forgets(&[]), 1, "the node forgets a vote");

@@ -19,7 +19,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
             if !is_same {
                 let what = format!(
                     "at index {index}, node {node} (run {}) logged {logged:?}, but others logged {agreed:?}",
-                    segment.life
+                    segment.start_number
                 );
                 findings.add_violation(at, what);
             }

@@ -29,7 +29,8 @@ pub(crate) struct LoggedEffect {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LogSegment {
     pub(crate) node: usize,
-    pub(crate) life: u32,
+    /// The start of the node's process during which the entries were logged.
+    pub(crate) start_number: u32,
     pub(crate) entries: BTreeMap<u64, Vec<LoggedEffect>>,
 }
 
@@ -80,10 +81,11 @@ impl Ledger {
         let times = if trust_timestamps { write_times(&json) } else { read() };
         for ((line, json), at) in json.iter().zip(times) {
             let message = json["message"].as_str().unwrap_or_default();
-            let starts_new_segment =
-                line.start_number != segment.life || message.starts_with("effects were skipped");
+            let starts_new_segment = line.start_number != segment.start_number
+                || message.starts_with("effects were skipped");
             if starts_new_segment {
-                let next = LogSegment { node, life: line.start_number, ..LogSegment::default() };
+                let next =
+                    LogSegment { node, start_number: line.start_number, ..LogSegment::default() };
                 self.close(std::mem::replace(&mut segment, next));
             }
             match json["target"].as_str() {

@@ -214,7 +214,7 @@ pub(crate) enum HistoryLine {
         t: Nanos,
         node: usize,
         #[serde(flatten)]
-        life: LifecycleEvent,
+        lifecycle: LifecycleEvent,
     },
     /// Sample of a node's Raft status.
     Sample {

@@ -23,10 +23,12 @@ pub(super) struct Timeline {
     p50_ms: Vec<f64>,
     p99_ms: Vec<f64>,
     /// Start and end times of each node's processes.
-    lives: Vec<Vec<(f64, f64)>>,
+    #[serde(rename = "lives")]
+    uptimes: Vec<Vec<(f64, f64)>>,
     /// Each node's reported status over time: time in seconds, term, whether it is the leader, and whether it knows a
     /// leader.
-    standing: Vec<Vec<(f64, u64, bool, bool)>>,
+    #[serde(rename = "standing")]
+    raft_statuses: Vec<Vec<(f64, u64, bool, bool)>>,
     resident_mib: Vec<Vec<(f64, f64)>>,
     redis: Vec<(f64, bool)>,
     phases: Vec<(f64, String)>,
@@ -48,8 +50,8 @@ impl Timeline {
         };
         timeline.count(evidence);
         let nodes = 0..evidence.header.nodes;
-        timeline.lives = nodes.clone().map(|node| lives(evidence, node)).collect();
-        timeline.standing = nodes.clone().map(|node| status_changes(evidence, node)).collect();
+        timeline.uptimes = nodes.clone().map(|node| uptimes(evidence, node)).collect();
+        timeline.raft_statuses = nodes.clone().map(|node| status_changes(evidence, node)).collect();
         timeline.resident_mib = nodes.map(|node| resident(evidence, node)).collect();
         timeline.redis =
             evidence.mirror.iter().map(|sample| (seconds(sample.at), sample.up)).collect();
@@ -86,20 +88,20 @@ impl Timeline {
     }
 }
 
-fn lives(evidence: &Evidence, node: usize) -> Vec<(f64, f64)> {
-    let (mut lives, mut started_at) = (Vec::new(), None);
-    for (at, _, life) in
+fn uptimes(evidence: &Evidence, node: usize) -> Vec<(f64, f64)> {
+    let (mut uptimes, mut started_at) = (Vec::new(), None);
+    for (at, _, lifecycle) in
         evidence.lifecycle_events.iter().filter(|(_, event_node, _)| *event_node == node)
     {
-        match life {
+        match lifecycle {
             LifecycleEvent::Started { .. } => started_at = Some(*at),
             LifecycleEvent::Ready => {}
-            _ => lives
+            _ => uptimes
                 .extend(started_at.take().map(|started_at| (seconds(started_at), seconds(*at)))),
         }
     }
-    lives.extend(started_at.map(|started_at| (seconds(started_at), seconds(evidence.end()))));
-    lives
+    uptimes.extend(started_at.map(|started_at| (seconds(started_at), seconds(evidence.end()))));
+    uptimes
 }
 
 /// Returns a node's Raft status at each point where it changes.

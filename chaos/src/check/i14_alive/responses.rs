@@ -119,12 +119,13 @@ mod tests {
             |kind: &str| violations_of(examine, &[&fault(kind)[..], &late].concat()).len();
         assert_eq!(count_violations("pause-any"), 0);
         assert_eq!(count_violations("leader-in-minority"), 1);
-        let life = |t: u64, life: &str| json!({"ev": "node", "t": t, "node": 0, "life": life});
+        let lifecycle =
+            |t: u64, lifecycle: &str| json!({"ev": "node", "t": t, "node": 0, "life": lifecycle});
         let count_with_lifecycle =
-            |lives: &[Value]| violations_of(examine, &[lives, &late].concat()).len();
-        assert_eq!(count_with_lifecycle(&[life(12, "killed")]), 0);
-        assert_eq!(count_with_lifecycle(&[life(12, "killed"), life(20, "ready")]), 0);
-        assert_eq!(count_with_lifecycle(&[life(12, "killed"), life(14, "ready")]), 1);
+            |events: &[Value]| violations_of(examine, &[events, &late].concat()).len();
+        assert_eq!(count_with_lifecycle(&[lifecycle(12, "killed")]), 0);
+        assert_eq!(count_with_lifecycle(&[lifecycle(12, "killed"), lifecycle(20, "ready")]), 0);
+        assert_eq!(count_with_lifecycle(&[lifecycle(12, "killed"), lifecycle(14, "ready")]), 1);
     }
 
     #[test]
