@@ -194,7 +194,11 @@ fn run_config(args: &BugsArgs, bug: &'static PlantedBug, seed: u64) -> RunConfig
         binary: args.server.clone(),
         kinds: bug.faults.to_vec(),
         overlap: FaultOverlap::Sequential,
-        workload: WorkloadMix { npm: 0, token_clients: TOKEN_CLIENTS, ..WorkloadMix::LEGACY },
+        workload: WorkloadMix {
+            official_clients: 0,
+            token_clients: TOKEN_CLIENTS,
+            ..WorkloadMix::LEGACY
+        },
         games: Vec::new(),
         evidence: args.out.join(bug.name).join(format!("seed-{seed}")),
         lying_disks: false,

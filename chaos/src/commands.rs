@@ -107,7 +107,7 @@ struct RunArgs {
     #[arg(long, default_value_t = WorkloadMix::default().players)]
     fighters: u32,
     /// Number of those players that use the official Socket.IO client; needs Node.js and the packages of `tests/js`.
-    #[arg(long, default_value_t = WorkloadMix::default().npm)]
+    #[arg(long, default_value_t = WorkloadMix::default().official_clients)]
     npm: u32,
     /// Number of clients that log in and out.
     #[arg(long, default_value_t = WorkloadMix::default().token_clients)]
@@ -181,7 +181,7 @@ impl RunArgs {
             overlap: if self.overlap { FaultOverlap::Concurrent } else { FaultOverlap::Sequential },
             workload: WorkloadMix {
                 players: self.fighters,
-                npm: self.npm,
+                official_clients: self.npm,
                 token_clients: self.tokens,
                 ..WorkloadMix::default()
             },

@@ -147,7 +147,7 @@ pub(crate) struct RunHeader {
     pub(crate) plan: Vec<String>,
     pub(crate) redis: bool,
     pub(crate) rerun_command: String,
-    pub(crate) npm: u32,
+    pub(crate) official_clients: u32,
     pub(crate) games: Vec<String>,
 }
 
@@ -206,7 +206,7 @@ impl Evidence {
                     plan,
                     redis,
                     again: rerun_command,
-                    npm,
+                    official_clients,
                     games,
                 } => {
                     evidence.header = RunHeader {
@@ -217,7 +217,7 @@ impl Evidence {
                         plan,
                         redis,
                         rerun_command,
-                        npm,
+                        official_clients,
                         games,
                     };
                 }

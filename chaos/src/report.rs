@@ -32,7 +32,8 @@ struct ReportData<'a> {
     nodes: usize,
     seconds: f64,
     version: &'a str,
-    npm: u32,
+    #[serde(rename = "npm")]
+    official_clients: u32,
     again: &'a str,
     judgement: &'a Judgement,
     #[serde(rename = "said")]
@@ -85,7 +86,7 @@ fn write(
         nodes: head.nodes,
         seconds: head.seconds,
         version: &head.version,
-        npm: head.npm,
+        official_clients: head.official_clients,
         again: &head.rerun_command,
         judgement,
         results,

@@ -78,7 +78,7 @@ impl RunConfig {
             all if all == Kind::ALL.len() => String::new(),
             _ => format!(" --faults {}", names.join(",")),
         };
-        let WorkloadMix { players, npm, token_clients, .. } = workload;
+        let WorkloadMix { players, official_clients, token_clients, .. } = workload;
         let length = length.as_secs();
         let lying_disks = if self.lying_disks { " --lying-disks" } else { "" };
         let mode = self.mode;
@@ -89,7 +89,7 @@ impl RunConfig {
             _ => format!(" --games {}", games.join(",")),
         };
         format!(
-            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {players} --npm {npm} --tokens {token_clients}{faults}{lying_disks}{overlap}{games}"
+            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {players} --npm {official_clients} --tokens {token_clients}{faults}{lying_disks}{overlap}{games}"
         )
     }
 
@@ -122,7 +122,8 @@ impl RunConfig {
 /// Executes a run and writes its evidence, without checking it. Returns the nodes' data directory, which is deleted on
 /// drop.
 pub(crate) async fn run(config: &RunConfig) -> Result<TempDir, HarnessError> {
-    let workload = WorkloadMix { npm: official_client_count(config.workload), ..config.workload };
+    let workload =
+        WorkloadMix { official_clients: official_client_count(config.workload), ..config.workload };
     let config = &RunConfig { workload, games: installed_games(config)?, ..config.clone() };
     std::fs::create_dir_all(&config.evidence).context("create the evidence directory")?;
     let plan = config.plan();
@@ -189,7 +190,7 @@ fn write_header(config: &RunConfig, plan: &FaultPlan, spec: &ClusterSpec, histor
     let (seed, nodes, redis) = (config.seed, config.nodes, spec.redis);
     let seconds = config.length.as_secs_f64();
     let version = version_of(&spec.binary);
-    let (again, npm) = (config.rerun_command(), config.workload.npm);
+    let (again, official_clients) = (config.rerun_command(), config.workload.official_clients);
     let games = config.games.iter().map(|game| game.name().to_owned()).collect();
     history.write(|_| HistoryLine::Run {
         seed,
@@ -199,7 +200,7 @@ fn write_header(config: &RunConfig, plan: &FaultPlan, spec: &ClusterSpec, histor
         plan,
         redis,
         again,
-        npm,
+        official_clients,
         games,
     });
 }
@@ -229,9 +230,9 @@ async fn run_workload(
     let history = &cluster.history;
     let (context, stop) = WorkloadContext::new(cluster.clone(), config.seed);
     history.phase("healthy");
-    let npm = (config.workload.npm > 0).then(NpmClient::start).transpose()?;
+    let npm_client = (config.workload.official_clients > 0).then(NpmClient::start).transpose()?;
     let actors =
-        workload::start(&context, config.workload, config.client_behaviour(), npm.as_ref());
+        workload::start(&context, config.workload, config.client_behaviour(), npm_client.as_ref());
     let injecting = inject_faults(config, plan, &context);
     if let Some(planted) = config.planted.filter(|it| it.is_enabled) {
         tokio::select! {
@@ -250,7 +251,7 @@ async fn run_workload(
         return final_checks::run_short(&context).await;
     }
     actors.join_all().await;
-    if npm.is_some_and(|npm| !npm.has_served()) {
+    if npm_client.is_some_and(|npm_client| !npm_client.has_served()) {
         return Err(HarnessError::new(
             "play with the official client",
             "no socket connected, or Node.js exited",
@@ -261,7 +262,7 @@ async fn run_workload(
 
 /// Returns how many players use the official client.
 fn official_client_count(workload: WorkloadMix) -> u32 {
-    let wanted = workload.npm.min(workload.players);
+    let wanted = workload.official_clients.min(workload.players);
     if wanted > 0 && !NpmClient::is_installed() {
         println!("  the official client is not installed (make setup): skipping it");
         return 0;

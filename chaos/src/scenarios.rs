@@ -44,7 +44,7 @@ impl Scenario {
 /// Workload dominated by clients that log in and out.
 const TOKEN_WORKLOAD: WorkloadMix = WorkloadMix {
     players: 4,
-    npm: 0,
+    official_clients: 0,
     token_clients: 12,
     rename_groups: 0,
     late_retriers: 0,
@@ -69,7 +69,7 @@ pub(crate) const ALL: &[Scenario] = &[
         seed: 3,
         length: Duration::from_secs(40),
         kinds: &[Kind::SlowSync],
-        workload: WorkloadMix { npm: 0, late_retriers: 0, ..WorkloadMix::LEGACY },
+        workload: WorkloadMix { official_clients: 0, late_retriers: 0, ..WorkloadMix::LEGACY },
     },
     Scenario {
         name: "a-logout-beside-a-removed-node",

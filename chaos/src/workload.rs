@@ -40,7 +40,7 @@ pub(crate) struct WorkloadMix {
     /// Players that play battles. With an odd number, one is always waiting.
     pub(crate) players: u32,
     /// How many of those players use the official client.
-    pub(crate) npm: u32,
+    pub(crate) official_clients: u32,
     /// Actors per node that create guests, to measure its availability.
     pub(crate) probes: u32,
     /// Actors that log in and out.
@@ -70,7 +70,7 @@ impl WorkloadMix {
     /// Workload that uses only the features of legacy clients.
     pub(crate) const LEGACY: Self = Self {
         players: 8,
-        npm: 2,
+        official_clients: 2,
         probes: 1,
         token_clients: 3,
         rename_groups: 1,
@@ -155,11 +155,10 @@ pub(crate) fn start(
     // The actors that use rule sets, private rooms and spectating only know those of the built-in game.
     let is_built_in_game = context.cluster.spec.games.is_empty();
     for number in 0..mix.players {
-        let npm_client = npm_client.filter(|_| number < mix.npm).cloned();
+        let npm_client = npm_client.filter(|_| number < mix.official_clients).cloned();
         let is_newer_client = number % NEWER_CLIENT_EVERY == 1 && is_built_in_game;
         let rule_set = Some(CASUAL).filter(|_| is_newer_client);
-        let client =
-            TestClient { npm: npm_client, rule_set, ..TestClient::new(context, 100 + number) };
+        let client = TestClient { npm_client, rule_set, ..TestClient::new(context, 100 + number) };
         actors.spawn(battle_client::run(client, behaviour));
     }
     for at in context.cluster.all() {

@@ -38,7 +38,7 @@ pub(crate) struct ConnectOptions {
     pub(crate) session: String,
     pub(crate) token: Option<String>,
     /// The official client, if it is to be used instead of the built-in one.
-    pub(crate) npm: Option<NpmClient>,
+    pub(crate) npm_client: Option<NpmClient>,
 }
 
 /// Error of a connection attempt.
@@ -95,10 +95,10 @@ impl SocketClient {
     }
 
     async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
-        let (mut sink, mut incoming) = match &options.npm {
+        let (mut sink, mut incoming) = match &options.npm_client {
             Some(npm) => {
-                let (line, incoming) = npm.open(options);
-                (FrameSink::Npm(line), incoming)
+                let (sender, incoming) = npm.open(options);
+                (FrameSink::Npm(sender), incoming)
             }
             None => open_built_in(options).await.map_err(ConnectError::Lost)?,
         };
@@ -108,7 +108,7 @@ impl SocketClient {
             };
             match codec::decode(&frame.map_err(ConnectError::Lost)?) {
                 Ok(Frame::Connected(ref body)) if let Some(id) = body["sid"].as_str() => {
-                    options.npm.iter().for_each(NpmClient::mark_connected);
+                    options.npm_client.iter().for_each(NpmClient::mark_connected);
                     return Ok(Self::run(id.to_owned(), sink, incoming));
                 }
                 Ok(Frame::Refused(text)) => return Err(ConnectError::Rejected(text)),
@@ -215,7 +215,7 @@ impl FrameSink {
     async fn send(&mut self, frame: String) -> bool {
         match self {
             Self::BuiltIn(sink) => sink.send(Message::text(frame)).await.is_ok(),
-            Self::Npm(line) => line.send(&frame),
+            Self::Npm(sender) => sender.send(&frame),
         }
     }
 }

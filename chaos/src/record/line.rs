@@ -161,8 +161,8 @@ pub(crate) enum HistoryLine {
         #[serde(default)]
         again: String,
         /// Number of players that use the official client.
-        #[serde(default)]
-        npm: u32,
+        #[serde(default, rename = "npm")]
+        official_clients: u32,
         /// The games with scripted rules, in the order in which they are played.
         #[serde(default)]
         games: Vec<String>,

@@ -62,7 +62,7 @@ impl PlayerSession {
             player: self.guest.player.clone(),
             session: self.session.clone(),
             token: Some(self.guest.access.clone()),
-            npm: self.client.npm.clone(),
+            npm_client: self.client.npm_client.clone(),
         };
         let (player, session) = self.ids();
         let on_rejected = |text: &str| OpResult {

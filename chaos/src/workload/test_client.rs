@@ -72,7 +72,7 @@ pub(crate) struct TestClient {
     /// Source IP address that only this actor uses.
     pub(crate) from: Ipv4Addr,
     /// The official Socket.IO client, if the actor uses it.
-    pub(crate) npm: Option<NpmClient>,
+    pub(crate) npm_client: Option<NpmClient>,
     /// Number of the team that the actor queues with.
     pub(crate) team: usize,
     /// The rule set that the actor requests. `None` for a legacy client.
@@ -84,7 +84,7 @@ impl TestClient {
         let [_, _, high, low] = actor.to_be_bytes();
         let from = Ipv4Addr::new(127, 1, high, low);
         let (rng, team) = (context.rng(actor), actor as usize);
-        Self { context: context.clone(), actor, rng, from, npm: None, team, rule_set: None }
+        Self { context: context.clone(), actor, rng, from, npm_client: None, team, rule_set: None }
     }
 
     /// Returns a random node.

@@ -66,7 +66,7 @@ async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
         player: guest.player.clone(),
         session: format!("door-{}", client.actor),
         token: Some(guest.access.clone()),
-        npm: None,
+        npm_client: None,
     };
     let call = Call::Enter { family: guest.player.clone() };
     let (_, socket) = client
