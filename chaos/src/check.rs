@@ -182,14 +182,18 @@ checks! {
 #[derive(Debug, Serialize)]
 pub(crate) struct CheckResult {
     pub(crate) id: &'static str,
-    pub(crate) promise: &'static str,
+    #[serde(rename = "promise")]
+    pub(crate) invariant: &'static str,
     pub(crate) file: &'static str,
     /// The faults that are designed to violate it, and how often each was injected.
-    pub(crate) provoked: Vec<(&'static str, usize)>,
+    #[serde(rename = "provoked")]
+    pub(crate) injected_faults: Vec<(&'static str, usize)>,
     pub(crate) items: usize,
     pub(crate) violations: Vec<Violation>,
     pub(crate) undecided: Vec<String>,
-    pub(crate) wanted: bool,
+    /// Whether the invariant applies to this run.
+    #[serde(rename = "wanted")]
+    pub(crate) is_expected: bool,
 }
 
 /// Runs all checks.
@@ -202,9 +206,19 @@ pub(crate) fn all(evidence: &Evidence) -> Vec<CheckResult> {
             let faults_of_kind = evidence.faults.iter().filter(|fault| fault.kind == kind);
             faults_of_kind.filter(|fault| fault.outcome == FaultOutcome::Installed).count()
         };
-        let provoked = check.provoked_by.iter().map(|kind| (*kind, times_injected(kind))).collect();
-        let wanted = (check.is_expected)(evidence);
-        CheckResult { id, promise: invariant, file, provoked, items, violations, undecided, wanted }
+        let injected_faults =
+            check.provoked_by.iter().map(|kind| (*kind, times_injected(kind))).collect();
+        let is_expected = (check.is_expected)(evidence);
+        CheckResult {
+            id,
+            invariant,
+            file,
+            injected_faults,
+            items,
+            violations,
+            undecided,
+            is_expected,
+        }
     };
     ALL.iter().map(run_check).collect()
 }

@@ -51,7 +51,7 @@ pub(crate) fn generate(dir: &Path) -> Result<(Verdict, RunStats), HarnessError> 
         (RunStats::from_evidence(&evidence), check::judge(&evidence, &results));
     let page = write(dir, &evidence, &results, &stats, &judgement)?;
     for result in &results {
-        let state = match (result.violations.len(), result.items, result.wanted) {
+        let state = match (result.violations.len(), result.items, result.is_expected) {
             (0, _, false) => "not applicable".to_owned(),
             (0, 0, true) => "not exercised".to_owned(),
             (0, ..) => "kept".to_owned(),
@@ -59,7 +59,7 @@ pub(crate) fn generate(dir: &Path) -> Result<(Verdict, RunStats), HarnessError> 
         };
         println!(
             "  {:<4} {:<18} {:>7} examined   {}",
-            result.id, state, result.items, result.promise
+            result.id, state, result.items, result.invariant
         );
     }
     let Judgement { verdict, reasons } = judgement;

@@ -70,7 +70,7 @@ pub(crate) fn judge(evidence: &Evidence, result: &[CheckResult]) -> Judgement {
     unknown.extend(
         untested.map(|game| format!("no node fault was injected during a battle of {game}")),
     );
-    for result in result.iter().filter(|result| result.wanted) {
+    for result in result.iter().filter(|result| result.is_expected) {
         if result.items == 0 {
             unknown.push(format!("{} was not exercised", result.id));
         }
@@ -103,13 +103,13 @@ mod tests {
         let violations = vec![violation; violations];
         CheckResult {
             id: "I0",
-            promise: "",
+            invariant: "",
             file: "",
-            provoked: Vec::new(),
+            injected_faults: Vec::new(),
             items,
             violations,
             undecided: Vec::new(),
-            wanted: true,
+            is_expected: true,
         }
     }
 

@@ -9,19 +9,19 @@ const make = (name, text, kind) => {
 };
 const round = (value, digits = 0) => Number(value).toLocaleString("en", { maximumFractionDigits: digits });
 
-// The head.
+// The header.
 const { verdict, reasons } = data.judgement;
 at("verdict").textContent = verdict;
 at("verdict").className = verdict;
 at("title").textContent = `seed ${data.seed}, ${data.nodes} nodes, ${round(data.seconds)} s`;
 document.title = `${verdict}: seed ${data.seed}`;
-at("about").append(`${data.version || "server"} · ${data.npm} players by socket.io-client · again: `, make("code", data.again));
+at("about").append(`${data.version || "server"} · ${data.npm} players use socket.io-client · rerun: `, make("code", data.again));
 const kinds = Object.values(data.measures.kinds);
 const sum = name => kinds.reduce((all, kind) => all + kind[name], 0);
 const gaps = data.measures.gaps.filter(gap => gap.outcome.outcome === "installed").map(gap => gap.gap_ms);
 const tiles = [
   [round(sum("ok") + sum("fail") + sum("info")), "operations"],
-  [`${round(100 * sum("ok") / Math.max(1, sum("ok") + sum("fail") + sum("info")), 1)} %`, "answered at the first try"],
+  [`${round(100 * sum("ok") / Math.max(1, sum("ok") + sum("fail") + sum("info")), 1)} %`, "of operations succeeded"],
   [round(data.measures.gaps.length), "faults"],
   [`${round(Math.max(0, ...gaps))} ms`, "longest time without a write"],
   [round(data.measures.kills), "kills survived"],
@@ -37,7 +37,7 @@ for (const [value, name] of tiles) {
   at("tiles").append(tile);
 }
 if (reasons.length) {
-  at("reasons").append(make("h2", verdict === "invalid" ? "What did not hold" : "Why nobody can say"));
+  at("reasons").append(make("h2", verdict === "invalid" ? "Violations" : "Why the result is unknown"));
   const list = make("ul");
   reasons.forEach(reason => list.append(make("li", reason)));
   at("reasons").append(list);
@@ -78,7 +78,7 @@ for (const chart of charts) {
 }
 drawAxis();
 
-// Names of faults are put into rows so that none covers another.
+// Arranges the fault labels in rows, so that they do not overlap.
 function faultRows() {
   const rows = [];
   for (const gap of data.measures.gaps) {
@@ -128,7 +128,7 @@ function drawRates(top, high) {
       base -= tall;
     });
   });
-  key(top, [["var(--ok)", "ok"], ["var(--info)", "nobody can say"], ["var(--fail)", "did not happen"]]);
+  key(top, [["var(--ok)", "ok"], ["var(--info)", "unknown"], ["var(--fail)", "failed"]]);
 }
 function key(top, parts) {
   let left = LEFT + 6;
@@ -176,7 +176,7 @@ function drawNodes(top) {
       }
     });
   }
-  key(top, [["var(--blue)", "full: leads, with its term"], ["var(--info)", "knows no leader"]]);
+  key(top, [["var(--blue)", "solid: leader, with its term"], ["var(--info)", "knows no leader"]]);
 }
 function drawRedis(top) {
   const rows = time.redis;
@@ -218,23 +218,23 @@ function table(id, heads, rows) {
 }
 const text = (value, kind) => ({ text: value, kind });
 const number = (value, digits) => text(round(value, digits), "n");
-table("promises", [["", ""], ["promise"], ["looked at", "n"], ["", ""], ["file"]], data.said.map(said => {
-  const broken = said.violations.length, open = said.undecided.length;
-  const state = broken ? ["broken", "bad"] : !said.wanted ? ["not asked", "open"] : said.items === 0 || open ? ["unknown", "open"] : ["kept", "good"];
-  const promise = make("div", said.promise);
-  const faced = said.provoked.filter(([, times]) => times > 0).map(([kind, times]) => times > 1 ? `${kind} ×${times}` : kind);
-  promise.append(make("div", faced.length ? `withstood: ${faced.join(", ")}` : "nothing in this run was made to break it", "faced"));
-  for (const [name, lines] of [["violations", said.violations.map(it => it.what)], ["undecided", said.undecided]]) {
+table("invariants", [["", ""], ["invariant"], ["examined", "n"], ["", ""], ["file"]], data.said.map(result => {
+  const violated = result.violations.length, open = result.undecided.length;
+  const state = violated ? ["violated", "bad"] : !result.wanted ? ["not applicable", "open"] : result.items === 0 || open ? ["unknown", "open"] : ["kept", "good"];
+  const invariant = make("div", result.promise);
+  const faced = result.provoked.filter(([, times]) => times > 0).map(([kind, times]) => times > 1 ? `${kind} ×${times}` : kind);
+  invariant.append(make("div", faced.length ? `faults that target it: ${faced.join(", ")}` : "no fault in this run targets it", "faced"));
+  for (const [name, lines] of [["violations", result.violations.map(it => it.what)], ["undecided", result.undecided]]) {
     if (!lines.length) continue;
     const more = make("details");
     more.append(make("summary", `${lines.length} ${name}`));
     lines.slice(0, 50).forEach(line => more.append(make("div", line)));
-    promise.append(more);
+    invariant.append(more);
   }
-  return [text(said.id), { node: promise }, number(said.items), text(state[0], state[1]), { node: make("code", said.file) }];
+  return [text(result.id), { node: invariant }, number(result.items), text(state[0], state[1]), { node: make("code", result.file) }];
 }));
 const widest = Math.max(1, ...data.measures.gaps.map(gap => gap.gap_ms));
-table("faults", [["", "n"], ["fault"], ["whom"], ["from", "n"], ["to", "n"], ["outcome"], ["no write, ms", "n"], ["", ""]],
+table("faults", [["", "n"], ["fault"], ["targets"], ["from", "n"], ["to", "n"], ["outcome"], ["no write, ms", "n"], ["", ""]],
   data.measures.gaps.map(gap => {
     const bar = make("i");
     bar.style.width = `${100 * gap.gap_ms / widest}%`;
@@ -242,6 +242,6 @@ table("faults", [["", "n"], ["fault"], ["whom"], ["from", "n"], ["to", "n"], ["o
     return [number(gap.fault), text(gap.kind), text(gap.nodes.join(", ")), number(gap.begins_s, 1), number(gap.ends_s, 1),
       text(outcome, gap.outcome.outcome === "installed" ? "" : "open"), number(gap.gap_ms), { node: bar, kind: "bar" }];
   }));
-table("operations", [["kind"], ["ok", "n"], ["did not happen", "n"], ["nobody can say", "n"], ["p50 ms", "n"], ["p99 ms", "n"], ["max ms", "n"]],
+table("operations", [["kind"], ["ok", "n"], ["failed", "n"], ["unknown", "n"], ["p50 ms", "n"], ["p99 ms", "n"], ["max ms", "n"]],
   Object.entries(data.measures.kinds).map(([name, kind]) => [text(name), number(kind.ok), number(kind.fail), number(kind.info),
     number(kind.p50_ms, 1), number(kind.p99_ms, 1), number(kind.max_ms)]));
