@@ -100,11 +100,11 @@ pub(crate) enum FaultEffect {
 macro_rules! faults {
     ($(
         $kind:ident $name:literal $lane:ident [$($need:ident)*] [$($effect:ident)*]
-            $file:ident::$does:ident($($how:expr),*) $story:literal;
+            $file:ident::$does:ident($($how:expr),*) $description:literal;
     )*) => {
         /// A kind of fault.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub(crate) enum Kind { $(#[doc = $story] $kind,)* }
+        pub(crate) enum Kind { $(#[doc = $description] $kind,)* }
 
         impl Kind {
             /// All kinds of fault.
@@ -117,7 +117,7 @@ macro_rules! faults {
 
             /// Returns a human-readable description.
             pub(crate) fn does(self) -> &'static str {
-                match self { $(Self::$kind => $story,)* }
+                match self { $(Self::$kind => $description,)* }
             }
 
             pub(crate) fn lane(self) -> Lane {

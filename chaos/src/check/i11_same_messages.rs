@@ -19,15 +19,15 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
     let resume_times = resume_times(evidence);
     let mut ready_counts = ready_counts(evidence);
     for event in &evidence.events {
-        let ServerEvent::Battle { room, sequence, story, kind, .. } = &event.event else {
+        let ServerEvent::Battle { room, sequence, digest, kind, .. } = &event.event else {
             continue;
         };
         findings.count_item();
         if !room.is_empty() {
             let recipient = if has_scripted_rules { event.player.as_str() } else { "" };
             let first = messages.entry((room, recipient, *sequence));
-            let (first, other) = first.or_insert((story, event));
-            if first != story {
+            let (first, other) = first.or_insert((digest, event));
+            if first != digest {
                 let (a, b) = (other.key(), event.key());
                 let (node_a, node_b) = (other.node + 1, event.node + 1);
                 let what = format!(
@@ -89,10 +89,10 @@ mod tests {
     use super::super::tests::violations_of;
     use super::*;
 
-    fn message(socket: &str, sequence: i64, story: &str) -> Value {
+    fn message(socket: &str, sequence: i64, digest: &str) -> Value {
         json!({"ev": "heard", "t": 1, "actor": 1, "node": 0, "player": "p", "session": "s",
                "socket": socket, "what": "battle", "room": "r", "sequence": sequence, "kind": "DAMAGE",
-               "story": story, "winner": null})
+               "story": digest, "winner": null})
     }
 
     #[test]

@@ -27,7 +27,7 @@ pub(super) fn check_against_reports(evidence: &Evidence, findings: &mut Findings
     let mut players: BTreeMap<(&str, &str), ReceivedMessages<'_>> = BTreeMap::new();
     let mut ended = BTreeSet::new();
     for event in &evidence.events {
-        let ServerEvent::Battle { room, sequence, kind, story: digest, .. } = &event.event else {
+        let ServerEvent::Battle { room, sequence, kind, digest, .. } = &event.event else {
             continue;
         };
         let received = players.entry((room, &event.player)).or_default();

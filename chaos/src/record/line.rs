@@ -30,12 +30,13 @@ pub(crate) enum ServerEvent {
         room: String,
         opponent: String,
     },
-    /// A numbered battle message. `story` is a digest of the part that must be identical for all viewers.
+    /// A numbered battle message. `digest` is a digest of the part that must be identical for all viewers.
     Battle {
         room: String,
         sequence: i64,
         kind: String,
-        story: String,
+        #[serde(rename = "story")]
+        digest: String,
         winner: Option<String>,
     },
     RoomClosed {
@@ -65,10 +66,12 @@ pub(crate) enum ServerEvent {
     Resumed {
         room: String,
     },
-    /// The connection ended. `dismissed` is true if the server disconnected it explicitly.
+    /// The connection ended. `by_server` is true if the server disconnected it explicitly.
     Gone {
-        dismissed: bool,
-        why: String,
+        #[serde(rename = "dismissed")]
+        by_server: bool,
+        #[serde(rename = "why")]
+        reason: String,
     },
 }
 

@@ -67,7 +67,7 @@ async fn rename(
     let address = client.context.cluster.address(node);
     let http = HttpRequest::put(address, "/api/v1/auth/update-player-name")
         .request(Some(request))
-        .token(&guest.access)
+        .token(&guest.access_token)
         .json(&json!({ "playerId": player, "name": name }));
     let call = Call::Rename { player, name: name.to_owned(), request: request.to_owned() };
     client

@@ -61,7 +61,7 @@ impl PlayerSession {
             from: self.client.from,
             player: self.guest.player.clone(),
             session: self.session.clone(),
-            token: Some(self.guest.access.clone()),
+            token: Some(self.guest.access_token.clone()),
             npm_client: self.client.npm_client.clone(),
         };
         let (player, session) = self.ids();
@@ -79,8 +79,8 @@ impl PlayerSession {
     /// Drops the connection, so that the session reconnects through another node.
     pub(super) fn switch_node(&mut self) {
         self.record_event(ServerEvent::Gone {
-            dismissed: false,
-            why: "closed by the client".to_owned(),
+            by_server: false,
+            reason: "closed by the client".to_owned(),
         });
         self.socket = None;
         self.node = self.client.other_node(self.node);
@@ -124,7 +124,10 @@ impl PlayerSession {
     fn track_event(&mut self, event: Option<SocketEvent>) -> Option<SocketEvent> {
         match &event {
             Some(SocketEvent::Disconnected { by_server, reason }) => {
-                self.record_event(ServerEvent::Gone { dismissed: *by_server, why: reason.clone() });
+                self.record_event(ServerEvent::Gone {
+                    by_server: *by_server,
+                    reason: reason.clone(),
+                });
                 self.socket = None;
             }
             Some(SocketEvent::Push(name, argument)) if name == "privateRoomEvent" => {
@@ -137,7 +140,7 @@ impl PlayerSession {
 
     fn handle_private_room_event(&mut self, argument: &Value) {
         let kind = argument["type"].as_str().unwrap_or_default().to_owned();
-        let is_out = kind == "roomClosed"
+        let has_left = kind == "roomClosed"
             || (kind == "playerKicked" && argument["data"]["playerId"] == *self.guest.player);
         if kind == "roomUpdate"
             && let Some(private_room) = parse_private_room(&argument["data"])
@@ -147,7 +150,7 @@ impl PlayerSession {
             return;
         }
         self.record_event(ServerEvent::PrivateRoomEvent { kind });
-        if is_out {
+        if has_left {
             self.private_room = None;
         }
     }

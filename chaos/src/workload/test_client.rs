@@ -60,8 +60,8 @@ impl OpResult {
 #[derive(Clone, Debug)]
 pub(crate) struct Guest {
     pub(crate) player: String,
-    pub(crate) access: String,
-    pub(crate) refresh: String,
+    pub(crate) access_token: String,
+    pub(crate) refresh_token: String,
 }
 
 /// The client of one actor.
@@ -224,8 +224,8 @@ impl TestClient {
             }
             let guest = Guest {
                 player: text(&data["playerId"]),
-                access: text(&data["auth"]["accessToken"]),
-                refresh: text(&data["auth"]["refreshToken"]),
+                access_token: text(&data["auth"]["accessToken"]),
+                refresh_token: text(&data["auth"]["refreshToken"]),
             };
             let out = json!({ "player": guest.player });
             *created.lock() = Some(guest);

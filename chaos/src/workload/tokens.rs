@@ -55,7 +55,7 @@ async fn verify(client: &TestClient, node: usize, guest: &Guest) {
         401 => OpResult::ok(json!({ "counts": false })),
         _ => OpResult::fail(code_of(response)),
     };
-    client.http(node, call, http.token(&guest.access), read).await;
+    client.http(node, call, http.token(&guest.access_token), read).await;
 }
 
 /// Connects a socket with the token, then disconnects.
@@ -65,7 +65,7 @@ async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
         from: client.from,
         player: guest.player.clone(),
         session: format!("door-{}", client.actor),
-        token: Some(guest.access.clone()),
+        token: Some(guest.access_token.clone()),
         npm_client: None,
     };
     let call = Call::Enter { family: guest.player.clone() };
@@ -87,7 +87,7 @@ async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
 /// Exchanges the refresh token, in up to two attempts. The second reply must equal the first.
 async fn refresh_tokens(client: &mut TestClient, node: usize, guest: &mut Guest) {
     // An attempt with an unknown outcome may have consumed the token, and reusing it would revoke the whole family.
-    let token = std::mem::take(&mut guest.refresh);
+    let token = std::mem::take(&mut guest.refresh_token);
     if token.is_empty() {
         return;
     }
@@ -116,8 +116,8 @@ async fn refresh_tokens(client: &mut TestClient, node: usize, guest: &mut Guest)
         let gives_up = result.class == OutcomeClass::Fail && !result.code.starts_with("unsent");
         at = client.other_node(at);
         if let Some((access, refresh)) = pair.into_inner() {
-            guest.access = access;
-            guest.refresh = refresh;
+            guest.access_token = access;
+            guest.refresh_token = refresh;
             if !client.with_probability(0.3) {
                 return;
             }
@@ -133,7 +133,7 @@ async fn log_out(client: &mut TestClient, guest: &Guest) {
     for _ in 0..LOGOUT_ATTEMPTS_MAX {
         let http = HttpRequest::post(client.context.cluster.address(node), "/api/v1/auth/logout")
             .request(Some(&request))
-            .token(&guest.access);
+            .token(&guest.access_token);
         let call = Call::Logout { family: guest.player.clone(), request: request.clone() };
         let result = client
             .http(node, call, http, |response| match response.status {

@@ -136,7 +136,7 @@ pub(in crate::workload) fn battle_event(
     let kind = message["type"].as_str().unwrap_or_default().to_owned();
     let winner = message["data"]["winner"].as_str().filter(|_| kind == "BATTLE_END");
     let winner = winner.map(str::to_owned);
-    ServerEvent::Battle { room, sequence, kind, story: hasher(message), winner }
+    ServerEvent::Battle { room, sequence, kind, digest: hasher(message), winner }
 }
 
 /// Returns a digest of the parts of a message that must be identical for all viewers.
