@@ -72,7 +72,7 @@ impl Findings {
     fn add_replay_violations(&mut self, evidence: &Evidence, rules: &[ModelRule]) {
         for rule in rules {
             for violation in evidence.replay.of_rule(*rule) {
-                let at = evidence.ledger.first_logged_at.get(&violation.index).copied();
+                let at = evidence.applied_log.first_logged_at.get(&violation.index).copied();
                 self.add_violation(
                     at,
                     format!("at log index {}: {}", violation.index, violation.what),

@@ -1,7 +1,7 @@
 //! Loads and indexes the evidence of a run: operations with their invocations and results, events received by sockets,
 //! and the effects that the nodes logged.
 
-pub(crate) mod ledger;
+pub(crate) mod applied_log;
 pub(crate) mod model;
 mod private_rooms;
 
@@ -10,7 +10,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use self::ledger::Ledger;
+use self::applied_log::AppliedLog;
 use self::model::Replay;
 use crate::broken::HarnessError;
 use crate::faults::{FaultEffect, Kind, Lane};
@@ -167,7 +167,7 @@ pub(crate) struct Evidence {
     /// Each battle's report by room id: the types and digests of its messages.
     pub(crate) reports: BTreeMap<String, Vec<(String, String)>>,
     pub(crate) logs: Vec<Vec<LogLine>>,
-    pub(crate) ledger: Ledger,
+    pub(crate) applied_log: AppliedLog,
     pub(crate) replay: Replay,
 }
 
@@ -182,12 +182,12 @@ impl Evidence {
         Ok(evidence)
     }
 
-    /// Builds the ledger from the node logs and replays it.
+    /// Builds the applied log from the node logs and replays it.
     pub(crate) fn analyse_logs(&mut self) {
         let trust_timestamps =
             !self.faults.iter().any(|fault| fault.has_effect(FaultEffect::WrongTimestamps));
-        self.ledger = Ledger::read(&self.logs, trust_timestamps);
-        self.replay = Replay::from_ledger(&self.ledger);
+        self.applied_log = AppliedLog::read(&self.logs, trust_timestamps);
+        self.replay = Replay::from_applied_log(&self.applied_log);
     }
 
     /// Builds the evidence from history lines.

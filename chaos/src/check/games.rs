@@ -10,7 +10,7 @@ pub(super) fn untested_games(evidence: &Evidence) -> Vec<&str> {
     let fault_starts = evidence.faults.iter().filter(|fault| fault.is_node_fault());
     let fault_starts = fault_starts.filter(|fault| fault.outcome == FaultOutcome::Installed);
     let fault_starts: Vec<Nanos> = fault_starts.map(|fault| fault.begins).collect();
-    let logged_at = |index: u64| evidence.ledger.first_logged_at.get(&index).copied();
+    let logged_at = |index: u64| evidence.applied_log.first_logged_at.get(&index).copied();
     let was_hit = |game: &str| {
         evidence.replay.rooms.values().any(|room| {
             let ended = room.ended.and_then(logged_at).unwrap_or(Nanos::MAX);
@@ -40,7 +40,7 @@ fn switches(evidence: &Evidence) -> impl Iterator<Item = (&str, &Op)> {
 /// Whether a player in this room queued under the previous game. The team was then validated by that game's rules, and
 /// the battle's rules may be unable to start with it.
 pub(super) fn has_team_from_previous_game(evidence: &Evidence, room: &RoomHistory) -> bool {
-    let Some(opened) = evidence.ledger.first_logged_at.get(&room.opened) else { return true };
+    let Some(opened) = evidence.applied_log.first_logged_at.get(&room.opened) else { return true };
     room.players.iter().any(|room_player| {
         let is_players_join =
             |op: &&Op| matches!(&op.call, Call::Join { player, .. } if player == room_player);
@@ -56,7 +56,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
 
     #[test]
     fn game_is_untested_if_no_fault_hit_its_battles() {

@@ -33,7 +33,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
 
 /// Finds rooms that clients were notified of but that do not match the Raft log.
 fn check_phantom_rooms(evidence: &Evidence, findings: &mut Findings) {
-    let has_gaps = !evidence.ledger.gaps.is_empty();
+    let has_gaps = !evidence.applied_log.gaps.is_empty();
     for event in &evidence.events {
         let ServerEvent::Matched { room, opponent } = &event.event else { continue };
         let Some(known) = evidence.replay.rooms.get(room) else {
@@ -65,7 +65,7 @@ fn check_notified(
     findings: &mut Findings,
 ) {
     let index = evidence.replay.rooms.get(room).map(|known| known.opened);
-    let Some(matched_at) = index.and_then(|index| evidence.ledger.first_logged_at.get(&index))
+    let Some(matched_at) = index.and_then(|index| evidence.applied_log.first_logged_at.get(&index))
     else {
         return;
     };
@@ -141,7 +141,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
     use crate::record::log::LogLine;
 
     const SECOND: Nanos = 1_000_000_000;

@@ -60,7 +60,7 @@ pub(super) mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
     use crate::record::HistoryLine;
     use crate::record::log::LogLine;
 

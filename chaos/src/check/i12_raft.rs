@@ -108,8 +108,8 @@ fn raft_progress(status: &RaftStatus) -> RaftProgress {
 /// Checks that each index has one term, and that terms do not decrease with the index.
 fn check_entry_terms(evidence: &Evidence, findings: &mut Findings) {
     let mut last = 0;
-    for (index, reports) in &evidence.ledger.merged {
-        let at = evidence.ledger.first_logged_at.get(index).copied();
+    for (index, reports) in &evidence.applied_log.merged {
+        let at = evidence.applied_log.first_logged_at.get(index).copied();
         let terms = reports.iter().map(|report| report.term);
         let (Some(low), Some(high)) = (terms.clone().min(), terms.max()) else { continue };
         if low != high || low < last {

@@ -6,11 +6,11 @@ use crate::evidence::Evidence;
 
 pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
-    for segment in &evidence.ledger.segments {
+    for segment in &evidence.applied_log.segments {
         let Some((first, last)) = segment.span() else { continue };
         let node = segment.node + 1;
-        for (index, agreed) in evidence.ledger.merged.range(first..=last) {
-            let at = evidence.ledger.first_logged_at.get(index).copied();
+        for (index, agreed) in evidence.applied_log.merged.range(first..=last) {
+            let at = evidence.applied_log.first_logged_at.get(index).copied();
             let logged = segment.entries.get(index).map(Vec::as_slice).unwrap_or_default();
             findings.count_item();
             // The last entry of a range may be truncated because the node died.
@@ -31,7 +31,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
 
     fn count_violations(logs: Vec<Vec<(u64, &str)>>) -> usize {
         let logs = logs

@@ -70,11 +70,12 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
 /// Returns the players of battles that were not fully logged, or that may have started at an older feature level
 /// without ratings.
 fn unknown_players(evidence: &Evidence) -> BTreeSet<&str> {
-    let (ledger, rooms) = (&evidence.ledger, &evidence.replay.rooms);
+    let (applied_log, rooms) = (&evidence.applied_log, &evidence.replay.rooms);
     let is_rated = |room: &RoomHistory| {
-        let opened = ledger.first_logged_at.get(&room.opened);
+        let opened = applied_log.first_logged_at.get(&room.opened);
         evidence.header.nodes == 1
-            || opened.is_some_and(|at| ledger.level_raised_at.is_some_and(|raised| raised < *at))
+            || opened
+                .is_some_and(|at| applied_log.level_raised_at.is_some_and(|raised| raised < *at))
     };
     let is_known = |room: &RoomHistory| {
         let is_whole = room.players.len() == 2 && room.ended.is_some();
@@ -110,7 +111,7 @@ fn stats_history<'a>(
     ends.sort_by_key(|(ended, ..)| *ended);
     let mut stats_history = StatsHistory::new();
     for (ended, id, room) in ends {
-        let at = evidence.ledger.first_logged_at.get(&ended).copied().unwrap_or_default();
+        let at = evidence.applied_log.first_logged_at.get(&ended).copied().unwrap_or_default();
         let ([a, b], [first, second]) = (room.players.as_slice(), room.seats.as_slice()) else {
             continue;
         };
@@ -217,7 +218,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
     use crate::record::COMPETITIVE;
 
     const SECOND: u64 = 1_000_000_000;

@@ -35,7 +35,7 @@ fn hosts(evidence: &Evidence, findings: &mut Findings) -> BTreeMap<String, Vec<S
         };
         let Some(code) = op.out["roomCode"].as_str() else { continue };
         let until = last_update_at(code).unwrap_or(op.returned);
-        if evidence.ledger.overlaps_gap(op.invoked, until) {
+        if evidence.applied_log.overlaps_gap(op.invoked, until) {
             continue;
         }
         let logged_room = evidence.replay.private_rooms.by_code.get(code);
@@ -128,7 +128,7 @@ fn check_acknowledged(evidence: &Evidence, findings: &mut Findings) {
         let mut then = changes.iter().filter(|(at, _)| time.contains(at));
         let is_logged =
             then.any(|(_, text)| text.starts_with(&prefix) && text.contains(&substring));
-        if !is_logged && !evidence.ledger.overlaps_gap(from, ok.returned.saturating_add(LAG)) {
+        if !is_logged && !evidence.applied_log.overlaps_gap(from, ok.returned.saturating_add(LAG)) {
             findings
                 .add_violation(ok.returned, format!("{} is not in the Raft log", ok.describe()));
         }
@@ -138,8 +138,8 @@ fn check_acknowledged(evidence: &Evidence, findings: &mut Findings) {
 /// Returns the logged private room changes and battle starts, each with the time at which it was first logged.
 fn changes(evidence: &Evidence) -> impl Iterator<Item = (Nanos, &str)> {
     let is_wanted = |text: &str| text.starts_with(CHANGED) || text.starts_with(OPENED);
-    evidence.ledger.merged.iter().flat_map(move |(index, effects)| {
-        let at = evidence.ledger.first_logged_at.get(index).copied().unwrap_or_default();
+    evidence.applied_log.merged.iter().flat_map(move |(index, effects)| {
+        let at = evidence.applied_log.first_logged_at.get(index).copied().unwrap_or_default();
         effects
             .iter()
             .map(move |effect| (at, effect.text.as_str()))
@@ -178,7 +178,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
     use crate::record::HistoryLine;
 
     /// Returns the violations of a history in which Ann creates a room and Bob joins it, with the given extra history

@@ -64,7 +64,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
 
     const PUBLIC: [&str; 3] = [
         "room-opened r A=ann B=bob home=n1",

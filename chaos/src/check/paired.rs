@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Findings;
 use super::sessions::rule_sets;
 use crate::evidence::Evidence;
-use crate::evidence::ledger::Ledger;
+use crate::evidence::applied_log::AppliedLog;
 use crate::record::COMPETITIVE;
 
 /// Tickets that are known to be matchable, and the room in which each session is seated.
@@ -23,23 +23,23 @@ struct QueueReplay<'a> {
 }
 
 pub(super) fn check_immediate_matching(evidence: &Evidence, findings: &mut Findings) {
-    let ledger = &evidence.ledger;
+    let applied_log = &evidence.applied_log;
     let mut rule_sets = rule_sets(evidence);
     rule_sets.retain(|_, rule_set| *rule_set == COMPETITIVE);
     let mut queue = QueueReplay::default();
-    for (index, effects) in &ledger.merged {
-        if ledger.gaps.contains(index) {
+    for (index, effects) in &applied_log.merged {
+        if applied_log.gaps.contains(index) {
             queue = QueueReplay { is_after_gap: true, ..QueueReplay::default() };
         }
         effects.iter().for_each(|effect| queue.apply(&effect.text));
         queue.waiting.retain(|session| !rule_sets.contains_key(*session));
-        if !is_entry_complete(ledger, *index) {
+        if !is_entry_complete(applied_log, *index) {
             queue.waiting.clear();
         }
         let player = |session: &&'_ str| session.split(':').next().unwrap_or_default().to_owned();
         let players: BTreeSet<String> = queue.waiting.iter().map(player).collect();
         if players.len() > 1 {
-            let at = ledger.first_logged_at.get(index).copied();
+            let at = applied_log.first_logged_at.get(index).copied();
             let what = format!(
                 "after the entry at {index}, {:?} are still waiting unmatched",
                 std::mem::take(&mut queue.waiting)
@@ -50,11 +50,11 @@ pub(super) fn check_immediate_matching(evidence: &Evidence, findings: &mut Findi
 }
 
 /// Whether some node logged both this entry and a later one. A node's last entry may be truncated.
-fn is_entry_complete(ledger: &Ledger, index: u64) -> bool {
+fn is_entry_complete(applied_log: &AppliedLog, index: u64) -> bool {
     let has_more = |entries: &BTreeMap<u64, _>| {
         entries.contains_key(&index) && entries.last_key_value().is_some_and(|(it, _)| *it > index)
     };
-    ledger.segments.iter().any(|segment| has_more(&segment.entries))
+    applied_log.segments.iter().any(|segment| has_more(&segment.entries))
 }
 
 impl<'a> QueueReplay<'a> {
@@ -99,7 +99,7 @@ impl<'a> QueueReplay<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
 
     fn violations(entries: &[&[&str]]) -> usize {
         let numbered = (1..).zip(entries);

@@ -54,7 +54,7 @@ pub(super) fn check_against_reports(evidence: &Evidence, findings: &mut Findings
 
 /// Reports battles that were aborted instead of ending in a win or a draw.
 fn check_not_aborted(evidence: &Evidence, findings: &mut Findings) {
-    for (index, effects) in &evidence.ledger.merged {
+    for (index, effects) in &evidence.applied_log.merged {
         for room in effects.iter().filter_map(|effect| effect.text.strip_prefix("battle-aborted "))
         {
             let known = evidence.replay.rooms.get(room);
@@ -62,7 +62,7 @@ fn check_not_aborted(evidence: &Evidence, findings: &mut Findings) {
                 has_team_from_previous_game(evidence, known) || was_abandoned(evidence, known)
             };
             if known.is_some_and(|known| !is_excused(known)) {
-                let at = evidence.ledger.first_logged_at.get(index).copied();
+                let at = evidence.applied_log.first_logged_at.get(index).copied();
                 findings.add_violation(at, format!("the battle in {room} was aborted"));
             }
         }
@@ -72,7 +72,7 @@ fn check_not_aborted(evidence: &Evidence, findings: &mut Findings) {
 /// Whether the players explain an abort: one gave up waiting for the other, they were not ready in time, or both stayed
 /// away.
 fn was_abandoned(evidence: &Evidence, room: &RoomHistory) -> bool {
-    let logged_at = |index: u64| evidence.ledger.first_logged_at.get(&index).copied();
+    let logged_at = |index: u64| evidence.applied_log.first_logged_at.get(&index).copied();
     let lifetime = logged_at(room.opened).zip(room.ended.and_then(logged_at));
     let is_old = lifetime.is_some_and(|(from, to)| to.saturating_sub(from) >= DEADLINE_MIN);
     match room.ready_players() {
@@ -117,7 +117,7 @@ mod tests {
     use super::super::i11_same_messages::examine;
     use super::super::tests::violations_of;
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
     use crate::record::log::LogLine;
 
     const REPORT: [(&str, &str); 5] = [

@@ -22,7 +22,7 @@ impl<'a> LogPositions<'a> {
         let mut taken: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for op in &evidence.ops {
             let (Some(socket), Some(event)) = (&op.socket, event(&op.call)) else { continue };
-            let Some(proposals) = evidence.ledger.proposals.get(socket) else { continue };
+            let Some(proposals) = evidence.applied_log.proposals.get(socket) else { continue };
             let event_proposals: Vec<_> = proposals.iter().filter(|it| it.event == event).collect();
             let next = taken.entry((socket, event)).or_default();
             // A proposal from before this operation was invoked belongs to an earlier one that got no response.
@@ -44,14 +44,14 @@ impl<'a> LogPositions<'a> {
 
     /// Returns the operation's log index, if it had any effects.
     pub(super) fn index(&self, evidence: &Evidence, op: &Op) -> Option<u64> {
-        evidence.ledger.index_of.get(self.request(op)?).copied()
+        evidence.applied_log.index_of.get(self.request(op)?).copied()
     }
 
     /// Whether the operation could be in the Raft log without appearing in the node logs. A node may have died before
     /// logging it, and if all nodes died at once, none has logged it.
     pub(super) fn may_be_missing(&self, evidence: &Evidence, attempts: &[&Op]) -> bool {
         let has_unlogged_attempt = attempts.iter().any(|op| self.request(op).is_none());
-        has_unlogged_attempt || !evidence.ledger.gaps.is_empty()
+        has_unlogged_attempt || !evidence.applied_log.gaps.is_empty()
     }
 }
 
@@ -122,7 +122,7 @@ fn joins(evidence: &Evidence, positions: &LogPositions<'_>, findings: &mut Findi
         let wanted = format!("ticket-added {player}:{session}");
         let has = attempts.iter().filter_map(|op| positions.index(evidence, op)).any(|index| {
             evidence
-                .ledger
+                .applied_log
                 .merged
                 .get(&index)
                 .is_some_and(|effects| effects.iter().any(|it| it.text == wanted))
@@ -141,7 +141,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::evidence::ledger::tests::line;
+    use crate::evidence::applied_log::tests::line;
     use crate::record::HistoryLine;
     use crate::record::log::LogLine;
 

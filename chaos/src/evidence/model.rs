@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ledger::Ledger;
+use super::applied_log::AppliedLog;
 use super::private_rooms::PrivateRooms;
 
 /// A rule of the model.
@@ -108,10 +108,10 @@ pub(crate) struct Replay {
 }
 
 impl Replay {
-    pub(crate) fn from_ledger(ledger: &Ledger) -> Self {
+    pub(crate) fn from_applied_log(applied_log: &AppliedLog) -> Self {
         let mut replay = Self::default();
-        for (index, effects) in &ledger.merged {
-            if ledger.gaps.contains(index) {
+        for (index, effects) in &applied_log.merged {
+            if applied_log.gaps.contains(index) {
                 replay.reset_after_gap(*index);
             }
             for effect in effects {
@@ -330,7 +330,7 @@ impl Replay {
 
 #[cfg(test)]
 mod tests {
-    use super::super::ledger::tests::line;
+    use super::super::applied_log::tests::line;
     use super::*;
 
     const MATCH: [&str; 5] = [
@@ -346,8 +346,8 @@ mod tests {
         let numbered = (1..).zip(entries);
         let log =
             numbered.flat_map(|(index, texts)| texts.iter().map(move |it| line(1, index, it)));
-        let ledger = Ledger::read(&[log.collect()], true);
-        Replay::from_ledger(&ledger)
+        let applied_log = AppliedLog::read(&[log.collect()], true);
+        Replay::from_applied_log(&applied_log)
             .violations
             .into_iter()
             .map(|violation| violation.rule)
@@ -403,8 +403,8 @@ mod tests {
     fn events_lost_in_a_gap_are_not_violations() {
         let log = vec![line(1, 1, "ticket-added ann:1"), line(2, 9, "input r #7 tick")];
         let more = vec![line(2, 10, "input r #8 tick"), line(2, 11, "input r #8 tick")];
-        let ledger = Ledger::read(&[log.into_iter().chain(more).collect()], true);
-        let violations = Replay::from_ledger(&ledger).violations;
+        let applied_log = AppliedLog::read(&[log.into_iter().chain(more).collect()], true);
+        let violations = Replay::from_applied_log(&applied_log).violations;
         let rules: Vec<_> =
             violations.iter().map(|violation| (violation.rule, violation.index)).collect();
         assert_eq!(

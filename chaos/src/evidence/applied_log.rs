@@ -44,7 +44,7 @@ pub(crate) struct Proposal {
 
 /// The segments of all nodes, and the log merged from them.
 #[derive(Debug, Default)]
-pub(crate) struct Ledger {
+pub(crate) struct AppliedLog {
     pub(crate) segments: Vec<LogSegment>,
     /// The longest logged version of each entry.
     pub(crate) merged: BTreeMap<u64, Vec<LoggedEffect>>,
@@ -60,15 +60,15 @@ pub(crate) struct Ledger {
     pub(crate) level_raised_at: Option<Nanos>,
 }
 
-impl Ledger {
+impl AppliedLog {
     /// Parses the logs of all nodes. Their timestamps are used only if `trust_timestamps`.
     pub(crate) fn read(logs: &[Vec<LogLine>], trust_timestamps: bool) -> Self {
-        let mut ledger = Self::default();
+        let mut applied_log = Self::default();
         for (node, log) in logs.iter().enumerate() {
-            ledger.read_node(node, log, trust_timestamps);
+            applied_log.read_node(node, log, trust_timestamps);
         }
-        ledger.merge();
-        ledger
+        applied_log.merge();
+        applied_log
     }
 
     fn read_node(&mut self, node: usize, log: &[LogLine], trust_timestamps: bool) {
@@ -231,53 +231,53 @@ pub(crate) mod tests {
             text: r#"{"message":"effects were skipped: x"}"#.into(),
         };
         let log = vec![line(1, 1, "a"), line(1, 2, "b"), skipped, line(1, 9, "c"), line(2, 9, "c")];
-        let ledger = Ledger::read(&[log], true);
-        let spans: Vec<_> = ledger.segments.iter().filter_map(LogSegment::span).collect();
+        let applied_log = AppliedLog::read(&[log], true);
+        let spans: Vec<_> = applied_log.segments.iter().filter_map(LogSegment::span).collect();
         assert_eq!(spans, [(1, 2), (9, 9), (9, 9)]);
-        assert_eq!(ledger.gaps, [9]);
+        assert_eq!(applied_log.gaps, [9]);
     }
 
     #[test]
     fn possibly_truncated_entry_is_dropped() {
         let truncated_log =
             |node: &str| vec![line(1, 1, "a"), line(1, 2, node), line(2, 5, "c"), line(2, 6, "d")];
-        let ledger = Ledger::read(&[truncated_log("b"), truncated_log("b")], true);
-        assert_eq!(ledger.merged.keys().copied().collect::<Vec<_>>(), [1, 5, 6]);
-        assert_eq!(ledger.gaps, [5]);
+        let applied_log = AppliedLog::read(&[truncated_log("b"), truncated_log("b")], true);
+        assert_eq!(applied_log.merged.keys().copied().collect::<Vec<_>>(), [1, 5, 6]);
+        assert_eq!(applied_log.gaps, [5]);
         let whole = vec![line(1, 1, "a"), line(1, 2, "b"), line(1, 3, "x"), line(1, 5, "c")];
-        let ledger = Ledger::read(&[truncated_log("b"), whole], true);
-        assert_eq!(ledger.merged.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 5, 6]);
+        let applied_log = AppliedLog::read(&[truncated_log("b"), whole], true);
+        assert_eq!(applied_log.merged.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 5, 6]);
     }
 
     #[test]
     fn battle_end_is_split_from_its_private_room_change() {
         let log = vec![line(1, 1, "battle-ended r A wins: Surrender, party-changed p fought in r")];
         let logged: Vec<_> =
-            Ledger::read(&[log], true).merged[&1].iter().map(|it| it.text.clone()).collect();
+            AppliedLog::read(&[log], true).merged[&1].iter().map(|it| it.text.clone()).collect();
         assert_eq!(logged, ["battle-ended r A wins: Surrender", "party-changed p fought in r"]);
     }
 
     #[test]
     fn intervals_that_overlap_a_gap_are_detected() {
         let log = vec![line(1, 10, "a"), line(1, 20, "b"), line(2, 50, "c"), line(2, 60, "d")];
-        let ledger = Ledger::read(&[log], true);
-        assert_eq!(ledger.gaps, [50]);
-        let overlaps =
-            [(1, 5), (5, 15), (30, 40), (55, 70)].map(|(from, to)| ledger.overlaps_gap(from, to));
+        let applied_log = AppliedLog::read(&[log], true);
+        assert_eq!(applied_log.gaps, [50]);
+        let overlaps = [(1, 5), (5, 15), (30, 40), (55, 70)]
+            .map(|(from, to)| applied_log.overlaps_gap(from, to));
         assert_eq!(overlaps, [false, true, true, false]);
     }
 
     #[test]
     fn other_nodes_fill_in_what_one_node_missed() {
-        let ledger = Ledger::read(
+        let applied_log = AppliedLog::read(
             &[
                 vec![line(1, 1, "a"), line(2, 9, "d")],
                 vec![line(1, 1, "a"), line(1, 4, "b"), line(1, 4, "c"), line(1, 9, "d")],
             ],
             true,
         );
-        assert_eq!(ledger.gaps, [0_u64; 0]);
-        assert_eq!(ledger.merged[&4].len(), 2);
-        assert_eq!(ledger.index_of["r4"], 4);
+        assert_eq!(applied_log.gaps, [0_u64; 0]);
+        assert_eq!(applied_log.merged[&4].len(), 2);
+        assert_eq!(applied_log.index_of["r4"], 4);
     }
 }
