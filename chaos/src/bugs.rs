@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use self::results::BugResult;
-use crate::broken::HarnessError;
 use crate::check::{self, Verdict};
 use crate::cluster::NetworkMode;
+use crate::error::HarnessError;
 use crate::evidence::{Evidence, seconds};
 use crate::faults::Kind;
 use crate::faults::plan::FaultOverlap;

@@ -35,8 +35,8 @@ pub(crate) use self::mode::NetworkMode;
 use self::node::{LaunchConfig, Node};
 use self::ports::ReservedPort;
 use self::redis::Redis;
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::client::HttpRequest;
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::record::log::NodeLog;
 use crate::record::{History, HistoryLine, LifecycleEvent, RaftStatus};
 

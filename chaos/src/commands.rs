@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use clap::{Args, Parser, Subcommand};
 use rand::Rng as _;
 
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::bugs::{self, BugsArgs};
 use crate::check::Verdict;
 use crate::cluster::links::veth::{HoldArgs, hold_packets};
 use crate::cluster::{Game, NetworkMode};
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::faults::Kind;
 use crate::faults::plan::FaultOverlap;
 use crate::report::{self, RunTotals};

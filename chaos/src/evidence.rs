@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use self::applied_log::AppliedLog;
 use self::model::Replay;
-use crate::broken::HarnessError;
+use crate::error::HarnessError;
 use crate::faults::{FaultEffect, Kind, Lane};
 use crate::record::log::{self, LogLine};
 use crate::record::{

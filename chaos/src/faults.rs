@@ -17,9 +17,9 @@ use self::disk::PowerCutScope;
 pub(crate) use self::injection::injection;
 use self::injection::{FaultTarget, Injection};
 use self::network::LinkSelector;
-use crate::broken::HarnessError;
 use crate::cluster::NetworkMode;
 use crate::cluster::disk::DiskCondition;
+use crate::error::HarnessError;
 use crate::record::FaultOutcome;
 
 /// Group of mutually exclusive faults. Faults in different lanes may overlap.

@@ -6,7 +6,7 @@
 //!
 //! Its modules are layered. Each uses only those listed before it:
 //!
-//! * `broken`: errors of the tool itself
+//! * `error`: errors of the tool itself
 //! * `record`: the history and node logs of a run
 //! * `client`: clients that use only the wire protocol
 //! * `cluster`: the servers under test and their network
@@ -20,12 +20,12 @@
 //! * `scenarios`: regression scenarios
 //! * `commands`: the command line
 
-mod broken;
 mod bugs;
 mod check;
 mod client;
 mod cluster;
 mod commands;
+mod error;
 mod evidence;
 mod faults;
 mod record;
@@ -38,10 +38,10 @@ use std::process::ExitCode;
 
 use clap::Parser as _;
 
-use crate::broken::HarnessError;
 use crate::check::Verdict;
 use crate::cluster::disk;
 use crate::commands::Cli;
+use crate::error::HarnessError;
 
 /// Returns the exit code for a verdict.
 fn exit_code(verdict: Verdict) -> ExitCode {

@@ -13,8 +13,8 @@ use serde::Serialize;
 pub(crate) use self::stats::RunStats;
 use self::timeline::Timeline;
 pub(crate) use self::totals::RunTotals;
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::check::{self, CheckResult, Judgement, Verdict};
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::evidence::Evidence;
 
 /// File name of the report in the evidence directory.

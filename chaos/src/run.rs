@@ -14,10 +14,10 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::check::Verdict;
 use crate::client::NpmClient;
 use crate::cluster::{CleanupGuard, Cluster, ClusterSpec, Game, NetworkMode, disk, redis};
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::faults::plan::{FaultOverlap, FaultPlan, PlannedFault, WARM_UP};
 use crate::faults::{self, Kind, Lane};
 use crate::record::{FaultOutcome, History, HistoryLine};

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 
 use super::address::client_address;
 use super::socket::ConnectOptions;
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// The script that Node.js runs.
 const SCRIPT: &str = include_str!("npm.js");

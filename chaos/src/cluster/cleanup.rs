@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use super::{containers, disk};
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// Script that waits for the pipe from this program to close, gives the writing processes time to be killed, and then
 /// removes the files.

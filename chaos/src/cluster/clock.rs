@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tempfile::TempDir;
 
 use super::disk::library;
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 
 const SOURCE: &str = include_str!("../../../tests/faults/clock.c");
 const SECOND: i64 = 1_000_000_000;

@@ -18,8 +18,8 @@ use super::links::{Endpoint, Link, LinkCondition, NetworkBackend};
 use super::process::Process;
 use super::redis::PASSWORD;
 use super::{ClusterSpec, SECRET};
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::client::CLIENT_SUBNET;
+use crate::error::{ErrorContext as _, HarnessError};
 
 const COMPOSE: &str = "docker-compose.yml";
 const SCRIPT: &str = "tests/compose/engine.sh";

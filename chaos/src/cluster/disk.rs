@@ -8,7 +8,7 @@ use rand_chacha::ChaCha8Rng;
 
 use self::faulty::FaultyDisk;
 use self::powercut::PowerCut;
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 
 pub(crate) use self::faulty::DiskCondition;
 

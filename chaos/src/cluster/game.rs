@@ -7,8 +7,8 @@ use std::process::Command;
 use clap::ValueEnum;
 
 use super::host::run;
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::client::{PACKAGES_DIR, are_installed};
+use crate::error::{ErrorContext as _, HarnessError};
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
 /// Script that bundles an example whose rules depend on npm packages.

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use super::containers::Container;
 use super::disk::library;
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// Preloaded library that gives a process's connections a fixed source address.
 const SOURCE: &str = include_str!("../../../tests/faults/source.c");

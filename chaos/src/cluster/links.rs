@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use self::proxies::Proxies;
 use self::veth::VethNetwork;
 use super::host::Host;
-use crate::broken::HarnessError;
 use crate::cluster::NetworkMode;
+use crate::error::HarnessError;
 
 /// An endpoint of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::Cluster;
 use super::links::Endpoint;
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::record::LifecycleEvent;
 
 /// Value of the commands' `--timeout` flag.

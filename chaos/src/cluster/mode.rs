@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::host::{path, tool};
 use super::links::veth;
-use crate::broken::HarnessError;
+use crate::error::HarnessError;
 
 /// Network mode of the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]

@@ -15,7 +15,7 @@ use super::disk::{NodeDisk, clear_dir};
 use super::host::Host;
 use super::ports::ReservedPort;
 use super::process::{Process, resource_usage};
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::record::log::NodeLog;
 
 /// Client port of a node inside a container.

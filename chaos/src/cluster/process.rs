@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::containers::Container;
-use crate::broken::HarnessError;
+use crate::error::HarnessError;
 
 /// Interval for polling whether a process has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);

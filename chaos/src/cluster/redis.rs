@@ -13,7 +13,7 @@ use rustix::process::Signal;
 use super::host::Host;
 use super::ports::ReservedPort;
 use super::process::Process;
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// Timeout for a Redis command.
 const TIMEOUT: Duration = Duration::from_secs(1);

@@ -5,9 +5,9 @@ use std::time::{Duration, SystemTime};
 use rand::Rng as _;
 
 use super::{FaultOutcome, Injection};
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::client::HttpRequest;
 use crate::cluster::clock::NodeClock;
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::record::times::{SECOND, since_epoch};
 
 /// Tolerance in seconds for a node's reported offset, which allows for the request's latency.

@@ -12,8 +12,8 @@ use rand_chacha::ChaCha8Rng;
 use super::disk::{NO_DISKS, SLOW_MS, set_disk_condition};
 use super::membership::wait_for_members;
 use super::{FaultOutcome, Injection};
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::cluster::disk::DiskCondition;
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// Block size for finding the used parts of a file. An all-zero block counts as unused.
 const BLOCK: usize = 512;

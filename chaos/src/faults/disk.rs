@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::{FaultOutcome, FaultTarget, Injection};
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::client::HttpRequest;
 use crate::cluster::disk::DiskCondition;
+use crate::error::{ErrorContext as _, HarnessError};
 
 pub(super) const SLOW_MS: u32 = 200;
 /// Minimum mean sync time in seconds that confirms the slow disk.

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::{FaultOutcome, Injection};
-use crate::broken::HarnessError;
+use crate::error::HarnessError;
 
 /// Timeout for a node to report the changed membership.
 const TIMEOUT: Duration = Duration::from_secs(10);

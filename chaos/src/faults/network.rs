@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use super::{FaultOutcome, Injection};
-use crate::broken::HarnessError;
 use crate::cluster::links::{Endpoint, Link, LinkCondition, both_directions};
+use crate::error::HarnessError;
 
 const HEALTHY: LinkCondition = LinkCondition {
     blocked: false,

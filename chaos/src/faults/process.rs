@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::{FaultOutcome, FaultTarget, Injection};
-use crate::broken::HarnessError;
 use crate::cluster::ELECTION_MS;
+use crate::error::HarnessError;
 
 /// Time that a resumed node is given before the next step.
 const SETTLE: Duration = Duration::from_millis(500);

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use super::{FaultOutcome, Injection};
-use crate::broken::HarnessError;
 use crate::cluster::links::{Endpoint, LinkCondition, both_directions};
+use crate::error::HarnessError;
 
 const NO_REDIS: &str = "there is no Redis";
 /// Interval between write probes while Redis is full.

@@ -13,7 +13,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 
 use super::{ActorId, Call, HistoryLine, Nanos, OpId};
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// File name in the evidence directory.
 const FILE: &str = "history.jsonl";

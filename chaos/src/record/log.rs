@@ -11,7 +11,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// Name of the log directory in the evidence.
 pub(crate) const DIR: &str = "logs";

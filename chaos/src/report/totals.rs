@@ -7,8 +7,8 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::stats::{RunStats, quantile};
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::check::Verdict;
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::record::FaultOutcome;
 
 /// File names in the evidence directory.

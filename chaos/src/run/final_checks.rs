@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 
 use super::{ratings, reports};
-use crate::broken::HarnessError;
 use crate::client::{HttpRequest, HttpResponse};
 use crate::cluster::{REDIS_PREFIX, redis};
+use crate::error::HarnessError;
 use crate::record::{Call, HistoryLine, OutcomeClass, RaftStatus};
 use crate::workload::{BattleClient, ClientBehaviour, TestClient, WorkloadContext};
 

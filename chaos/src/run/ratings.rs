@@ -6,7 +6,7 @@ use futures::StreamExt as _;
 use serde_json::Value;
 
 use super::final_checks::{record_observation, response};
-use crate::broken::HarnessError;
+use crate::error::HarnessError;
 use crate::record::{HistoryLine, ServerEvent};
 use crate::workload::WorkloadContext;
 

@@ -18,10 +18,10 @@ use tokio::task::JoinSet;
 
 use self::forwarding::forward;
 use super::{Endpoint, Link, LinkCondition, NetworkBackend};
-use crate::broken::HarnessError;
 use crate::cluster::disk;
 use crate::cluster::host::Host;
 use crate::cluster::ports::ReservedPort;
+use crate::error::HarnessError;
 
 /// Delay before retrying a failed bind.
 const BIND_RETRY_DELAY: Duration = Duration::from_millis(20);

@@ -20,8 +20,8 @@ use self::delay::LinkDelays;
 use self::namespaces::NetNamespace;
 use self::throttle::LinkThrottles;
 use super::{Endpoint, Link, LinkCondition, NetworkBackend};
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::cluster::host::{Host, run, tool};
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// The veth network of a cluster.
 pub(crate) struct VethNetwork {

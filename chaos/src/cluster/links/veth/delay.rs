@@ -15,10 +15,10 @@ use nfq::{Queue, Verdict};
 use rand::Rng as _;
 
 use super::namespaces::{NetNamespace, number};
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::cluster::host::{Host, run, tool};
 use crate::cluster::links::{Endpoint, Link, LinkCondition};
 use crate::cluster::process::Process;
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// Polling interval for new and due packets.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);

@@ -7,10 +7,10 @@ use std::net::Ipv4Addr;
 use std::os::fd::AsRawFd as _;
 use std::process::Stdio;
 
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::client::CLIENT_SUBNET;
 use crate::cluster::host::{Host, run, tool};
 use crate::cluster::links::Endpoint;
+use crate::error::{ErrorContext as _, HarnessError};
 
 const BRIDGE: &str = "br0";
 /// This program's address on the bridge. It is not visible outside.

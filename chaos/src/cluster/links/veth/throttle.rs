@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::namespaces::{NetNamespace, number};
-use crate::broken::HarnessError;
 use crate::cluster::host::{run, tool};
 use crate::cluster::links::{Endpoint, Link, LinkCondition};
+use crate::error::HarnessError;
 
 /// Queue length of a throttled link, in seconds of traffic. Excess packets are dropped.
 const QUEUE_SECONDS: u64 = 2;
