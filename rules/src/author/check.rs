@@ -226,7 +226,7 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &BattleFile) -> Verdict {
     let differs = |step: usize, battle: &CheckedBattle| {
         let description = message_difference(
             recorded_messages(step)?,
-            &RecordedMessage::all(battle.table().last()),
+            &RecordedMessage::all(battle.local().last()),
         )?;
         Some(Verdict::DifferentMessages { step, description })
     };
@@ -242,7 +242,7 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &BattleFile) -> Verdict {
             Err(StepError::FailedBattle(failed)) => return fails(index + 1, failed.problem),
             Err(StepError::NotOffered) if battle.is_over() => {
                 let now =
-                    format!("{}, at step {index}", describe_outcome(battle.table().end(), None));
+                    format!("{}, at step {index}", describe_outcome(battle.local().end(), None));
                 return Verdict::DifferentOutcome { before: before(), now };
             }
             Err(StepError::NotOffered) => {
@@ -259,7 +259,7 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &BattleFile) -> Verdict {
             .map_or(Verdict::Fixed, |failed| fails(failed.record.steps.len(), failed.problem));
     }
     let Some(outcome) = outcome else { return Verdict::Plays };
-    let end = battle.table().end();
+    let end = battle.local().end();
     if end != outcome.end.as_ref() {
         return Verdict::DifferentOutcome {
             before: before(),

@@ -188,7 +188,7 @@ pub(super) struct FailedBattle {
 
 /// A battle that is checked after every step.
 pub(super) struct CheckedBattle {
-    table: LocalBattle,
+    local: LocalBattle,
     has_left: bool,
     /// Whether the checks in `strict` also apply.
     is_strict: bool,
@@ -220,12 +220,12 @@ impl CheckedBattle {
         };
         let started = Instant::now();
         let failed = |problem| Box::new(FailedBattle { record: opening.clone(), problem });
-        let (table, _) = LocalBattle::replay(pool.clone(), &opening)
+        let (local, _) = LocalBattle::replay(pool.clone(), &opening)
             .map_err(|fault| failed(BattleProblem::Fault(fault)))?;
-        match check_reply(table.last(), &record.players, false) {
+        match check_reply(local.last(), &record.players, false) {
             Some(problem) => Err(failed(problem)),
             None => Ok(Self {
-                table,
+                local,
                 has_left: false,
                 is_strict: false,
                 call_duration: started.elapsed(),
@@ -246,7 +246,7 @@ impl CheckedBattle {
             return Err(failed(BattleProblem::Misuse(pool.info().warnings.join("\n"))));
         }
         let battle = Self::start(pool, record)?;
-        match strict_check(battle.table.last(), BTreeMap::new(), &record.players) {
+        match strict_check(battle.local.last(), BTreeMap::new(), &record.players) {
             Some(problem) => Err(failed(problem)),
             None => Ok(Self { is_strict: true, ..battle }),
         }
@@ -257,11 +257,11 @@ impl CheckedBattle {
             return Err(StepError::NotOffered);
         }
         let leaves = matches!(step.action, StepAction::Leave(_));
-        let before = self.is_strict.then(|| self.table.last().views.clone());
+        let before = self.is_strict.then(|| self.local.last().views.clone());
         let started = Instant::now();
-        let taken = self.table.apply(step.clone());
+        let taken = self.local.apply(step.clone());
         self.call_duration = started.elapsed();
-        let record = || self.table.record().clone();
+        let record = || self.local.record().clone();
         let failed = |record, problem| {
             Err(StepError::FailedBattle(Box::new(FailedBattle { record, problem })))
         };
@@ -274,9 +274,9 @@ impl CheckedBattle {
             }
             Ok(()) => {}
         }
-        self.table.drop_history();
+        self.local.drop_history();
         self.has_left = leaves;
-        let (reply, players) = (self.table.last(), &self.table.record().players);
+        let (reply, players) = (self.local.last(), &self.local.record().players);
         let mistake = before.and_then(|before| strict_check(reply, before, players));
         // Report a misuse first, because it often causes the other problems.
         let problem = match mistake {
@@ -284,25 +284,25 @@ impl CheckedBattle {
             _ => check_reply(reply, players, leaves).or(mistake),
         };
         if let Some(problem) = problem {
-            return failed(self.table.record().clone(), problem);
+            return failed(self.local.record().clone(), problem);
         }
-        if !self.is_over() && self.table.record().steps.len() >= STEPS_MAX {
-            return failed(self.table.record().clone(), BattleProblem::Endless);
+        if !self.is_over() && self.local.record().steps.len() >= STEPS_MAX {
+            return failed(self.local.record().clone(), BattleProblem::Endless);
         }
         Ok(())
     }
 
-    pub(super) fn table(&self) -> &LocalBattle {
-        &self.table
+    pub(super) fn local(&self) -> &LocalBattle {
+        &self.local
     }
 
     /// Returns the seat of the player who left, if any.
     pub(super) fn leaver(&self) -> Option<usize> {
-        self.table.record().steps.last().filter(|_| self.has_left).map(|step| step.seat)
+        self.local.record().steps.last().filter(|_| self.has_left).map(|step| step.seat)
     }
 
     pub(super) fn is_over(&self) -> bool {
-        self.has_left || self.table.end().is_some()
+        self.has_left || self.local.end().is_some()
     }
 }
 

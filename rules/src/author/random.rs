@@ -87,15 +87,15 @@ impl TestStats {
         self.calls += 1;
         self.total_time += battle.call_duration;
         self.longest = self.longest.max(battle.call_duration);
-        let broken = battle.table().last().broken.as_ref();
+        let broken = battle.local().last().broken.as_ref();
         self.has_hidden |=
             broken.is_some_and(|broken| broken.hidden.iter().any(|it| !it.is_empty()));
     }
 
     fn record_end(&mut self, battle: &CheckedBattle) {
         self.battles += 1;
-        self.coverage.add(&battle.table().record().steps);
-        let (winner, reason) = match (battle.leaver(), battle.table().end()) {
+        self.coverage.add(&battle.local().record().steps);
+        let (winner, reason) = match (battle.leaver(), battle.local().end()) {
             (Some(left), _) => (Some(1 - left), "left"),
             (None, Some(BattleResult { winner, reason })) => (*winner, &**reason),
             (None, None) => return,
@@ -192,7 +192,7 @@ fn battle(
     };
     stats.record_call(&battle);
     while !battle.is_over() {
-        let step = policy.step(battle.table())?;
+        let step = policy.step(battle.local())?;
         match battle.apply(step) {
             Ok(()) => {}
             Err(StepError::FailedBattle(failed)) => return Some(*failed),
@@ -209,7 +209,7 @@ fn battle(
     // Check the first battle, then exponentially fewer: with large rules the check takes seconds.
     let is_power_of_four =
         number > 1 && number.is_power_of_two() && number.trailing_zeros().is_multiple_of(2);
-    let record = battle.table().record();
+    let record = battle.local().record();
     if number == 0 || is_power_of_four {
         let mut record = record.clone();
         record.steps.truncate(ISOLATION_CHECK_STEPS);

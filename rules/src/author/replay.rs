@@ -109,14 +109,14 @@ fn print_all_steps(
     };
     let print_reply =
         |printer: &mut BattlePrinter<'_>, battle: &CheckedBattle, before: Option<&_>| {
-            let reply = battle.table().last();
+            let reply = battle.local().last();
             printer.messages(reply)?;
             printer.view_changes(before, &reply.views)
         };
     printer.step(0, None, false)?;
     print_reply(printer, &battle, None)?;
     for (index, step) in record.steps.iter().enumerate() {
-        let before = battle.table().last().views.clone();
+        let before = battle.local().last().views.clone();
         let taken = battle.apply(step.clone());
         printer.step(index + 1, Some(step), taken.is_err())?;
         match taken {
@@ -141,7 +141,7 @@ fn print_all_steps(
     if let Some(failed) = run_extra_checks(pool, record) {
         return report_failure(pool, failed, printer);
     }
-    printer.end(battle.table().end(), battle.leaver())?;
+    printer.end(battle.local().end(), battle.leaver())?;
     if let Some(fault) = &record.fault {
         let first = fault.lines().next().unwrap_or_default();
         writeln!(

@@ -106,7 +106,7 @@ fn search_random_battles(
         let found = match CheckedBattle::start_strict(pool, &opening) {
             Err(failed) => Some(failed),
             Ok(mut battle) => (0..longest).find_map(|_| {
-                let step = policy.step(battle.table())?;
+                let step = policy.step(battle.local())?;
                 match battle.apply(step) {
                     Err(StepError::FailedBattle(failed)) => Some(failed),
                     _ => None,
