@@ -43,7 +43,8 @@ struct BattleSummary {
 
 #[derive(Deserialize)]
 struct Measurement {
-    course: BattleSummary,
+    #[serde(rename = "course")]
+    summary: BattleSummary,
     /// CPU time.
     seconds: f64,
     /// Peak memory of the process that ran the rules, in bytes.
@@ -72,7 +73,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         for _ in 0..RUNS {
             let NodeResult { file, played } = measure_node(example, sets)?;
             let ours = measure_ours(&file, sets)?;
-            assert_eq!(ours.course, played.course, "both play the same battles");
+            assert_eq!(ours.summary, played.summary, "both play the same battles");
             runs.push([ours, played]);
         }
         let best = |side: usize| {
@@ -86,7 +87,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             println!("{:56}{ours:8.0}{node:8.0}{:8.2}", format!("{example}: {label}"), ours / node);
         };
         // In each round, both players choose.
-        let rounds = |it: &Measurement| f64::from(it.course.choices) / 2.0 / it.seconds;
+        let rounds = |it: &Measurement| f64::from(it.summary.choices) / 2.0 / it.seconds;
         print("rounds per second per core", &rounds);
         print("battles per core at one round per 10 s", &|it| 10.0 * rounds(it));
         print("memory per battle, KiB", &|it| it.memory as f64 / 1024.0 / f64::from(BATTLES));
@@ -124,12 +125,12 @@ fn load_pool(path: &str) -> Result<Arc<Pool>, Box<dyn Error>> {
 fn measure_ours(path: &str, sets: u32) -> Result<Measurement, Box<dyn Error>> {
     let pool = load_pool(path)?;
     let start = cpu_seconds(&pool)?;
-    let mut course = BattleSummary::default();
+    let mut summary = BattleSummary::default();
     for set in 0..sets {
-        play(&pool, set, &mut course)?;
+        play(&pool, set, &mut summary)?;
     }
     let memory = pool.memory().ok_or("the pool's memory usage is unknown")?;
-    Ok(Measurement { course, seconds: cpu_seconds(&pool)? - start, memory })
+    Ok(Measurement { summary, seconds: cpu_seconds(&pool)? - start, memory })
 }
 
 /// Returns the CPU time of this process and the pool's interpreters.
@@ -145,15 +146,15 @@ fn cpu_seconds(pool: &Pool) -> Result<f64, Box<dyn Error>> {
     Ok(seconds)
 }
 
-fn play(pool: &Arc<Pool>, set: u32, course: &mut BattleSummary) -> Result<(), RulesError> {
+fn play(pool: &Arc<Pool>, set: u32, summary: &mut BattleSummary) -> Result<(), RulesError> {
     let numbers = set * BATTLES..(set + 1) * BATTLES;
     let mut open = numbers.map(|it| Battle::start(pool, it)).collect::<Result<Vec<_>, _>>()?;
     while !open.is_empty() {
         for battle in &mut open {
             battle.step()?;
-            course.choices += 1;
+            summary.choices += 1;
             if let Some(end) = &battle.answer.end {
-                course.wins[end.winner.unwrap_or(2)] += 1;
+                summary.wins[end.winner.unwrap_or(2)] += 1;
             }
         }
         open.retain(|battle| battle.answer.end.is_none());
@@ -199,8 +200,8 @@ impl Battle {
             self.rng_state.wrapping_mul(1_103_515_245).wrapping_add(12_345) & 0x7fff_ffff;
         let choice = &choices[(self.rng_state >> 8) as usize % choices.len()];
         self.input += 1;
-        let order = RulesCommand::Choose { seat, choice };
-        let answer = call(&mut self.battle_handle, &self.seed, self.input, &order, &[])?;
+        let command = RulesCommand::Choose { seat, choice };
+        let answer = call(&mut self.battle_handle, &self.seed, self.input, &command, &[])?;
         self.answer = answer;
         for seat in [0, 1] {
             call(
@@ -219,12 +220,12 @@ fn call(
     battle_handle: &mut BattleHandle,
     seed: &[u8; 16],
     input: u32,
-    order: &RulesCommand<'_>,
+    command: &RulesCommand<'_>,
     views: &[Viewer],
 ) -> Result<RulesReply, RulesError> {
     let seed = input_seed(seed, input);
     battle_handle.execute(
-        order,
+        command,
         &RulesContext { seed: &seed, now: 0, views, state: false, check: false, lazy: true },
     )
 }

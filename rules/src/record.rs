@@ -65,7 +65,7 @@ pub struct Player {
     pub team: Json,
 }
 
-/// The time and RNG draw of a step.
+/// The time of a step, and the number from which its random seed is derived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepTime {
     /// The input number passed to [`crate::rng::input_seed`].

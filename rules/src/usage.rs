@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 static CALLS: AtomicU64 = AtomicU64::new(0);
 static CPU_MICROS: AtomicU64 = AtomicU64::new(0);
 static RESTARTS: AtomicU64 = AtomicU64::new(0);
-/// Ids of the running runner processes.
+/// Process ids of the runners: the child processes that run the rules.
 static PROCESSES: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
 
 /// Resources used by all rules of this process.

@@ -37,13 +37,13 @@ impl Battle {
         Self { battle_handle: pool.battle_handle(), input: 0 }
     }
 
-    fn execute(&mut self, order: &RulesCommand<'_>) -> Result<RulesReply, RulesError> {
+    fn execute(&mut self, command: &RulesCommand<'_>) -> Result<RulesReply, RulesError> {
         self.input += 1;
         let seed = input_seed(&[7; 16], self.input);
         let views = [Viewer::Seat(0), Viewer::Seat(1), Viewer::Report];
         let now = 1_000 * u64::from(self.input);
         self.battle_handle.execute(
-            order,
+            command,
             &RulesContext {
                 seed: &seed,
                 now,

@@ -105,7 +105,7 @@ fn battle_continues_from_checkpoint() {
 
     let mut copy = Battle::new(&pool);
     let loaded =
-        copy.with_context(|battle_handle, moment| battle_handle.load(&saved, moment)).unwrap();
+        copy.with_context(|battle_handle, context| battle_handle.load(&saved, context)).unwrap();
     assert!(loaded.messages.is_empty() && loaded.choices[0].len() == 1);
     assert_eq!(loaded.views["0"], json!({"n": 2, "code": 0xd83d}));
     assert!(copy.choose("go").unwrap().end.is_some());
@@ -132,7 +132,7 @@ fn every_function_may_be_async() {
     assert_eq!(answer.messages[0].views.as_ref().unwrap()["0"], json!([1]));
     assert_eq!(answer.messages[0].changes["1"][0].value, Some(json!(1)));
     let saved = battle.with_context(BattleHandle::save).unwrap().unwrap();
-    battle.with_context(|battle_handle, moment| battle_handle.load(&saved, moment)).unwrap();
+    battle.with_context(|battle_handle, context| battle_handle.load(&saved, context)).unwrap();
     assert_eq!(battle.choose("go").unwrap().end.unwrap().winner, Some(1));
     assert_eq!(
         (battle.team_rejection(&json!(1)), battle.team_rejection(&json!(0))),

@@ -118,12 +118,12 @@ impl BattleEngine for ScriptedEngine {
         let team = to_raw_value(team).map_err(|error| error.to_string())?;
         let rule_set = to_raw_value(&rule_set.for_rules()).map_err(|error| error.to_string())?;
         let (seed, now) = ("0".repeat(32), 0);
-        let moment =
+        let context =
             RulesContext { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
         match self
             .pool
             .battle_handle()
-            .execute(&RulesCommand::Team { team: &team, rule_set: &rule_set }, &moment)
+            .execute(&RulesCommand::Team { team: &team, rule_set: &rule_set }, &context)
         {
             Ok(reply) => reply.refused.map_or(Ok(()), Err),
             Err(fault) => {

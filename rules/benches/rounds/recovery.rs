@@ -61,18 +61,18 @@ pub(super) fn run(rebuilt: usize) -> Result<(), Box<dyn Error>> {
     print("rebuild of 40 turns by replay", "replay", played(&plain, &[], TURNS)?);
 
     let seed = input_seed(&node.seed(), 1);
-    let moment =
+    let context =
         RulesContext { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: true };
     let mut battle_handle = node.play(&plain, &[], TURNS)?;
-    let saved = battle_handle.save(&moment)?.ok_or("the rules did not save")?;
+    let saved = battle_handle.save(&context)?.ok_or("the rules did not save")?;
     let load = best(|| {
         let mut battle_handle = plain.battle_handle();
-        battle_handle.load(&saved, &moment).map(|_| battle_handle.cpu())
+        battle_handle.load(&saved, &context).map(|_| battle_handle.cpu())
     });
     print("rebuild of 40 turns from a checkpoint", "load", load?);
     let save = best(|| {
         let before = battle_handle.cpu();
-        battle_handle.save(&moment).map(|_| battle_handle.cpu() - before)
+        battle_handle.save(&context).map(|_| battle_handle.cpu() - before)
     });
     print("taking that checkpoint", "save", save?);
 

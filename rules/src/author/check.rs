@@ -139,10 +139,10 @@ pub fn check(
     out: &mut dyn Write,
 ) -> io::Result<CheckSummary> {
     let out = &mut IgnoreClosedPipe(out);
-    let paint = Palette { colours: options.colours };
+    let palette = Palette { colours: options.colours };
     let files = files(&options.against)?;
     let bundle = pool.bundle();
-    let title = paint.bold(&format!("{} {}", bundle.id, bundle.version));
+    let title = palette.bold(&format!("{} {}", bundle.id, bundle.version));
     writeln!(out, "{title}: replaying the battles in {}\n", pluralise(files.len() as u64, "file"))?;
     let name = |file: &Path| escaped(&file.file_name().unwrap_or_default().to_string_lossy());
     let widest =
@@ -158,11 +158,11 @@ pub fn check(
         let details = verdict.details(pool);
         let (label, count) = match verdict {
             Verdict::Same | Verdict::Plays | Verdict::Fixed => {
-                (paint.success(&label), &mut checked.passing)
+                (palette.success(&label), &mut checked.passing)
             }
-            Verdict::Fails { .. } => (paint.error(&label), &mut checked.failing),
-            Verdict::Unreadable(_) => (paint.error(&label), &mut checked.unreadable),
-            _ => (paint.warning(&label), &mut checked.different),
+            Verdict::Fails { .. } => (palette.error(&label), &mut checked.failing),
+            Verdict::Unreadable(_) => (palette.error(&label), &mut checked.unreadable),
+            _ => (palette.warning(&label), &mut checked.different),
         };
         *count += 1;
         let column = widest + VERDICT_WIDTH + 6;
@@ -174,7 +174,7 @@ pub fn check(
     }
     let verdicts = VERDICT_LABELS.iter().zip(verdicts).filter(|(_, count)| *count > 0);
     let verdicts: Vec<String> = verdicts.map(|(name, count)| format!("{count} {name}")).collect();
-    writeln!(out, "\n{}", paint.bold(&verdicts.join(", ")))?;
+    writeln!(out, "\n{}", palette.bold(&verdicts.join(", ")))?;
     Ok(checked)
 }
 

@@ -270,7 +270,7 @@ fn report_failure(
     printer: &mut BattlePrinter<'_>,
 ) -> io::Result<TestResult> {
     let ShrunkFailure { failed: FailedBattle { mut record, problem }, fails_alone } = found;
-    let (paint, bundle) = (printer.palette, pool.bundle());
+    let (palette, bundle) = (printer.palette, pool.bundle());
     printer.problem(&problem, "", bundle)?;
     if !fails_alone {
         writeln!(
@@ -302,17 +302,17 @@ fn report_failure(
     match &written {
         Ok(()) => {
             let command = format!("serverv2 rules replay {}", shell_quote(&file.to_string_lossy()));
-            writeln!(printer.out, "  Step through it:       {}", paint.bold(&command))?;
+            writeln!(printer.out, "  Step through it:       {}", palette.bold(&command))?;
         }
         Err(error) => {
             let message = format!("cannot write {}: {error}", file.display());
-            writeln!(printer.out, "  {}", paint.error(&message))?;
+            writeln!(printer.out, "  {}", palette.error(&message))?;
         }
     }
     writeln!(
         printer.out,
         "  Repeat this test:      {}",
-        paint.bold(&format!("serverv2 rules test {dir} --seed {seed} --battles {}", number + 1))
+        palette.bold(&format!("serverv2 rules test {dir} --seed {seed} --battles {}", number + 1))
     )?;
     let TestStats { battles, steps, .. } = *stats;
     let file = written.is_ok().then_some(file);
@@ -355,7 +355,7 @@ fn print_summary(
     pool: &Arc<Pool>,
     stats: &TestStats,
     matchups: &Matchups,
-    paint: Palette,
+    palette: Palette,
     out: &mut dyn Write,
 ) -> io::Result<()> {
     let TestStats {
@@ -374,7 +374,7 @@ fn print_summary(
         pluralise(*battles, "battle"),
         pluralise(*steps, "step")
     );
-    writeln!(out, "{} {}\n", paint.success("✓"), paint.bold(&all))?;
+    writeln!(out, "{} {}\n", palette.success("✓"), palette.bold(&all))?;
     let ms = |time: Duration| {
         let ms = time.as_secs_f64() * 1_000.0;
         if ms < 10.0 { format!("{ms:.2} ms") } else { format!("{ms:.0} ms") }
@@ -382,7 +382,7 @@ fn print_summary(
     let mean = *total_time / u32::try_from(*calls).unwrap_or(u32::MAX).max(1);
     let speed = Duration::from_secs(1).as_nanos() / mean.as_nanos().max(1);
     let line = |out: &mut dyn Write, label: &str, text: &str| {
-        writeln!(out, "  {}{}", paint.dim(&format!("{label:<10}")), truncate(text, WIDTH - 12))
+        writeln!(out, "  {}{}", palette.dim(&format!("{label:<10}")), truncate(text, WIDTH - 12))
     };
     let percentage = |number: u64| {
         let percent = (100 * number + battles / 2) / (*battles).max(1);
@@ -414,7 +414,7 @@ fn print_summary(
     }
     let gaps = coverage.gaps(pool.info(), matchups);
     if !gaps.is_empty() {
-        writeln!(out, "\n  {}", paint.warning("This test left gaps in its coverage:"))?;
+        writeln!(out, "\n  {}", palette.warning("This test left gaps in its coverage:"))?;
     }
     for gap in gaps {
         writeln!(out, "    {}", truncate(&gap, WIDTH - 4))?;

@@ -57,9 +57,9 @@ fn print_heading(
     recorded: &BattleFile,
     printer: &mut BattlePrinter<'_>,
 ) -> io::Result<()> {
-    let (record, paint) = (&recorded.record, printer.palette);
+    let (record, palette) = (&recorded.record, printer.palette);
     let RulesVersion { id, version, digest, engine } = &record.rules;
-    let title = paint.bold(&format!("A battle of {id} {version}"));
+    let title = palette.bold(&format!("A battle of {id} {version}"));
     writeln!(printer.out, "{title} with {}\n", pluralise(record.steps.len() as u64, "step"))?;
     printer.players(record)?;
     let ours = RulesVersion::from(&**pool.bundle());
@@ -87,7 +87,7 @@ fn print_heading(
         writeln!(
             printer.out,
             "{}\n  {}\n",
-            paint.warning(&warning),
+            palette.warning(&warning),
             truncate(&comparison, WIDTH - 2)
         )?;
     }

@@ -58,11 +58,11 @@ pub fn create(dir: &Path, colours: bool, out: &mut dyn Write) -> Result<(), Crea
             return Err(error);
         }
     };
-    let paint = Palette { colours };
+    let palette = Palette { colours };
     let quoted_path = shell_quote(&dir.to_string_lossy());
     let enter = if quoted_path == "." { String::new() } else { format!("cd {quoted_path} && ") };
     let summary = "now contains a small card game whose rules you can edit.";
-    writeln!(out, "{} {summary}\n", paint.bold(&title))?;
+    writeln!(out, "{} {summary}\n", palette.bold(&title))?;
     let commands = [
         (format!("serverv2 dev --packs-dir {quoted_path}"), "play it"),
         (format!("serverv2 rules test {quoted_path}"), "test it with random battles"),
@@ -73,7 +73,12 @@ pub fn create(dir: &Path, colours: bool, out: &mut dyn Write) -> Result<(), Crea
     ];
     let widest = commands.iter().map(|(command, _)| command.width()).max().unwrap_or_default();
     for (command, description) in commands {
-        writeln!(out, "  {}  {}", paint.bold(&padded(&command, widest)), paint.dim(description))?;
+        writeln!(
+            out,
+            "  {}  {}",
+            palette.bold(&padded(&command, widest)),
+            palette.dim(description)
+        )?;
     }
     Ok(())
 }

@@ -69,9 +69,9 @@ impl Battle {
         work(&mut self.battle_handle, &context)
     }
 
-    pub(crate) fn execute(&mut self, order: &RulesCommand<'_>) -> Result<RulesReply, RulesError> {
-        self.input += u32::from(!matches!(order, RulesCommand::View));
-        self.with_context(|battle_handle, context| battle_handle.execute(order, context))
+    pub(crate) fn execute(&mut self, command: &RulesCommand<'_>) -> Result<RulesReply, RulesError> {
+        self.input += u32::from(!matches!(command, RulesCommand::View));
+        self.with_context(|battle_handle, context| battle_handle.execute(command, context))
     }
 
     pub(crate) fn start(&mut self) -> Result<RulesReply, RulesError> {

@@ -199,8 +199,8 @@ impl Battle for ScriptedBattle {
             Ok(Some(offer)) => {
                 self.chosen[seat.index()] += 1;
                 if let Ok(choice) = RawValue::from_string(offer.to_string()) {
-                    let order = RulesCommand::Choose { seat: seat.index(), choice: &choice };
-                    self.play(&order, call, Some((seat, false)), sink);
+                    let command = RulesCommand::Choose { seat: seat.index(), choice: &choice };
+                    self.play(&command, call, Some((seat, false)), sink);
                 }
                 Verdict::Accepted
             }
@@ -225,8 +225,8 @@ impl Battle for ScriptedBattle {
         }
         for seat in Seat::BOTH {
             if self.clocks.is_turn_over(seat) && self.pending().any(|pending| pending == seat) {
-                let order = RulesCommand::Timeout { seat: seat.index() };
-                self.play(&order, call, Some((seat, true)), sink);
+                let command = RulesCommand::Timeout { seat: seat.index() };
+                self.play(&command, call, Some((seat, true)), sink);
             }
         }
         self.progress()

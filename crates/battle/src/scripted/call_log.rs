@@ -16,8 +16,8 @@ pub(super) struct CallLog {
 
 impl CallLog {
     /// Records a call to the rules.
-    pub(super) fn append(&mut self, moment: StepTime, order: &RulesCommand<'_>) {
-        let (seat, action) = match order {
+    pub(super) fn append(&mut self, moment: StepTime, command: &RulesCommand<'_>) {
+        let (seat, action) = match command {
             RulesCommand::Start { .. } => {
                 self.start = Some(moment);
                 return;
@@ -30,7 +30,7 @@ impl CallLog {
             RulesCommand::Leave { seat, .. } => (*seat, StepAction::Leave(true)),
             RulesCommand::View | RulesCommand::Team { .. } => return,
         };
-        let reason = match order {
+        let reason = match command {
             RulesCommand::Leave { reason, .. } => Some((*reason).to_owned()),
             _ => None,
         };

@@ -44,7 +44,7 @@ impl ScriptedBattle {
     /// timeout caused it.
     pub(super) fn play(
         &mut self,
-        order: &RulesCommand<'_>,
+        command: &RulesCommand<'_>,
         call: CallContext,
         actor: Option<(Seat, bool)>,
         sink: &mut dyn Sink,
@@ -58,20 +58,20 @@ impl ScriptedBattle {
         };
         let now = self.started_at.1.0 + call.now.ms_since(self.started_at.0);
         self.last = (draw, now);
-        self.call_log.append(record::StepTime { draw, at: now }, order);
+        self.call_log.append(record::StepTime { draw, at: now }, command);
         let viewers: Vec<RulesViewer> = sink.viewers().into_iter().map(rules_viewer).collect();
         let per_message = self.pool.info().views == "message";
-        match self.call_rules(order, if per_message { &viewers } else { &[] }) {
+        match self.call_rules(command, if per_message { &viewers } else { &[] }) {
             Ok(reply) => {
                 self.apply_reply(
                     reply,
-                    matches!(order, RulesCommand::Start { .. }),
+                    matches!(command, RulesCommand::Start { .. }),
                     actor,
                     &viewers,
                     sink,
                 );
             }
-            Err(fault) => self.fail(&fault, order, call),
+            Err(fault) => self.fail(&fault, command, call),
         }
     }
 
@@ -84,18 +84,18 @@ impl ScriptedBattle {
 
     pub(super) fn call_rules(
         &self,
-        order: &RulesCommand<'_>,
+        command: &RulesCommand<'_>,
         views: &[RulesViewer],
     ) -> Result<RulesReply, RulesError> {
         let (draw, now) = self.last;
         let mut battle_handle = self.battle_handle.lock();
         battle_handle.set_time_limit(self.limit(views.len()));
-        battle_handle.execute(order, &call_context(&input_seed(&self.seed, draw), now, views))
+        battle_handle.execute(command, &call_context(&input_seed(&self.seed, draw), now, views))
     }
 
-    fn fail(&mut self, fault: &RulesError, order: &RulesCommand<'_>, call: CallContext) {
+    fn fail(&mut self, fault: &RulesError, command: &RulesCommand<'_>, call: CallContext) {
         let mut text = describe_error(fault, self.pool.bundle());
-        _ = match order {
+        _ = match command {
             RulesCommand::Start { .. } => write!(text, "\nwhen the battle started"),
             RulesCommand::Choose { seat, choice } => {
                 write!(text, "\nwhen player {seat} chose {choice} (input {})", call.input)
