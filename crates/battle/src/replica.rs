@@ -91,7 +91,7 @@ pub struct Replica {
     /// The last [`DIGESTS_KEPT`] digests with their input numbers, taken every [`DIGEST_EVERY`] inputs.
     digests: VecDeque<(u32, Digest)>,
     progress: Progress,
-    stage: Fanout,
+    fanout: Fanout,
     broken: bool,
 }
 
@@ -119,7 +119,7 @@ impl Replica {
             optional: [0; 2],
             digests: VecDeque::new(),
             progress,
-            stage: Fanout::default(),
+            fanout: Fanout::default(),
             broken: false,
         })
     }
@@ -131,17 +131,17 @@ impl Replica {
 
     /// Attaches an observer with this viewer's perspective, starting from the current state.
     pub fn observe_as(&mut self, viewer: Viewer, on_message: OnMessage) {
-        self.stage.observe(viewer, on_message, self.battle.as_ref());
+        self.fanout.observe(viewer, on_message, self.battle.as_ref());
     }
 
     /// Sets whether the observer's prompts carry the full state as their delta, for clients that may have lost messages.
     pub fn observe_full_prompts(&mut self, is_enabled: bool) {
-        self.stage.observe_full_prompts(is_enabled);
+        self.fanout.observe_full_prompts(is_enabled);
     }
 
     /// Removes the observer.
     pub fn stop_observing(&mut self) {
-        self.stage.stop_observing();
+        self.fanout.stop_observing();
     }
 
     /// See [`Battle::warm_up`].
@@ -179,12 +179,12 @@ impl Replica {
 
     /// Returns the outcome and the digest of all events, once the battle has ended on this replica.
     pub fn end(&self) -> Option<(Outcome, Digest)> {
-        self.progress.result.map(|outcome| (outcome, self.stage.digest()))
+        self.progress.result.map(|outcome| (outcome, self.fanout.digest()))
     }
 
     /// Returns the digest of all events so far.
     pub fn digest(&self) -> Digest {
-        self.stage.digest()
+        self.fanout.digest()
     }
 
     /// Returns the digest of all events up to this input, if it is still stored.
@@ -230,26 +230,26 @@ impl Replica {
         self.results.push(result);
         self.progress = self.battle.progress();
         if self.is_watched() {
-            self.stage.finish_input(input, self.battle.clocks(input.at, input.wall));
+            self.fanout.finish_input(input, self.battle.clocks(input.at, input.wall));
         }
         if input.number.is_multiple_of(DIGEST_EVERY) {
             if self.digests.len() == DIGESTS_KEPT {
                 self.digests.pop_front();
             }
-            self.digests.push_back((input.number, self.stage.digest()));
+            self.digests.push_back((input.number, self.fanout.digest()));
         }
         Ok(())
     }
 
     fn advance(&mut self, input: &Input, call: CallContext) -> InputResult {
-        let stage = &mut self.stage;
+        let fanout = &mut self.fanout;
         match input {
             Input::Ready(seat) => {
                 let repeated = std::mem::replace(&mut self.ready[seat.index()], true);
                 if repeated {
                     self.optional[seat.index()] += 1;
                 } else if self.ready == [true; 2] {
-                    self.battle.start(call, stage);
+                    self.battle.start(call, fanout);
                 }
                 InputResult::Ready
             }
@@ -258,7 +258,7 @@ impl Replica {
                     self.optional[seat.index()] += 1;
                 }
                 let verdict = match self.battle.parse_selection(text) {
-                    Some(selection) => self.battle.submit(*seat, &selection, call, stage).0,
+                    Some(selection) => self.battle.submit(*seat, &selection, call, fanout).0,
                     None => Verdict::NotLegal,
                 };
                 InputResult::Choice(verdict)
@@ -267,20 +267,20 @@ impl Replica {
                 self.optional[by.index()] += 1;
                 let animation =
                     AnimationRequest { by: *by, owner: *owner, source, expected_ms: *expected_ms };
-                let (start, _) = self.battle.start_animation(&animation, call, stage);
+                let (start, _) = self.battle.start_animation(&animation, call, fanout);
                 InputResult::Animation(start)
             }
             Input::EndAnimation { by, id } => {
                 self.optional[by.index()] += 1;
-                self.battle.end_animation(id.as_str(), call, stage);
+                self.battle.end_animation(id.as_str(), call, fanout);
                 InputResult::Done
             }
             Input::Leave(seat, reason) => {
-                self.battle.leave(*seat, *reason, call, stage);
+                self.battle.leave(*seat, *reason, call, fanout);
                 InputResult::Done
             }
             Input::Surrender(seat) => {
-                self.battle.surrender(*seat, call, stage);
+                self.battle.surrender(*seat, call, fanout);
                 InputResult::Choice(Verdict::Accepted)
             }
             Input::Pause { seat, ms } => {
@@ -288,7 +288,7 @@ impl Replica {
                 InputResult::Done
             }
             Input::Tick => {
-                self.battle.tick(call, stage);
+                self.battle.tick(call, fanout);
                 InputResult::Done
             }
         }
@@ -326,7 +326,7 @@ impl Replica {
     /// Makes all further digests diverge, for tests.
     #[cfg(feature = "failpoints")]
     pub(super) fn corrupt_digest(&mut self) {
-        self.stage.corrupt_digest();
+        self.fanout.corrupt_digest();
     }
 
     /// Returns the choices that this player may make now.

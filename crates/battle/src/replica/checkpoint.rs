@@ -26,7 +26,8 @@ const TEXT_BYTES_MAX: u64 = 64 * 1024 * 1024;
 #[derive(Serialize, Deserialize)]
 struct SavedReplica {
     battle: Box<RawValue>,
-    stage: SavedFanout,
+    #[serde(rename = "stage")]
+    fanout: SavedFanout,
     results: Vec<InputResult>,
     optional: [u32; 2],
     digests: VecDeque<(u32, Digest)>,
@@ -37,7 +38,7 @@ impl Replica {
     pub fn checkpoint_if_due(&mut self) -> Option<Checkpoint> {
         let saved = SavedReplica {
             battle: self.battle.save_if_due()?,
-            stage: self.stage.save(),
+            fanout: self.fanout.save(),
             results: self.results.clone(),
             optional: self.optional,
             digests: self.digests.clone(),
@@ -76,10 +77,10 @@ impl Replica {
         };
         let text = BufReader::new(DeflateDecoder::new(deflated).take(TEXT_BYTES_MAX));
         let text = std::io::read_to_string(text).map_err(|error| error.to_string())?;
-        let SavedReplica { battle, stage, results, optional, digests } =
+        let SavedReplica { battle, fanout, results, optional, digests } =
             serde_json::from_str(&text).map_err(|error| error.to_string())?;
         self.battle.load(&battle)?;
-        self.stage.load(stage)?;
+        self.fanout.load(fanout)?;
         (self.ready, self.results, self.optional) = ([true; 2], results, optional);
         (self.digests, self.progress) = (digests, self.battle.progress());
         Ok(())

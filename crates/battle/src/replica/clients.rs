@@ -18,12 +18,12 @@ impl Replica {
         audience: Arc<dyn BattleSubscriber>,
         returned: Option<(LogTime, WallTime)>,
     ) {
-        if self.stage.is_watched_by(seat, audience.id()) {
+        if self.fanout.is_watched_by(seat, audience.id()) {
             return;
         }
         let returned = returned.map(|(now, wall)| (now, self.battle.clocks(now, wall)));
         let last = self.last_input();
-        self.stage.attach((self.room, seat), audience, self.battle.as_ref(), last, returned);
+        self.fanout.attach((self.room, seat), audience, self.battle.as_ref(), last, returned);
     }
 
     /// Handles `ready` from a client that has loaded or reloaded the battle. It has no clocks yet, and has lost the
@@ -37,32 +37,32 @@ impl Replica {
     ) {
         let is_running = self.ready == [true; 2] && self.progress.result.is_none();
         let clock = is_running.then(|| for_seat(self.battle.clocks(now, wall), seat));
-        self.stage.loaded(seat, client, clock, (after_ready, now));
+        self.fanout.loaded(seat, client, clock, (after_ready, now));
         self.resend_end(seat, client);
     }
 
     /// Starts sending the full state to a seat's client, which may not have noticed the match.
     pub fn remind(&mut self, seat: Seat, now: LogTime) {
         if !self.is_ready(seat) {
-            self.stage.freeze(seat, now);
+            self.fanout.freeze(seat, now);
         }
     }
 
     /// Sends `BATTLE_END` with the full final state, if the battle has ended. Returns whether it was sent.
     pub fn resend_end(&self, seat: Seat, client: &dyn BattleSubscriber) -> bool {
-        !self.broken && self.stage.resend_end(seat, client, self.battle.as_ref())
+        !self.broken && self.fanout.resend_end(seat, client, self.battle.as_ref())
     }
 
     /// Resends the state, when due, to players who reconnected and whose clients may not have recovered.
     pub fn resend_state(&mut self, now: LogTime) {
         if !self.broken {
-            self.stage.resend_state(self.room, self.battle.as_ref(), self.ready, now);
+            self.fanout.resend_state(self.room, self.battle.as_ref(), self.ready, now);
         }
     }
 
     /// Returns the seats and sockets of the clients that may not have recovered.
     pub fn frozen(&self) -> impl Iterator<Item = (Seat, &Arc<dyn BattleSubscriber>)> {
-        self.stage.frozen()
+        self.fanout.frozen()
     }
 
     /// Returns the final state for a client that may not have recovered, and the time until it accepts one. A player
@@ -72,30 +72,30 @@ impl Replica {
         if outcome.reason == EndReason::Surrender && outcome.winner != Some(seat) {
             return None;
         }
-        let delay = Duration::from_millis(self.stage.state_wait_ms(seat, now)?);
+        let delay = Duration::from_millis(self.fanout.state_wait_ms(seat, now)?);
         Some((delay, self.battle.view(Viewer::Player(seat)).before_last_message()))
     }
 
     /// Whether any socket is attached.
     pub fn is_watched(&self) -> bool {
-        self.stage.is_watched()
+        self.fanout.is_watched()
     }
 
     /// Takes over the sockets and input waiters of another replica of this battle. Must be called before the first
     /// input. Messages that the sockets already have are not resent.
     pub fn take_over_from(&mut self, other: &mut Self) {
-        self.stage.take_over_from(&mut other.stage);
+        self.fanout.take_over_from(&mut other.fanout);
         self.waiting = std::mem::take(&mut other.waiting);
     }
 
     /// Detaches a socket.
     pub fn detach(&mut self, seat: Seat, socket: &SocketId) {
-        self.stage.detach(seat, socket);
+        self.fanout.detach(seat, socket);
     }
 
     /// Notifies all attached sockets that the room is closed, and returns their ids. A second call notifies none.
     pub fn close(&mut self) -> Vec<SocketId> {
-        let notified = self.stage.close(self.room);
+        let notified = self.fanout.close(self.room);
         for waiter in std::mem::take(&mut self.waiting).into_values().flatten() {
             waiter(None);
         }
