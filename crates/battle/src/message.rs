@@ -28,7 +28,7 @@ pub struct Message {
     /// The event.
     pub event: AnyEvent,
     /// Recipients of the message.
-    pub audience: Recipients,
+    pub recipients: Recipients,
     /// The actual reason of a `BATTLE_END` whose data gives a different one. Not part of the digest.
     pub end_reason: Option<&'static str>,
 }
@@ -36,8 +36,8 @@ pub struct Message {
 impl Message {
     /// Creates a message for all viewers, as the built-in rules always do.
     pub fn to_all(sequence_id: u64, battle_id: NanoId, event: Event) -> Self {
-        let (event, audience) = (AnyEvent::Pets(event), Recipients::default());
-        Self { sequence_id, battle_id, event, audience, end_reason: None }
+        let (event, recipients) = (AnyEvent::Pets(event), Recipients::default());
+        Self { sequence_id, battle_id, event, recipients, end_reason: None }
     }
 
     /// Returns the serialisable form for a viewer that receives every message.
@@ -51,9 +51,9 @@ impl Message {
         seat: Seat,
         delta: Option<&'a Delta<'a>>,
     ) -> Option<WireMessage<'a>> {
-        let Recipients { only, unheard } = self.audience;
+        let Recipients { only, hidden_counts } = self.recipients;
         // Each client gets consecutive ids, because a gap would reveal that a private message was sent.
-        let sequence_id = self.sequence_id - unheard[seat.index()];
+        let sequence_id = self.sequence_id - hidden_counts[seat.index()];
         only.is_none_or(|only| only == seat).then_some(WireMessage {
             message: self,
             delta,

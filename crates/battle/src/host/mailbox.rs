@@ -55,7 +55,7 @@ pub struct OpenReplica {
 #[derive(Clone)]
 pub struct Watcher {
     /// The socket.
-    pub audience: Arc<dyn BattleSubscriber>,
+    pub subscriber: Arc<dyn BattleSubscriber>,
     /// Whether the socket is rejoining an existing battle, and so must receive the current state first.
     pub returned: bool,
 }
@@ -106,7 +106,7 @@ pub(super) struct PendingWatcher {
 
 impl PendingWatcher {
     fn id(&self) -> &SocketId {
-        self.watcher.audience.id()
+        self.watcher.subscriber.id()
     }
 }
 
@@ -151,7 +151,7 @@ impl RoomWork {
         }
         for ((slot, left), watcher) in self.joining.iter_mut().zip(&mut self.left).zip(audience) {
             let Some(watcher) = watcher else { continue };
-            let socket = watcher.audience.id();
+            let socket = watcher.subscriber.id();
             let has_left = left.contains(socket);
             left.retain(|other| other != socket);
             match slot {

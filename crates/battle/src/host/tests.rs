@@ -110,7 +110,7 @@ impl BattleSubscriber for Socket {
 }
 
 fn watcher(socket: Arc<Socket>) -> Watcher {
-    Watcher { audience: socket, returned: false }
+    Watcher { subscriber: socket, returned: false }
 }
 
 /// Collects all messages up to the marker.

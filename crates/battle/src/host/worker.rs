@@ -209,7 +209,7 @@ impl Worker {
                 continue;
             };
             if let Some(room) = self.rooms.get_mut(&id).filter(|_| reattach) {
-                room.replica.detach(seat, watcher.audience.id());
+                room.replica.detach(seat, watcher.subscriber.id());
             }
             let before = inputs.partition_point(|input| input.number <= after);
             self.consume(id, &inputs[..before], causes);
@@ -217,17 +217,17 @@ impl Worker {
                 joining[seat.index()] = Some(PendingWatcher { after, reattach, watcher });
                 return;
             }
-            let Watcher { audience, returned } = watcher;
+            let Watcher { subscriber, returned } = watcher;
             let now =
                 || (self.cluster.log_time(), WallTime(serverv2_base::system::random::wall_ms()));
             match self.rooms.get_mut(&id) {
                 Some(room) if !room.ended => {
-                    room.replica.attach(seat, audience, returned.then(now));
+                    room.replica.attach(seat, subscriber, returned.then(now));
                 }
                 // The end was found in the state machine before it arrived through the effect feed.
-                Some(room) if !room.notified.contains(audience.id()) => {
-                    audience.room_closed(id);
-                    room.notified.push(audience.id().clone());
+                Some(room) if !room.notified.contains(subscriber.id()) => {
+                    subscriber.room_closed(id);
+                    room.notified.push(subscriber.id().clone());
                 }
                 _ => {}
             }

@@ -18,7 +18,8 @@ pub struct Recipients {
     /// If set, the only player who receives the message.
     pub only: Option<Seat>,
     /// Number of earlier messages that each player did not receive.
-    pub unheard: [u64; 2],
+    #[serde(rename = "unheard")]
+    pub hidden_counts: [u64; 2],
 }
 
 /// An event of either kind of rules.
@@ -72,8 +73,8 @@ impl Message {
             Viewer::Player(seat) => self.for_seat(seat, delta),
             Viewer::Observer => Some(self.on_wire(delta)),
             Viewer::Spectator => {
-                let Recipients { only, unheard } = self.audience;
-                let sequence_id = self.sequence_id - unheard.iter().sum::<u64>();
+                let Recipients { only, hidden_counts } = self.recipients;
+                let sequence_id = self.sequence_id - hidden_counts.iter().sum::<u64>();
                 only.is_none().then_some(WireMessage { message: self, delta, sequence_id })
             }
         }

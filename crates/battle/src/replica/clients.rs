@@ -15,15 +15,15 @@ impl Replica {
     pub fn attach(
         &mut self,
         seat: Seat,
-        audience: Arc<dyn BattleSubscriber>,
+        subscriber: Arc<dyn BattleSubscriber>,
         returned: Option<(LogTime, WallTime)>,
     ) {
-        if self.fanout.is_watched_by(seat, audience.id()) {
+        if self.fanout.is_watched_by(seat, subscriber.id()) {
             return;
         }
         let returned = returned.map(|(now, wall)| (now, self.battle.clocks(now, wall)));
         let last = self.last_input();
-        self.fanout.attach((self.room, seat), audience, self.battle.as_ref(), last, returned);
+        self.fanout.attach((self.room, seat), subscriber, self.battle.as_ref(), last, returned);
     }
 
     /// Handles `ready` from a client that has loaded or reloaded the battle. It has no clocks yet, and has lost the

@@ -33,7 +33,7 @@ struct Observer {
 }
 
 struct SeatSubscription {
-    audience: Arc<dyn BattleSubscriber>,
+    subscriber: Arc<dyn BattleSubscriber>,
     /// The view that the client has, or `None` before the battle's first message.
     last_view: Option<View>,
     /// Number of the battle's messages that this view reflects.
@@ -80,7 +80,7 @@ impl SeatSubscription {
             Some(sent) => sent.predicts(&clock),
         };
         if !is_predicted {
-            self.audience.clocks(slice::from_ref(&clock));
+            self.subscriber.clocks(slice::from_ref(&clock));
             self.clock = Some(clock);
         }
     }
@@ -109,7 +109,7 @@ impl Fanout {
     pub(super) fn save(&self) -> SavedFanout {
         let saved = |end: &Message| match &end.event {
             AnyEvent::Scripted { data, .. } => {
-                Some((end.sequence_id, end.battle_id, data.clone(), end.audience))
+                Some((end.sequence_id, end.battle_id, data.clone(), end.recipients))
             }
             AnyEvent::Pets(_) => None,
         };
@@ -125,9 +125,9 @@ impl Fanout {
         let events = saved.events[..].try_into().ok().and_then(|it| Sha256::deserialize(it).ok());
         self.events = events.ok_or("cannot decode the digest state")?;
         self.messages = saved.messages;
-        let end = |(sequence_id, battle_id, data, audience)| {
+        let end = |(sequence_id, battle_id, data, recipients)| {
             let event = AnyEvent::Scripted { kind: "SKILL_USE_END".into(), data };
-            Message { sequence_id, battle_id, event, audience, end_reason: None }
+            Message { sequence_id, battle_id, event, recipients, end_reason: None }
         };
         self.skill_ends = saved.skill_ends.into_iter().map(end).collect();
         Ok(())
@@ -139,7 +139,7 @@ impl Fanout {
 
     pub(super) fn is_watched_by(&self, seat: Seat, socket: &SocketId) -> bool {
         let subscription = self.subscriptions[seat.index()].as_ref();
-        subscription.is_some_and(|subscription| subscription.audience.id() == socket)
+        subscription.is_some_and(|subscription| subscription.subscriber.id() == socket)
     }
 
     /// Attaches a socket to a seat, starting after `last_input`. For a reconnect, `returned` holds its time and
@@ -147,7 +147,7 @@ impl Fanout {
     pub(super) fn attach(
         &mut self,
         (room, seat): (RoomId, Seat),
-        audience: Arc<dyn BattleSubscriber>,
+        subscriber: Arc<dyn BattleSubscriber>,
         state: &dyn Visible,
         last_input: u32,
         returned: Option<(LogTime, [ClockSnapshot; 2])>,
@@ -156,9 +156,9 @@ impl Fanout {
         if let Some((_, clocks)) = &returned {
             // A client buffers messages from a skill's use until its end, and that end may have been lost.
             for end in self.skill_ends.iter().filter_map(|end| end.for_seat(seat, None)) {
-                audience.battle_event(&end);
+                subscriber.battle_event(&end);
             }
-            audience.rejoined(room, &view(), clocks);
+            subscriber.rejoined(room, &view(), clocks);
         }
         let (frozen, clock) = match returned {
             Some((now, clocks)) => (Some(Frozen::new(now)), Some(for_seat(clocks, seat))),
@@ -167,7 +167,7 @@ impl Fanout {
         let last_view = (self.messages > 0).then(view);
         let messages_sent = self.messages;
         self.subscriptions[seat.index()] = Some(SeatSubscription {
-            audience,
+            subscriber,
             last_view,
             messages_sent,
             last_input,
@@ -213,7 +213,7 @@ impl Fanout {
             client.clocks(slice::from_ref(clock));
         }
         let subscription = self.subscriptions[seat.index()].as_mut();
-        if let Some(subscription) = subscription.filter(|it| it.audience.id() == client.id()) {
+        if let Some(subscription) = subscription.filter(|it| it.subscriber.id() == client.id()) {
             subscription.frozen.iter_mut().for_each(|frozen| frozen.on_ready(after_ready, now));
             subscription.frozen.take_if(|frozen| frozen.has_recovered());
             subscription.clock = clock.or_else(|| subscription.clock.take());
@@ -240,7 +240,7 @@ impl Fanout {
             if subscription.frozen.as_mut().is_some_and(|it| it.take_due(ready[seat.index()], now))
             {
                 let view = state.view(Viewer::Player(seat));
-                subscription.audience.state(room, &view);
+                subscription.subscriber.state(room, &view);
                 subscription.last_view = (self.messages > 0).then_some(view);
                 subscription.frozen.take_if(|frozen| frozen.has_recovered());
             }
@@ -270,7 +270,7 @@ impl Fanout {
         let subscriptions = Seat::BOTH.into_iter().zip(&self.subscriptions);
         subscriptions.filter_map(|(seat, subscription)| {
             let subscription = subscription.as_ref().filter(|it| it.frozen.is_some())?;
-            Some((seat, &subscription.audience))
+            Some((seat, &subscription.subscriber))
         })
     }
 
@@ -278,8 +278,8 @@ impl Fanout {
     pub(super) fn close(&mut self, room: RoomId) -> Vec<SocketId> {
         let subscriptions = self.subscriptions.iter_mut().filter_map(Option::take);
         let notified = subscriptions.map(|subscription| {
-            subscription.audience.room_closed(room);
-            subscription.audience.id().clone()
+            subscription.subscriber.room_closed(room);
+            subscription.subscriber.id().clone()
         });
         notified.collect()
     }
@@ -327,7 +327,7 @@ impl Sink for Fanout {
             let view = state.view(Viewer::Player(seat));
             let change = Delta::between_views(subscription.last_view.as_ref(), &view);
             if let Some(message) = message.for_seat(seat, change.as_ref()) {
-                subscription.audience.battle_event(&message);
+                subscription.subscriber.battle_event(&message);
             }
             subscription.last_view = Some(view);
             subscription.messages_sent = self.messages;

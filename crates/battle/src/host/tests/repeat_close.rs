@@ -35,7 +35,7 @@ async fn closed(receiver: &Receiver<Received>) {
 async fn end_after_rejoin(fixture: &HostFixture, sockets: [&Arc<Socket>; 2]) {
     let inputs = battle();
     let (room, setup) = replicated(fixture, &inputs[..2]).await;
-    let returned = |socket: &Arc<Socket>| Watcher { audience: socket.clone(), returned: true };
+    let returned = |socket: &Arc<Socket>| Watcher { subscriber: socket.clone(), returned: true };
     let audience = sockets.map(|socket| Some(returned(socket)));
     let opening = OpenReplica {
         setup: setup.clone(),

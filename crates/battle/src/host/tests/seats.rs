@@ -56,7 +56,7 @@ async fn socket_leaving_blocked_worker_gets_no_more_messages() {
 
 /// Attaches a socket that rejoins its battle.
 fn rejoin(fixture: &HostFixture, socket: &Arc<Socket>) {
-    let watcher = Watcher { audience: socket.clone(), returned: true };
+    let watcher = Watcher { subscriber: socket.clone(), returned: true };
     let (setup, inputs) = (Arc::new(sample_setup()), battle()[..2].to_vec());
     fixture.host.open(
         room('r'),

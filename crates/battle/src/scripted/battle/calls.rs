@@ -205,13 +205,13 @@ impl ScriptedBattle {
 
     /// Builds a message with the next sequence id.
     fn next_message(&mut self, only: Option<Seat>, kind: &str, data: Arc<str>) -> Message {
-        let audience = Recipients { only, unheard: self.hidden_counts };
+        let recipients = Recipients { only, hidden_counts: self.hidden_counts };
         let (sequence_id, event) =
             (self.next_sequence, AnyEvent::Scripted { kind: kind.into(), data });
         self.next_sequence += 1;
         if let Some(only) = only {
             self.hidden_counts[only.opponent().index()] += 1;
         }
-        Message { sequence_id, battle_id: self.battle_id, event, audience, end_reason: None }
+        Message { sequence_id, battle_id: self.battle_id, event, recipients, end_reason: None }
     }
 }

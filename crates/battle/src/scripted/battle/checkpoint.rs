@@ -28,9 +28,11 @@ struct SavedBattle {
     offers: [Vec<Arc<str>>; 2],
     chosen: [u32; 2],
     next_sequence: u64,
-    unheard: [u64; 2],
+    #[serde(rename = "unheard")]
+    hidden_counts: [u64; 2],
     last: (u32, u64),
-    diary: CallLog,
+    #[serde(rename = "diary")]
+    call_log: CallLog,
 }
 
 impl ScriptedBattle {
@@ -64,17 +66,25 @@ impl ScriptedBattle {
             offers: self.offers.clone(),
             chosen: self.chosen,
             next_sequence: self.next_sequence,
-            unheard: self.hidden_counts,
+            hidden_counts: self.hidden_counts,
             last: self.last,
-            diary: self.call_log.clone(),
+            call_log: self.call_log.clone(),
         };
         to_raw_value(&saved).ok()
     }
 
     /// See [`Battle::load`](super::Battle::load).
     pub(super) fn restore(&mut self, saved: &RawValue) -> Result<(), String> {
-        let SavedBattle { rules, clocks, offers, chosen, next_sequence, unheard, last, diary } =
-            serde_json::from_str(saved.get()).map_err(|error| error.to_string())?;
+        let SavedBattle {
+            rules,
+            clocks,
+            offers,
+            chosen,
+            next_sequence,
+            hidden_counts,
+            last,
+            call_log,
+        } = serde_json::from_str(saved.get()).map_err(|error| error.to_string())?;
         let limit = self.limit(0);
         let battle_handle = self.battle_handle.get_mut();
         battle_handle.set_time_limit(limit);
@@ -91,8 +101,8 @@ impl ScriptedBattle {
         self.saved_at = battle_handle.cpu();
         self.status = Lifecycle::On;
         (self.clocks, self.offers, self.chosen) = (clocks, offers, chosen);
-        (self.next_sequence, self.hidden_counts) = (next_sequence, unheard);
-        (self.last, self.call_log) = (last, diary);
+        (self.next_sequence, self.hidden_counts) = (next_sequence, hidden_counts);
+        (self.last, self.call_log) = (last, call_log);
         Ok(())
     }
 }
