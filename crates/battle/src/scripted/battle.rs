@@ -66,6 +66,7 @@ pub(super) struct ScriptedBattle {
     end_reason: Option<String>,
     fault: Option<String>,
     next_sequence: u64,
+    /// Number of messages so far that each player did not receive.
     hidden_counts: [u64; 2],
     /// Input number and time of the last call that advanced the rules. Computing a view changes neither.
     last: (u32, u64),
@@ -116,6 +117,7 @@ impl ScriptedBattle {
         })
     }
 
+    /// Returns whether the rules use the built-in engine's message format (`wire: 'battle'`).
     fn has_battle_wire(&self) -> bool {
         self.pool.info().wire == "battle"
     }

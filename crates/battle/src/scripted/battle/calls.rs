@@ -19,9 +19,10 @@ use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{CallContext, Sink, reason_on_wire};
 use crate::message::{AnyEvent, Message, Recipients};
 
-/// CPU limit of one call on the node whose verdict is authoritative.
+/// CPU limit of one call on the battle's coordinator. Other nodes allow a multiple of it.
 const CALL_MAX: Duration = Duration::from_secs(1);
-/// Offset added to the draw number for each further call within one input, so that each call gets its own seed.
+/// A call's seed is derived from a number, `draw`. It is the input number, plus this offset for each earlier call
+/// within the same input.
 const NEXT_CALL: u32 = 1 << 16;
 
 /// Builds the context of a call: its seed, time and requested views.
@@ -56,7 +57,8 @@ impl ScriptedBattle {
             last if last % NEXT_CALL == call.input => last + NEXT_CALL,
             _ => call.input,
         };
-        let now = self.started_at.1.0 + call.now.ms_since(self.started_at.0);
+        let (log_start, wall_start) = self.started_at;
+        let now = wall_start.0 + call.now.ms_since(log_start);
         self.last = (draw, now);
         self.call_log.append(record::StepTime { draw, at: now }, command);
         let viewers: Vec<RulesViewer> = sink.viewers().into_iter().map(rules_viewer).collect();
@@ -152,8 +154,8 @@ impl ScriptedBattle {
         // Leaving ends the battle, so it prompts no player.
         let prompts =
             self.outcome.is_none() && !self.has_battle_wire() && (is_start || actor.is_some());
-        let server_follows = end.is_some() || prompts;
-        if server_follows || !messages.is_empty() {
+        let has_server_message = end.is_some() || prompts;
+        if has_server_message || !messages.is_empty() {
             self.fetch_views(viewers);
         }
         if is_start && !self.has_battle_wire() {
@@ -162,7 +164,7 @@ impl ScriptedBattle {
         let per_message = self.pool.info().views == "message" && !is_start;
         let viewers = if per_message { viewers } else { &[] };
         let mut intermediate =
-            IntermediateViews::new(self.views.get_mut(), viewers, &messages, server_follows);
+            IntermediateViews::new(self.views.get_mut(), viewers, &messages, has_server_message);
         for (at, mut message) in messages.into_iter().enumerate() {
             intermediate.step(at, &mut message);
             let only = message.recipient().map(|seat| Seat::BOTH[seat]);
