@@ -29,7 +29,7 @@ pub(crate) struct LoggedEffect {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LogSegment {
     pub(crate) node: usize,
-    /// The start of the node's process during which the entries were logged.
+    /// Identifies the run of the node's process that logged the entries.
     pub(crate) start_number: u32,
     pub(crate) entries: BTreeMap<u64, Vec<LoggedEffect>>,
 }

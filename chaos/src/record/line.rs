@@ -30,7 +30,7 @@ pub(crate) enum ServerEvent {
         room: String,
         opponent: String,
     },
-    /// A numbered battle message. `digest` is a digest of the part that must be identical for all viewers.
+    /// A numbered battle message. `digest` covers the part that must be identical for all viewers.
     Battle {
         room: String,
         sequence: i64,
