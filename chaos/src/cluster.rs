@@ -35,8 +35,8 @@ pub(crate) use self::mode::NetworkMode;
 use self::node::{LaunchConfig, Node};
 use self::ports::ReservedPort;
 use self::redis::Redis;
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::client::HttpRequest;
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::record::log::NodeLog;
 use crate::record::{History, HistoryLine, LifecycleEvent, RaftStatus};
 
@@ -171,7 +171,7 @@ impl Cluster {
 
     /// Records a lifecycle event of a node's process in the history.
     pub(crate) fn record_lifecycle(&self, at: usize, event: LifecycleEvent) {
-        self.history.write(|t| HistoryLine::Node { t, node: at, life: event });
+        self.history.write(|t| HistoryLine::Node { t, node: at, lifecycle: event });
     }
 
     /// Concurrently starts those of the given nodes that are not running, and waits until they are ready.

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use clap::{Args, Parser, Subcommand};
 use rand::Rng as _;
 
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::bugs::{self, BugsArgs};
 use crate::check::Verdict;
 use crate::cluster::links::veth::{HoldArgs, hold_packets};
 use crate::cluster::{Game, NetworkMode};
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::faults::Kind;
 use crate::faults::plan::FaultOverlap;
 use crate::report::{self, RunTotals};
@@ -104,10 +104,10 @@ struct RunArgs {
     #[arg(long)]
     overlap: bool,
     /// Number of players that play battles.
-    #[arg(long, default_value_t = WorkloadMix::default().fighters)]
+    #[arg(long, default_value_t = WorkloadMix::default().players)]
     fighters: u32,
     /// Number of those players that use the official Socket.IO client; needs Node.js and the packages of `tests/js`.
-    #[arg(long, default_value_t = WorkloadMix::default().npm)]
+    #[arg(long, default_value_t = WorkloadMix::default().official_clients)]
     npm: u32,
     /// Number of clients that log in and out.
     #[arg(long, default_value_t = WorkloadMix::default().token_clients)]
@@ -180,8 +180,8 @@ impl RunArgs {
             kinds,
             overlap: if self.overlap { FaultOverlap::Concurrent } else { FaultOverlap::Sequential },
             workload: WorkloadMix {
-                fighters: self.fighters,
-                npm: self.npm,
+                players: self.fighters,
+                official_clients: self.npm,
                 token_clients: self.tokens,
                 ..WorkloadMix::default()
             },

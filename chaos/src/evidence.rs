@@ -1,7 +1,7 @@
 //! Loads and indexes the evidence of a run: operations with their invocations and results, events received by sockets,
 //! and the effects that the nodes logged.
 
-pub(crate) mod ledger;
+pub(crate) mod applied_log;
 pub(crate) mod model;
 mod private_rooms;
 
@@ -10,9 +10,9 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use self::ledger::Ledger;
+use self::applied_log::AppliedLog;
 use self::model::Replay;
-use crate::broken::HarnessError;
+use crate::error::HarnessError;
 use crate::faults::{FaultEffect, Kind, Lane};
 use crate::record::log::{self, LogLine};
 use crate::record::{
@@ -147,7 +147,7 @@ pub(crate) struct RunHeader {
     pub(crate) plan: Vec<String>,
     pub(crate) redis: bool,
     pub(crate) rerun_command: String,
-    pub(crate) npm: u32,
+    pub(crate) official_clients: u32,
     pub(crate) games: Vec<String>,
 }
 
@@ -167,7 +167,7 @@ pub(crate) struct Evidence {
     /// Each battle's report by room id: the types and digests of its messages.
     pub(crate) reports: BTreeMap<String, Vec<(String, String)>>,
     pub(crate) logs: Vec<Vec<LogLine>>,
-    pub(crate) ledger: Ledger,
+    pub(crate) applied_log: AppliedLog,
     pub(crate) replay: Replay,
 }
 
@@ -182,12 +182,12 @@ impl Evidence {
         Ok(evidence)
     }
 
-    /// Builds the ledger from the node logs and replays it.
+    /// Builds the applied log from the node logs and replays it.
     pub(crate) fn analyse_logs(&mut self) {
         let trust_timestamps =
             !self.faults.iter().any(|fault| fault.has_effect(FaultEffect::WrongTimestamps));
-        self.ledger = Ledger::read(&self.logs, trust_timestamps);
-        self.replay = Replay::from_ledger(&self.ledger);
+        self.applied_log = AppliedLog::read(&self.logs, trust_timestamps);
+        self.replay = Replay::from_applied_log(&self.applied_log);
     }
 
     /// Builds the evidence from history lines.
@@ -206,7 +206,7 @@ impl Evidence {
                     plan,
                     redis,
                     again: rerun_command,
-                    npm,
+                    official_clients,
                     games,
                 } => {
                     evidence.header = RunHeader {
@@ -217,7 +217,7 @@ impl Evidence {
                         plan,
                         redis,
                         rerun_command,
-                        npm,
+                        official_clients,
                         games,
                     };
                 }
@@ -251,8 +251,8 @@ impl Evidence {
                 HistoryLine::FaultEnds { t, fault, outcome } => {
                     evidence.fault_ends(t, fault, outcome);
                 }
-                HistoryLine::Node { t, node, life } => {
-                    evidence.lifecycle_events.push((t, node, life));
+                HistoryLine::Node { t, node, lifecycle } => {
+                    evidence.lifecycle_events.push((t, node, lifecycle));
                 }
                 HistoryLine::Sample { t, node, status } => evidence.samples.push((t, node, status)),
                 HistoryLine::Footprint { t: at, node, resident_kib, open_files, dir_bytes } => {
@@ -301,7 +301,7 @@ impl Evidence {
             .lifecycle_events
             .iter()
             .filter(|(when, event_node, _)| *event_node == node && *when <= at);
-        let wiped = events.filter_map(|(when, _, life)| match life {
+        let wiped = events.filter_map(|(when, _, lifecycle)| match lifecycle {
             LifecycleEvent::Replaced { id } => Some((*when, *id)),
             _ => None,
         });

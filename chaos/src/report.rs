@@ -13,8 +13,8 @@ use serde::Serialize;
 pub(crate) use self::stats::RunStats;
 use self::timeline::Timeline;
 pub(crate) use self::totals::RunTotals;
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::check::{self, CheckResult, Judgement, Verdict};
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::evidence::Evidence;
 
 /// File name of the report in the evidence directory.
@@ -32,7 +32,8 @@ struct ReportData<'a> {
     nodes: usize,
     seconds: f64,
     version: &'a str,
-    npm: u32,
+    #[serde(rename = "npm")]
+    official_clients: u32,
     again: &'a str,
     judgement: &'a Judgement,
     #[serde(rename = "said")]
@@ -50,7 +51,7 @@ pub(crate) fn generate(dir: &Path) -> Result<(Verdict, RunStats), HarnessError> 
         (RunStats::from_evidence(&evidence), check::judge(&evidence, &results));
     let page = write(dir, &evidence, &results, &stats, &judgement)?;
     for result in &results {
-        let state = match (result.violations.len(), result.items, result.wanted) {
+        let state = match (result.violations.len(), result.items, result.is_expected) {
             (0, _, false) => "not applicable".to_owned(),
             (0, 0, true) => "not exercised".to_owned(),
             (0, ..) => "kept".to_owned(),
@@ -58,7 +59,7 @@ pub(crate) fn generate(dir: &Path) -> Result<(Verdict, RunStats), HarnessError> 
         };
         println!(
             "  {:<4} {:<18} {:>7} examined   {}",
-            result.id, state, result.items, result.promise
+            result.id, state, result.items, result.invariant
         );
     }
     let Judgement { verdict, reasons } = judgement;
@@ -85,7 +86,7 @@ fn write(
         nodes: head.nodes,
         seconds: head.seconds,
         version: &head.version,
-        npm: head.npm,
+        official_clients: head.official_clients,
         again: &head.rerun_command,
         judgement,
         results,

@@ -14,10 +14,10 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
-use crate::broken::{ErrorContext as _, HarnessError};
 use crate::check::Verdict;
 use crate::client::NpmClient;
 use crate::cluster::{CleanupGuard, Cluster, ClusterSpec, Game, NetworkMode, disk, redis};
+use crate::error::{ErrorContext as _, HarnessError};
 use crate::faults::plan::{FaultOverlap, FaultPlan, PlannedFault, WARM_UP};
 use crate::faults::{self, Kind, Lane};
 use crate::record::{FaultOutcome, History, HistoryLine};
@@ -78,7 +78,7 @@ impl RunConfig {
             all if all == Kind::ALL.len() => String::new(),
             _ => format!(" --faults {}", names.join(",")),
         };
-        let WorkloadMix { fighters, npm, token_clients, .. } = workload;
+        let WorkloadMix { players, official_clients, token_clients, .. } = workload;
         let length = length.as_secs();
         let lying_disks = if self.lying_disks { " --lying-disks" } else { "" };
         let mode = self.mode;
@@ -89,7 +89,7 @@ impl RunConfig {
             _ => format!(" --games {}", games.join(",")),
         };
         format!(
-            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {fighters} --npm {npm} --tokens {token_clients}{faults}{lying_disks}{overlap}{games}"
+            "chaos run --mode {mode} --seed {seed} --for {length}s --nodes {nodes} --fighters {players} --npm {official_clients} --tokens {token_clients}{faults}{lying_disks}{overlap}{games}"
         )
     }
 
@@ -122,7 +122,8 @@ impl RunConfig {
 /// Executes a run and writes its evidence, without checking it. Returns the nodes' data directory, which is deleted on
 /// drop.
 pub(crate) async fn run(config: &RunConfig) -> Result<TempDir, HarnessError> {
-    let workload = WorkloadMix { npm: official_client_count(config.workload), ..config.workload };
+    let workload =
+        WorkloadMix { official_clients: official_client_count(config.workload), ..config.workload };
     let config = &RunConfig { workload, games: installed_games(config)?, ..config.clone() };
     std::fs::create_dir_all(&config.evidence).context("create the evidence directory")?;
     let plan = config.plan();
@@ -189,7 +190,7 @@ fn write_header(config: &RunConfig, plan: &FaultPlan, spec: &ClusterSpec, histor
     let (seed, nodes, redis) = (config.seed, config.nodes, spec.redis);
     let seconds = config.length.as_secs_f64();
     let version = version_of(&spec.binary);
-    let (again, npm) = (config.rerun_command(), config.workload.npm);
+    let (again, official_clients) = (config.rerun_command(), config.workload.official_clients);
     let games = config.games.iter().map(|game| game.name().to_owned()).collect();
     history.write(|_| HistoryLine::Run {
         seed,
@@ -199,7 +200,7 @@ fn write_header(config: &RunConfig, plan: &FaultPlan, spec: &ClusterSpec, histor
         plan,
         redis,
         again,
-        npm,
+        official_clients,
         games,
     });
 }
@@ -227,11 +228,12 @@ async fn run_workload(
     cluster: &Arc<Cluster>,
 ) -> Result<(), HarnessError> {
     let history = &cluster.history;
-    let (world, stop) = WorkloadContext::new(cluster.clone(), config.seed);
+    let (context, stop) = WorkloadContext::new(cluster.clone(), config.seed);
     history.phase("healthy");
-    let npm = (config.workload.npm > 0).then(NpmClient::start).transpose()?;
-    let actors = workload::start(&world, config.workload, config.client_behaviour(), npm.as_ref());
-    let injecting = inject_faults(config, plan, &world);
+    let npm_client = (config.workload.official_clients > 0).then(NpmClient::start).transpose()?;
+    let actors =
+        workload::start(&context, config.workload, config.client_behaviour(), npm_client.as_ref());
+    let injecting = inject_faults(config, plan, &context);
     if let Some(planted) = config.planted.filter(|it| it.is_enabled) {
         tokio::select! {
             () = planted.until_detected(history) => return Ok(()),
@@ -246,21 +248,21 @@ async fn run_workload(
     if config.planted.is_some() {
         // A bug may keep an actor in a battle indefinitely.
         let _ = tokio::time::timeout(PLANTED_TIMEOUT, actors.join_all()).await;
-        return final_checks::run_short(&world).await;
+        return final_checks::run_short(&context).await;
     }
     actors.join_all().await;
-    if npm.is_some_and(|npm| !npm.has_served()) {
+    if npm_client.is_some_and(|npm_client| !npm_client.has_served()) {
         return Err(HarnessError::new(
             "play with the official client",
             "no socket connected, or Node.js exited",
         ));
     }
-    final_checks::run_full(&world).await
+    final_checks::run_full(&context).await
 }
 
 /// Returns how many players use the official client.
 fn official_client_count(workload: WorkloadMix) -> u32 {
-    let wanted = workload.npm.min(workload.fighters);
+    let wanted = workload.official_clients.min(workload.players);
     if wanted > 0 && !NpmClient::is_installed() {
         println!("  the official client is not installed (make setup): skipping it");
         return 0;
@@ -294,15 +296,15 @@ fn installed_games(config: &RunConfig) -> Result<Vec<Game>, HarnessError> {
 async fn inject_faults(
     config: &RunConfig,
     plan: &FaultPlan,
-    world: &WorkloadContext,
+    context: &WorkloadContext,
 ) -> Result<(), HarnessError> {
     let started_at = tokio::time::Instant::now();
     let mut rows = JoinSet::new();
     for row in plan.sequences() {
-        rows.spawn(inject_sequence(world.clone(), row, started_at));
+        rows.spawn(inject_sequence(context.clone(), row, started_at));
     }
     tokio::time::sleep_until(started_at + config.warm_up()).await;
-    world.history.phase("faults");
+    context.history.phase("faults");
     while let Some(row) = rows.join_next().await {
         row.context("inject faults")?;
     }
@@ -312,12 +314,12 @@ async fn inject_faults(
 
 /// Injects one group's sequence of faults.
 async fn inject_sequence(
-    world: WorkloadContext,
+    context: WorkloadContext,
     steps: Vec<(u32, PlannedFault)>,
     started_at: tokio::time::Instant,
 ) {
     let is_node_sequence = steps.iter().all(|(_, step)| step.kind.lane() != Lane::Redis);
-    let mut operator = Operator::new(&world).filter(|_| is_node_sequence);
+    let mut operator = Operator::new(&context).filter(|_| is_node_sequence);
     let last = steps.last().map(|(number, _)| *number);
     for (number, step) in steps {
         tokio::time::sleep_until(started_at + step.at).await;
@@ -327,7 +329,7 @@ async fn inject_sequence(
                 operator.change_game().await;
             }
         };
-        tokio::join!(inject_one(&world.cluster, number, &step, started_at), changing);
+        tokio::join!(inject_one(&context.cluster, number, &step, started_at), changing);
     }
 }
 

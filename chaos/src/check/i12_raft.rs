@@ -108,8 +108,8 @@ fn raft_progress(status: &RaftStatus) -> RaftProgress {
 /// Checks that each index has one term, and that terms do not decrease with the index.
 fn check_entry_terms(evidence: &Evidence, findings: &mut Findings) {
     let mut last = 0;
-    for (index, reports) in &evidence.ledger.merged {
-        let at = evidence.ledger.first_logged_at.get(index).copied();
+    for (index, reports) in &evidence.applied_log.merged {
+        let at = evidence.applied_log.first_logged_at.get(index).copied();
         let terms = reports.iter().map(|report| report.term);
         let (Some(low), Some(high)) = (terms.clone().min(), terms.max()) else { continue };
         if low != high || low < last {
@@ -181,9 +181,9 @@ mod tests {
         let late = [sample(1, 0, 1, 1, 1, 5), restart, sample(3, 0, 1, 1, 1, 4)];
         assert_eq!(count_violations(&late), 0, "a new process starts at its snapshot");
         let wiped = json!({"ev": "node", "t": 2, "node": 0, "life": "replaced", "id": 4});
-        let forgets = |life: &[Value]| {
+        let forgets = |lifecycle: &[Value]| {
             count_violations(
-                &[&[sample(1, 0, 1, 5, 1, 5)], life, &[sample(3, 0, 1, 4, 1, 4)]].concat(),
+                &[&[sample(1, 0, 1, 5, 1, 5)], lifecycle, &[sample(3, 0, 1, 4, 1, 4)]].concat(),
             )
         };
         assert_eq!(forgets(&[]), 1, "the node forgets a vote");

@@ -13,7 +13,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 
 use super::{ActorId, Call, HistoryLine, Nanos, OpId};
-use crate::broken::{ErrorContext as _, HarnessError};
+use crate::error::{ErrorContext as _, HarnessError};
 
 /// File name in the evidence directory.
 const FILE: &str = "history.jsonl";
@@ -109,7 +109,7 @@ mod tests {
             code: String::new(),
             out: Value::Null,
         });
-        let event = ServerEvent::Gone { dismissed: true, why: "said goodbye".into() };
+        let event = ServerEvent::Gone { by_server: true, reason: "said goodbye".into() };
         history.write(|t| HistoryLine::Received {
             t,
             actor: 3,

@@ -30,12 +30,13 @@ pub(crate) enum ServerEvent {
         room: String,
         opponent: String,
     },
-    /// A numbered battle message. `story` is a digest of the part that must be identical for all viewers.
+    /// A numbered battle message. `digest` covers the part that must be identical for all viewers.
     Battle {
         room: String,
         sequence: i64,
         kind: String,
-        story: String,
+        #[serde(rename = "story")]
+        digest: String,
         winner: Option<String>,
     },
     RoomClosed {
@@ -65,10 +66,12 @@ pub(crate) enum ServerEvent {
     Resumed {
         room: String,
     },
-    /// The connection ended. `dismissed` is true if the server disconnected it explicitly.
+    /// The connection ended. `by_server` is true if the server disconnected it explicitly.
     Gone {
-        dismissed: bool,
-        why: String,
+        #[serde(rename = "dismissed")]
+        by_server: bool,
+        #[serde(rename = "why")]
+        reason: String,
     },
 }
 
@@ -161,8 +164,8 @@ pub(crate) enum HistoryLine {
         #[serde(default)]
         again: String,
         /// Number of players that use the official client.
-        #[serde(default)]
-        npm: u32,
+        #[serde(default, rename = "npm")]
+        official_clients: u32,
         /// The games with scripted rules, in the order in which they are played.
         #[serde(default)]
         games: Vec<String>,
@@ -214,7 +217,7 @@ pub(crate) enum HistoryLine {
         t: Nanos,
         node: usize,
         #[serde(flatten)]
-        life: LifecycleEvent,
+        lifecycle: LifecycleEvent,
     },
     /// Sample of a node's Raft status.
     Sample {

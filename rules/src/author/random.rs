@@ -87,15 +87,15 @@ impl TestStats {
         self.calls += 1;
         self.total_time += battle.call_duration;
         self.longest = self.longest.max(battle.call_duration);
-        let broken = battle.table().last().broken.as_ref();
+        let broken = battle.local().last().broken.as_ref();
         self.has_hidden |=
             broken.is_some_and(|broken| broken.hidden.iter().any(|it| !it.is_empty()));
     }
 
     fn record_end(&mut self, battle: &CheckedBattle) {
         self.battles += 1;
-        self.coverage.add(&battle.table().record().steps);
-        let (winner, reason) = match (battle.leaver(), battle.table().end()) {
+        self.coverage.add(&battle.local().record().steps);
+        let (winner, reason) = match (battle.leaver(), battle.local().end()) {
             (Some(left), _) => (Some(1 - left), "left"),
             (None, Some(BattleResult { winner, reason })) => (*winner, &**reason),
             (None, None) => return,
@@ -192,7 +192,7 @@ fn battle(
     };
     stats.record_call(&battle);
     while !battle.is_over() {
-        let step = policy.step(battle.table())?;
+        let step = policy.step(battle.local())?;
         match battle.apply(step) {
             Ok(()) => {}
             Err(StepError::FailedBattle(failed)) => return Some(*failed),
@@ -209,7 +209,7 @@ fn battle(
     // Check the first battle, then exponentially fewer: with large rules the check takes seconds.
     let is_power_of_four =
         number > 1 && number.is_power_of_two() && number.trailing_zeros().is_multiple_of(2);
-    let record = battle.table().record();
+    let record = battle.local().record();
     if number == 0 || is_power_of_four {
         let mut record = record.clone();
         record.steps.truncate(ISOLATION_CHECK_STEPS);
@@ -270,7 +270,7 @@ fn report_failure(
     printer: &mut BattlePrinter<'_>,
 ) -> io::Result<TestResult> {
     let ShrunkFailure { failed: FailedBattle { mut record, problem }, fails_alone } = found;
-    let (paint, bundle) = (printer.palette, pool.bundle());
+    let (palette, bundle) = (printer.palette, pool.bundle());
     printer.problem(&problem, "", bundle)?;
     if !fails_alone {
         writeln!(
@@ -302,17 +302,17 @@ fn report_failure(
     match &written {
         Ok(()) => {
             let command = format!("serverv2 rules replay {}", shell_quote(&file.to_string_lossy()));
-            writeln!(printer.out, "  Step through it:       {}", paint.bold(&command))?;
+            writeln!(printer.out, "  Step through it:       {}", palette.bold(&command))?;
         }
         Err(error) => {
             let message = format!("cannot write {}: {error}", file.display());
-            writeln!(printer.out, "  {}", paint.error(&message))?;
+            writeln!(printer.out, "  {}", palette.error(&message))?;
         }
     }
     writeln!(
         printer.out,
         "  Repeat this test:      {}",
-        paint.bold(&format!("serverv2 rules test {dir} --seed {seed} --battles {}", number + 1))
+        palette.bold(&format!("serverv2 rules test {dir} --seed {seed} --battles {}", number + 1))
     )?;
     let TestStats { battles, steps, .. } = *stats;
     let file = written.is_ok().then_some(file);
@@ -355,7 +355,7 @@ fn print_summary(
     pool: &Arc<Pool>,
     stats: &TestStats,
     matchups: &Matchups,
-    paint: Palette,
+    palette: Palette,
     out: &mut dyn Write,
 ) -> io::Result<()> {
     let TestStats {
@@ -374,7 +374,7 @@ fn print_summary(
         pluralise(*battles, "battle"),
         pluralise(*steps, "step")
     );
-    writeln!(out, "{} {}\n", paint.success("✓"), paint.bold(&all))?;
+    writeln!(out, "{} {}\n", palette.success("✓"), palette.bold(&all))?;
     let ms = |time: Duration| {
         let ms = time.as_secs_f64() * 1_000.0;
         if ms < 10.0 { format!("{ms:.2} ms") } else { format!("{ms:.0} ms") }
@@ -382,7 +382,7 @@ fn print_summary(
     let mean = *total_time / u32::try_from(*calls).unwrap_or(u32::MAX).max(1);
     let speed = Duration::from_secs(1).as_nanos() / mean.as_nanos().max(1);
     let line = |out: &mut dyn Write, label: &str, text: &str| {
-        writeln!(out, "  {}{}", paint.dim(&format!("{label:<10}")), truncate(text, WIDTH - 12))
+        writeln!(out, "  {}{}", palette.dim(&format!("{label:<10}")), truncate(text, WIDTH - 12))
     };
     let percentage = |number: u64| {
         let percent = (100 * number + battles / 2) / (*battles).max(1);
@@ -414,7 +414,7 @@ fn print_summary(
     }
     let gaps = coverage.gaps(pool.info(), matchups);
     if !gaps.is_empty() {
-        writeln!(out, "\n  {}", paint.warning("This test left gaps in its coverage:"))?;
+        writeln!(out, "\n  {}", palette.warning("This test left gaps in its coverage:"))?;
     }
     for gap in gaps {
         writeln!(out, "    {}", truncate(&gap, WIDTH - 4))?;

@@ -57,9 +57,9 @@ fn print_heading(
     recorded: &BattleFile,
     printer: &mut BattlePrinter<'_>,
 ) -> io::Result<()> {
-    let (record, paint) = (&recorded.record, printer.palette);
+    let (record, palette) = (&recorded.record, printer.palette);
     let RulesVersion { id, version, digest, engine } = &record.rules;
-    let title = paint.bold(&format!("A battle of {id} {version}"));
+    let title = palette.bold(&format!("A battle of {id} {version}"));
     writeln!(printer.out, "{title} with {}\n", pluralise(record.steps.len() as u64, "step"))?;
     printer.players(record)?;
     let ours = RulesVersion::from(&**pool.bundle());
@@ -87,7 +87,7 @@ fn print_heading(
         writeln!(
             printer.out,
             "{}\n  {}\n",
-            paint.warning(&warning),
+            palette.warning(&warning),
             truncate(&comparison, WIDTH - 2)
         )?;
     }
@@ -109,14 +109,14 @@ fn print_all_steps(
     };
     let print_reply =
         |printer: &mut BattlePrinter<'_>, battle: &CheckedBattle, before: Option<&_>| {
-            let reply = battle.table().last();
+            let reply = battle.local().last();
             printer.messages(reply)?;
             printer.view_changes(before, &reply.views)
         };
     printer.step(0, None, false)?;
     print_reply(printer, &battle, None)?;
     for (index, step) in record.steps.iter().enumerate() {
-        let before = battle.table().last().views.clone();
+        let before = battle.local().last().views.clone();
         let taken = battle.apply(step.clone());
         printer.step(index + 1, Some(step), taken.is_err())?;
         match taken {
@@ -141,7 +141,7 @@ fn print_all_steps(
     if let Some(failed) = run_extra_checks(pool, record) {
         return report_failure(pool, failed, printer);
     }
-    printer.end(battle.table().end(), battle.leaver())?;
+    printer.end(battle.local().end(), battle.leaver())?;
     if let Some(fault) = &record.fault {
         let first = fault.lines().next().unwrap_or_default();
         writeln!(

@@ -66,6 +66,7 @@ pub(super) struct ScriptedBattle {
     end_reason: Option<String>,
     fault: Option<String>,
     next_sequence: u64,
+    /// Number of messages so far that each player did not receive.
     hidden_counts: [u64; 2],
     /// Input number and time of the last call that advanced the rules. Computing a view changes neither.
     last: (u32, u64),
@@ -116,6 +117,7 @@ impl ScriptedBattle {
         })
     }
 
+    /// Returns whether the rules use the built-in engine's message format (`wire: 'battle'`).
     fn has_battle_wire(&self) -> bool {
         self.pool.info().wire == "battle"
     }
@@ -199,8 +201,8 @@ impl Battle for ScriptedBattle {
             Ok(Some(offer)) => {
                 self.chosen[seat.index()] += 1;
                 if let Ok(choice) = RawValue::from_string(offer.to_string()) {
-                    let order = RulesCommand::Choose { seat: seat.index(), choice: &choice };
-                    self.play(&order, call, Some((seat, false)), sink);
+                    let command = RulesCommand::Choose { seat: seat.index(), choice: &choice };
+                    self.play(&command, call, Some((seat, false)), sink);
                 }
                 Verdict::Accepted
             }
@@ -225,8 +227,8 @@ impl Battle for ScriptedBattle {
         }
         for seat in Seat::BOTH {
             if self.clocks.is_turn_over(seat) && self.pending().any(|pending| pending == seat) {
-                let order = RulesCommand::Timeout { seat: seat.index() };
-                self.play(&order, call, Some((seat, true)), sink);
+                let command = RulesCommand::Timeout { seat: seat.index() };
+                self.play(&command, call, Some((seat, true)), sink);
             }
         }
         self.progress()

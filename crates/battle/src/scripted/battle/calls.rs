@@ -19,9 +19,10 @@ use super::{Lifecycle, ScriptedBattle};
 use crate::engine::{CallContext, Sink, reason_on_wire};
 use crate::message::{AnyEvent, Message, Recipients};
 
-/// CPU limit of one call on the node whose verdict is authoritative.
+/// CPU limit of one call on the battle's coordinator. Other nodes allow a multiple of it.
 const CALL_MAX: Duration = Duration::from_secs(1);
-/// Offset added to the draw number for each further call within one input, so that each call gets its own seed.
+/// A call's seed is derived from a number, `draw`. It is the input number, plus this offset for each earlier call
+/// within the same input.
 const NEXT_CALL: u32 = 1 << 16;
 
 /// Builds the context of a call: its seed, time and requested views.
@@ -44,7 +45,7 @@ impl ScriptedBattle {
     /// timeout caused it.
     pub(super) fn play(
         &mut self,
-        order: &RulesCommand<'_>,
+        command: &RulesCommand<'_>,
         call: CallContext,
         actor: Option<(Seat, bool)>,
         sink: &mut dyn Sink,
@@ -56,22 +57,23 @@ impl ScriptedBattle {
             last if last % NEXT_CALL == call.input => last + NEXT_CALL,
             _ => call.input,
         };
-        let now = self.started_at.1.0 + call.now.ms_since(self.started_at.0);
+        let (log_start, wall_start) = self.started_at;
+        let now = wall_start.0 + call.now.ms_since(log_start);
         self.last = (draw, now);
-        self.call_log.append(record::StepTime { draw, at: now }, order);
+        self.call_log.append(record::StepTime { draw, at: now }, command);
         let viewers: Vec<RulesViewer> = sink.viewers().into_iter().map(rules_viewer).collect();
         let per_message = self.pool.info().views == "message";
-        match self.call_rules(order, if per_message { &viewers } else { &[] }) {
+        match self.call_rules(command, if per_message { &viewers } else { &[] }) {
             Ok(reply) => {
                 self.apply_reply(
                     reply,
-                    matches!(order, RulesCommand::Start { .. }),
+                    matches!(command, RulesCommand::Start { .. }),
                     actor,
                     &viewers,
                     sink,
                 );
             }
-            Err(fault) => self.fail(&fault, order, call),
+            Err(fault) => self.fail(&fault, command, call),
         }
     }
 
@@ -84,18 +86,18 @@ impl ScriptedBattle {
 
     pub(super) fn call_rules(
         &self,
-        order: &RulesCommand<'_>,
+        command: &RulesCommand<'_>,
         views: &[RulesViewer],
     ) -> Result<RulesReply, RulesError> {
         let (draw, now) = self.last;
         let mut battle_handle = self.battle_handle.lock();
         battle_handle.set_time_limit(self.limit(views.len()));
-        battle_handle.execute(order, &call_context(&input_seed(&self.seed, draw), now, views))
+        battle_handle.execute(command, &call_context(&input_seed(&self.seed, draw), now, views))
     }
 
-    fn fail(&mut self, fault: &RulesError, order: &RulesCommand<'_>, call: CallContext) {
+    fn fail(&mut self, fault: &RulesError, command: &RulesCommand<'_>, call: CallContext) {
         let mut text = describe_error(fault, self.pool.bundle());
-        _ = match order {
+        _ = match command {
             RulesCommand::Start { .. } => write!(text, "\nwhen the battle started"),
             RulesCommand::Choose { seat, choice } => {
                 write!(text, "\nwhen player {seat} chose {choice} (input {})", call.input)
@@ -152,8 +154,8 @@ impl ScriptedBattle {
         // Leaving ends the battle, so it prompts no player.
         let prompts =
             self.outcome.is_none() && !self.has_battle_wire() && (is_start || actor.is_some());
-        let server_follows = end.is_some() || prompts;
-        if server_follows || !messages.is_empty() {
+        let has_server_message = end.is_some() || prompts;
+        if has_server_message || !messages.is_empty() {
             self.fetch_views(viewers);
         }
         if is_start && !self.has_battle_wire() {
@@ -162,7 +164,7 @@ impl ScriptedBattle {
         let per_message = self.pool.info().views == "message" && !is_start;
         let viewers = if per_message { viewers } else { &[] };
         let mut intermediate =
-            IntermediateViews::new(self.views.get_mut(), viewers, &messages, server_follows);
+            IntermediateViews::new(self.views.get_mut(), viewers, &messages, has_server_message);
         for (at, mut message) in messages.into_iter().enumerate() {
             intermediate.step(at, &mut message);
             let only = message.recipient().map(|seat| Seat::BOTH[seat]);
@@ -205,13 +207,13 @@ impl ScriptedBattle {
 
     /// Builds a message with the next sequence id.
     fn next_message(&mut self, only: Option<Seat>, kind: &str, data: Arc<str>) -> Message {
-        let audience = Recipients { only, unheard: self.hidden_counts };
+        let recipients = Recipients { only, hidden_counts: self.hidden_counts };
         let (sequence_id, event) =
             (self.next_sequence, AnyEvent::Scripted { kind: kind.into(), data });
         self.next_sequence += 1;
         if let Some(only) = only {
             self.hidden_counts[only.opponent().index()] += 1;
         }
-        Message { sequence_id, battle_id: self.battle_id, event, audience, end_reason: None }
+        Message { sequence_id, battle_id: self.battle_id, event, recipients, end_reason: None }
     }
 }
