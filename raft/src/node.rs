@@ -325,7 +325,7 @@ async fn build(
         receivers,
         requested: checkpoint,
     };
-    tokio::spawn(schedule.keep(stop.clone()));
+    tokio::spawn(schedule.run(stop.clone()));
     let changer =
         peers.clone().map(|peers| MembershipChanger { raft: raft.clone(), peers, own_address });
     let notices = Arc::<Notices>::default();
@@ -349,11 +349,11 @@ async fn build(
             tls: config.tls,
             disk,
             clock,
-            succession: failover,
-            leading: changer,
+            failover,
+            changer,
             notices,
             election_timer,
-            intake: SnapshotReceiver::default(),
+            snapshot_receiver: SnapshotReceiver::default(),
         };
         let server = Arc::new(server);
         tokio::spawn(server.run(listener, stop.clone()));

@@ -26,8 +26,8 @@ use crate::state::checks::TicketChecks;
 use crate::state::departures::Departures;
 use crate::state::kicks::Kicks;
 use crate::state::last_opponents::LastOpponents;
-use crate::state::lines::RuleSetQueues;
 use crate::state::private_rooms::PrivateRooms;
+use crate::state::rule_set_queues::RuleSetQueues;
 use crate::state::sockets::OlderSockets;
 use crate::state::spectators::Spectators;
 
@@ -119,25 +119,28 @@ impl PresenceState {
 /// The state added by feature level 5.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct MatchmakingState {
-    lines: RuleSetQueues,
+    by_rule_set: RuleSetQueues,
     terms: BTreeMap<RoomId, BattleTerms>,
-    met: LastOpponents,
+    last_opponents: LastOpponents,
     private_rooms: PrivateRooms,
 }
 
 impl MatchmakingState {
     fn from_machine(machine: &Machine) -> Self {
         Self {
-            lines: machine.queue.lines.clone(),
+            by_rule_set: machine.queue.by_rule_set.clone(),
             terms: machine.rooms.terms.clone(),
-            met: machine.met.clone(),
+            last_opponents: machine.last_opponents.clone(),
             private_rooms: machine.private_rooms.clone(),
         }
     }
 
     fn is_empty(&self) -> bool {
-        let Self { lines, terms, met, private_rooms } = self;
-        lines.is_empty() && terms.is_empty() && met.is_empty() && private_rooms.is_empty()
+        let Self { by_rule_set, terms, last_opponents, private_rooms } = self;
+        by_rule_set.is_empty()
+            && terms.is_empty()
+            && last_opponents.is_empty()
+            && private_rooms.is_empty()
     }
 }
 
@@ -235,9 +238,9 @@ impl Snapshot {
         };
         let SnapshotV1 { mut machine, records } = first;
         machine.sessions.older = older_sockets;
-        let MatchmakingState { lines, terms, met, private_rooms } = matchmaking;
-        (machine.queue.lines, machine.rooms.terms) = (lines, terms);
-        (machine.met, machine.private_rooms) = (met, private_rooms);
+        let MatchmakingState { by_rule_set, terms, last_opponents, private_rooms } = matchmaking;
+        (machine.queue.by_rule_set, machine.rooms.terms) = (by_rule_set, terms);
+        (machine.last_opponents, machine.private_rooms) = (last_opponents, private_rooms);
         let PresenceState { absences, spectators, kicks, departures } = presence;
         (machine.absences, machine.spectators, machine.kicks) = (absences, spectators, kicks);
         (machine.queue.checks, machine.departures) = (checks, departures);
@@ -248,7 +251,7 @@ impl Snapshot {
         machine.queue.reindex();
         machine.tokens.reindex();
         machine.codes.reindex();
-        machine.met.reindex();
+        machine.last_opponents.reindex();
         machine.private_rooms.reindex();
         machine.index_all_tickets();
         machine.rebuild_due();

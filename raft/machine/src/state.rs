@@ -28,13 +28,13 @@ pub(crate) mod due;
 mod erasures;
 pub(crate) mod kicks;
 pub(crate) mod last_opponents;
-pub(crate) mod lines;
 pub(crate) mod nodes;
 pub(crate) mod packs;
 pub(crate) mod private_rooms;
 pub(crate) mod queue;
 pub(crate) mod reports;
 pub(crate) mod rooms;
+pub(crate) mod rule_set_queues;
 pub(crate) mod seats;
 pub(crate) mod sessions;
 pub(crate) mod sockets;
@@ -75,11 +75,11 @@ pub struct Machine {
     pub(crate) tokens: Tokens,
     pub(crate) codes: Codes,
     /// Storage location of accounts, once decided; see `state/accounts.rs`.
-    pub(crate) records_coordinator: Option<RecordsLocation>,
+    pub(crate) records_location: Option<RecordsLocation>,
     pub(crate) reports: Reports,
     /// Last opponents and private rooms. Both exist from feature level 5 on and are serialized separately in snapshots.
     #[serde(skip)]
-    pub(crate) met: LastOpponents,
+    pub(crate) last_opponents: LastOpponents,
     #[serde(skip)]
     pub(crate) private_rooms: PrivateRooms,
     /// Absent sessions, spectators, kicks and departures. All exist from feature level 8 on and are serialized separately
@@ -152,9 +152,9 @@ impl Machine {
             rooms: Rooms::default(),
             tokens: Tokens::default(),
             codes: Codes::default(),
-            records_coordinator: None,
+            records_location: None,
             reports: Reports::default(),
-            met: LastOpponents::default(),
+            last_opponents: LastOpponents::default(),
             private_rooms: PrivateRooms::default(),
             absences: Absences::default(),
             spectators: Spectators::default(),
@@ -166,7 +166,7 @@ impl Machine {
 
     /// Returns the time of the next scheduled action, at which the leader proposes a [`Tick`](crate::Tick).
     pub fn next_deadline(&self) -> Option<LogTime> {
-        let search = self.queue.lines.next_search(self.now);
+        let search = self.queue.by_rule_set.next_search(self.now);
         self.due.first().into_iter().chain(search).min()
     }
 

@@ -366,7 +366,7 @@ impl Machine {
         &'a self,
         (session, ticket): (&'a SessionKey, &'a Ticket),
     ) -> TicketView<'a> {
-        let entry = self.queue.lines.get(session);
+        let entry = self.queue.by_rule_set.get(session);
         TicketView {
             session,
             position: ticket.position,

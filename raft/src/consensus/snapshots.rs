@@ -84,7 +84,7 @@ pub(crate) struct SnapshotScheduler {
 
 impl SnapshotScheduler {
     /// Triggers snapshots until the node stops.
-    pub(crate) async fn keep(self, mut stop: watch::Receiver<Option<StopReason>>) {
+    pub(crate) async fn run(self, mut stop: watch::Receiver<Option<StopReason>>) {
         let mut metrics = self.raft.metrics();
         // Index of the newest snapshot at the time of the last trigger.
         let mut requested_at = None;

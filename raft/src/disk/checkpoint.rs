@@ -9,6 +9,9 @@
 //!           for a removed record: a length of 2^32 - 1, and no value
 //! ```
 //!
+//! The *base* is the table of records on disk, and its *position* is the Raft log index that it reflects. Each base
+//! received from another node or a backup is a new *generation*.
+//!
 //! The changes advance the base records from the previous checkpoint to this one. They are normally in the base by the
 //! time the file is used; after a crash in between, startup applies them again. A snapshot from another node has no
 //! changes, because its records are transferred with it.

@@ -72,9 +72,9 @@ fn ack_ages(node: &RaftNode) -> Option<BTreeMap<u64, Option<Duration>>> {
 /// server layer is notified by the effect and reconnects its clients.
 pub(crate) async fn rejoin_when_marked_dead(node: Weak<RaftNode>, config: NodeConfig) {
     loop {
-        let Some(alive) = node.upgrade() else { return };
-        let marked_dead = alive.marked_dead.clone();
-        drop(alive);
+        let Some(strong) = node.upgrade() else { return };
+        let marked_dead = strong.marked_dead.clone();
+        drop(strong);
         marked_dead.notified().await;
         let Some(node) = node.upgrade() else { return };
         if node.leaving.load(Ordering::Acquire) {

@@ -57,11 +57,11 @@ pub(crate) struct PeerServer {
     pub(crate) tls: Option<Arc<dyn PeerEncryption>>,
     pub(crate) disk: Disk,
     pub(crate) clock: Arc<LogClock>,
-    pub(crate) succession: Failover,
-    pub(crate) leading: MembershipChanger,
+    pub(crate) failover: Failover,
+    pub(crate) changer: MembershipChanger,
     pub(crate) notices: Arc<Notices>,
     pub(crate) election_timer: Arc<LeaderContacts>,
-    pub(crate) intake: SnapshotReceiver,
+    pub(crate) snapshot_receiver: SnapshotReceiver,
 }
 
 /// Time of the last frame received on a connection.
@@ -162,7 +162,7 @@ impl PeerServer {
             }
         }
         if appends {
-            self.succession.connection_lost(peer).await;
+            self.failover.connection_lost(peer).await;
         }
     }
 
@@ -225,7 +225,7 @@ impl PeerServer {
                 Ok(PeerRequest::Snapshot { vote, meta, head }) => {
                     tracing::info!(peer, "receiving a snapshot");
                     let (to, what) = ((&self.raft, &self.disk), (vote, meta, head));
-                    let receiving = self.intake.receive(&mut reader, to, what);
+                    let receiving = self.snapshot_receiver.receive(&mut reader, to, what);
                     with_keep_alive(&mut writer, sends_keep_alives, receiving).await?
                 }
                 Ok(request) => {
@@ -297,12 +297,12 @@ impl PeerServer {
                 Err(error) => failed(&error),
             },
             PeerRequest::Members => {
-                let MembershipChanger { raft, peers, .. } = &self.leading;
+                let MembershipChanger { raft, peers, .. } = &self.changer;
                 PeerResponse::Members(status::members(raft, &peers.own.replica, peers.own.node))
             }
             PeerRequest::Change { change, timeout_ms } => {
                 let timeout = Duration::from_millis(timeout_ms).min(CHANGE_TIMEOUT_MAX);
-                PeerResponse::Change(self.leading.change(change, timeout).await)
+                PeerResponse::Change(self.changer.change(change, timeout).await)
             }
             PeerRequest::Notice(notice) => self.notices.handle(peer, &notice),
             PeerRequest::Snapshot { .. } | PeerRequest::Introduce(_) => {

@@ -323,5 +323,10 @@ fn checksum_counts_each_record_once_for_any_key_distribution() {
 fn open_shared(dir: &DataDir) -> Arc<RecordsState> {
     let db = Database::open(&dir.records_path(), DatabaseKind::Records).unwrap();
     let meta = db.table(keys::META).unwrap();
-    Arc::new(RecordsState { db, meta, filling: AtomicBool::new(false) })
+    Arc::new(RecordsState {
+        db: RwLock::new((db, meta)),
+        write_lock: Mutex::default(),
+        failed: OnceLock::new(),
+        filling: AtomicBool::new(false),
+    })
 }

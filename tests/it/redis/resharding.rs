@@ -8,7 +8,7 @@ use std::time::Duration;
 use redis::{Cmd, cmd};
 use tokio::time::{Instant, sleep};
 
-use super::connection::wait_for_status as until_it_is;
+use super::connection::wait_for_status;
 use super::snapshot::wait_for_mirror;
 use crate::harness::process::Options;
 use crate::harness::redis::{Redis, RedisCluster};
@@ -93,7 +93,7 @@ async fn half_migrated_slot_does_not_mark_redis_unreachable() {
     waiting.join().await;
     let started = Instant::now();
     while started.elapsed() < Duration::from_secs(3) {
-        until_it_is(&server, "healthy").await;
+        wait_for_status(&server, "healthy").await;
         sleep(Duration::from_millis(20)).await;
     }
     assert_no_outage(&server).await;
@@ -134,18 +134,18 @@ async fn mirror_is_complete_after_slots_move_to_new_server() {
     cluster.grow().await;
 
     let cluster = Arc::new(cluster);
-    let moves = cluster.clone();
+    let shared = cluster.clone();
     let moving = tokio::task::spawn_blocking(move || {
-        let to = &moves.masters[3];
+        let to = &shared.masters[3];
         let mut count = 0;
-        for from in &moves.masters[..3] {
+        for from in &shared.masters[..3] {
             let keys: Vec<String> = from.query(cmd("KEYS").arg("*"));
             let slots: BTreeSet<u64> = keys.iter().map(|key| slot_of(from, key)).collect();
             for slot in slots {
                 let moving = SlotMigration { slot, from, to };
                 moving.start();
                 std::thread::sleep(Duration::from_millis(30));
-                moving.finish(&moves);
+                moving.finish(&shared);
                 count += 1;
             }
         }
@@ -165,5 +165,5 @@ async fn mirror_is_complete_after_slots_move_to_new_server() {
     let seen = wait_for_mirror(&*cluster, &[&players[0]], &[(&duel, "active")]).await;
     assert_eq!(seen.connections.len(), players.len() + 2);
     assert_no_outage(&server).await;
-    until_it_is(&server, "healthy").await;
+    wait_for_status(&server, "healthy").await;
 }

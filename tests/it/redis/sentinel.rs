@@ -2,7 +2,7 @@
 
 use redis::cmd;
 
-use super::connection::wait_for_status as until_it_is;
+use super::connection::wait_for_status;
 use super::failover::{follow, mirrored, subscribers};
 use super::snapshot::wait_for_mirror;
 use crate::harness::process::Options;
@@ -38,7 +38,7 @@ async fn writes_and_subscription_follow_sentinel_failover() {
     eventually("another primary", role, |role| role.contains("role:master")).await;
     wait_for_mirror(&other, &[], &[(&duel, "ended")]).await;
     subscribers(&other).await;
-    until_it_is(&server, "healthy").await;
+    wait_for_status(&server, "healthy").await;
 }
 
 #[tokio::test]
@@ -56,7 +56,7 @@ async fn stale_primary_is_abandoned_when_sentinels_name_another() {
     let () = sentinels.query(0, &command).expect("the Sentinel accepts the new primary");
     mirrored(&other).await;
     subscribers(&other).await;
-    until_it_is(&server, "healthy").await;
+    wait_for_status(&server, "healthy").await;
 }
 
 #[tokio::test]
@@ -70,12 +70,12 @@ async fn sentinels_can_have_their_own_password() {
     let named = || options().env("REDIS_SENTINEL_PASSWORD", SENTINELS_PASSWORD);
     let server = named().env("REDIS_SENTINEL_MASTER", NAME).start().await;
     mirrored(&redis).await;
-    until_it_is(&server, "healthy").await;
+    wait_for_status(&server, "healthy").await;
     assert!(!server.has_logged(PASSWORD) && !server.has_logged(SENTINELS_PASSWORD));
 
     let server = named().env("REDIS_SENTINEL_MASTER", "nobody").start().await;
     server.wait_for_log("REDIS_SENTINEL_MASTER").await;
-    until_it_is(&server, "degraded").await;
+    wait_for_status(&server, "degraded").await;
 }
 
 #[tokio::test]
@@ -85,5 +85,5 @@ async fn connecting_to_sentinel_as_redis_logs_advice() {
     let url = format!("redis://{}", sentinels.hosts());
     let server = Options::default().env("REDIS_URL", &url).start().await;
     server.wait_for_log("set REDIS_SENTINEL_MASTER").await;
-    until_it_is(&server, "degraded").await;
+    wait_for_status(&server, "degraded").await;
 }

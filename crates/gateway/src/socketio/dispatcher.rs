@@ -51,7 +51,7 @@ const NO_SOCKETS: SeatSockets = [None, None];
 
 fn single_seat(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> SeatSockets {
     let mut sockets = NO_SOCKETS;
-    sockets[seat.index()] = Some(Watcher { audience: socket, returned });
+    sockets[seat.index()] = Some(Watcher { subscriber: socket, returned });
     sockets
 }
 

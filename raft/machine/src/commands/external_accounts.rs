@@ -35,13 +35,13 @@ impl CommandHandler for SetRecords {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let is_internal = self.coordinator == RecordsLocation::Cluster;
-        match machine.records_coordinator {
+        match machine.records_location {
             Some(decided) if decided == self.coordinator => {}
             Some(_) => return Err(Rejection::RecordsElsewhere),
             None if !is_internal && ctx.records.player_count() > 0 => {
                 return Err(Rejection::RecordsElsewhere);
             }
-            None => machine.records_coordinator = Some(self.coordinator),
+            None => machine.records_location = Some(self.coordinator),
         }
         Ok(Done)
     }

@@ -1,5 +1,5 @@
 //! Commands to join and leave the matchmaking queue, and to block players. Pairing is in [`crate::state::queue`] and
-//! [`crate::state::lines`].
+//! [`crate::state::rule_set_queues`].
 
 use std::fmt;
 use std::sync::Arc;

@@ -35,12 +35,12 @@ impl fmt::Display for RecordsLocation {
 impl Machine {
     /// Returns the storage location of accounts, once it is decided.
     pub fn records_location(&self) -> Option<RecordsLocation> {
-        self.records_coordinator
+        self.records_location
     }
 
     /// Returns whether an external database stores the accounts, and with them the reports and statistics.
     pub fn uses_external_database(&self) -> bool {
-        matches!(self.records_coordinator, Some(RecordsLocation::Database(_)))
+        matches!(self.records_location, Some(RecordsLocation::Database(_)))
     }
 
     /// Returns the display name of a session's player, or a name derived from their id if the account cannot be read

@@ -145,7 +145,7 @@ impl Machine {
             return self.end_private_battle(ctx, &code, id, outcome);
         }
         let players = self.rooms.get(id)?.setup.players.each_ref().map(|seat| seat.player);
-        self.met.record(players, ctx.now);
+        self.last_opponents.record(players, ctx.now);
         if let (Some(outcome), Some(system)) = (outcome, rating) {
             let (at, has_external_database) = (ctx.wall, self.uses_external_database());
             let ended = EndedBattle {

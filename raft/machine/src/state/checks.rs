@@ -89,7 +89,7 @@ impl Machine {
         if let Some(choice) = self.queue.checks.choices.get(session) {
             return choice.clone();
         }
-        match self.queue.lines.get(session).map(|entry| &entry.config.rule_set) {
+        match self.queue.by_rule_set.get(session).map(|entry| &entry.config.rule_set) {
             Some(id) if *id != QueueConfig::casual().rule_set => RuleSetChoice::Named(id.clone()),
             _ => RuleSetChoice::Legacy,
         }

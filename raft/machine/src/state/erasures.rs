@@ -28,7 +28,7 @@ impl Machine {
         self.kicks.forget(player);
         self.departures.forget(player);
         guests::set_protected(ctx.records, player, false);
-        self.met.forget(player);
+        self.last_opponents.forget(player);
         self.private_rooms.forget(player);
         self.windows.forget(player);
         self.keys.forget(player);
@@ -49,7 +49,7 @@ impl Machine {
         }
         players.extend(self.kicks.players());
         players.extend(self.departures.players());
-        players.extend(self.met.players());
+        players.extend(self.last_opponents.players());
         players.extend(self.keys.players());
         players
     }

@@ -5,7 +5,7 @@
 //! suspended nor held (`state/checks.rs`). Pairing runs after every proposal, so pairable tickets have their own index.
 //! This avoids scanning up to 100,000 tickets: pairing skips at most one player's tickets before it finds the second.
 //!
-//! From feature level 5 on, there is one queue per rule set instead; see `state/lines.rs`.
+//! From feature level 5 on, there is one queue per rule set instead; see `state/rule_set_queues.rs`.
 //!
 //! The ticket of a session that may reconnect is suspended, and keeps its position (`state/absences.rs`). Reconnecting
 //! resumes it. Below feature level 8, only the loss of a node suspends a ticket, and the session must join again.
@@ -19,8 +19,8 @@ use serde::{Deserialize, Serialize};
 use super::checks::TicketChecks;
 use super::dedup::ScopedKey;
 use super::due::Due;
-use super::lines::RuleSetQueues;
 use super::rooms::RoomSide;
+use super::rule_set_queues::RuleSetQueues;
 use super::{ApplyContext, Machine};
 use crate::clock::{LogTime, WallTime};
 use crate::effect::Effect;
@@ -46,7 +46,7 @@ pub(crate) struct Queue {
     pairable: BTreeMap<u64, SessionKey>,
     /// Replaces `pairable` from feature level 5 on. Serialized separately in snapshots.
     #[serde(skip)]
-    pub(crate) lines: RuleSetQueues,
+    pub(crate) by_rule_set: RuleSetQueues,
     /// Validation state, from feature level 7 on. Serialized separately in snapshots.
     #[serde(skip)]
     pub(crate) checks: TicketChecks,
@@ -116,7 +116,7 @@ impl Queue {
         self.suspended -= usize::from(ticket.suspended.is_some());
         self.order.remove(&ticket.position);
         self.pairable.remove(&ticket.position);
-        self.lines.remove(session);
+        self.by_rule_set.remove(session);
         self.checks.remove(session, ticket.position);
         Some(ticket)
     }
@@ -236,13 +236,14 @@ impl Machine {
     /// Suspends a ticket below feature level 8. This discards its validation, because only a new join can resume it.
     fn suspend_until_next_join(&mut self, drop_at: LogTime, session: &SessionKey) {
         self.remove_join_key(session);
-        let entry = self.queue.lines.get(session).map(|entry| (entry.config.clone(), entry.rating));
+        let entry =
+            self.queue.by_rule_set.get(session).map(|entry| (entry.config.clone(), entry.rating));
         if let Some(ticket) = self.take_ticket(session) {
             let drop_at = ticket.suspended.unwrap_or(drop_at);
             self.due.add(drop_at, Due::TicketDrop(session.clone()));
             self.queue.put(session, Ticket { suspended: Some(drop_at), ..ticket });
             if let Some((config, rating)) = entry {
-                self.queue.lines.put(session, config, rating);
+                self.queue.by_rule_set.put(session, config, rating);
             }
         }
     }
@@ -281,7 +282,7 @@ impl Machine {
 
     /// Adds a session's ticket to a rule set's queue.
     pub(crate) fn enqueue(&mut self, session: &SessionKey, config: QueueConfig, rating: u32) {
-        self.queue.lines.put(session, config, rating);
+        self.queue.by_rule_set.put(session, config, rating);
         self.refresh_ticket(session);
     }
 

@@ -88,9 +88,9 @@ impl Machine {
         session: &SessionKey,
     ) -> Option<WaitStatus<'_>> {
         let ticket = self.queue.get(session)?;
-        let entry = self.queue.lines.get(session)?;
+        let entry = self.queue.by_rule_set.get(session)?;
         let line = &entry.config;
-        let waiting = self.queue.lines.candidates(&line.rule_set);
+        let waiting = self.queue.by_rule_set.candidates(&line.rule_set);
         let is_pairable = waiting.is_some_and(|waiting| waiting.contains(ticket.position));
         let waited_ms = self.now.ms_since(ticket.at);
         let accepted_difference = match line.pairing {
@@ -141,8 +141,9 @@ impl Machine {
             SearchResult::RetryAt(until) => until,
             SearchResult::NoOpponent => return WaitReason::NoEligibleOpponent,
         };
-        let entry = self.queue.lines.get(session);
-        let waiting = entry.and_then(|entry| self.queue.lines.candidates(&entry.config.rule_set));
+        let entry = self.queue.by_rule_set.get(session);
+        let waiting =
+            entry.and_then(|entry| self.queue.by_rule_set.candidates(&entry.config.rule_set));
         let Some(waiting) = waiting else { return WaitReason::Alone };
         let eligibility =
             |one: &Candidate, other: &Candidate| self.eligibility(records, waiting, one, other);

@@ -109,7 +109,7 @@ impl Dispatcher {
             let local = self.sessions.current(&session)?;
             self.sessions.seated(&local, room, seat);
             local.record_match();
-            Some(Watcher { audience: local, returned: false })
+            Some(Watcher { subscriber: local, returned: false })
         })
     }
 

@@ -45,7 +45,7 @@ pub(crate) struct Plain {
 /// An error of the email routes. Some have a code, others only a message.
 #[derive(ToSchema)]
 #[serde(untagged)]
-#[expect(dead_code, reason = "describes `Refusal`")]
+#[expect(dead_code, reason = "describes `EmailRouteError`")]
 pub(super) enum EmailRefusal {
     Coded(ErrorBody<'static>),
     Plain(Plain),

@@ -6,7 +6,8 @@ use crate::records::{Database, RecordsError};
 /// Maximum number of rows that one statement updates or deletes.
 const BATCH_ROWS: i64 = 500;
 
-/// Closes rows that have been open for longer than `open_ms`.
+/// Marks battles as abandoned if they have no end `open_ms` after their start. Skips the ids in `unwritten`, whose
+/// reports the cluster has yet to write.
 pub(super) async fn close_abandoned(
     database: &Database,
     open_ms: u64,

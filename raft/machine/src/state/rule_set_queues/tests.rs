@@ -35,8 +35,8 @@ fn add_ticket(machine: &mut Machine, name: &str, position: u64, search_at: Optio
     };
     machine.queue.put(&session, ticket);
     let config = QueueConfig { rule_set: name.parse().unwrap(), ..QueueConfig::casual() };
-    machine.queue.lines.put(&session, config, RATING_START);
-    machine.queue.lines.entries.get_mut(&session).unwrap().search_at = search_at;
+    machine.queue.by_rule_set.put(&session, config, RATING_START);
+    machine.queue.by_rule_set.entries.get_mut(&session).unwrap().search_at = search_at;
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn duplicate_ticket_positions_do_not_cause_endless_search() {
             add_ticket(&mut machine, name, 1, search_at);
         }
         let (mut restored, _) = Snapshot::without_records(&machine).restore();
-        assert!(restored.queue.lines.is_due(now));
+        assert!(restored.queue.by_rule_set.is_due(now));
         let mut ctx = ApplyContext {
             records: &mut MemoryRecords::default(),
             request: RequestId { node: NodeId(1), incarnation: Incarnation(1), sequence: 1 },
@@ -64,6 +64,6 @@ fn duplicate_ticket_positions_do_not_cause_endless_search() {
             effects: Vec::new(),
         };
         restored.pair_by_rule_set(&mut ctx);
-        assert!(!restored.queue.lines.is_due(now) && ctx.effects.is_empty());
+        assert!(!restored.queue.by_rule_set.is_due(now) && ctx.effects.is_empty());
     }
 }

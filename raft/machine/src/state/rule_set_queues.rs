@@ -67,7 +67,7 @@ impl RuleSetQueues {
         self.entries.remove(session);
     }
 
-    /// Makes a ticket available for pairing. `news` is the time for a new search if the ticket has just become
+    /// Makes a ticket available for pairing. `search_at` is the time for a new search if the ticket has just become
     /// available; `None` keeps its scheduled search.
     fn admit(
         &mut self,
@@ -134,13 +134,13 @@ impl Machine {
         self.clear_legacy_index();
         let tickets: Vec<SessionKey> = self.queue.iter().map(|(key, _)| key.clone()).collect();
         for session in tickets {
-            self.queue.lines.put(&session, QueueConfig::casual(), RATING_START);
+            self.queue.by_rule_set.put(&session, QueueConfig::casual(), RATING_START);
             self.refresh_ticket(&session);
         }
     }
 
     /// Updates whether a ticket can be paired: it must be free and below its queue's limit on concurrent battles. If
-    /// `news` is set, a ticket that becomes pairable searches immediately.
+    /// `search_now` is set, a ticket that becomes pairable searches immediately.
     pub(super) fn refresh_pairable(
         &mut self,
         session: &SessionKey,
@@ -150,14 +150,14 @@ impl Machine {
         let Some(Ticket { position, at, .. }) = self.queue.get(session) else { return };
         let (position, since) = (*position, *at);
         let max_battles =
-            self.queue.lines.get(session).map_or(0, |entry| entry.config.battles_at_once);
+            self.queue.by_rule_set.get(session).map_or(0, |entry| entry.config.battles_at_once);
         let is_busy = || {
             let battles = self.rooms.live_of_player(session.player).take(max_battles as usize);
             max_battles > 0 && battles.count() >= max_battles as usize
         };
         if is_free && !is_busy() {
             let search_now = search_now.then_some(self.now);
-            self.queue.lines.admit(session, position, since, search_now);
+            self.queue.by_rule_set.admit(session, position, since, search_now);
         } else {
             self.exclude_from_pairing(session, position);
         }
@@ -166,7 +166,7 @@ impl Machine {
     /// Excludes a ticket from pairing. If only two players remain, searches again, because their rematch may have been
     /// delayed in favour of other opponents.
     pub(super) fn exclude_from_pairing(&mut self, session: &SessionKey, position: u64) {
-        if let Some(remaining) = self.queue.lines.exclude(session, position) {
+        if let Some(remaining) = self.queue.by_rule_set.exclude(session, position) {
             self.search_again(remaining);
         }
     }
@@ -176,11 +176,11 @@ impl Machine {
     pub(super) fn renew_tickets_of(&mut self, records: &dyn Records, player: PlayerId) {
         let tickets = self.positions_of(player);
         for (session, position) in &tickets {
-            let Some(entry) = self.queue.lines.get(session) else { continue };
+            let Some(entry) = self.queue.by_rule_set.get(session) else { continue };
             let (config, rating) =
                 (entry.config.clone(), self.rating_in(records, player, &entry.config));
             self.exclude_from_pairing(session, *position);
-            self.queue.lines.put(session, config, rating);
+            self.queue.by_rule_set.put(session, config, rating);
         }
         self.refresh_tickets_of(player);
     }
@@ -194,11 +194,11 @@ impl Machine {
     pub(crate) fn search_again(&mut self, player: PlayerId) {
         let now = self.now;
         for (session, position) in self.positions_of(player) {
-            let entry = self.queue.lines.get(&session);
+            let entry = self.queue.by_rule_set.get(&session);
             let waiting =
-                entry.and_then(|entry| self.queue.lines.candidates(&entry.config.rule_set));
+                entry.and_then(|entry| self.queue.by_rule_set.candidates(&entry.config.rule_set));
             if waiting.is_some_and(|waiting| waiting.contains(position)) {
-                self.queue.lines.schedule_search(&session, position, Some(now));
+                self.queue.by_rule_set.schedule_search(&session, position, Some(now));
             }
         }
     }
@@ -206,9 +206,9 @@ impl Machine {
     /// Runs the searches that are due and creates rooms, until none is due or the room limit is reached.
     pub(super) fn pair_by_rule_set(&mut self, ctx: &mut ApplyContext<'_>) {
         while self.rooms.len() < ROOMS_MAX
-            && self.queue.lines.is_due(ctx.now)
+            && self.queue.by_rule_set.is_due(ctx.now)
             && let Some(pack) = self.playable_pack(ctx.records).cloned()
-            && let Some(position) = self.queue.lines.take_due()
+            && let Some(position) = self.queue.by_rule_set.take_due()
         {
             let Some(session) = self.queue.at_position(position).cloned() else { continue };
             let found = self.find_opponent(ctx.records, &session, position);
@@ -223,7 +223,7 @@ impl Machine {
                 SearchResult::Opponent(_) | SearchResult::NoOpponent => None,
             };
             // Never reschedule for the current time, even if log time has saturated; that would loop forever.
-            self.queue.lines.schedule_search(
+            self.queue.by_rule_set.schedule_search(
                 &session,
                 position,
                 retry_at.filter(|at| *at > ctx.now),
@@ -242,7 +242,7 @@ impl Machine {
     ) {
         let position = |session: &SessionKey| self.queue.get(session).map(|ticket| ticket.position);
         let keys = if position(&one) <= position(&other) { [one, other] } else { [other, one] };
-        let config = self.queue.lines.get(&keys[0]).map(|entry| entry.config.clone());
+        let config = self.queue.by_rule_set.get(&keys[0]).map(|entry| entry.config.clone());
         let config = config.unwrap_or_else(QueueConfig::casual);
         let terms =
             BattleTerms { rule_set: config.rule_set, rating: config.rating, private_room: None };
@@ -264,8 +264,10 @@ impl Machine {
         session: &SessionKey,
         position: u64,
     ) -> SearchResult {
-        let Some(entry) = self.queue.lines.get(session) else { return SearchResult::NoOpponent };
-        let Some(waiting) = self.queue.lines.candidates(&entry.config.rule_set) else {
+        let Some(entry) = self.queue.by_rule_set.get(session) else {
+            return SearchResult::NoOpponent;
+        };
+        let Some(waiting) = self.queue.by_rule_set.candidates(&entry.config.rule_set) else {
             return SearchResult::NoOpponent;
         };
         waiting.find_opponent(position, entry.config.pairing, self.now, |one, other| {
@@ -286,7 +288,7 @@ impl Machine {
             return Eligibility::Never;
         }
         let rematch_at = one.since.max(other.since).plus_ms(REMATCH_MS);
-        let allowed_at = self.met.until(a, b).map(|until| until.min(rematch_at));
+        let allowed_at = self.last_opponents.until(a, b).map(|until| until.min(rematch_at));
         match allowed_at.filter(|allowed_at| *allowed_at > self.now && waiting.players().len() > 2)
         {
             Some(allowed_at) => Eligibility::From(allowed_at),
