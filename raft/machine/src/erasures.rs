@@ -87,6 +87,8 @@ impl PendingErasure {
 pub enum MentionKind {
     /// An account names its owner.
     Account,
+    /// The marks of protected guests.
+    Protection,
     /// A rating names its owner.
     Rating,
     /// A block names both players.
@@ -182,6 +184,7 @@ impl<'a> ErasuresView<'a> {
     pub fn mentions(self, kind: MentionKind, after: Option<Vec<u8>>, limit: usize) -> Vec<Mention> {
         let keys = match kind {
             MentionKind::Account => KeyKind::PLAYER,
+            MentionKind::Protection => KeyKind::PROTECTED_GUEST,
             MentionKind::Rating => KeyKind::RATING,
             MentionKind::Block => KeyKind::BLOCK,
             MentionKind::Game => KeyKind::RATED_GAME,
@@ -189,7 +192,9 @@ impl<'a> ErasuresView<'a> {
         };
         let mention = |(key, value): KeyValue| {
             let players = match kind {
-                MentionKind::Account | MentionKind::Rating => Vec::from_iter(player_in(&key, 0)),
+                MentionKind::Account | MentionKind::Protection | MentionKind::Rating => {
+                    Vec::from_iter(player_in(&key, 0))
+                }
                 MentionKind::Block => (0..2).filter_map(|at| player_in(&key, at)).collect(),
                 MentionKind::Game => vec![ratings::read_game(self.0, &value).opponent],
                 MentionKind::Report => self.0.decode_row::<ReportRow>(&value).players.to_vec(),

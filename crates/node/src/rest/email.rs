@@ -211,14 +211,15 @@ pub(super) async fn bind(
     request: Request,
 ) -> Result<Response, EmailRouteError> {
     let (parts, body) = read_body(&app, request, &["playerId", "email", "code"]).await?;
-    let player = guard::smart(&app, &parts.headers, &parts.uri, &body).await?;
+    let (player, authenticated) =
+        guard::smart_with_proof(&app, &parts.headers, &parts.uri, &body).await?;
     let email = fields::email(&body)?;
     let code = fields::code(&body)?;
     fields::player_id(&body)?;
     let auth = &app.settings.auth;
     let binding = EmailBinding {
         player: player.id,
-        authenticated: guard::needs_token(&app, &player),
+        authenticated,
         code: SubmittedCode { email, purpose: Purpose::Bind, code: code.to_owned() },
         lifetimes: auth.lifetimes(),
     };

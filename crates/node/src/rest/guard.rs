@@ -40,12 +40,27 @@ pub(super) async fn smart(
     uri: &Uri,
     body: &BodyFields,
 ) -> Result<Player, ApiError> {
+    Ok(smart_with_proof(app, headers, uri, body).await?.0)
+}
+
+/// Like [`smart`], and also returns whether the caller's token was checked.
+pub(super) async fn smart_with_proof(
+    app: &App,
+    headers: &HeaderMap,
+    uri: &Uri,
+    body: &BodyFields,
+) -> Result<(Player, bool), ApiError> {
     let player = player(app, &requested_player_id(uri, body)?).await?;
-    if needs_token(app, &player) {
+    if !needs_token(app, &player) {
+        // The guest may have been claimed through another node, and a database would not notice that.
+        app.cluster.read_linearizable(|_, _| ()).await.map_err(|_| ApiError::unavailable())?;
+    }
+    let needs_token = needs_token(app, &player);
+    if needs_token {
         check_token_owner(app, headers, &player).await?;
     }
     check_limit_and_ban(app, player.id)?;
-    Ok(player)
+    Ok((player, needs_token))
 }
 
 /// Like [`owner`], but rejects a banned player and counts the request.

@@ -68,6 +68,10 @@ impl CommandHandler for ClaimGuest {
         if player.is_registered() || guests::is_protected(ctx.records, player.id) {
             return Err(Rejection::TokenRequired);
         }
+        // Someone else may have logged in by binding an email address and unbinding it again.
+        for login in machine.tokens.logins_of(player.id).collect::<Vec<_>>() {
+            machine.revoke(ctx, login.pair.access, login.end)?;
+        }
         ProtectGuest { player: player.id }.apply(machine, ctx)?;
         Ok(machine.issue(ctx, player, self.lifetimes))
     }

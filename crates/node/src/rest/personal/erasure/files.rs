@@ -1,4 +1,4 @@
-//! Deletes the files of failed battles that name an erased player.
+//! An erasure's work on this node's own files, apart from the scrub itself.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -41,4 +41,22 @@ fn existing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 fn possible_ids(text: &str) -> BTreeSet<PlayerId> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '-'));
     words.filter_map(|word| word.parse().ok()).collect()
+}
+
+/// Fails unless the disk has room for a copy of the records. All nodes scrub at about the same time, and a node stops if
+/// its disk is full.
+pub(super) fn check_free_space(dir: &std::path::Path) -> Result<(), String> {
+    /// Space that is left for the Raft log and the snapshots, in bytes.
+    const RESERVE: u64 = 256 << 20;
+    let failed = |error: std::io::Error| format!("{}: {error}", dir.display());
+    let records = std::fs::metadata(dir.join("records/db")).map_err(failed)?.len();
+    let disk = rustix::fs::statvfs(dir).map_err(|error| failed(error.into()))?;
+    let (free, needed) = (disk.f_bavail.saturating_mul(disk.f_frsize), records + RESERVE);
+    if free < needed {
+        let (free, needed) = (free >> 20, needed >> 20);
+        return Err(format!(
+            "the disk has {free} MiB free, and a scrub needs {needed} MiB: make room"
+        ));
+    }
+    Ok(())
 }

@@ -1,6 +1,6 @@
 //! Applies a list of erasures that were made elsewhere, and finds the records that name the listed players.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ const RESTORED_LIST: &str = "erasures-to-apply";
 /// Number of records read at a time. Applying entries is blocked during a read.
 const SCAN_PAGE: usize = 256;
 /// Number of hashes or keys in one proposal.
-pub(super) const PROPOSAL_ITEMS: usize = 500;
+const PROPOSAL_ITEMS: usize = 500;
 
 type Hashes = Arc<BTreeSet<ErasedId>>;
 
@@ -40,18 +40,23 @@ pub fn apply_erasures_at_start(dir: &Path, list: &[ErasedId]) -> io::Result<()> 
     std::fs::File::open(dir)?.sync_all()
 }
 
-/// Applies the list that a restore has left in the data directory, if any, and then removes it.
-pub(super) async fn apply_restored(app: &App) -> Result<(), String> {
+/// Applies the list that a restore has left in the data directory, if any. Returns whether that is complete and the list
+/// is removed. It is not while the feature level is too low to record erasures and to scrub.
+pub(super) async fn apply_restored(app: &App) -> Result<bool, String> {
+    let is_final = is_replicated(app);
     let path = app.settings.data_dir.join(RESTORED_LIST);
     let failed = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
     let text = match std::fs::read_to_string(&path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(true),
         text => text.map_err(|error| failed(&error))?,
     };
     let list = parse_erasures(&text).map_err(|error| failed(&error))?;
     let players = apply(app, list).await.map_err(|error| failed(&error))?;
     tracing::info!(players, "applied the list of erasures");
-    std::fs::remove_file(&path).map_err(|error| failed(&error))
+    if is_final {
+        std::fs::remove_file(&path).map_err(|error| failed(&error))?;
+    }
+    Ok(is_final)
 }
 
 /// Applies the database's tombstones that the cluster does not know, as after the restore of an older backup.
@@ -82,14 +87,20 @@ pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, Erase
     found.retain(is_wanted);
     let kinds = [
         MentionKind::Account,
+        MentionKind::Protection,
         MentionKind::Rating,
         MentionKind::Block,
         MentionKind::Game,
         MentionKind::Report,
     ];
+    let mut games = BTreeMap::<PlayerId, Vec<Vec<u8>>>::new();
     for kind in kinds {
-        let mentions = scan(app, kind, Arc::clone(&wanted)).await?;
-        found.extend(mentions.into_iter().map(|(player, _)| player));
+        for (player, key) in scan(app, kind, Arc::clone(&wanted)).await? {
+            found.insert(player);
+            if matches!(kind, MentionKind::Game) {
+                games.entry(player).or_default().push(key);
+            }
+        }
     }
     found.retain(|player| !player.is_erased());
     // Lock everyone out before the database is needed. List the others last, because a listed tombstone is not retried.
@@ -97,6 +108,10 @@ pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, Erase
         begin(app, *player).await?;
     }
     if is_replicated(app) {
+        // The leader finds games through a player's own ratings, which an earlier erasure may have deleted.
+        for (player, keys) in &games {
+            remove_mentions(app, *player, keys).await?;
+        }
         for hashes in list.chunks(PROPOSAL_ITEMS) {
             propose(app, ErasureStep::List(hashes.to_vec())).await?;
         }
@@ -115,6 +130,18 @@ pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, Erase
         after = last;
     }
     Ok(found.len())
+}
+
+/// Removes a player from the records of other players that have these keys.
+pub(super) async fn remove_mentions(
+    app: &App,
+    player: PlayerId,
+    keys: &[Vec<u8>],
+) -> Result<(), ErasePlayerError> {
+    for keys in keys.chunks(PROPOSAL_ITEMS) {
+        propose(app, ErasureStep::RemoveMentions(player, keys.to_vec())).await?;
+    }
+    Ok(())
 }
 
 async fn begin(app: &App, player: PlayerId) -> Result<(), ErasePlayerError> {

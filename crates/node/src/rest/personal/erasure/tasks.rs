@@ -11,8 +11,8 @@ use serverv2_machine::{
 use serverv2_raft::log_limited;
 use tokio::time::{Instant, sleep};
 
-use super::files::remove_failed_battles;
-use super::list::{self, PROPOSAL_ITEMS};
+use super::files::{check_free_space, remove_failed_battles};
+use super::list;
 use super::{
     ErasePlayerError, check_database, delete, has_unwritten_report, is_replicated, propose,
 };
@@ -29,9 +29,9 @@ const BATCH: usize = 256;
 
 /// Applies the list of a restored node, and starts the tasks. They end when the node starts to drain.
 pub(crate) async fn start(app: &Arc<App>) {
-    let is_applied = Box::pin(list::apply_restored(app)).await.is_ok();
-    if !is_applied {
-        tokio::spawn(retry_restored(Arc::downgrade(app)));
+    let applied = Box::pin(list::apply_restored(app)).await;
+    if applied != Ok(true) {
+        tokio::spawn(retry_restored(Arc::downgrade(app), applied.is_ok()));
     }
     tokio::spawn(finish_erasures(Arc::downgrade(app)));
     tokio::spawn(watch_failed_battles(Arc::downgrade(app)));
@@ -52,10 +52,14 @@ fn log_unscrubbed(error: &str) {
     log_limited!(warn, error; %error, "failed to remove erased data from this node's files; retrying");
 }
 
-async fn retry_restored(node: Weak<App>) {
+async fn retry_restored(node: Weak<App>, mut awaits_upgrade: bool) {
     while let Some(app) = after(RETRY_DELAY, &node).await {
+        if awaits_upgrade && !is_replicated(&app) {
+            continue;
+        }
         match Box::pin(list::apply_restored(&app)).await {
-            Ok(()) => return,
+            Ok(true) => return,
+            Ok(false) => awaits_upgrade = true,
             Err(error) => log_unfinished(&error),
         }
     }
@@ -117,9 +121,7 @@ async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), 
 
 /// Finishes an erasure. `keys` are those of the other players' records that name the player.
 async fn finish(app: &App, player: PlayerId, keys: &[Vec<u8>]) -> Result<(), ErasePlayerError> {
-    for keys in keys.chunks(PROPOSAL_ITEMS) {
-        propose(app, ErasureStep::RemoveMentions(player, keys.to_vec())).await?;
-    }
+    list::remove_mentions(app, player, keys).await?;
     // A transaction that was running during the first deletion did not see the tombstone.
     app.records.erase(player).await?;
     propose(app, ErasureStep::Finish(player)).await
@@ -178,6 +180,7 @@ async fn scrub_when_due(node: Weak<App>) {
 }
 
 async fn scrub(app: &App, request: u64) -> Result<(), String> {
+    check_free_space(&app.settings.data_dir)?;
     app.cluster.scrub().await.map_err(|error| error.to_string())?;
     remove_failed_battles(app).await.map_err(|error| error.to_string())?;
     propose(app, ErasureStep::Scrubbed(request)).await.map_err(|error| error.to_string())
