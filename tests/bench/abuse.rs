@@ -78,20 +78,20 @@ async fn main() -> ExitCode {
 }
 
 async fn run(BenchSize { hostile, battles, seconds }: BenchSize, per_address: &str) -> RunResult {
-    let trio = TestCluster::start_with(|_, it| {
+    let cluster = TestCluster::start_with(|_, it| {
         it.env("TRUST_PROXY", "127.0.0.1").env("ADDRESS_EVENTS_PER_SECOND", per_address)
     })
     .await;
     let abusers =
-        guests(&trio, hostile).await.into_iter().enumerate().map(|(at, player)| AbusiveClient {
-            node: trio.nodes[at % 3].address(),
+        guests(&cluster, hostile).await.into_iter().enumerate().map(|(at, player)| AbusiveClient {
+            node: cluster.nodes[at % 3].address(),
             player,
             from: address(200, at % HOSTILE_ADDRESSES),
         });
-    let (terms, started_at) = (trio.terms().await, Instant::now());
+    let (terms, started_at) = (cluster.terms().await, Instant::now());
     let abuse = AbuseLoad::start(abusers.collect());
     let ledger = Arc::<PlayStats>::default();
-    let mut fights = fight(&trio, battles, &ledger).await;
+    let mut fights = fight(&cluster, battles, &ledger).await;
     // Start measuring once all clients are connected.
     sleep(hostile::CONNECTION_PERIOD).await;
     let ready_players = ledger.acks_of("ready");
@@ -99,16 +99,16 @@ async fn run(BenchSize { hostile, battles, seconds }: BenchSize, per_address: &s
     let mut memory = 0;
     for _ in 0..seconds {
         sleep(Duration::from_secs(1)).await;
-        memory = trio.nodes.iter().map(|node| node.resident_kib() / 1024).fold(memory, u64::max);
+        memory = cluster.nodes.iter().map(|node| node.resident_kib() / 1024).fold(memory, u64::max);
     }
     let mut acks = ledger.acks.lock().clone();
     acks.values_mut().for_each(|took| took.sort_unstable());
-    let ban = slowest_ban(&trio).await;
+    let ban = slowest_ban(&cluster).await;
 
     let (early, refusals) =
         (ledger.ended_other_than("all_pet_fainted"), ledger.rejections.lock().clone());
     let checks = [
-        (trio.terms().await == terms, "there was an election".to_owned()),
+        (cluster.terms().await == terms, "there was an election".to_owned()),
         (memory <= MEMORY_MIB_MAX, "a node used too much memory".to_owned()),
         (ready_players >= 2 * battles, format!("only {ready_players} players became ready")),
         (early == 0, format!("battles ended early for {early} players")),
@@ -154,11 +154,12 @@ impl RunResult {
 }
 
 /// Starts legitimate players that play one battle after another. A task only ends if its player is disconnected.
-async fn fight(trio: &TestCluster, battles: usize, ledger: &Arc<PlayStats>) -> JoinSet<()> {
+async fn fight(cluster: &TestCluster, battles: usize, ledger: &Arc<PlayStats>) -> JoinSet<()> {
     let manner = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 0 };
     let mut fights = JoinSet::new();
-    for (at, id) in guests(trio, 2 * battles).await.iter().enumerate() {
-        let mut player = LightPlayer::connect(&trio.nodes[at % 3], id, address(100, at / 10)).await;
+    for (at, id) in guests(cluster, 2 * battles).await.iter().enumerate() {
+        let mut player =
+            LightPlayer::connect(&cluster.nodes[at % 3], id, address(100, at / 10)).await;
         let ledger = ledger.clone();
         fights.spawn(
             async move { while player.play_one_battle(at, manner, &ledger).await.is_ok() {} },
@@ -168,16 +169,16 @@ async fn fight(trio: &TestCluster, battles: usize, ledger: &Arc<PlayStats>) -> J
 }
 
 /// Returns the longest time from starting the ban command until all of the player's sockets are closed.
-async fn slowest_ban(trio: &TestCluster) -> Duration {
+async fn slowest_ban(cluster: &TestCluster) -> Duration {
     let mut slowest = Duration::ZERO;
-    for (at, id) in guests(trio, BANS).await.iter().enumerate() {
+    for (at, id) in guests(cluster, BANS).await.iter().enumerate() {
         let open = async |node: &Server| {
             let client = ClientBuilder::player(node, id).open().await;
             client.settle().await;
             client
         };
-        let clients = join_all(trio.nodes.iter().map(open)).await;
-        let dir = trio.nodes[at % 3].dir().to_string_lossy();
+        let clients = join_all(cluster.nodes.iter().map(open)).await;
+        let dir = cluster.nodes[at % 3].dir().to_string_lossy();
         let started_at = Instant::now();
         run_to_exit(&["ban", "player", "--data-dir", &dir, "--", id], &[]).await;
         join_all(clients.iter().map(|client| client.closed_within(DEADLINE))).await;
@@ -187,9 +188,9 @@ async fn slowest_ban(trio: &TestCluster) -> Duration {
 }
 
 /// Creates guest accounts, from many different IP addresses.
-async fn guests(trio: &TestCluster, count: usize) -> Vec<String> {
+async fn guests(cluster: &TestCluster, count: usize) -> Vec<String> {
     let make = async |at: usize| {
-        let request = Http::post(&trio.nodes[at % 3], "/api/v1/auth/create-guest");
+        let request = Http::post(&cluster.nodes[at % 3], "/api/v1/auth/create-guest");
         let response = request.header("x-forwarded-for", &address(50, at).to_string()).send().await;
         response.json()["data"]["playerId"].as_str().expect("a guest is created").to_owned()
     };

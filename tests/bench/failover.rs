@@ -108,12 +108,12 @@ async fn main() {
     let mut numbers = std::env::args().filter_map(|argument| argument.parse().ok());
     let mut number = |default| numbers.next().unwrap_or(default);
     let (battles, kills) = (number(BATTLES), number(KILLS));
-    let mut trio = TestCluster::start().await;
+    let mut cluster = TestCluster::start().await;
     let manner = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 0 };
-    let roamers = RoamingPlayers::start(&trio.nodes, battles, manner).await;
+    let roamers = RoamingPlayers::start(&cluster.nodes, battles, manner).await;
     let observed = Arc::<CallerStats>::default();
     let mut loads = Vec::new();
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         loads.push(RenameLoad::start(node, &observed).await);
     }
     println!("{battles} battles");
@@ -127,7 +127,7 @@ async fn main() {
         let (started_at, before) = (Instant::now(), observed.succeeded.load(Ordering::Relaxed));
         for _ in 0..kills {
             tokio::time::sleep(SETTLE_TIME).await;
-            let leader = trio.leader(0).await;
+            let leader = cluster.leader(0).await;
             let dying = if victim == Victim::Follower { (leader + 1) % 3 } else { leader };
             // The victim's own callers would only count refused connections.
             loads[dying].0.drain(..).for_each(|caller| caller.abort());
@@ -135,18 +135,18 @@ async fn main() {
             let failed_before = observed.failed.load(Ordering::Relaxed);
             if victim == Victim::Stopped {
                 observed.success_intervals.lock().1 = Duration::ZERO;
-                assert!(trio.nodes[dying].terminate().await.success());
+                assert!(cluster.nodes[dying].terminate().await.success());
                 gaps.push(observed.success_intervals.lock().1);
             } else {
                 *observed.killed_at.lock() = Some(Instant::now());
-                trio.nodes[dying].kill9();
+                cluster.nodes[dying].kill9();
                 let gap = || async { observed.gap.lock().take() };
                 gaps.extend(eventually("a command after the kill", gap, Option::is_some).await);
             }
             failed += observed.failed.load(Ordering::Relaxed) - failed_before;
-            trio.nodes[dying].restart().await;
-            roamers.addresses.set(dying, Some(trio.nodes[dying].address()));
-            loads[dying] = RenameLoad::start(&trio.nodes[dying], &observed).await;
+            cluster.nodes[dying].restart().await;
+            roamers.addresses.set(dying, Some(cluster.nodes[dying].address()));
+            loads[dying] = RenameLoad::start(&cluster.nodes[dying], &observed).await;
         }
         gaps.sort_unstable();
         let at =

@@ -51,18 +51,21 @@ async fn main() -> ExitCode {
 
     let slow_ms = u32::try_from(number(0)).unwrap_or(u32::MAX);
 
-    let trio = TestCluster::start_with(|_, options| {
+    let cluster = TestCluster::start_with(|_, options| {
         let options = options.env("TURN_TIME_LIMIT", "10");
         if slow_ms > 0 { options.on_faulty_disk() } else { options }
     })
     .await;
     if slow_ms > 0 {
         println!("each sync takes {slow_ms} ms");
-        trio.nodes.iter().for_each(|node| node.disk().set_condition(DiskCondition::Slow(slow_ms)));
+        cluster
+            .nodes
+            .iter()
+            .for_each(|node| node.disk().set_condition(DiskCondition::Slow(slow_ms)));
     }
-    let leader = trio.leader(0).await;
-    let loaded_node = &trio.nodes[leader];
-    let terms = trio.terms().await;
+    let leader = cluster.leader(0).await;
+    let loaded_node = &cluster.nodes[leader];
+    let terms = cluster.terms().await;
     println!("{idle} idle sockets, {battles} battles, {seconds} s; terms {terms:?}");
     println!("load average before: {}", load_average());
 
@@ -97,10 +100,10 @@ async fn main() -> ExitCode {
         after / 1024,
         after.saturating_sub(before) as f64 / idle.max(1) as f64,
     );
-    println!("{}", usage("idle for 10 s", &trio, &cpu(&trio), 10).await);
+    println!("{}", usage("idle for 10 s", &cluster, &cpu(&cluster), 10).await);
 
     let ledger = Arc::<PlayStats>::default();
-    let followers = [&trio.nodes[(leader + 1) % 3], &trio.nodes[(leader + 2) % 3]];
+    let followers = [&cluster.nodes[(leader + 1) % 3], &cluster.nodes[(leader + 2) % 3]];
     let node_for = |at: usize| match at % (2 * FOLLOWER_EVERY) {
         0 => followers[0],
         FOLLOWER_EVERY => followers[1],
@@ -125,11 +128,11 @@ async fn main() -> ExitCode {
             })
         })
         .collect();
-    let used = cpu(&trio);
-    println!("{}", usage("battles", &trio, &used, seconds).await);
-    println!("rooms: {}", trio.stats(leader).await["rooms"]);
+    let used = cpu(&cluster);
+    println!("{}", usage("battles", &cluster, &used, seconds).await);
+    println!("rooms: {}", cluster.stats(leader).await["rooms"]);
     report(&ledger);
-    let terms_after = trio.terms().await;
+    let terms_after = cluster.terms().await;
     println!(
         "idle sockets disconnected: {} of {}",
         disconnected.load(Ordering::Relaxed),
@@ -188,8 +191,8 @@ async fn connect(server: &Server, at: usize, id: String) -> LightPlayer {
     LightPlayer::connect(server, &id, from).await
 }
 
-fn cpu(trio: &TestCluster) -> Vec<u64> {
-    trio.nodes.iter().map(cpu_ticks).collect()
+fn cpu(cluster: &TestCluster) -> Vec<u64> {
+    cluster.nodes.iter().map(cpu_ticks).collect()
 }
 
 /// Returns the CPU time that a node has used, in ticks.
@@ -202,11 +205,11 @@ fn cpu_ticks(node: &Server) -> u64 {
 }
 
 /// Waits, and returns a summary of the nodes' CPU and memory use in that time.
-async fn usage(what: &str, trio: &TestCluster, before: &[u64], seconds: usize) -> String {
+async fn usage(what: &str, cluster: &TestCluster, before: &[u64], seconds: usize) -> String {
     let started_at = Instant::now();
     tokio::time::sleep(Duration::from_secs(seconds as u64)).await;
     let took = started_at.elapsed().as_secs_f64();
-    let nodes = trio.nodes.iter().zip(before).map(|(node, before)| {
+    let nodes = cluster.nodes.iter().zip(before).map(|(node, before)| {
         let share = (cpu_ticks(node) - before) as f64 / TICKS_PER_SECOND / took * 100.0;
         format!("{share:.0} % of a core, {} MiB", node.resident_kib() / 1024)
     });

@@ -122,13 +122,13 @@ async fn main() -> ExitCode {
     let mut redis = Redis::start().await;
     // Each node reaches Redis through its own proxy, in all windows.
     let links = Links::to(&[redis.port(); 3]).await;
-    let trio = TestCluster::start_with(|at, options| {
+    let cluster = TestCluster::start_with(|at, options| {
         let url = format!("redis://{}", links.address(at, at));
         options.env("GUEST_AUTH", "token").env("REDIS_URL", &url)
     })
     .await;
     let recorder = Arc::<Recorder>::default();
-    let nodes = &trio.nodes;
+    let nodes = &cluster.nodes;
     let queue = PairGate::new(Duration::ZERO);
     let load = async {
         let duos =
@@ -155,7 +155,7 @@ async fn main() -> ExitCode {
                 sleep(duration).await;
             }
             let before = recorder.take();
-            let leader = trio.leader(0).await;
+            let leader = cluster.leader(0).await;
             fault.inject(&mut redis, &links, leader).await;
             let started_at = Instant::now();
             let mut resync = ResyncResult::NotMeasured;

@@ -57,14 +57,14 @@ async fn main() {
     let relay = SmtpRelay::start().await;
     for with_redis in [false, true] {
         let redis = Redis::start().await;
-        let trio = TestCluster::start_with(|_, options| {
+        let cluster = TestCluster::start_with(|_, options| {
             let options = relay.configure(options).env("ADMIN_EMAILS", ADMIN);
             if with_redis { options.env("REDIS_URL", redis.url()) } else { options }
         })
         .await;
-        announce(&trio.nodes, &relay, announcements, with_redis).await;
+        announce(&cluster.nodes, &relay, announcements, with_redis).await;
         if with_redis {
-            loads(&redis, &trio, span, per_minute).await;
+            loads(&redis, &cluster, span, per_minute).await;
         }
     }
 }
@@ -131,19 +131,19 @@ async fn admin(node: &Server, relay: &SmtpRelay) -> String {
 }
 
 /// Runs matches at a steady rate, first with few turns and then with many.
-async fn loads(redis: &Redis, trio: &TestCluster, span: Duration, per_minute: usize) {
-    let idle = RedisCosts::measure(redis, trio, span, WindowStats::default).await;
+async fn loads(redis: &Redis, cluster: &TestCluster, span: Duration, per_minute: usize) {
+    let idle = RedisCosts::measure(redis, cluster, span, WindowStats::default).await;
     println!("\nidle: {}", idle.rates());
     let mut loads = Vec::new();
     for pacing in [SHORT_BATTLES, LONG_BATTLES] {
         let (recorder, stop) = (Arc::<Recorder>::default(), AtomicBool::new(false));
         let queue = PairGate::new(Duration::from_secs(60) / u32::try_from(per_minute).unwrap_or(1));
         let duos =
-            (0..PLAYER_PAIRS).map(|at| fight(&trio.nodes, at, pacing, &queue, &recorder, &stop));
+            (0..PLAYER_PAIRS).map(|at| fight(&cluster.nodes, at, pacing, &queue, &recorder, &stop));
         let measured = async {
             sleep(WARM_UP).await;
             drop(recorder.take());
-            let costs = RedisCosts::measure(redis, trio, span, || recorder.take()).await;
+            let costs = RedisCosts::measure(redis, cluster, span, || recorder.take()).await;
             stop.store(true, Ordering::Relaxed);
             costs
         };

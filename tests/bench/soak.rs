@@ -79,13 +79,13 @@ async fn main() {
         let options = options.env("RAFT_SNAPSHOT_ENTRIES", SNAPSHOT_ENTRIES).may_panic(&[""]);
         options.env("RAFT_KEEP_ENTRIES", KEEP_ENTRIES)
     };
-    let mut trio = TestCluster::start_with(frequent_snapshots).await;
+    let mut cluster = TestCluster::start_with(frequent_snapshots).await;
     let load = Arc::<SoakLoad>::default();
     let mut callers = Vec::new();
     for at in 0..3 {
-        *load.nodes[at].lock() = Some(trio.nodes[at].address());
+        *load.nodes[at].lock() = Some(cluster.nodes[at].address());
         for _ in 0..CALLERS {
-            let guest = guest(&trio.nodes[at]).await;
+            let guest = guest(&cluster.nodes[at]).await;
             let caller = Arc::new(Caller {
                 guest,
                 acknowledged: AtomicU64::new(0),
@@ -99,24 +99,24 @@ async fn main() {
     let (started_at, mut counts, mut lines) = (Instant::now(), SoakCounts::default(), 0);
     while started_at.elapsed() < Duration::from_secs(seconds) {
         tokio::time::sleep(Duration::from_millis(rng.random_range(LOAD_PHASE_MS))).await;
-        disturb(&mut trio, &load, &mut rng, &mut counts).await;
-        check(&trio, &load, &callers).await;
+        disturb(&mut cluster, &load, &mut rng, &mut counts).await;
+        check(&cluster, &load, &callers).await;
         counts.checks += 1;
         if started_at.elapsed().as_secs() / 60 >= lines {
             lines += 1;
-            print_progress(started_at, &load, &counts, &trio).await;
+            print_progress(started_at, &load, &counts, &cluster).await;
         }
     }
-    print_progress(started_at, &load, &counts, &trio).await;
+    print_progress(started_at, &load, &counts, &cluster).await;
 }
 
 async fn print_progress(
     started_at: Instant,
     load: &SoakLoad,
     counts: &SoakCounts,
-    trio: &TestCluster,
+    cluster: &TestCluster,
 ) {
-    let status = Http::get(&trio.nodes[0], "/cluster/status").send().await.json();
+    let status = Http::get(&cluster.nodes[0], "/cluster/status").send().await.json();
     let elapsed = started_at.elapsed();
     let acknowledged = load.acknowledged.load(Ordering::Relaxed);
     println!(
@@ -159,7 +159,7 @@ async fn call(caller: Arc<Caller>, node: usize, load: Arc<SoakLoad>) {
 
 /// Kills zero, one or all nodes, then restarts every node that is down.
 async fn disturb(
-    trio: &mut TestCluster,
+    cluster: &mut TestCluster,
     load: &SoakLoad,
     rng: &mut StdRng,
     counts: &mut SoakCounts,
@@ -171,7 +171,7 @@ async fn disturb(
     };
     counts.kills += victims.len() as u64;
     counts.kills_of_all += u64::from(victims.len() == 3);
-    for (at, node) in trio.nodes.iter_mut().enumerate() {
+    for (at, node) in cluster.nodes.iter_mut().enumerate() {
         let (has_ended, has_panicked) = (node.has_exited(), node.has_panicked());
         counts.panics += u64::from(has_panicked);
         counts.unexpected_exits += u64::from(has_ended);
@@ -184,19 +184,19 @@ async fn disturb(
         }
     }
     tokio::time::sleep(Duration::from_millis(rng.random_range(0..1_500))).await;
-    trio.restart_dead().await;
-    for (address_slot, node) in load.nodes.iter().zip(&trio.nodes) {
+    cluster.restart_dead().await;
+    for (address_slot, node) in load.nodes.iter().zip(&cluster.nodes) {
         *address_slot.lock() = Some(node.address());
     }
 }
 
 /// Pauses the callers and checks that every node has all acknowledged renames.
-async fn check(trio: &TestCluster, load: &SoakLoad, callers: &[Arc<Caller>]) {
+async fn check(cluster: &TestCluster, load: &SoakLoad, callers: &[Arc<Caller>]) {
     load.paused.store(true, Ordering::SeqCst);
     let any_busy = || async { callers.iter().any(|caller| caller.busy.load(Ordering::SeqCst)) };
     eventually("rest", any_busy, |any_busy| !any_busy).await;
     for caller in callers {
-        for node in &trio.nodes {
+        for node in &cluster.nodes {
             let acknowledged = caller.acknowledged.load(Ordering::SeqCst);
             let requested = caller.requested.load(Ordering::SeqCst);
             let known = |number: &Option<u64>| {

@@ -20,7 +20,7 @@ const BATCH_SIZE: usize = 8;
 
 /// Three nodes, an admin, and a guest with a socket on each node.
 struct AnnounceFixture {
-    trio: TestCluster,
+    cluster: TestCluster,
     token: String,
     guests: Vec<(String, Client)>,
     _relay: SmtpRelay,
@@ -34,20 +34,20 @@ impl AnnounceFixture {
     /// Starts the fixture with options that may depend on the node's index.
     async fn start_each(change: impl Fn(usize, Options) -> Options) -> Self {
         let relay = SmtpRelay::start().await;
-        let trio = TestCluster::start_with(|at, options| {
+        let cluster = TestCluster::start_with(|at, options| {
             change(at, relay.configure(options).env("ADMIN_EMAILS", EMAIL))
         })
         .await;
-        let (_, bound) = register(&trio.nodes[0], &relay, EMAIL).await;
+        let (_, bound) = register(&cluster.nodes[0], &relay, EMAIL).await;
         let token = access_token(&bound).to_owned();
         let mut guests = Vec::new();
-        for node in &trio.nodes {
+        for node in &cluster.nodes {
             guests.push(connected_guest(node).await);
         }
         for (_, client) in &guests {
             client.settle().await;
         }
-        Self { trio, token, guests, _relay: relay }
+        Self { cluster, token, guests, _relay: relay }
     }
 
     async fn with_redis(redis: &Redis) -> Self {
@@ -56,7 +56,7 @@ impl AnnounceFixture {
 
     async fn post(&self, at: usize, path: &str, body: &Value) -> HttpResponse {
         let path = format!("/api/v1/cluster/{path}");
-        request_with_token(&self.token, &self.trio.nodes[at], Method::POST, &path)
+        request_with_token(&self.token, &self.cluster.nodes[at], Method::POST, &path)
             .json(body)
             .send()
             .await
@@ -111,7 +111,7 @@ async fn assert_every_target_is_reached(fixture: &AnnounceFixture) {
     fixture.announce(0, json!({"player": id}), 3).await;
     assert_received(target_client, &[0, 1, 2, 3]).await;
 
-    let nodes = &fixture.trio.nodes;
+    let nodes = &fixture.cluster.nodes;
     let (ann, bob) = (TestPlayer::new(&nodes[0], 0).await, TestPlayer::new(&nodes[1], 1).await);
     let duel = Duel::pair(ann, bob).await;
     fixture.announce(2, json!({"room": duel.room}), 4).await;
@@ -149,7 +149,7 @@ async fn announcement_reaches_all_nodes_through_redis() {
         "the channel names the product and the cluster: {channel}"
     );
     assert_every_target_is_reached(&fixture).await;
-    for node in &fixture.trio.nodes {
+    for node in &fixture.cluster.nodes {
         assert_eq!((notices(node, "done").await, notices(node, "lost").await), (6, 0));
         // A node's own notices come back from Redis. Nothing was sent over peer connections.
         assert_eq!(notices(node, "repeated").await, 2);
@@ -166,7 +166,7 @@ async fn announcement_reaches_all_nodes_through_a_redis_cluster() {
     let subscribed = || async { redis.masters.iter().map(subscribers).sum::<usize>() };
     eventually("three subscriptions", subscribed, |count| *count == 3).await;
     assert_every_target_is_reached(&fixture).await;
-    for node in &fixture.trio.nodes {
+    for node in &fixture.cluster.nodes {
         assert_eq!((notices(node, "done").await, notices(node, "lost").await), (6, 0));
         // Each notice arrives twice, through Redis and over a peer connection, whichever masters are involved.
         let repeated = || notices(node, "repeated");
@@ -200,7 +200,7 @@ async fn no_announcement_is_lost_across_a_redis_outage() {
     eventually("three subscriptions", subscribed, |count| *count == 3).await;
     let connected = || async {
         let mut up = 0;
-        for node in &fixture.trio.nodes {
+        for node in &fixture.cluster.nodes {
             let health = Http::get(node, "/health").send().await.json();
             up += usize::from(health["cluster"]["status"] == "healthy");
         }
@@ -211,7 +211,7 @@ async fn no_announcement_is_lost_across_a_redis_outage() {
         fixture.announce(number % 3, json!("all"), number).await;
     }
     fixture.assert_all_received(&(0..3 * BATCH_SIZE).collect::<Vec<_>>()).await;
-    for node in &fixture.trio.nodes {
+    for node in &fixture.cluster.nodes {
         assert_eq!(notices(node, "lost").await, 0);
         let published: Vec<u64> = vec![notices(node, "sent").await, notices(node, "done").await];
         assert_eq!(published, [BATCH_SIZE as u64, 3 * BATCH_SIZE as u64]);
@@ -235,7 +235,7 @@ async fn disconnect_and_socket_count_work_across_nodes() {
     let mut fixture = AnnounceFixture::start(|options| options).await;
     let count = || async {
         let path = "/api/v1/cluster/sockets";
-        request_with_token(&fixture.token, &fixture.trio.nodes[0], Method::GET, path)
+        request_with_token(&fixture.token, &fixture.cluster.nodes[0], Method::GET, path)
             .send()
             .await
             .json()["data"]
@@ -258,7 +258,7 @@ async fn disconnect_and_socket_count_work_across_nodes() {
     eventually("two sockets", count, |now| *now == counted(0)).await;
     assert!(!fixture.guests[0].1.is_closed() && !fixture.guests[1].1.is_closed());
 
-    fixture.trio.nodes[2].kill9();
+    fixture.cluster.nodes[2].kill9();
     let response =
         fixture.post(0, "announce", &json!({"to": "all", "event": ANNOUNCEMENT_EVENT})).await;
     assert_eq!(response.status, 200, "the remaining nodes are still reached");

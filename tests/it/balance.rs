@@ -59,25 +59,27 @@ async fn wait_until_never_assigned(node: &Server, instance: &str) {
 
 #[tokio::test]
 async fn every_node_assigns_the_least_loaded_node_by_its_public_address() {
-    let trio = TestCluster::start_with(|at, options| {
+    let cluster = TestCluster::start_with(|at, options| {
         small(options).env("CLUSTER_INSTANCE_HOST", &format!("game{at}.example"))
     })
     .await;
-    let (_first, second) = (clients(&trio.nodes[0], 12).await, clients(&trio.nodes[1], 12).await);
-    for node in &trio.nodes {
+    let (_first, second) =
+        (clients(&cluster.nodes[0], 12).await, clients(&cluster.nodes[1], 12).await);
+    for node in &cluster.nodes {
         wait_until_assigned(node, "node-3").await;
     }
-    let _third = clients(&trio.nodes[2], 24).await;
+    let _third = clients(&cluster.nodes[2], 24).await;
     drop(second);
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         wait_until_assigned(node, "node-2").await;
     }
-    let assignment = || async { request_assignment(&trio.nodes[0]).await.json()["data"].clone() };
+    let assignment =
+        || async { request_assignment(&cluster.nodes[0]).await.json()["data"].clone() };
     let assignment = eventually("node-2 to be assigned", assignment, |assignment| {
         assignment["instanceId"] == "node-2"
     })
     .await;
-    let port = trio.nodes[1].address().port();
+    let port = cluster.nodes[1].address().port();
     let expected =
         serde_json::json!({"instanceId": "node-2", "host": "game1.example", "port": port});
     assert_eq!(assignment, expected, "the response must not reveal the load");
@@ -85,11 +87,11 @@ async fn every_node_assigns_the_least_loaded_node_by_its_public_address() {
 
 #[tokio::test]
 async fn concurrent_assignments_are_spread_across_nodes() {
-    let trio = TestCluster::start_with(|_, options| small(options)).await;
+    let cluster = TestCluster::start_with(|_, options| small(options)).await;
     for other in ["node-2", "node-3"] {
-        wait_until_assigned(&trio.nodes[0], other).await;
+        wait_until_assigned(&cluster.nodes[0], other).await;
     }
-    let assignments: Vec<_> = join_all((0..60).map(|_| assigned(&trio.nodes[0]))).await;
+    let assignments: Vec<_> = join_all((0..60).map(|_| assigned(&cluster.nodes[0]))).await;
     for instance in ["node-1", "node-2", "node-3"] {
         let count = assignments.iter().filter(|assigned| *assigned == instance).count();
         // The share is not exactly a third, because a busy node gets fewer clients.
@@ -99,20 +101,21 @@ async fn concurrent_assignments_are_spread_across_nodes() {
 
 #[tokio::test]
 async fn hung_draining_and_dead_nodes_are_not_assigned() {
-    let mut trio =
+    let mut cluster =
         TestCluster::start_with(|_, options| small(options).env("DRAIN_NOTICE", "3")).await;
-    let leader = trio.leader(0).await;
+    let leader = cluster.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
     let instance = |at: usize| format!("node-{}", at + 1);
-    let _clients = (clients(&trio.nodes[leader], 8).await, clients(&trio.nodes[second], 8).await);
-    wait_until_assigned(&trio.nodes[leader], &instance(third)).await;
-    trio.nodes[third].pause();
-    wait_until_never_assigned(&trio.nodes[leader], &instance(third)).await;
-    trio.nodes[third].unpause();
-    wait_until_assigned(&trio.nodes[leader], &instance(third)).await;
+    let _clients =
+        (clients(&cluster.nodes[leader], 8).await, clients(&cluster.nodes[second], 8).await);
+    wait_until_assigned(&cluster.nodes[leader], &instance(third)).await;
+    cluster.nodes[third].pause();
+    wait_until_never_assigned(&cluster.nodes[leader], &instance(third)).await;
+    cluster.nodes[third].unpause();
+    wait_until_assigned(&cluster.nodes[leader], &instance(third)).await;
 
-    let draining = trio.nodes[third].address();
-    let stays = &trio.nodes[leader].address();
+    let draining = cluster.nodes[third].address();
+    let stays = &cluster.nodes[leader].address();
     let from = |address| async move {
         Http::to(address, Method::GET, ASSIGN).send().await.json()["data"]["instanceId"].clone()
     };
@@ -137,15 +140,15 @@ async fn hung_draining_and_dead_nodes_are_not_assigned() {
         eventually("consecutive assignments of other nodes", row, others).await;
         assert_eq!(ready().await, 503, "the draining node was still running");
     };
-    let (status, ()) = tokio::join!(trio.nodes[third].terminate(), watching);
+    let (status, ()) = tokio::join!(cluster.nodes[third].terminate(), watching);
     assert!(status.success());
 
-    trio.nodes[third].restart().await;
-    wait_until_assigned(&trio.nodes[leader], &instance(third)).await;
-    trio.nodes[third].kill9();
-    wait_until_never_assigned(&trio.nodes[leader], &instance(third)).await;
-    trio.nodes[second].kill9();
-    let alone = || request_assignment(&trio.nodes[leader]);
+    cluster.nodes[third].restart().await;
+    wait_until_assigned(&cluster.nodes[leader], &instance(third)).await;
+    cluster.nodes[third].kill9();
+    wait_until_never_assigned(&cluster.nodes[leader], &instance(third)).await;
+    cluster.nodes[second].kill9();
+    let alone = || request_assignment(&cluster.nodes[leader]);
     let none =
         eventually("a node that cannot serve", alone, |response| response.status == 503).await;
     none.assert_error(503, "NO_INSTANCE_AVAILABLE", Some("暂无可用实例"));
@@ -180,18 +183,18 @@ async fn full_node_is_not_assigned_and_single_node_assigns_itself() {
 #[tokio::test]
 async fn assignment_is_unaffected_by_a_hung_or_dead_redis() {
     let mut redis = Redis::start().await;
-    let trio =
+    let cluster =
         TestCluster::start_with(|_, options| small(options).env("REDIS_URL", redis.url())).await;
-    let first = clients(&trio.nodes[0], 12).await;
-    wait_until_assigned(&trio.nodes[0], "node-3").await;
+    let first = clients(&cluster.nodes[0], 12).await;
+    wait_until_assigned(&cluster.nodes[0], "node-3").await;
     redis.pause();
-    let _third = clients(&trio.nodes[2], 12).await;
-    wait_until_assigned(&trio.nodes[0], "node-2").await;
+    let _third = clients(&cluster.nodes[2], 12).await;
+    wait_until_assigned(&cluster.nodes[0], "node-2").await;
     redis.unpause();
     redis.kill();
-    let _second = clients(&trio.nodes[1], 12).await;
+    let _second = clients(&cluster.nodes[1], 12).await;
     drop(first);
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         wait_until_assigned(node, "node-1").await;
     }
 }
@@ -227,7 +230,7 @@ fn weight(reply: &str) -> Option<u32> {
 async fn agent_check_reports_free_capacity_draining_and_down() {
     let ports: Vec<Port> = (0..3).map(|_| Port::reserve()).collect();
     let bind = |at: usize| format!("127.0.0.1:{}", ports[at].number);
-    let mut trio = TestCluster::start_with(|at, options| {
+    let mut cluster = TestCluster::start_with(|at, options| {
         options.env("CONNECTIONS_MAX", "40").env("AGENT_BIND", &bind(at)).env("DRAIN_NOTICE", "2")
     })
     .await;
@@ -236,24 +239,24 @@ async fn agent_check_reports_free_capacity_draining_and_down() {
     for port in [first, second, third] {
         eventually("an idle node", || agent(port), idle).await;
     }
-    let held = clients(&trio.nodes[0], 20).await;
+    let held = clients(&cluster.nodes[0], 20).await;
     let half = |reply: &String| weight(reply).is_some_and(|left| (1..=50).contains(&left));
     eventually("half of a node", || agent(first), half).await;
     drop(held);
     eventually("an idle node", || agent(first), idle).await;
 
-    let address = trio.nodes[0].address();
+    let address = cluster.nodes[0].address();
     let watching = async {
         eventually("a node that drains", || agent(first), |reply| reply == "drain\n").await;
         let ready = Http::to(address, Method::GET, "/ready").send().await;
         assert_eq!(ready.json()["state"], "draining");
     };
-    let (status, ()) = tokio::join!(trio.nodes[0].terminate(), watching);
+    let (status, ()) = tokio::join!(cluster.nodes[0].terminate(), watching);
     assert!(status.success());
-    trio.nodes[1].kill9();
+    cluster.nodes[1].kill9();
     let alone = || agent(third);
     eventually("a node without a majority", alone, |reply| reply == "down#unhealthy\n").await;
-    trio.restart_dead().await;
+    cluster.restart_dead().await;
     eventually("an idle node", || agent(first), idle).await;
 }
 
@@ -261,17 +264,17 @@ async fn agent_check_reports_free_capacity_draining_and_down() {
 async fn leader_death_keeps_other_nodes_up_in_agent_checks() {
     let ports: Vec<Port> = (0..3).map(|_| Port::reserve()).collect();
     let bind = |at: usize| format!("127.0.0.1:{}", ports[at].number);
-    let mut trio =
+    let mut cluster =
         TestCluster::start_with(|at, options| options.env("AGENT_BIND", &bind(at))).await;
-    let leader = trio.leader(0).await;
+    let leader = cluster.leader(0).await;
     let others = [(leader + 1) % 3, (leader + 2) % 3];
     let agent_reply = |at: usize| agent(ports[at].number);
     for at in others {
         let serves = |reply: &String| weight(reply).is_some();
         eventually("a node that serves", || agent_reply(at), serves).await;
     }
-    let addresses = others.map(|at| trio.nodes[at].address());
-    trio.nodes[leader].kill9();
+    let addresses = others.map(|at| cluster.nodes[at].address());
+    cluster.nodes[leader].kill9();
     let has_other_leader = |address| async move {
         let status = Http::to(address, Method::GET, "/cluster/status").send().await.json();
         let led = status["raft"]["leader"].as_u64();

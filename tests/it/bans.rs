@@ -63,29 +63,29 @@ async fn banned_player_forfeits_the_battle_and_is_rejected(storage: AccountStora
 
 #[tokio::test]
 async fn ban_applies_on_every_node_even_without_a_majority() {
-    let mut trio = TestCluster::start().await;
-    let ann = TestPlayer::new(&trio.nodes[0], 0).await;
-    let bob = TestPlayer::new(&trio.nodes[1], 1).await;
-    let banned = success_output(&run_cli(&trio.nodes[2], &["ban", "player", &ann.id]).await);
+    let mut cluster = TestCluster::start().await;
+    let ann = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let bob = TestPlayer::new(&cluster.nodes[1], 1).await;
+    let banned = success_output(&run_cli(&cluster.nodes[2], &["ban", "player", &ann.id]).await);
     assert!(banned.contains("until the ban is lifted"), "{banned}");
     ann.client.closed_within(DEADLINE).await;
     assert!(!bob.client.is_closed());
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         let dialled = async || rejection(ClientBuilder::player(node, &ann.id)).await;
         eventually("a rejection", dialled, |reply| reply == "BANNED").await;
     }
-    trio.nodes[0].kill9();
-    trio.nodes[1].kill9();
-    let dialled = async || rejection(ClientBuilder::player(&trio.nodes[2], &ann.id)).await;
+    cluster.nodes[0].kill9();
+    cluster.nodes[1].kill9();
+    let dialled = async || rejection(ClientBuilder::player(&cluster.nodes[2], &ann.id)).await;
     eventually("a rejection without a majority", dialled, |reply| reply == "BANNED").await;
-    trio.nodes[2].kill9();
-    for node in &mut trio.nodes {
+    cluster.nodes[2].kill9();
+    for node in &mut cluster.nodes {
         node.start_again();
     }
-    for node in &mut trio.nodes {
+    for node in &mut cluster.nodes {
         node.until_ready().await;
     }
-    assert_eq!(rejection(ClientBuilder::player(&trio.nodes[0], &ann.id)).await, "BANNED");
+    assert_eq!(rejection(ClientBuilder::player(&cluster.nodes[0], &ann.id)).await, "BANNED");
 }
 
 #[tokio::test]

@@ -27,10 +27,10 @@ async fn lone_player_is_matched_with_a_bot_that_plays_to_the_end() {
 
 #[tokio::test]
 async fn two_players_are_matched_with_each_other_not_with_bots() {
-    let trio =
+    let cluster =
         TestCluster::start_with(|_, options| options.env("BOTS", "1").env("BOTS_AFTER", "1")).await;
-    let ann = TestPlayer::new(&trio.nodes[0], 0).await;
-    let bob = TestPlayer::new(&trio.nodes[1], 1).await;
+    let ann = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let bob = TestPlayer::new(&cluster.nodes[1], 1).await;
     ann.join().await;
     bob.join().await;
     assert_eq!(ann.matched().await, bob.matched().await);

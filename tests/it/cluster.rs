@@ -26,10 +26,10 @@ use crate::harness::{ClientBuilder, Duel, Http, TestPlayer, eventually, guest, t
 
 #[tokio::test]
 async fn players_on_different_nodes_are_matched_and_finish_a_battle() {
-    let trio = TestCluster::start().await;
+    let cluster = TestCluster::start().await;
     for (one, other) in [(0, 1), (1, 2), (2, 0)] {
-        let a = TestPlayer::new(&trio.nodes[one], 0).await;
-        let b = TestPlayer::new(&trio.nodes[other], 1).await;
+        let a = TestPlayer::new(&cluster.nodes[one], 0).await;
+        let b = TestPlayer::new(&cluster.nodes[other], 1).await;
         let duel = Duel::pair(a, b).await;
         duel.ready().await;
         let (end, same) = duel.play(5, -1, false).await;
@@ -42,19 +42,19 @@ async fn players_on_different_nodes_are_matched_and_finish_a_battle() {
 
 #[tokio::test]
 async fn battle_continues_when_the_leader_dies_with_a_player_on_it() {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    let a = TestPlayer::new(&trio.nodes[leader], 0).await;
-    let b = TestPlayer::new(&trio.nodes[second], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[second], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let last = duel.attack_once(-1).await;
 
     // The leader acknowledges this choice and is killed immediately afterwards.
     duel.a.attack().await;
-    trio.nodes[leader].kill9();
-    duel.a.reconnect(&trio.nodes[third]).await;
+    cluster.nodes[leader].kill9();
+    duel.a.reconnect(&cluster.nodes[third]).await;
     assert_eq!(duel.a.client.resume().await["status"], "On");
     duel.b.attack().await;
     let turn = duel.b.message_after(last, "TURN_END").await;
@@ -65,44 +65,45 @@ async fn battle_continues_when_the_leader_dies_with_a_player_on_it() {
     let (end, same) = duel.play(7, prompt, true).await;
     assert_eq!(end.data, same.data, "both players saw the same end");
 
-    trio.nodes[leader].restart().await;
-    assert_ne!(trio.leader(leader).await, leader, "it rejoined as a follower");
+    cluster.nodes[leader].restart().await;
+    assert_ne!(cluster.leader(leader).await, leader, "it rejoined as a follower");
 }
 
 #[tokio::test]
 async fn follower_death_fails_no_command() {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     let [second, dying] = [(leader + 1) % 3, (leader + 2) % 3];
-    let a = TestPlayer::new(&trio.nodes[leader], 0).await;
-    let b = TestPlayer::new(&trio.nodes[second], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[second], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
-    trio.nodes[dying].kill9();
+    cluster.nodes[dying].kill9();
     let (end, same) = duel.play(11, -1, false).await;
     assert_eq!(end.data, same.data);
 }
 
 #[tokio::test]
 async fn leader_shuts_down_cleanly_and_the_others_continue() {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
-    let duel = Duel::started(&trio.nodes[(leader + 1) % 3]).await;
-    assert!(trio.nodes[leader].terminate().await.success());
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
+    let duel = Duel::started(&cluster.nodes[(leader + 1) % 3]).await;
+    assert!(cluster.nodes[leader].terminate().await.success());
     duel.attack_once(-1).await;
-    trio.nodes[leader].restart().await;
+    cluster.nodes[leader].restart().await;
 }
 
 #[tokio::test]
 async fn leader_shutdown_under_load_takes_one_election() {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     let others = [(leader + 1) % 3, (leader + 2) % 3];
-    let term = trio.terms().await[others[0]];
-    let callers = others.map(|at| GuestCreators::start(std::slice::from_ref(&trio.nodes[at]), 4));
+    let term = cluster.terms().await[others[0]];
+    let callers =
+        others.map(|at| GuestCreators::start(std::slice::from_ref(&cluster.nodes[at]), 4));
     callers[0].wait_for_more(50).await;
-    let log = trio.nodes[leader].log();
-    assert!(trio.nodes[leader].terminate().await.success());
+    let log = cluster.nodes[leader].log();
+    assert!(cluster.nodes[leader].terminate().await.success());
     assert!(
         log.find(|line| line.contains("transferred leadership")).is_some(),
         "leadership was transferred before it exited"
@@ -114,39 +115,39 @@ async fn leader_shutdown_under_load_takes_one_election() {
     for callers in callers {
         acknowledged.extend(callers.stop().await);
     }
-    trio.nodes[leader].restart().await;
-    assert_eq!(trio.terms().await[others[0]], term + 1, "there was exactly one election");
-    assert_eq!(missing(&trio.nodes, &acknowledged).await, Vec::<String>::new());
+    cluster.nodes[leader].restart().await;
+    assert_eq!(cluster.terms().await[others[0]], term + 1, "there was exactly one election");
+    assert_eq!(missing(&cluster.nodes, &acknowledged).await, Vec::<String>::new());
 }
 
 #[tokio::test]
 async fn battles_rooms_and_queue_survive_killing_all_nodes() {
-    let mut trio = TestCluster::start().await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let mut cluster = TestCluster::start().await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel.attack_once(-1).await;
     duel.a.attack().await;
-    let c = TestPlayer::new(&trio.nodes[2], 4).await;
-    let d = TestPlayer::new(&trio.nodes[0], 5).await;
+    let c = TestPlayer::new(&cluster.nodes[2], 4).await;
+    let d = TestPlayer::new(&cluster.nodes[0], 5).await;
     let mut room = Duel::pair(c, d).await;
     room.a.client.ok("ready", &[]).await;
-    let mut waiting = TestPlayer::new(&trio.nodes[2], 2).await;
+    let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
     let (before, before_it_begins) = (duel.b.state().await, room.b.state().await);
 
-    trio.nodes.iter_mut().for_each(crate::harness::Server::kill9);
-    trio.restart_dead().await;
-    duel.a.reconnect(&trio.nodes[1]).await;
-    duel.b.reconnect(&trio.nodes[2]).await;
+    cluster.nodes.iter_mut().for_each(crate::harness::Server::kill9);
+    cluster.restart_dead().await;
+    duel.a.reconnect(&cluster.nodes[1]).await;
+    duel.b.reconnect(&cluster.nodes[2]).await;
     assert_eq!(duel.b.client.resume().await, before);
     duel.a.client.resume().await;
     duel.b.attack().await;
     duel.b.message("TURN_END").await;
 
-    room.a.reconnect(&trio.nodes[0]).await;
-    room.b.reconnect(&trio.nodes[1]).await;
+    room.a.reconnect(&cluster.nodes[0]).await;
+    room.b.reconnect(&cluster.nodes[1]).await;
     assert_eq!(room.b.state().await, before_it_begins);
     room.b.client.ok("ready", &[]).await;
     let begins = room.a.message("BATTLE_START").await;
@@ -154,9 +155,9 @@ async fn battles_rooms_and_queue_survive_killing_all_nodes() {
     let (prompt, same) = tokio::join!(room.a.wait_for_prompt(0), room.b.wait_for_prompt(0));
     assert_eq!(prompt, same);
 
-    waiting.reconnect(&trio.nodes[0]).await;
+    waiting.reconnect(&cluster.nodes[0]).await;
     waiting.join().await;
-    let late = TestPlayer::new(&trio.nodes[1], 3).await;
+    let late = TestPlayer::new(&cluster.nodes[1], 3).await;
     late.join().await;
     assert_eq!(waiting.matched().await, late.matched().await, "the ticket survived");
     assert_eq!(waiting.state().await["players"][0]["id"], json!(waiting.id));
@@ -164,10 +165,10 @@ async fn battles_rooms_and_queue_survive_killing_all_nodes() {
 
 #[tokio::test]
 async fn two_hundred_concurrent_joins_yield_a_hundred_rooms() {
-    let trio = TestCluster::start().await;
+    let cluster = TestCluster::start().await;
     let mut joining = Vec::new();
     for number in 0..200 {
-        let server = &trio.nodes[number % 3];
+        let server = &cluster.nodes[number % 3];
         let id = guest(server).await;
         let client = ClientBuilder::player(server, &id).open().await;
         joining.push((id, client));
@@ -192,45 +193,45 @@ async fn two_hundred_concurrent_joins_yield_a_hundred_rooms() {
 
 #[tokio::test]
 async fn ended_battle_is_readable_through_an_uninvolved_node() {
-    let trio = TestCluster::start().await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let cluster = TestCluster::start().await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel.a.attack().await;
     duel.b.submit(&duel.b.surrender()).await;
     let end = duel.a.message("BATTLE_END").await;
-    duel.a.reconnect(&trio.nodes[2]).await;
+    duel.a.reconnect(&cluster.nodes[2]).await;
     let state = duel.a.state().await;
     assert_eq!((&state["status"], &state["sequenceId"]), (&json!("Ended"), &json!(end.sequence)));
 }
 
 #[tokio::test]
 async fn join_retried_on_another_node_is_idempotent() {
-    let trio = TestCluster::start().await;
-    let id = guest(&trio.nodes[0]).await;
+    let cluster = TestCluster::start().await;
+    let id = guest(&cluster.nodes[0]).await;
     let team = team::schema(0, &id);
     let key = json!({"requestId": "join-1"});
-    let first = ClientBuilder::player(&trio.nodes[0], &id).session("tab").open().await;
+    let first = ClientBuilder::player(&cluster.nodes[0], &id).session("tab").open().await;
     let reply = first.ok("joinMatchmaking", &[team.clone(), key.clone()]).await;
-    let second = ClientBuilder::player(&trio.nodes[1], &id).session("tab").open().await;
+    let second = ClientBuilder::player(&cluster.nodes[1], &id).session("tab").open().await;
     assert_eq!(second.ok("joinMatchmaking", &[team, key]).await, reply);
-    let queued = || async { trio.stats(2).await["matchmaking"]["queueSize"].as_u64() };
+    let queued = || async { cluster.stats(2).await["matchmaking"]["queueSize"].as_u64() };
     eventually("one ticket on the third node", queued, |queued| *queued == Some(1)).await;
 }
 
 #[tokio::test]
 async fn write_on_one_node_is_immediately_visible_on_the_others() {
-    let trio = TestCluster::start().await;
-    let id = guest(&trio.nodes[0]).await;
+    let cluster = TestCluster::start().await;
+    let id = guest(&cluster.nodes[0]).await;
     for round in 0..60 {
         let name = format!("name {round}");
-        let renaming = Http::put(&trio.nodes[round % 3], "/api/v1/auth/update-player-name")
+        let renaming = Http::put(&cluster.nodes[round % 3], "/api/v1/auth/update-player-name")
             .json(&json!({"playerId": id, "name": name}));
         assert_eq!(renaming.send().await.status, 200);
         for other in [(round + 1) % 3, (round + 2) % 3] {
             let path = format!("/api/v1/auth/check-player/{id}");
-            let response = Http::get(&trio.nodes[other], &path).send().await.json();
+            let response = Http::get(&cluster.nodes[other], &path).send().await.json();
             assert_eq!(response["data"]["playerName"], name, "node {other}");
         }
     }
@@ -238,19 +239,19 @@ async fn write_on_one_node_is_immediately_visible_on_the_others() {
 
 #[tokio::test]
 async fn sessions_of_one_player_are_not_matched_and_cancel_is_global() {
-    let trio = TestCluster::start().await;
-    let id = guest(&trio.nodes[0]).await;
+    let cluster = TestCluster::start().await;
+    let id = guest(&cluster.nodes[0]).await;
     let [one, two] = [
-        ClientBuilder::player(&trio.nodes[0], &id).session("one").open().await,
-        ClientBuilder::player(&trio.nodes[1], &id).session("two").open().await,
+        ClientBuilder::player(&cluster.nodes[0], &id).session("one").open().await,
+        ClientBuilder::player(&cluster.nodes[1], &id).session("two").open().await,
     ];
     for client in [&one, &two] {
         client.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
     }
-    let queued = || async { trio.stats(2).await["matchmaking"]["queueSize"].as_u64() };
+    let queued = || async { cluster.stats(2).await["matchmaking"]["queueSize"].as_u64() };
     eventually("two tickets on the third node", queued, |queued| *queued == Some(2)).await;
     one.ok("cancelMatchmaking", &[]).await;
-    let other = TestPlayer::new(&trio.nodes[2], 1).await;
+    let other = TestPlayer::new(&cluster.nodes[2], 1).await;
     other.join().await;
     let room = other.matched().await;
     assert_eq!(two.event("matchSuccess").await.arg()["data"]["roomId"], json!(room));
@@ -263,9 +264,9 @@ async fn dead_leader_is_replaced_before_the_election_timeout() {
     let long_election_timeouts = |_, options: Options| {
         options.env("RAFT_ELECTION_MIN_MS", "40000").env("RAFT_ELECTION_MAX_MS", "60000")
     };
-    let mut trio = TestCluster::start_with(long_election_timeouts).await;
-    let leader = trio.leader(0).await;
-    trio.nodes[leader].kill9();
-    let duel = Duel::paired(&trio.nodes[(leader + 1) % 3]).await;
+    let mut cluster = TestCluster::start_with(long_election_timeouts).await;
+    let leader = cluster.leader(0).await;
+    cluster.nodes[leader].kill9();
+    let duel = Duel::paired(&cluster.nodes[(leader + 1) % 3]).await;
     duel.ready().await;
 }

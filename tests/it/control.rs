@@ -51,9 +51,9 @@ async fn drain_command_returns_once_the_node_has_exited() {
 #[tokio::test]
 async fn drain_is_idempotent() {
     let slow = |_, options: crate::harness::process::Options| options.env("DRAIN_NOTICE", "1");
-    let mut trio = TestCluster::start_with(slow).await;
-    let leader = trio.leader(0).await;
-    let node = &trio.nodes[leader];
+    let mut cluster = TestCluster::start_with(slow).await;
+    let leader = cluster.leader(0).await;
+    let node = &cluster.nodes[leader];
     let again = async {
         let state = || async { Http::get(node, "/ready").send().await.json()["state"].clone() };
         eventually("draining", state, |state| state == "draining").await;
@@ -63,15 +63,15 @@ async fn drain_is_idempotent() {
     for drained in [first, second] {
         assert!(success_output(&drained).contains("has exited"));
     }
-    assert!(trio.nodes[leader].wait_for_exit().await.success(), "the node exited cleanly");
-    assert_ne!(trio.leader((leader + 1) % 3).await, leader, "leadership was transferred");
+    assert!(cluster.nodes[leader].wait_for_exit().await.success(), "the node exited cleanly");
+    assert_ne!(cluster.leader((leader + 1) % 3).await, leader, "leadership was transferred");
 }
 
 #[tokio::test]
 async fn ready_command_matches_the_ready_endpoint() {
     let slow = |_, options: crate::harness::process::Options| options.env("DRAIN_NOTICE", "60");
-    let trio = TestCluster::start_with(slow).await;
-    let node = &trio.nodes[0];
+    let cluster = TestCluster::start_with(slow).await;
+    let node = &cluster.nodes[0];
     assert!(success_output(&run_cli(node, &["ready"]).await).contains("node 1 is ready"));
     signal("TERM", node.pid());
     let check = || async { run_cli(node, &["ready"]).await };

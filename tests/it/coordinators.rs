@@ -11,24 +11,24 @@ async fn coordinated_rooms(server: &Server) -> f64 {
 }
 
 /// Pairs A, on the first node, with B, on the second. The first node becomes the coordinator.
-async fn pair_on(trio: &TestCluster) -> Duel {
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+async fn pair_on(cluster: &TestCluster) -> Duel {
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     Duel::pair(a, b).await
 }
 
 #[tokio::test]
 async fn hung_coordinator_does_not_stall_turns_or_battle_end() {
-    let trio = TestCluster::start_with(|at, options: Options| {
+    let cluster = TestCluster::start_with(|at, options: Options| {
         let options = options.env("TURN_TIME_LIMIT", "2");
         if at == 0 { options.env("FAILPOINTS", "battles=sleep(600000)") } else { options }
     })
     .await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     // The node is still live, so it remains the coordinator.
-    duel.a.reconnect(&trio.nodes[2]).await;
+    duel.a.reconnect(&cluster.nodes[2]).await;
     duel.ready().await;
     // Neither player chooses, so another node proposes the timeout.
     let turn = duel.b.message("TURN_END").await;
@@ -39,20 +39,20 @@ async fn hung_coordinator_does_not_stall_turns_or_battle_end() {
         fighter.client.event("roomClosed").await;
     }
     assert!(
-        !trio.nodes[1].has_logged("marked an unresponsive node dead"),
+        !cluster.nodes[1].has_logged("marked an unresponsive node dead"),
         "the node should stay live"
     );
 }
 
 #[tokio::test]
 async fn paused_coordinator_does_not_stall_turns() {
-    let trio = TestCluster::start_with(|_, options| options.env("TURN_TIME_LIMIT", "2")).await;
-    let mut duel = pair_on(&trio).await;
+    let cluster = TestCluster::start_with(|_, options| options.env("TURN_TIME_LIMIT", "2")).await;
+    let mut duel = pair_on(&cluster).await;
     duel.ready().await;
-    trio.nodes[0].pause();
+    cluster.nodes[0].pause();
     // The paused node's player is unreachable, so their turn times out.
     let turn = duel.b.message("TURN_END").await;
-    duel.a.reconnect(&trio.nodes[2]).await;
+    duel.a.reconnect(&cluster.nodes[2]).await;
     let state = duel.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
     assert!(state["sequenceId"].as_i64() >= Some(turn.sequence), "{state}");
     let next = duel.b.message_after(turn.sequence, "TURN_END").await;
@@ -61,34 +61,34 @@ async fn paused_coordinator_does_not_stall_turns() {
     eventually(
         "another node coordinates the battle",
         || async {
-            coordinated_rooms(&trio.nodes[1]).await + coordinated_rooms(&trio.nodes[2]).await
+            coordinated_rooms(&cluster.nodes[1]).await + coordinated_rooms(&cluster.nodes[2]).await
         },
         |count| *count > 0.5,
     )
     .await;
-    trio.nodes[0].unpause();
+    cluster.nodes[0].unpause();
     duel.b.message_after(next.sequence, "TURN_END").await;
 }
 
 #[tokio::test]
 async fn draining_node_hands_over_its_battles_and_gets_no_new_ones() {
-    let trio = TestCluster::start_with(|at, options: Options| match at {
+    let cluster = TestCluster::start_with(|at, options: Options| match at {
         // Longer than the rest of the test, so that no client is disconnected meanwhile.
         0 => options.env("DRAIN_NOTICE", "60"),
         _ => options,
     })
     .await;
-    let duel = pair_on(&trio).await;
+    let duel = pair_on(&cluster).await;
     duel.ready().await;
     eventually(
         "A's node coordinates the battle",
-        || coordinated_rooms(&trio.nodes[0]),
+        || coordinated_rooms(&cluster.nodes[0]),
         |count| *count > 0.5,
     )
     .await;
-    let c = TestPlayer::new(&trio.nodes[0], 2).await;
-    let d = TestPlayer::new(&trio.nodes[1], 3).await;
-    let (draining, second) = (&trio.nodes[0], &trio.nodes[1]);
+    let c = TestPlayer::new(&cluster.nodes[0], 2).await;
+    let d = TestPlayer::new(&cluster.nodes[1], 3).await;
+    let (draining, second) = (&cluster.nodes[0], &cluster.nodes[1]);
     signal("TERM", draining.pid());
     let ready =
         || async { Http::to(draining.address(), hyper::Method::GET, "/ready").send().await.status };

@@ -165,22 +165,22 @@ async fn cluster_cannot_change_its_player_store() {
 #[tokio::test]
 async fn node_with_different_database_settings_is_rejected() {
     let database = Database::fresh().await;
-    let mut trio = TestCluster::start_with(|_, options| database.configure(options)).await;
-    trio.nodes[2].terminate().await;
-    trio.nodes[2].set_env("DATABASE_URL", "");
-    trio.nodes[2].start_again();
-    let log = trio.nodes[2].log();
-    assert_eq!(trio.nodes[2].wait_for_exit().await.code(), Some(1));
+    let mut cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
+    cluster.nodes[2].terminate().await;
+    cluster.nodes[2].set_env("DATABASE_URL", "");
+    cluster.nodes[2].start_again();
+    let log = cluster.nodes[2].log();
+    assert_eq!(cluster.nodes[2].wait_for_exit().await.code(), Some(1));
     assert!(log.find(|line| line.contains("set DATABASE_URL")).is_some(), "{}", log.tail());
-    guest(&trio.nodes[0]).await;
+    guest(&cluster.nodes[0]).await;
 }
 
 #[tokio::test]
 async fn retried_request_is_applied_once_across_nodes() {
     let database = Database::fresh().await;
-    let trio = TestCluster::start_with(|_, options| database.configure(options)).await;
+    let cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
     let create = |at: usize| {
-        let request = Http::post(&trio.nodes[at], "/api/v1/auth/create-guest");
+        let request = Http::post(&cluster.nodes[at], "/api/v1/auth/create-guest");
         request.header("idempotency-key", "once").send()
     };
     let (one, two, three) = tokio::join!(create(0), create(1), create(2));
@@ -191,7 +191,7 @@ async fn retried_request_is_applied_once_across_nodes() {
     assert_eq!(database.sql("select count(*) from players"), "1");
 
     let rename = |at: usize, key: &'static str, name: &str| {
-        let request = Http::put(&trio.nodes[at], "/api/v1/auth/update-player-name");
+        let request = Http::put(&cluster.nodes[at], "/api/v1/auth/update-player-name");
         let body = json!({"playerId": id, "name": name});
         request.header("idempotency-key", key).json(&body).send()
     };
@@ -205,12 +205,12 @@ async fn retried_request_is_applied_once_across_nodes() {
 #[tokio::test]
 async fn matches_show_player_names_from_the_database() {
     let database = Database::fresh().await;
-    let trio = TestCluster::start_with(|_, options| database.configure(options)).await;
+    let cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
     let mut fighters = Vec::new();
     for (at, name) in [(0, "Ännchen"), (1, "Bob")] {
-        let id = guest(&trio.nodes[at]).await;
+        let id = guest(&cluster.nodes[at]).await;
         database.sql(&format!("update players set name = '{name}' where id = '{id}'"));
-        let client = ClientBuilder::player(&trio.nodes[at], &id).session("tab").open().await;
+        let client = ClientBuilder::player(&cluster.nodes[at], &id).session("tab").open().await;
         fighters.push(TestPlayer { team: schema(2, &id), session: "tab".to_owned(), id, client });
     }
     for fighter in &fighters {

@@ -144,36 +144,36 @@ async fn directory_of_newer_version_or_other_node_is_rejected() {
 
 #[tokio::test]
 async fn node_with_corrupt_wal_fails_to_start_and_cluster_continues() {
-    let mut trio = TestCluster::start().await;
-    GuestCreators::start(&trio.nodes, 2).wait_for_more(60).await;
-    let victim = (trio.leader(0).await + 1) % 3;
-    trio.nodes[victim].kill9();
-    truncate_half(&newest_wal_segment(trio.nodes[victim].dir()));
-    assert_refuses_to_start(&mut trio.nodes[victim], ["the data directory is damaged", DAMAGED])
+    let mut cluster = TestCluster::start().await;
+    GuestCreators::start(&cluster.nodes, 2).wait_for_more(60).await;
+    let victim = (cluster.leader(0).await + 1) % 3;
+    cluster.nodes[victim].kill9();
+    truncate_half(&newest_wal_segment(cluster.nodes[victim].dir()));
+    assert_refuses_to_start(&mut cluster.nodes[victim], ["the data directory is damaged", DAMAGED])
         .await;
-    let duel = Duel::paired(&trio.nodes[(victim + 1) % 3]).await;
+    let duel = Duel::paired(&cluster.nodes[(victim + 1) % 3]).await;
     duel.ready().await;
 }
 
 #[tokio::test]
 async fn corrupt_records_and_snapshot_are_rebuilt_from_raft_log() {
     let eager = |_, options: Options| options.env("RAFT_SNAPSHOT_ENTRIES", "100");
-    let mut trio = TestCluster::start_with(eager).await;
-    let callers = GuestCreators::start(&trio.nodes, 1);
+    let mut cluster = TestCluster::start_with(eager).await;
+    let callers = GuestCreators::start(&cluster.nodes, 1);
     callers.wait_for_more(150).await;
-    let victim = (trio.leader(0).await + 1) % 3;
-    let dir = trio.nodes[victim].dir().to_owned();
+    let victim = (cluster.leader(0).await + 1) % 3;
+    let dir = cluster.nodes[victim].dir().to_owned();
     let snapshot = || async { newest_snapshot(&dir).0 };
     while snapshot().await == 0 {
         callers.wait_for_more(30).await;
     }
-    trio.nodes[victim].kill9();
+    cluster.nodes[victim].kill9();
     let acknowledged = callers.stop().await;
     flip_bit(&newest_snapshot(&dir).1);
     truncate_half(&dir.join("records/db"));
-    trio.nodes[victim].restart().await;
-    trio.nodes[victim].wait_for_log("rebuilding it from the complete Raft log").await;
-    assert_eq!(missing(&trio.nodes[victim..=victim], &acknowledged).await, Vec::<String>::new());
+    cluster.nodes[victim].restart().await;
+    cluster.nodes[victim].wait_for_log("rebuilding it from the complete Raft log").await;
+    assert_eq!(missing(&cluster.nodes[victim..=victim], &acknowledged).await, Vec::<String>::new());
 }
 
 #[tokio::test]

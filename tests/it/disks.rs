@@ -50,20 +50,20 @@ async fn check_single_node_exits(disk: DiskCondition, cause: &str) {
 }
 
 async fn check_cluster_node_exits(disk: DiskCondition, cause: &str, is_leader: bool) {
-    let mut trio = TestCluster::start_with(|_, options| faulty(options)).await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start_with(|_, options| faulty(options)).await;
+    let leader = cluster.leader(0).await;
     let victim = if is_leader { leader } else { (leader + 1) % 3 };
-    let callers = GuestCreators::start(&trio.nodes, CALLERS);
+    let callers = GuestCreators::start(&cluster.nodes, CALLERS);
     callers.wait_for_more(30).await;
-    trio.nodes[victim].disk().set_condition(disk);
-    assert_exits(&mut trio.nodes[victim], cause).await;
+    cluster.nodes[victim].disk().set_condition(disk);
+    assert_exits(&mut cluster.nodes[victim], cause).await;
     callers.wait_for_more(30).await;
     let acknowledged = callers.stop().await;
-    trio.nodes[victim].roll_back_disk();
-    trio.nodes[victim].disk().set_condition(DiskCondition::Healthy);
-    trio.nodes[victim].restart().await;
-    assert_eq!(missing(&trio.nodes, &acknowledged).await, Vec::<String>::new());
-    GuestCreators::start(&trio.nodes[victim..=victim], CALLERS).wait_for_more(10).await;
+    cluster.nodes[victim].roll_back_disk();
+    cluster.nodes[victim].disk().set_condition(DiskCondition::Healthy);
+    cluster.nodes[victim].restart().await;
+    assert_eq!(missing(&cluster.nodes, &acknowledged).await, Vec::<String>::new());
+    GuestCreators::start(&cluster.nodes[victim..=victim], CALLERS).wait_for_more(10).await;
 }
 
 #[tokio::test]
@@ -97,9 +97,9 @@ async fn leader_exits_on_full_disk_and_cluster_continues() {
 }
 
 /// Returns the distinct pairs of term and leader that the nodes report.
-async fn leaderships(trio: &TestCluster) -> BTreeSet<(u64, Option<u64>)> {
+async fn leaderships(cluster: &TestCluster) -> BTreeSet<(u64, Option<u64>)> {
     let mut leaderships = BTreeSet::new();
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         let status = Http::get(node, "/cluster/status").send().await.json();
         let raft = &status["raft"];
         leaderships.insert((raft["term"].as_u64().expect("a term"), raft["leader"].as_u64()));
@@ -108,20 +108,20 @@ async fn leaderships(trio: &TestCluster) -> BTreeSet<(u64, Option<u64>)> {
 }
 
 async fn check_slow_disk_causes_no_election(is_leader: bool) {
-    let mut trio = TestCluster::start_with(|_, options: Options| options.on_faulty_disk()).await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start_with(|_, options: Options| options.on_faulty_disk()).await;
+    let leader = cluster.leader(0).await;
     let victim = if is_leader { leader } else { (leader + 1) % 3 };
-    let known = || leaderships(&trio);
+    let known = || leaderships(&cluster);
     let before =
         eventually("all nodes to agree on the leader", known, |reigns| reigns.len() == 1).await;
-    trio.nodes[victim].disk().set_condition(DiskCondition::Slow(200));
-    let callers = GuestCreators::start(&trio.nodes, CALLERS);
+    cluster.nodes[victim].disk().set_condition(DiskCondition::Slow(200));
+    let callers = GuestCreators::start(&cluster.nodes, CALLERS);
     callers.wait_for_more(120).await;
-    assert_eq!(leaderships(&trio).await, before);
+    assert_eq!(leaderships(&cluster).await, before);
     let acknowledged = callers.stop().await;
-    trio.nodes[victim].disk().set_condition(DiskCondition::Healthy);
-    assert_eq!(missing(&trio.nodes, &acknowledged).await, Vec::<String>::new());
-    trio.nodes.iter_mut().for_each(Server::kill9);
+    cluster.nodes[victim].disk().set_condition(DiskCondition::Healthy);
+    assert_eq!(missing(&cluster.nodes, &acknowledged).await, Vec::<String>::new());
+    cluster.nodes.iter_mut().for_each(Server::kill9);
 }
 
 #[tokio::test]

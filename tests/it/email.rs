@@ -164,9 +164,9 @@ async fn relay_failure_returns_500_and_counts_towards_rate_limit(store: AccountS
 
 async fn registered_player_needs_token_on_every_node(store: AccountStorage) {
     let relay = SmtpRelay::start().await;
-    let trio =
+    let cluster =
         TestCluster::start_with(|_, options| store.configure(relay.configure(options))).await;
-    let [one, two, three] = &trio.nodes[..] else { panic!("three nodes") };
+    let [one, two, three] = &cluster.nodes[..] else { panic!("three nodes") };
     let (id, bound) = register(one, &relay, "ann@game.example").await;
     let player = &bound["player"];
     assert_eq!((&player["id"], &player["email"]), (&json!(id), &json!("ann@game.example")));
@@ -230,56 +230,60 @@ async fn code_limits_are_cluster_wide_and_survive_full_restart(store: AccountSto
             .env("EMAIL_CODES_PER_IP", "3")
             .env("EMAIL_CODES_PER_ADDRESS", "2")
     };
-    let mut trio = TestCluster::start_with(limited).await;
-    let id = guest(&trio.nodes[0]).await;
+    let mut cluster = TestCluster::start_with(limited).await;
+    let id = guest(&cluster.nodes[0]).await;
     for (node, email) in ["a@x.example", "b@x.example", "c@x.example"].iter().enumerate() {
-        let sent = post(&trio.nodes[node], SEND, &to_bind(email, &id)).await;
+        let sent = post(&cluster.nodes[node], SEND, &to_bind(email, &id)).await;
         assert_eq!(sent.status, StatusCode::OK, "{sent:?}");
     }
     let too_often = "发送过于频繁，请稍后再试";
     // The first is too soon after a code that another node sent. The second exceeds the limit per IP address.
     for (node, email) in [(1, "a@x.example"), (2, "d@x.example")] {
-        assert_rejected(&post(&trio.nodes[node], SEND, &to_bind(email, &id)).await, 429, too_often);
+        assert_rejected(
+            &post(&cluster.nodes[node], SEND, &to_bind(email, &id)).await,
+            429,
+            too_often,
+        );
     }
     assert_eq!(relay.count(), 3);
     let code = relay.code_to("b@x.example").await;
     for node in [0, 1] {
         let verify = json!({"email": "b@x.example", "code": wrong_code(&code), "playerId": id, "purpose": "bind"});
-        assert_rejected(&post(&trio.nodes[node], VERIFY, &verify).await, 400, CODE_BAD);
+        assert_rejected(&post(&cluster.nodes[node], VERIFY, &verify).await, 400, CODE_BAD);
     }
 
-    trio.nodes.iter_mut().for_each(Server::kill9);
-    trio.restart_dead().await;
+    cluster.nodes.iter_mut().for_each(Server::kill9);
+    cluster.restart_dead().await;
     assert_rejected(
-        &post(&trio.nodes[0], SEND, &to_bind("d@x.example", &id)).await,
+        &post(&cluster.nodes[0], SEND, &to_bind("d@x.example", &id)).await,
         429,
         too_often,
     );
     // Failed attempts survive the restart too, so three more invalidate the code.
     let bind = |code: &str| with_code("b@x.example", code, &id);
     for node in [2, 1, 0] {
-        let response = post(&trio.nodes[node], BIND, &bind(wrong_code(&code))).await;
+        let response = post(&cluster.nodes[node], BIND, &bind(wrong_code(&code))).await;
         assert_rejected(&response, 400, CODE_BAD);
     }
-    assert_rejected(&post(&trio.nodes[1], BIND, &bind(&code)).await, 400, CODE_BAD);
+    assert_rejected(&post(&cluster.nodes[1], BIND, &bind(&code)).await, 400, CODE_BAD);
     let code = relay.code_to("c@x.example").await;
-    let bound = post(&trio.nodes[2], BIND, &with_code("c@x.example", &code, &id)).await;
+    let bound = post(&cluster.nodes[2], BIND, &with_code("c@x.example", &code, &id)).await;
     assert_eq!(bound.status, StatusCode::OK, "a code also survives the restart: {bound:?}");
 }
 
 async fn concurrent_binds_with_one_code_have_one_winner(store: AccountStorage) {
     let relay = SmtpRelay::start().await;
-    let trio =
+    let cluster =
         TestCluster::start_with(|_, options| store.configure(relay.configure(options))).await;
-    let (ann, bob) = (guest(&trio.nodes[0]).await, guest(&trio.nodes[1]).await);
+    let (ann, bob) = (guest(&cluster.nodes[0]).await, guest(&cluster.nodes[1]).await);
     for round in 0..5 {
         let email = format!("race{round}@x.example");
-        let sent = post(&trio.nodes[2], SEND, &to_bind(&email, &ann)).await;
+        let sent = post(&cluster.nodes[2], SEND, &to_bind(&email, &ann)).await;
         assert_eq!(sent.status, StatusCode::OK, "{sent:?}");
         let code = relay.code_to(&email).await;
         let by = [
-            (&trio.nodes[0], guest(&trio.nodes[0]).await),
-            (&trio.nodes[1], guest(&trio.nodes[1]).await),
+            (&cluster.nodes[0], guest(&cluster.nodes[0]).await),
+            (&cluster.nodes[1], guest(&cluster.nodes[1]).await),
         ];
         let bodies = by.each_ref().map(|(_, id)| with_code(&email, &code, id));
         let both = tokio::join!(post(by[0].0, BIND, &bodies[0]), post(by[1].0, BIND, &bodies[1]));
@@ -291,15 +295,15 @@ async fn concurrent_binds_with_one_code_have_one_winner(store: AccountStorage) {
         let message = lost.json()["message"].clone();
         assert!(lost.status == 400 && (message == CODE_BAD || message == TAKEN), "{lost:?}");
         let path = format!("/api/v1/email/check-binding?email={email}");
-        let owner = Http::get(&trio.nodes[2], &path).send().await.json();
+        let owner = Http::get(&cluster.nodes[2], &path).send().await.json();
         assert_eq!(owner["playerId"], json!(by[winner].1));
         // The loser can no longer request a code for this email address.
         let loser = to_bind(&email, &by[1 - winner].1);
-        assert_rejected(&post(&trio.nodes[2], SEND, &loser).await, 400, TAKEN);
+        assert_rejected(&post(&cluster.nodes[2], SEND, &loser).await, 400, TAKEN);
     }
     // These two never used a code, so they are still guests.
     for id in [ann, bob] {
-        ClientBuilder::player(&trio.nodes[2], &id).open().await.settle().await;
+        ClientBuilder::player(&cluster.nodes[2], &id).open().await.settle().await;
     }
 }
 

@@ -35,6 +35,6 @@ async fn wait_until_applied(nodes: &[Server]) {
 }
 
 /// Kills all nodes at once.
-fn kill_all(trio: &mut TestCluster) {
-    trio.nodes.iter_mut().for_each(Server::kill9);
+fn kill_all(cluster: &mut TestCluster) {
+    cluster.nodes.iter_mut().for_each(Server::kill9);
 }

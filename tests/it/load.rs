@@ -24,7 +24,7 @@ const QUICK: PlayStyle = PlayStyle { think_ms: (100, 200), animate_one_in: 8, ti
 
 /// Starts three nodes with long election timeouts, because they share the host's cores with clients, floods and
 /// possibly other tests. An election then means that a node stalled for a second.
-async fn trio_with_long_election_timeout() -> TestCluster {
+async fn start_cluster_with_long_election_timeout() -> TestCluster {
     let configure = |_, options: Options| {
         options.env("RAFT_ELECTION_MIN_MS", "1000").env("RAFT_ELECTION_MAX_MS", "2000")
     };
@@ -38,10 +38,10 @@ struct Battles {
 }
 
 impl Battles {
-    async fn start(trio: &TestCluster, count: usize) -> Self {
+    async fn start(cluster: &TestCluster, count: usize) -> Self {
         let ledger = Arc::<PlayStats>::default();
         let connecting = (0..2 * count).map(|at| async move {
-            let node = &trio.nodes[at % trio.nodes.len()];
+            let node = &cluster.nodes[at % cluster.nodes.len()];
             LightPlayer::connect(node, &guest(node).await, Ipv4Addr::LOCALHOST).await
         });
         let fighters = join_all(connecting).await.into_iter().enumerate();
@@ -74,21 +74,21 @@ impl Battles {
 async fn hundreds_of_idle_sockets_cause_no_election_or_disconnect() {
     let _turn = cpu_permit().await;
     raise_open_files();
-    let trio = trio_with_long_election_timeout().await;
-    let terms = trio.terms().await;
-    let node = &trio.nodes[trio.leader(0).await];
+    let cluster = start_cluster_with_long_election_timeout().await;
+    let terms = cluster.terms().await;
+    let node = &cluster.nodes[cluster.leader(0).await];
     let dialing = (0..400).map(|_| async {
         LightPlayer::connect(node, &guest(node).await, Ipv4Addr::LOCALHOST).await
     });
     let idle = join_all(dialing).await.into_iter();
     let idle: Vec<_> = idle.map(|socket| tokio::spawn(socket.idle())).collect();
-    Battles::start(&trio, 30).await.assert_all_complete().await;
+    Battles::start(&cluster, 30).await.assert_all_complete().await;
     assert_eq!(
         idle.iter().filter(|socket| socket.is_finished()).count(),
         0,
         "idle sockets were disconnected"
     );
-    assert_eq!(trio.terms().await, terms, "an election occurred");
+    assert_eq!(cluster.terms().await, terms, "an election occurred");
 }
 
 #[tokio::test]

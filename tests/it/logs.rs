@@ -22,8 +22,8 @@ fn line(node: &Server, wanted: impl Fn(&Value) -> bool) -> Option<Value> {
 
 #[tokio::test]
 async fn request_id_traces_selection_to_socket_on_other_node() {
-    let trio = TestCluster::start_with(|_, options| with_debug_logs(options)).await;
-    let [one, other] = [&trio.nodes[0], &trio.nodes[1]];
+    let cluster = TestCluster::start_with(|_, options| with_debug_logs(options)).await;
+    let [one, other] = [&cluster.nodes[0], &cluster.nodes[1]];
     let duel = Duel::pair(TestPlayer::new(one, 0).await, TestPlayer::new(other, 1).await).await;
     duel.ready().await;
     // B selects last, so B's selection triggers the turn.

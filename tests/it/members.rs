@@ -27,7 +27,7 @@ async fn voters(server: &Server) -> Vec<u64> {
 }
 
 /// Runs a `cluster` subcommand that must succeed, and returns its output.
-pub(crate) async fn cluster(server: &Server, command: &[&str]) -> String {
+pub(crate) async fn run_cluster_command(server: &Server, command: &[&str]) -> String {
     success_output(&run_cli(server, &[&["cluster"], command].concat()).await)
 }
 
@@ -39,11 +39,11 @@ pub(crate) async fn wait_until_listening(peer: &str) {
 }
 
 /// Starts a node with this id and adds it as a learner.
-async fn join(trio: &mut TestCluster, id: usize, via: usize) -> Server {
-    let newcomer = trio.joining_node(id);
+async fn join(cluster: &mut TestCluster, id: usize, via: usize) -> Server {
+    let newcomer = cluster.joining_node(id);
     let mut node = newcomer.options.launch();
     wait_until_listening(&newcomer.member_spec).await;
-    let added = cluster(&trio.nodes[via], &["add", &newcomer.member_spec]).await;
+    let added = run_cluster_command(&cluster.nodes[via], &["add", &newcomer.member_spec]).await;
     assert!(added.contains(&format!("node {id} is a learner")), "{added}");
     node.until_ready().await;
     node
@@ -51,13 +51,13 @@ async fn join(trio: &mut TestCluster, id: usize, via: usize) -> Server {
 
 #[tokio::test]
 async fn peer_connections_use_tcp_keepalive() {
-    let trio = TestCluster::start().await;
+    let cluster = TestCluster::start().await;
     // Columns: number, local address, remote address, state, queued bytes, timer. State 01 is established. Timer 02 is
     // keep-alive, and timer 01 is retransmission.
     let timers = || async {
         let table = std::fs::read_to_string("/proc/net/tcp").expect("read /proc/net/tcp");
         let rows = table.lines().map(|row| row.split_whitespace().collect::<Vec<_>>());
-        let ours = (0..3).map(|at| format!(":{:04X}", trio.peer_port(at))).collect::<Vec<_>>();
+        let ours = (0..3).map(|at| format!(":{:04X}", cluster.peer_port(at))).collect::<Vec<_>>();
         let is_peer_connection = |row: &Vec<&str>| {
             let ends = [row[1], row[2]];
             row[3] == "01" && ours.iter().any(|port| ends.iter().any(|end| end.ends_with(port)))

@@ -255,11 +255,11 @@ async fn metrics_are_served_outside_cluster_mode() {
 
 #[tokio::test]
 async fn three_nodes_report_one_leader_and_same_cluster_metrics() {
-    let trio = TestCluster::start().await;
-    Duel::started(&trio.nodes[0]).await;
+    let cluster = TestCluster::start().await;
+    Duel::started(&cluster.nodes[0]).await;
     let mut leaders = 0.0;
     let mut coordinators = 0.0;
-    for (at, node) in trio.nodes.iter().enumerate() {
+    for (at, node) in cluster.nodes.iter().enumerate() {
         let page = scrape_until(node, "serverv2_cluster_rooms", &[("state", "active")], 1.0).await;
         assert_eq!(page.samples[0].label("instance_id"), Some(&*format!("node-{}", at + 1)));
         assert_eq!(page.sum("serverv2_raft_members", &[]), 3.0);

@@ -366,12 +366,12 @@ async fn responses_outside_cluster_mode_match_document() {
 
 #[tokio::test]
 async fn responses_without_quorum_match_document() {
-    let mut trio = TestCluster::start().await;
-    let document = OpenApiDocument::fetch(&trio.nodes[0]).await;
-    let id = guest(&trio.nodes[0]).await;
-    trio.nodes[1].kill9();
-    trio.nodes[2].kill9();
-    let server = &trio.nodes[0];
+    let mut cluster = TestCluster::start().await;
+    let document = OpenApiDocument::fetch(&cluster.nodes[0]).await;
+    let id = guest(&cluster.nodes[0]).await;
+    cluster.nodes[1].kill9();
+    cluster.nodes[2].kill9();
+    let server = &cluster.nodes[0];
     let create = || document.send_and_validate(server, POST, "/api/v1/auth/create-guest", bare());
     eventually("503 response to guest creation", create, |it| it.status == 503).await;
     for path in ["/health", "/cluster/status"] {

@@ -163,19 +163,19 @@ async fn console_requires_token_and_operator_role_for_actions() {
 
 #[tokio::test]
 async fn any_console_can_drain_any_node_and_sees_it_leave() {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     let (queried, drained) = ((leader + 1) % 3, (leader + 2) % 3);
-    let (_, operator) = console_token(&trio.nodes[queried], &[]).await;
+    let (_, operator) = console_token(&cluster.nodes[queried], &[]).await;
     let node = format!("nodes/{}/drain", drained + 1);
-    assert_eq!(console_post(&trio.nodes[queried], &operator, &node).await.status, 200);
-    assert!(trio.nodes[drained].wait_for_exit().await.success());
+    assert_eq!(console_post(&cluster.nodes[queried], &operator, &node).await.status, 200);
+    assert!(cluster.nodes[drained].wait_for_exit().await.success());
     // A console token is valid on every node.
-    let overview = async || console_get(&trio.nodes[leader], &operator, "overview").await.json();
+    let overview = async || console_get(&cluster.nodes[leader], &operator, "overview").await.json();
     let is_gone = |view: &Value| view["nodes"][drained]["state"] == "gone";
     let view = eventually("node in the state gone", overview, is_gone).await;
     assert_eq!(view["nodes"][leader]["role"], "leader");
-    console_post(&trio.nodes[queried], &operator, "nodes/9/drain").await.assert_error(
+    console_post(&cluster.nodes[queried], &operator, "nodes/9/drain").await.assert_error(
         404,
         "NODE_UNKNOWN",
         None,

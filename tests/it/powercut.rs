@@ -37,8 +37,8 @@ async fn single_node_keeps_acknowledged_data_across_power_cuts() {
 #[tokio::test]
 async fn cluster_keeps_acknowledged_data_across_power_cuts() {
     let pack = LongPack::new();
-    let mut trio = TestCluster::start_with(|_, options| on_volatile_disk(options, &pack)).await;
-    let outcome = run_power_cuts(&mut trio.nodes, pick_victims, restart_three).await;
+    let mut cluster = TestCluster::start_with(|_, options| on_volatile_disk(options, &pack)).await;
+    let outcome = run_power_cuts(&mut cluster.nodes, pick_victims, restart_three).await;
     outcome.assert_nothing_lost();
     assert!(outcome.new_votes > 0, "no node had voted just before a cut: {outcome:?}");
 }
@@ -47,42 +47,42 @@ async fn cluster_keeps_acknowledged_data_across_power_cuts() {
 async fn data_loss_is_detected_when_disks_ignore_fsync() {
     let pack = LongPack::new();
     let lying = |_, options| on_volatile_disk(options, &pack).env("POWERCUT_LIES", "1");
-    let mut trio = TestCluster::start_with(lying).await;
+    let mut cluster = TestCluster::start_with(lying).await;
     let mut votes = VoteTracker::default();
-    let load = Workload::start(&trio.nodes, 0).await;
-    votes.start_polling(&trio.nodes);
-    load.wait_for_all_sizes(&trio.nodes).await;
+    let load = Workload::start(&cluster.nodes, 0).await;
+    votes.start_polling(&cluster.nodes);
+    load.wait_for_all_sizes(&cluster.nodes).await;
     tokio::time::sleep(Duration::from_millis(300)).await;
-    cut_power(&mut trio.nodes, &[0, 1, 2], async {}).await;
-    let acknowledged = load.stop(&trio.nodes).await;
+    cut_power(&mut cluster.nodes, &[0, 1, 2], async {}).await;
+    let acknowledged = load.stop(&cluster.nodes).await;
     assert!(!acknowledged.guests.is_empty() && !acknowledged.queued.is_empty());
     // The nodes have lost all state and form a new cluster.
-    trio.restart_dead().await;
-    votes.check(&trio.nodes, &[0, 1, 2]);
+    cluster.restart_dead().await;
+    votes.check(&cluster.nodes, &[0, 1, 2]);
     assert_eq!(votes.violations.len(), 3, "every node lost its vote: {:?}", votes.violations);
     assert_eq!(
-        missing(&trio.nodes, &acknowledged.guests).await.len(),
+        missing(&cluster.nodes, &acknowledged.guests).await.len(),
         acknowledged.guests.len(),
         "all guests are lost"
     );
-    let lost = not_queued(&trio.nodes, &acknowledged.queued).await;
+    let lost = not_queued(&cluster.nodes, &acknowledged.queued).await;
     assert_eq!(lost.len(), acknowledged.queued.len(), "all tickets are lost");
 }
 
 #[tokio::test]
 async fn choice_survives_power_cut_of_all_nodes() {
-    let mut trio =
+    let mut cluster =
         TestCluster::start_with(|_, options: Options| options.on_power_loss_disk()).await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let last = duel.attack_once(-1).await;
     duel.a.attack().await;
-    cut_power(&mut trio.nodes, &[0, 1, 2], async {}).await;
-    trio.restart_dead().await;
-    duel.a.reconnect(&trio.nodes[2]).await;
-    duel.b.reconnect(&trio.nodes[0]).await;
+    cut_power(&mut cluster.nodes, &[0, 1, 2], async {}).await;
+    cluster.restart_dead().await;
+    duel.a.reconnect(&cluster.nodes[2]).await;
+    duel.b.reconnect(&cluster.nodes[0]).await;
     duel.a.client.resume().await;
     duel.b.client.resume().await;
     duel.b.attack().await;

@@ -62,9 +62,9 @@ async fn assert_reconnect_events(client: &Client, room: &str) -> Value {
     received["fullBattleState"].clone()
 }
 
-async fn duel_on(trio: &TestCluster) -> Duel {
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+async fn duel_on(cluster: &TestCluster) -> Duel {
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel
@@ -72,14 +72,15 @@ async fn duel_on(trio: &TestCluster) -> Duel {
 
 #[tokio::test]
 async fn reconnect_through_any_node_notifies_both_and_resumes_battle() {
-    let trio = TestCluster::start().await;
-    let mut duel = duel_on(&trio).await;
+    let cluster = TestCluster::start().await;
+    let mut duel = duel_on(&cluster).await;
     let mut prompt = duel.attack_once(-1).await;
     for (times, node) in [(1, 2), (2, 0), (3, 1)] {
         let Duel { a: TestPlayer { id, session, team, client }, b, room } = duel;
         client.disconnect();
         wait_for_disconnect_notice(&id, &b, times).await;
-        let client = ClientBuilder::player(&trio.nodes[node], &id).session(&session).open().await;
+        let client =
+            ClientBuilder::player(&cluster.nodes[node], &id).session(&session).open().await;
         let state = assert_reconnect_events(&client, &room).await;
         wait_for_reconnect_notice(&id, &b, times).await;
         let a = TestPlayer { id, session, team, client };
@@ -96,15 +97,16 @@ async fn reconnect_through_any_node_notifies_both_and_resumes_battle() {
 
 #[tokio::test]
 async fn successive_new_sessions_resume_the_battle() {
-    let trio = TestCluster::start().await;
-    let mut duel = duel_on(&trio).await;
+    let cluster = TestCluster::start().await;
+    let mut duel = duel_on(&cluster).await;
     let mut prompt = duel.attack_once(-1).await;
     for (times, node) in [(1, 1), (2, 2)] {
         let Duel { a: TestPlayer { id, team, client, .. }, b, room } = duel;
         client.disconnect();
         wait_for_disconnect_notice(&id, &b, times).await;
         let session = format!("life-{times}");
-        let client = ClientBuilder::player(&trio.nodes[node], &id).session(&session).open().await;
+        let client =
+            ClientBuilder::player(&cluster.nodes[node], &id).session(&session).open().await;
         let state = assert_reconnect_events(&client, &room).await;
         assert_eq!(state["sequenceId"], json!(prompt));
         wait_for_reconnect_notice(&id, &b, times).await;
@@ -238,8 +240,8 @@ impl FlappingPlayer {
 
 #[tokio::test]
 async fn disconnect_after_each_message_loses_and_repeats_nothing() {
-    let trio = TestCluster::start().await;
-    let Duel { a, b, .. } = duel_on(&trio).await;
+    let cluster = TestCluster::start().await;
+    let Duel { a, b, .. } = duel_on(&cluster).await;
     let mut flapping = FlappingPlayer {
         id: a.id.clone(),
         session: a.session.clone(),
@@ -247,7 +249,7 @@ async fn disconnect_after_each_message_loses_and_repeats_nothing() {
         history: StateHistory::default(),
     };
     a.client.disconnect();
-    let (end, ()) = tokio::join!(b.play(7, -1, false), flapping.play(&trio.nodes));
+    let (end, ()) = tokio::join!(b.play(7, -1, false), flapping.play(&cluster.nodes));
     assert!(flapping.reconnects > 10, "{} reconnects", flapping.reconnects);
     // The opponent, who never disconnected, must agree on the fields that both can see.
     let last = flapping.history.states.last_key_value().expect("there was a battle");
@@ -269,24 +271,24 @@ const FATAL_REQUEST_ID: &str = "doomed";
 #[tokio::test]
 async fn match_success_is_sent_on_reconnect_if_node_died_before_sending() {
     // Set the failpoint on the waiting player's node, whichever node leads. The other player's join kills it.
-    let mut trio = TestCluster::start_with(|at, options: Options| match at {
+    let mut cluster = TestCluster::start_with(|at, options: Options| match at {
         1 => options.env("FAILPOINTS", &format!("committed=return({FATAL_REQUEST_ID})")),
         _ => options,
     })
     .await;
-    let mut waiting = TestPlayer::new(&trio.nodes[1], 0).await;
+    let mut waiting = TestPlayer::new(&cluster.nodes[1], 0).await;
     waiting.join().await;
-    let late = TestPlayer::new(&trio.nodes[0], 1).await;
+    let late = TestPlayer::new(&cluster.nodes[0], 1).await;
     late.client
         .ok("joinMatchmaking", &[late.team.clone(), json!({"requestId": FATAL_REQUEST_ID})])
         .await;
-    trio.nodes[1].wait_for_exit().await;
+    cluster.nodes[1].wait_for_exit().await;
     assert!(
         waiting.client.events("matchSuccess").is_empty(),
         "the node died before sending matchSuccess"
     );
     let room = late.matched().await;
-    waiting.reconnect(&trio.nodes[2]).await;
+    waiting.reconnect(&cluster.nodes[2]).await;
     assert_eq!(waiting.matched().await, room);
     assert_eq!(event_names(&waiting.client)[0], "matchSuccess", "matchSuccess comes first");
     let received = waiting.client.event("battleReconnect").await;

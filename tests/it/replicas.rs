@@ -26,7 +26,7 @@ async fn wait_for_faults(server: &Server, fault: &str, times: f64) {
 }
 
 /// Starts a cluster in which the node at the given index has these failpoints.
-async fn trio_with(at: usize, failpoints: &str) -> TestCluster {
+async fn start_cluster_with(at: usize, failpoints: &str) -> TestCluster {
     TestCluster::start_with(|node, options: Options| match node {
         _ if node == at => options.env("FAILPOINTS", failpoints).may_panic(&[FAILPOINT]),
         _ => options,
@@ -35,9 +35,9 @@ async fn trio_with(at: usize, failpoints: &str) -> TestCluster {
 }
 
 /// Starts a battle with A on the first node, which is the coordinator, and B on the second.
-async fn duel_on(trio: &TestCluster) -> Duel {
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+async fn duel_on(cluster: &TestCluster) -> Duel {
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel
@@ -103,27 +103,30 @@ async fn battle_is_aborted_when_its_engine_keeps_failing() {
 
 #[tokio::test]
 async fn diverged_replica_is_rebuilt_and_converges() {
-    let trio = trio_with(1, "diverge=5*off->1*return->off").await;
-    let duel = duel_on(&trio).await;
+    let cluster = start_cluster_with(1, "diverge=5*off->1*return->off").await;
+    let duel = duel_on(&cluster).await;
     play_to_normal_end(&duel).await;
-    wait_for_faults(&trio.nodes[1], "rebuilt", 1.0).await;
-    assert!(faults(&trio.nodes[1], "differed").await < 2.0, "it diverged once, and not at the end");
-    assert!(faults(&trio.nodes[0], "rebuilt").await < 1.0);
+    wait_for_faults(&cluster.nodes[1], "rebuilt", 1.0).await;
+    assert!(
+        faults(&cluster.nodes[1], "differed").await < 2.0,
+        "it diverged once, and not at the end"
+    );
+    assert!(faults(&cluster.nodes[0], "rebuilt").await < 1.0);
 }
 
 #[tokio::test]
 async fn diverged_coordinator_is_rebuilt_and_converges() {
-    let trio = trio_with(0, "diverge=5*off->1*return->off").await;
-    let duel = duel_on(&trio).await;
+    let cluster = start_cluster_with(0, "diverge=5*off->1*return->off").await;
+    let duel = duel_on(&cluster).await;
     play_to_normal_end(&duel).await;
-    wait_for_faults(&trio.nodes[0], "rebuilt", 1.0).await;
-    assert!(faults(&trio.nodes[0], "given_up").await < 1.0);
+    wait_for_faults(&cluster.nodes[0], "rebuilt", 1.0).await;
+    assert!(faults(&cluster.nodes[0], "given_up").await < 1.0);
 }
 
 #[tokio::test]
 async fn battle_is_aborted_when_replicas_keep_diverging() {
-    let trio = trio_with(1, "diverge=return").await;
-    let duel = duel_on(&trio).await;
+    let cluster = start_cluster_with(1, "diverge=return").await;
+    let duel = duel_on(&cluster).await;
     let mut rounds = -1;
     while duel.a.client.events("roomClosed").is_empty() {
         // The battle may be aborted in any turn.
@@ -137,24 +140,24 @@ async fn battle_is_aborted_when_replicas_keep_diverging() {
         rounds += 1;
         assert!(rounds < 200, "the battle was never aborted");
     }
-    assert_aborted(&duel, &trio.nodes[2]).await;
+    assert_aborted(&duel, &cluster.nodes[2]).await;
 }
 
 #[tokio::test]
 async fn replica_is_dropped_when_players_leave_and_rebuilt_on_demand() {
-    let trio = TestCluster::start().await;
-    let mut duel = duel_on(&trio).await;
+    let cluster = TestCluster::start().await;
+    let mut duel = duel_on(&cluster).await;
     let prompt = duel.attack_once(-1).await;
     let replica_count = |at: usize| {
-        let node = &trio.nodes[at];
+        let node = &cluster.nodes[at];
         move || async move { scrape(node).await.sum("serverv2_battle_replicas", &[]) }
     };
     eventually("a replica on B's node", replica_count(1), |count| *count > 0.5).await;
-    duel.b.reconnect(&trio.nodes[2]).await;
+    duel.b.reconnect(&cluster.nodes[2]).await;
     eventually("no replica on the node that B left", replica_count(1), |count| *count < 0.5).await;
     // The coordinator keeps its replica even without a socket.
-    duel.a.reconnect(&trio.nodes[2]).await;
-    duel.b.reconnect(&trio.nodes[1]).await;
+    duel.a.reconnect(&cluster.nodes[2]).await;
+    duel.b.reconnect(&cluster.nodes[1]).await;
     duel.a.client.event("reconnectTest").await;
     duel.b.client.event("reconnectTest").await;
     duel.attack_once(prompt).await;

@@ -6,9 +6,9 @@ use crate::harness::process::Options;
 use crate::harness::{Client, ClientBuilder, Duel, Server, TestPlayer, eventually};
 
 /// Waits until the feature level is raised. Before that, the Raft log only tracks a session's newest socket.
-async fn wait_until_upgraded(trio: &TestCluster) {
+async fn wait_until_upgraded(cluster: &TestCluster) {
     let is_logged =
-        async || trio.nodes.iter().any(|node| node.has_logged("raised the feature level"));
+        async || cluster.nodes.iter().any(|node| node.has_logged("raised the feature level"));
     eventually("the feature level to be raised", is_logged, |is_logged| *is_logged).await;
 }
 
@@ -139,22 +139,24 @@ enum NodeLoss {
 /// then lost.
 async fn lose_node_of_newer_tabs(loss: NodeLoss) {
     let quick = |_, options: Options| options.env(NO_GRACE.0, NO_GRACE.1);
-    let (mut trio, links) = TestCluster::start_with_links(quick).await;
-    wait_until_upgraded(&trio).await;
-    let leader = trio.leader(0).await;
+    let (mut cluster, links) = TestCluster::start_with_links(quick).await;
+    wait_until_upgraded(&cluster).await;
+    let leader = cluster.leader(0).await;
     let [surviving, lost] = [leader, (leader + 1) % 3];
-    let a = TestPlayer::new(&trio.nodes[surviving], 0).await;
-    let b = TestPlayer::new(&trio.nodes[surviving], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[surviving], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[surviving], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     let prompt = duel.attack_once(-1).await;
-    let queued = TestPlayer::new(&trio.nodes[surviving], 2).await;
+    let queued = TestPlayer::new(&cluster.nodes[surviving], 2).await;
     queued.join().await;
-    let newer =
-        [duplicate(&duel.a, &trio.nodes[lost]).await, duplicate(&queued, &trio.nodes[lost]).await];
+    let newer = [
+        duplicate(&duel.a, &cluster.nodes[lost]).await,
+        duplicate(&queued, &cluster.nodes[lost]).await,
+    ];
     match loss {
-        NodeLoss::Killed => trio.nodes[lost].kill9(),
-        NodeLoss::Stopped => assert!(trio.nodes[lost].terminate().await.success()),
+        NodeLoss::Killed => cluster.nodes[lost].kill9(),
+        NodeLoss::Stopped => assert!(cluster.nodes[lost].terminate().await.success()),
         NodeLoss::Partitioned => links.isolate(lost),
     }
     wait_until_current(&duel.a.client, &duel.a.id).await;
@@ -162,7 +164,7 @@ async fn lose_node_of_newer_tabs(loss: NodeLoss) {
     duel.attack_once(prompt).await;
     duel.a.assert_state_in_sync().await;
     assert_noticed_nothing(&duel.b);
-    let other = TestPlayer::new(&trio.nodes[surviving], 3).await;
+    let other = TestPlayer::new(&cluster.nodes[surviving], 3).await;
     other.join().await;
     assert_eq!(queued.matched().await, other.matched().await);
     drop(newer);
@@ -185,20 +187,20 @@ async fn older_tab_takes_over_when_newer_tabs_node_is_partitioned() {
 
 #[tokio::test]
 async fn older_tab_continues_when_a_newer_tab_on_another_node_closes() {
-    let trio = TestCluster::start_with(|_, options| options.env(NO_GRACE.0, NO_GRACE.1)).await;
-    wait_until_upgraded(&trio).await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let cluster = TestCluster::start_with(|_, options| options.env(NO_GRACE.0, NO_GRACE.1)).await;
+    wait_until_upgraded(&cluster).await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let prompt = duel.attack_once(-1).await;
-    duplicate(&duel.a, &trio.nodes[2]).await.leave().await;
+    duplicate(&duel.a, &cluster.nodes[2]).await.leave().await;
     wait_until_current(&duel.a.client, &duel.a.id).await;
     duel.a.client.resume().await;
     duel.attack_once(prompt).await;
     assert_noticed_nothing(&duel.b);
     // The reverse case: the older tab closes while a newer one is open.
-    let newer = duplicate(&duel.a, &trio.nodes[2]).await;
+    let newer = duplicate(&duel.a, &cluster.nodes[2]).await;
     std::mem::replace(&mut duel.a.client, newer).leave().await;
     let prompt = duel.a.client.resume().await["sequenceId"].as_i64().expect("a number");
     duel.attack_once(prompt).await;

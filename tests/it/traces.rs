@@ -85,14 +85,14 @@ fn node(span: &Value) -> String {
 #[tokio::test]
 async fn choice_is_one_trace_across_both_players_nodes() {
     let (collector, address) = MockCollector::start().await;
-    let trio = TestCluster::start_with(|_, options| {
+    let cluster = TestCluster::start_with(|_, options| {
         options
             .env("OTEL_EXPORTER_OTLP_ENDPOINT", &address)
             .env("OTEL_EXPORTER_OTLP_HEADERS", "api-key=a%20secret")
     })
     .await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel.a.wait_for_prompt(-1).await;

@@ -22,74 +22,77 @@ async fn single_node_is_fresh() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_goes_stale_without_a_majority_and_recovers_with_one() {
-    let mut trio = TestCluster::started().await;
+    let mut cluster = TestCluster::started().await;
     for at in 0..3 {
-        eventually("certainty", || trio.node(at).staleness().filter(|age| *age < MAX_STALENESS))
+        eventually("certainty", || cluster.node(at).staleness().filter(|age| *age < MAX_STALENESS))
             .await;
     }
-    let leader = trio.leader().await;
+    let leader = cluster.leader().await;
     let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
-    trio.kill(leader);
-    trio.kill(other);
-    eventually("doubt", || trio.node(follower).staleness().filter(|age| *age > MAX_STALENESS))
+    cluster.kill(leader);
+    cluster.kill(other);
+    eventually("doubt", || cluster.node(follower).staleness().filter(|age| *age > MAX_STALENESS))
         .await;
-    trio.start_all([leader, other]).await;
-    eventually("certainty", || trio.node(follower).staleness().filter(|age| *age < MAX_STALENESS))
-        .await;
+    cluster.start_all([leader, other]).await;
+    eventually("certainty", || {
+        cluster.node(follower).staleness().filter(|age| *age < MAX_STALENESS)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_that_has_left_is_never_fresh() {
-    let trio = TestCluster::started().await;
-    let leaving = (trio.leader().await + 1) % 3;
-    eventually("certainty", || trio.node(leaving).staleness()).await;
-    assert!(trio.node(leaving).leave(0, Duration::from_secs(10)).await);
-    assert_eq!(trio.node(leaving).staleness(), None);
+    let cluster = TestCluster::started().await;
+    let leaving = (cluster.leader().await + 1) % 3;
+    eventually("certainty", || cluster.node(leaving).staleness()).await;
+    assert!(cluster.node(leaving).leave(0, Duration::from_secs(10)).await);
+    assert_eq!(cluster.node(leaving).staleness(), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_without_followers_goes_stale() {
-    let mut trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let mut cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     // Wait until it is fresh first: staleness is undefined before that.
-    let fresh = || trio.node(leader).staleness().filter(|age| *age < MAX_STALENESS);
+    let fresh = || cluster.node(leader).staleness().filter(|age| *age < MAX_STALENESS);
     eventually("certainty", fresh).await;
-    trio.kill((leader + 1) % 3);
-    trio.kill((leader + 2) % 3);
-    eventually("doubt", || trio.node(leader).staleness().filter(|age| *age > MAX_STALENESS)).await;
+    cluster.kill((leader + 1) % 3);
+    cluster.kill((leader + 2) % 3);
+    eventually("doubt", || cluster.node(leader).staleness().filter(|age| *age > MAX_STALENESS))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn applied_everywhere_waits_for_all_live_nodes() {
-    let mut trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let mut cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     for proposer in 0..3 {
-        create_with_retry(trio.node(proposer), proposer as u8).await;
-        let index = trio.node(proposer).read(|_, _| ()).index;
-        assert!(trio.node(proposer).applied_everywhere(index, Duration::from_secs(10)).await);
+        create_with_retry(cluster.node(proposer), proposer as u8).await;
+        let index = cluster.node(proposer).read(|_, _| ()).index;
+        assert!(cluster.node(proposer).applied_everywhere(index, Duration::from_secs(10)).await);
         for node in 0..3 {
-            assert!(trio.node(node).read(|_, _| ()).index >= index);
+            assert!(cluster.node(node).read(|_, _| ()).index >= index);
         }
     }
     // A node that is down but not yet marked dead cannot confirm the entry.
     let gone = (leader + 1) % 3;
-    let port = trio.ports()[gone];
-    trio.kill(gone);
-    trio.wait_until_stopped(gone).await;
-    trio.configs[gone].peer_listener = None;
+    let port = cluster.ports()[gone];
+    cluster.kill(gone);
+    cluster.wait_until_stopped(gone).await;
+    cluster.configs[gone].peer_listener = None;
     let refuses = || TcpStream::connect(("127.0.0.1", port)).is_err().then_some(());
     eventually("its port to refuse connections", refuses).await;
-    let index = trio.node(leader).propose(create(9), None).await.unwrap().index;
+    let index = cluster.node(leader).propose(create(9), None).await.unwrap().index;
     // A refused connection does not prove that the node has stopped serving stale state, so the wait times out.
     let (timeout, started_at) = (Duration::from_millis(500), Instant::now());
-    assert!(!trio.node(leader).applied_everywhere(index, timeout).await);
+    assert!(!cluster.node(leader).applied_everywhere(index, timeout).await);
     assert!(started_at.elapsed() >= timeout, "{:?}", started_at.elapsed());
     // A node that is marked dead is not waited for.
     eventually("the node to be marked dead", || {
         let live =
-            trio.node(leader).read(|machine, _| machine.nodes().filter(|it| it.live).count());
+            cluster.node(leader).read(|machine, _| machine.nodes().filter(|it| it.live).count());
         (live.value == 2).then_some(())
     })
     .await;
-    assert!(trio.node(leader).applied_everywhere(index, Duration::from_secs(10)).await);
+    assert!(cluster.node(leader).applied_everywhere(index, Duration::from_secs(10)).await);
 }

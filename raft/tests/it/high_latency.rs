@@ -13,30 +13,30 @@ const MAX_STALENESS: Duration = Duration::from_secs(1);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn distant_cluster_keeps_its_leader_stays_fresh_and_fails_over() {
-    let mut trio = TestCluster::prepare();
-    let links = Links::to(&trio.ports()).await;
+    let mut cluster = TestCluster::prepare();
+    let links = Links::to(&cluster.ports()).await;
     links.set_latency(LATENCY_MS);
-    for (at, config) in trio.configs.iter_mut().enumerate() {
+    for (at, config) in cluster.configs.iter_mut().enumerate() {
         config.peers =
             (0..3).map(|to| (NodeId(to as u64 + 1), links.address(at, to).to_owned())).collect();
     }
-    trio.start_all([0, 1, 2]).await;
-    let leader = trio.leader().await;
-    let term = trio.node(leader).status().term;
+    cluster.start_all([0, 1, 2]).await;
+    let leader = cluster.leader().await;
+    let term = cluster.node(leader).status().term;
     for round in 0..8 {
         for at in 0..3 {
-            create_with_retry(trio.node(at), round * 3 + at as u8).await;
+            create_with_retry(cluster.node(at), round * 3 + at as u8).await;
             eventually("certainty", || {
-                trio.node(at).staleness().filter(|age| *age < MAX_STALENESS)
+                cluster.node(at).staleness().filter(|age| *age < MAX_STALENESS)
             })
             .await;
         }
     }
-    assert_eq!(trio.node(leader).status().term, term, "no election took place");
-    trio.kill(leader);
+    assert_eq!(cluster.node(leader).status().term, term, "no election took place");
+    cluster.kill(leader);
     for at in [(leader + 1) % 3, (leader + 2) % 3] {
-        create_with_retry(trio.node(at), 100 + at as u8).await;
+        create_with_retry(cluster.node(at), 100 + at as u8).await;
     }
-    trio.start_all([leader]).await;
-    trio.converged().await;
+    cluster.start_all([leader]).await;
+    cluster.converged().await;
 }

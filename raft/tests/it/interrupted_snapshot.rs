@@ -21,31 +21,31 @@ const ENTRIES: u64 = 100;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn interrupted_snapshot_is_resent_and_yields_the_same_state() {
-    let mut trio = TestCluster::prepare();
-    let links = Links::to(&trio.ports()).await;
-    for (at, config) in trio.configs.iter_mut().enumerate() {
+    let mut cluster = TestCluster::prepare();
+    let links = Links::to(&cluster.ports()).await;
+    for (at, config) in cluster.configs.iter_mut().enumerate() {
         config.snapshot_entries = ENTRIES;
         config.keep_entries = ENTRIES;
         config.peers =
             (0..3).map(|to| (NodeId(to as u64 + 1), links.address(at, to).to_owned())).collect();
     }
-    trio.start_all([0, 1, 2]).await;
-    let leader = trio.leader().await;
+    cluster.start_all([0, 1, 2]).await;
+    let leader = cluster.leader().await;
     let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    trio.kill(lagging);
-    let known = trio.node(leader).status().last_log;
-    create_players(trio.node(leader), PLAYERS).await;
+    cluster.kill(lagging);
+    let known = cluster.node(leader).status().last_log;
+    create_players(cluster.node(leader), PLAYERS).await;
     // Wait until the newest snapshot has nearly all accounts. A leader delays a new snapshot while it tries to send an
     // older one, which could be smaller than `MIDDLE_BYTES`.
     let is_purged = |at: usize| {
-        let status = trio.node(at).status();
+        let status = cluster.node(at).status();
         status.purged > known && status.snapshot + ENTRIES > status.last_log
     };
     eventually("the logs to be purged", || (is_purged(leader) && is_purged(third)).then_some(()))
         .await;
 
     links.hold_after(MIDDLE_BYTES, lagging);
-    let starting = trio.spawn_start(lagging);
+    let starting = cluster.spawn_start(lagging);
     for times in [1, 2] {
         links.held(times).await;
         links.break_held();
@@ -54,13 +54,13 @@ async fn interrupted_snapshot_is_resent_and_yields_the_same_state() {
     links.heal();
     let node =
         timeout(DEADLINE, starting).await.expect("a complete snapshot arrives in time").unwrap();
-    trio.set_started(lagging, node);
-    trio.converged().await;
-    assert!(trio.node(lagging).status().snapshot > known, "it caught up from a snapshot");
+    cluster.set_started(lagging, node);
+    cluster.converged().await;
+    assert!(cluster.node(lagging).status().snapshot > known, "it caught up from a snapshot");
     // The received snapshot is durable.
-    trio.kill(lagging);
-    trio.start_all([lagging]).await;
-    trio.converged().await;
+    cluster.kill(lagging);
+    cluster.start_all([lagging]).await;
+    cluster.converged().await;
 }
 
 /// Creates `count` accounts. Every proposal must succeed.

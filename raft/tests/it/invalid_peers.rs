@@ -191,16 +191,16 @@ async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     tokio::task::spawn_blocking(work).await.unwrap()
 }
 
-fn address(trio: &TestCluster, at: usize) -> SocketAddr {
-    trio.configs[at].peers[&trio.configs[at].node].parse().unwrap()
+fn address(cluster: &TestCluster, at: usize) -> SocketAddr {
+    cluster.configs[at].peers[&cluster.configs[at].node].parse().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_handshakes_are_disconnected_while_the_cluster_works() {
-    let mut trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let mut cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     let follower = (leader + 1) % 3;
-    let (to, hello) = (address(&trio, leader), hello(&trio.configs[follower]));
+    let (to, hello) = (address(&cluster, leader), hello(&cluster.configs[follower]));
     // Some clients send nothing.
     let silent: Vec<RawClient> = (0..8).map(|_| RawClient::connect(to)).collect();
     let clients = run_blocking(move || {
@@ -209,7 +209,7 @@ async fn invalid_handshakes_are_disconnected_while_the_cluster_works() {
             send_invalid_handshake(to, &hello, stage, &mut rng);
         }
     });
-    let node = trio.node(leader).clone();
+    let node = cluster.node(leader).clone();
     let work = async {
         for number in 0..40 {
             create_with_retry(&node, number).await;
@@ -220,20 +220,20 @@ async fn invalid_handshakes_are_disconnected_while_the_cluster_works() {
         .await;
 
     // Real peers can still connect.
-    trio.kill(follower);
-    create_with_retry(trio.node(leader), 41).await;
-    trio.start_all([follower]).await;
-    trio.converged().await;
-    assert_eq!(trio.players(follower), 41);
+    cluster.kill(follower);
+    create_with_retry(cluster.node(leader), 41).await;
+    cluster.start_all([follower]).await;
+    cluster.converged().await;
+    assert_eq!(cluster.players(follower), 41);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_peer_requests_are_rejected_while_the_cluster_works() {
-    let trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     let other = (leader + 1) % 3;
-    let (to, hello) = (address(&trio, leader), hello(&trio.configs[other]));
-    let secret = trio.configs[other].cluster_secret.0.clone();
+    let (to, hello) = (address(&cluster, leader), hello(&cluster.configs[other]));
+    let secret = cluster.configs[other].cluster_secret.0.clone();
     let peers = run_blocking(move || {
         let mut rng = seeded_rng();
         for round in 0..150 {
@@ -257,24 +257,24 @@ async fn invalid_peer_requests_are_rejected_while_the_cluster_works() {
             }
         }
     });
-    let node = trio.node(leader).clone();
+    let node = cluster.node(leader).clone();
     let work = async {
         for number in 0..40 {
             create_with_retry(&node, number).await;
         }
     };
     tokio::join!(peers, work);
-    trio.converged().await;
-    assert_eq!(trio.players(other), 40);
+    cluster.converged().await;
+    assert_eq!(cluster.players(other), 40);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_peer_connection_is_evicted_at_the_limit() {
-    let trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     let other = (leader + 1) % 3;
-    let (to, hello) = (address(&trio, leader), hello(&trio.configs[other]));
-    let secret = trio.configs[other].cluster_secret.0.clone();
+    let (to, hello) = (address(&cluster, leader), hello(&cluster.configs[other]));
+    let secret = cluster.configs[other].cluster_secret.0.clone();
     let newest = run_blocking(move || {
         let mut oldest = authenticated_client(to, &hello, &secret);
         let mut others: Vec<_> =
@@ -283,14 +283,14 @@ async fn idle_peer_connection_is_evicted_at_the_limit() {
         others.pop().unwrap()
     });
     newest.await.assert_connected();
-    create_with_retry(trio.node(leader), 1).await;
-    trio.converged().await;
+    create_with_retry(cluster.node(leader), 1).await;
+    cluster.converged().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_unauthenticated_clients_do_not_lock_peers_out() {
-    let mut trio = TestCluster::prepare();
-    let addresses: Vec<String> = trio.configs[0].peers.values().cloned().collect();
+    let mut cluster = TestCluster::prepare();
+    let addresses: Vec<String> = cluster.configs[0].peers.values().cloned().collect();
     // More clients than each node's limit. Each reconnects whenever it is disconnected.
     let mut clients = tokio::task::JoinSet::new();
     for address in &addresses {
@@ -307,21 +307,21 @@ async fn idle_unauthenticated_clients_do_not_lock_peers_out() {
             });
         }
     }
-    trio.start_all([0, 1, 2]).await;
-    create_with_retry(trio.node(0), 1).await;
-    trio.converged().await;
+    cluster.start_all([0, 1, 2]).await;
+    create_with_retry(cluster.node(0), 1).await;
+    cluster.converged().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_oldest_unauthenticated_client_is_evicted_at_the_limit() {
-    let mut trio = TestCluster::started().await;
-    trio.leader().await;
+    let mut cluster = TestCluster::started().await;
+    cluster.leader().await;
     // The handshakes of real peers would count towards the limit.
     for other in [1, 2] {
-        trio.kill(other);
-        trio.wait_until_stopped(other).await;
+        cluster.kill(other);
+        cluster.wait_until_stopped(other).await;
     }
-    let (to, hello) = (address(&trio, 0), hello(&trio.configs[1]));
+    let (to, hello) = (address(&cluster, 0), hello(&cluster.configs[1]));
     run_blocking(move || {
         // The `Welcome` shows that the node has accepted this connection before the next one is opened.
         let connect = |_| {

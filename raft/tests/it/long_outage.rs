@@ -18,27 +18,27 @@ const PLAYERS: u8 = 200;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_that_missed_100k_proposals_catches_up_while_others_serve() {
-    let mut trio = TestCluster::prepare();
-    for config in &mut trio.configs {
+    let mut cluster = TestCluster::prepare();
+    for config in &mut cluster.configs {
         config.snapshot_entries = SNAPSHOT_ENTRIES;
         config.keep_entries = KEEP_ENTRIES;
     }
-    trio.start_all([0, 1, 2]).await;
-    let leader = trio.leader().await;
+    cluster.start_all([0, 1, 2]).await;
+    let leader = cluster.leader().await;
     for number in 0..PLAYERS {
-        create_with_retry(trio.node(leader), number).await;
+        create_with_retry(cluster.node(leader), number).await;
     }
     let lagging = (leader + 1) % 3;
-    trio.kill(lagging);
-    let missed_from = trio.node(leader).status().applied;
-    rename(trio.node(leader), 0..PROPOSALS).await;
-    let status = trio.node(leader).status();
+    cluster.kill(lagging);
+    let missed_from = cluster.node(leader).status().applied;
+    rename(cluster.node(leader), 0..PROPOSALS).await;
+    let status = cluster.node(leader).status();
     assert!(
         status.purged > missed_from + KEEP_ENTRIES,
         "the missed entries must be purged: {status:?}"
     );
 
-    let serving = trio.node(leader).clone();
+    let serving = cluster.node(leader).clone();
     let returned = Arc::<AtomicU64>::default();
     let served = tokio::spawn({
         let returned = returned.clone();
@@ -51,15 +51,15 @@ async fn node_that_missed_100k_proposals_catches_up_while_others_serve() {
             number - PROPOSALS
         }
     });
-    trio.start_all([lagging]).await;
+    cluster.start_all([lagging]).await;
     eventually("the node to catch up", || {
-        (trio.node(lagging).status().applied >= status.applied).then_some(())
+        (cluster.node(lagging).status().applied >= status.applied).then_some(())
     })
     .await;
     returned.store(1, Ordering::Release);
     assert!(served.await.unwrap() > 0, "the other nodes kept serving without errors");
-    assert!(trio.node(lagging).status().snapshot > missed_from, "it caught up from a snapshot");
-    trio.converged().await;
+    assert!(cluster.node(lagging).status().snapshot > missed_from, "it caught up from a snapshot");
+    cluster.converged().await;
 }
 
 /// Renames players from concurrent callers. Every proposal must succeed.

@@ -18,58 +18,58 @@ const ENTRIES: u64 = 100;
 async fn start_with_proxied_links(
     change: impl Fn(&mut serverv2_raft::NodeConfig),
 ) -> (TestCluster, Links) {
-    let mut trio = TestCluster::prepare();
-    let links = Links::to(&trio.ports()).await;
-    for (at, config) in trio.configs.iter_mut().enumerate() {
+    let mut cluster = TestCluster::prepare();
+    let links = Links::to(&cluster.ports()).await;
+    for (at, config) in cluster.configs.iter_mut().enumerate() {
         change(config);
         config.peers =
             (0..3).map(|to| (NodeId(to as u64 + 1), links.address(at, to).to_owned())).collect();
     }
-    trio.start_all([0, 1, 2]).await;
-    (trio, links)
+    cluster.start_all([0, 1, 2]).await;
+    (cluster, links)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_nodes_recover_after_all_connections_are_lost() {
-    let (trio, links) = start_with_proxied_links(|_| ()).await;
+    let (cluster, links) = start_with_proxied_links(|_| ()).await;
     for round in 0..3 {
         for at in 0..3 {
-            create_with_retry(trio.node(at), round * 3 + at as u8).await;
+            create_with_retry(cluster.node(at), round * 3 + at as u8).await;
         }
         links.blackhole_connections();
     }
     let max_staleness = Duration::from_secs(1);
     for at in 0..3 {
-        create_with_retry(trio.node(at), 100 + at as u8).await;
-        eventually("certainty", || trio.node(at).staleness().filter(|age| *age < max_staleness))
+        create_with_retry(cluster.node(at), 100 + at as u8).await;
+        eventually("certainty", || cluster.node(at).staleness().filter(|age| *age < max_staleness))
             .await;
     }
-    trio.converged().await;
+    cluster.converged().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshot_is_resent_promptly_after_its_connection_is_lost() {
-    let (mut trio, links) = start_with_proxied_links(|config| {
+    let (mut cluster, links) = start_with_proxied_links(|config| {
         config.snapshot_entries = ENTRIES;
         config.keep_entries = ENTRIES;
     })
     .await;
-    let leader = trio.leader().await;
+    let leader = cluster.leader().await;
     let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    trio.kill(lagging);
-    let known = trio.node(leader).status().last_log;
-    create_players(trio.node(leader), PLAYERS).await;
-    let is_purged = |at: usize| trio.node(at).status().purged > known;
+    cluster.kill(lagging);
+    let known = cluster.node(leader).status().last_log;
+    create_players(cluster.node(leader), PLAYERS).await;
+    let is_purged = |at: usize| cluster.node(at).status().purged > known;
     eventually("the logs to be purged", || (is_purged(leader) && is_purged(third)).then_some(()))
         .await;
 
     links.hold_after(MIDDLE_BYTES, lagging);
-    let starting = trio.spawn_start(lagging);
+    let starting = cluster.spawn_start(lagging);
     links.held(1).await;
     links.blackhole_connections();
     links.heal();
     let node =
         timeout(DEADLINE, starting).await.expect("another snapshot arrives in time").unwrap();
-    trio.set_started(lagging, node);
-    trio.converged().await;
+    cluster.set_started(lagging, node);
+    cluster.converged().await;
 }

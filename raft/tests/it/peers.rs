@@ -49,9 +49,9 @@ impl TestCluster {
     }
 
     pub(crate) async fn started() -> Self {
-        let mut trio = Self::prepare();
-        trio.start_all([0, 1, 2]).await;
-        trio
+        let mut cluster = Self::prepare();
+        cluster.start_all([0, 1, 2]).await;
+        cluster
     }
 
     pub(crate) async fn start_all<const N: usize>(&mut self, which: [usize; N]) {
@@ -151,29 +151,29 @@ pub(crate) async fn create_with_retry(node: &Cluster, number: u8) {
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_forms_in_any_start_order() {
     for order in [[2, 1, 0], [0, 2, 1]] {
-        let mut trio = TestCluster::prepare();
+        let mut cluster = TestCluster::prepare();
         let mut starting = Vec::new();
         for at in order {
-            starting.push((at, trio.spawn_start(at)));
+            starting.push((at, cluster.spawn_start(at)));
             tokio::task::yield_now().await;
         }
         for (at, started) in starting {
-            trio.set_started(at, started.await.unwrap());
+            cluster.set_started(at, started.await.unwrap());
         }
-        trio.leader().await;
+        cluster.leader().await;
         let members: BTreeSet<Vec<NodeId>> =
-            trio.running().map(|node| node.status().members).collect();
+            cluster.running().map(|node| node.status().members).collect();
         assert_eq!(members, BTreeSet::from([(1..=3).map(NodeId).collect()]));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn proposal_from_any_node_is_applied_once_everywhere() {
-    let trio = TestCluster::started().await;
-    trio.leader().await;
+    let cluster = TestCluster::started().await;
+    cluster.leader().await;
     let mut tasks = Vec::new();
     for number in 0..60_u8 {
-        let node = trio.node(usize::from(number) % 3).clone();
+        let node = cluster.node(usize::from(number) % 3).clone();
         tasks.push(tokio::spawn(async move {
             let committed = node.propose(create(number), None).await.unwrap();
             let seen = node.read(|_, records| records.player(player_id(number)).is_some());
@@ -186,19 +186,19 @@ async fn proposal_from_any_node_is_applied_once_everywhere() {
     for task in tasks {
         task.await.unwrap();
     }
-    trio.converged().await;
-    assert_eq!([0, 1, 2].map(|at| trio.players(at)), [60; 3]);
+    cluster.converged().await;
+    assert_eq!([0, 1, 2].map(|at| cluster.players(at)), [60; 3]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn linearizable_read_on_a_follower_sees_acknowledged_writes() {
-    let trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     for number in 0..20_u8 {
         let writer = usize::from(number) % 3;
-        trio.node(writer).propose(create(number), None).await.unwrap();
+        cluster.node(writer).propose(create(number), None).await.unwrap();
         let reader = (leader + 1 + usize::from(number) % 2) % 3;
-        let seen = trio
+        let seen = cluster
             .node(reader)
             .read_linearizable(|_, records| records.player(player_id(number)).is_some());
         assert!(seen.await.unwrap().value, "player {number} on node {}", reader + 1);
@@ -207,40 +207,40 @@ async fn linearizable_read_on_a_follower_sees_acknowledged_writes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killing_the_leader_loses_and_duplicates_nothing() {
-    let mut trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let mut cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     let survivor = (leader + 1) % 3;
-    let node = trio.node(survivor).clone();
+    let node = cluster.node(survivor).clone();
     let load = tokio::spawn(async move {
         for number in 0..60_u8 {
             create_with_retry(&node, number).await;
         }
     });
-    let watching = trio.node(survivor).clone();
+    let watching = cluster.node(survivor).clone();
     eventually("some load", || {
         (watching.read(|_, records| records.players().count()).value >= 10).then_some(())
     })
     .await;
-    let time_before = trio.node(survivor).log_time();
-    trio.kill(leader);
+    let time_before = cluster.node(survivor).log_time();
+    cluster.kill(leader);
     tokio::time::timeout(DEADLINE, load).await.unwrap().unwrap();
-    let next = trio.leader().await;
+    let next = cluster.leader().await;
     assert_ne!(next, leader);
-    assert!(trio.node(next).log_time() >= time_before, "log time is monotonic");
-    assert_eq!(trio.players(survivor), 60);
+    assert!(cluster.node(next).log_time() >= time_before, "log time is monotonic");
+    assert_eq!(cluster.players(survivor), 60);
 
-    trio.start_all([leader]).await;
-    trio.converged().await;
-    assert_eq!(trio.players(leader), 60, "it has caught up");
+    cluster.start_all([leader]).await;
+    cluster.converged().await;
+    assert_eq!(cluster.players(leader), 60, "it has caught up");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unresponsive_node_is_marked_dead_and_rejoins() {
-    let mut trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let mut cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     let silent = (leader + 1) % 3;
-    let id = trio.node(silent).node();
-    let observer = trio.node(leader).clone();
+    let id = cluster.node(silent).node();
+    let observer = cluster.node(leader).clone();
     let live = move || {
         let nodes = observer.read(|machine, _| {
             machine.nodes().find(|node| node.id == id).map(|node| (node.live, node.incarnation))
@@ -249,10 +249,10 @@ async fn unresponsive_node_is_marked_dead_and_rejoins() {
     };
     // The leader may apply another node's `NodeUp` later than that node does.
     let (_, before) = eventually("the node to announce itself", &live).await;
-    trio.kill(silent);
+    cluster.kill(silent);
     let is_dead = || live().filter(|(is_live, _)| !is_live);
     eventually("the node to be marked dead", is_dead).await;
-    trio.start_all([silent]).await;
+    cluster.start_all([silent]).await;
     // The follower may have applied its own `NodeUp` before the leader did.
     let newer = || live().filter(|(back, after)| *back && *after > before);
     eventually("a newer incarnation", newer).await;
@@ -260,43 +260,43 @@ async fn unresponsive_node_is_marked_dead_and_rejoins() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn proposals_fail_without_a_quorum_and_resume_with_one() {
-    let mut trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let mut cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     let [b, c] = [(leader + 1) % 3, (leader + 2) % 3];
-    trio.node(leader).propose(create(1), None).await.unwrap();
-    trio.kill(b);
-    trio.kill(c);
-    trio.wait_until_stopped(b).await;
-    trio.wait_until_stopped(c).await;
-    let refused = trio.node(leader).propose(create(2), None).await;
+    cluster.node(leader).propose(create(1), None).await.unwrap();
+    cluster.kill(b);
+    cluster.kill(c);
+    cluster.wait_until_stopped(b).await;
+    cluster.wait_until_stopped(c).await;
+    let refused = cluster.node(leader).propose(create(2), None).await;
     assert!(
         matches!(refused, Err(ProposeError::Unknown | ProposeError::Busy)),
         "expected Unknown or Busy: {refused:?}"
     );
-    trio.start_all([b, c]).await;
-    trio.leader().await;
-    create_with_retry(trio.node(leader), 3).await;
-    trio.converged().await;
-    assert!(trio.players(b) >= 2);
+    cluster.start_all([b, c]).await;
+    cluster.leader().await;
+    create_with_retry(cluster.node(leader), 3).await;
+    cluster.converged().await;
+    assert!(cluster.players(b) >= 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn state_survives_killing_all_nodes() {
-    let mut trio = TestCluster::started().await;
-    trio.leader().await;
+    let mut cluster = TestCluster::started().await;
+    cluster.leader().await;
     for number in 0..9 {
-        trio.node(usize::from(number) % 3).propose(create(number), None).await.unwrap();
+        cluster.node(usize::from(number) % 3).propose(create(number), None).await.unwrap();
     }
-    trio.converged().await;
-    (0..3).for_each(|at| trio.kill(at));
-    trio.start_all([0, 1, 2]).await;
-    trio.converged().await;
+    cluster.converged().await;
+    (0..3).for_each(|at| cluster.kill(at));
+    cluster.start_all([0, 1, 2]).await;
+    cluster.converged().await;
     let expected: Vec<PlayerId> = {
         let mut ids: Vec<_> = (0..9).map(player_id).collect();
         ids.sort_unstable();
         ids
     };
-    for node in trio.running() {
+    for node in cluster.running() {
         let found = node.read(|_, records| records.players().map(|p| p.id).collect::<Vec<_>>());
         assert_eq!(found.value, expected);
     }
@@ -304,65 +304,67 @@ async fn state_survives_killing_all_nodes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lagging_node_catches_up_from_a_snapshot() {
-    let mut trio = TestCluster::prepare();
-    for config in &mut trio.configs {
+    let mut cluster = TestCluster::prepare();
+    for config in &mut cluster.configs {
         config.snapshot_entries = 20;
         config.keep_entries = 5;
     }
-    trio.start_all([0, 1, 2]).await;
-    let leader = trio.leader().await;
+    cluster.start_all([0, 1, 2]).await;
+    let leader = cluster.leader().await;
     let lagging = (leader + 1) % 3;
-    trio.kill(lagging);
+    cluster.kill(lagging);
     for number in 0..60_u8 {
-        create_with_retry(trio.node(leader), number).await;
+        create_with_retry(cluster.node(leader), number).await;
     }
-    eventually("the log to be purged", || (trio.node(leader).status().purged > 30).then_some(()))
-        .await;
-    trio.start_all([lagging]).await;
-    trio.converged().await;
-    assert_eq!(trio.players(lagging), 60);
+    eventually("the log to be purged", || {
+        (cluster.node(leader).status().purged > 30).then_some(())
+    })
+    .await;
+    cluster.start_all([lagging]).await;
+    cluster.converged().await;
+    assert_eq!(cluster.players(lagging), 60);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_with_a_wrong_secret_is_rejected() {
-    let mut trio = TestCluster::prepare();
-    trio.configs[2].cluster_secret = ClusterSecret("another one".into());
+    let mut cluster = TestCluster::prepare();
+    cluster.configs[2].cluster_secret = ClusterSecret("another one".into());
     let wrong_secret_node = tokio::spawn({
-        let config = trio.configs[2].clone();
+        let config = cluster.configs[2].clone();
         async move { start(&config).await }
     });
     // The cluster cannot form without the third node: all listed nodes must complete a handshake.
-    let config = trio.configs[0].clone();
+    let config = cluster.configs[0].clone();
     let first = tokio::spawn(async move { start(&config).await });
     let waited = tokio::time::timeout(Duration::from_secs(2), first).await;
     assert!(waited.is_err(), "the cluster must not form with an unauthenticated node");
     wrong_secret_node.abort();
-    drop(trio.dirs.pop());
+    drop(cluster.dirs.pop());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn empty_dir_under_a_member_id_is_rejected() {
-    let mut trio = TestCluster::started().await;
-    let leader = trio.leader().await;
+    let mut cluster = TestCluster::started().await;
+    let leader = cluster.leader().await;
     let wiped = (leader + 1) % 3;
-    trio.kill(wiped);
+    cluster.kill(wiped);
     let fresh = tempfile::tempdir().unwrap();
-    trio.configs[wiped].data_dir = fresh.path().to_path_buf();
-    let config = trio.configs[wiped].clone();
+    cluster.configs[wiped].data_dir = fresh.path().to_path_buf();
+    let config = cluster.configs[wiped].clone();
     let starting = tokio::spawn(async move { start(&config).await });
-    create_with_retry(trio.node(leader), 1).await;
+    create_with_retry(cluster.node(leader), 1).await;
     let waited = tokio::time::timeout(Duration::from_secs(2), starting).await;
     assert!(waited.is_err(), "the wiped node must not join");
-    let status: NodeStatus = trio.node(leader).status();
-    assert_eq!(status.leader, Some(trio.node(leader).node()), "the other nodes keep working");
+    let status: NodeStatus = cluster.node(leader).status();
+    assert_eq!(status.leader, Some(cluster.node(leader).node()), "the other nodes keep working");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_cluster_activates_a_pack_that_all_nodes_have() {
-    let mut trio = TestCluster::prepare();
+    let mut cluster = TestCluster::prepare();
     let newest = PackRef { engine: "builtin/newest".into(), digest: Digest([8; 32]) };
-    trio.configs[0].packs.insert(0, newest);
-    trio.start_all([0, 1, 2]).await;
-    let active = trio.node(0).read(|machine, _| machine.active_pack().cloned()).value;
-    assert_eq!(active.as_ref(), trio.configs[1].packs.first());
+    cluster.configs[0].packs.insert(0, newest);
+    cluster.start_all([0, 1, 2]).await;
+    let active = cluster.node(0).read(|machine, _| machine.active_pack().cloned()).value;
+    assert_eq!(active.as_ref(), cluster.configs[1].packs.first());
 }

@@ -69,7 +69,7 @@ impl ComparedServer {
     /// Returns the address of a node, chosen round-robin by `number`.
     pub(crate) fn address(&self, number: usize) -> SocketAddr {
         match self {
-            Self::Ours(trio) => trio.nodes[number % 3].address(),
+            Self::Ours(cluster) => cluster.nodes[number % 3].address(),
             Self::Plain(nodes, _) => nodes[number % 3].address,
         }
     }
@@ -77,8 +77,8 @@ impl ComparedServer {
     /// Returns the ids of players that may connect.
     pub(crate) async fn players(&self, count: usize) -> Vec<String> {
         match self {
-            Self::Ours(trio) => {
-                let guests = (0..count).map(|at| guest(&trio.nodes[at % 3]));
+            Self::Ours(cluster) => {
+                let guests = (0..count).map(|at| guest(&cluster.nodes[at % 3]));
                 futures::stream::iter(guests).buffered(CONCURRENT_REQUESTS).collect().await
             }
             Self::Plain(..) => (0..count).map(|at| format!("{at:08}-of-plain-node")).collect(),
@@ -87,7 +87,7 @@ impl ComparedServer {
 
     fn pids(&self) -> Vec<u32> {
         match self {
-            Self::Ours(trio) => trio.nodes.iter().map(|node| node.pid()).collect(),
+            Self::Ours(cluster) => cluster.nodes.iter().map(|node| node.pid()).collect(),
             Self::Plain(nodes, redis) => {
                 nodes.iter().map(|node| node.process.id()).chain([redis.pid()]).collect()
             }

@@ -43,17 +43,17 @@ impl RedisCosts {
     /// Measures for the given time. `read` returns the players' measurements for the same period.
     pub(crate) async fn measure(
         redis: &Redis,
-        trio: &TestCluster,
+        cluster: &TestCluster,
         span: Duration,
         read: impl FnOnce() -> WindowStats,
     ) -> Self {
         let mut costs = Self::default();
-        let leader = trio.leader(0).await;
-        let (commands, (trips, buckets)) = (commands(redis), round_trips(trio).await);
+        let leader = cluster.leader(0).await;
+        let (commands, (trips, buckets)) = (commands(redis), round_trips(cluster).await);
         let started_at = Instant::now();
-        let mut last_pings = vec![f64::NAN; trio.nodes.len()];
+        let mut last_pings = vec![f64::NAN; cluster.nodes.len()];
         while started_at.elapsed() < span {
-            for (node, last) in trio.nodes.iter().zip(&mut last_pings) {
+            for (node, last) in cluster.nodes.iter().zip(&mut last_pings) {
                 let health = Http::get(node, "/health").send().await.json();
                 let ping = health["cluster"]["details"]["redis"]["responseTime"].as_f64();
                 // A node pings once per second and reports the same value until the next ping.
@@ -62,7 +62,7 @@ impl RedisCosts {
                     costs.pings.push(Duration::from_secs_f64(ping / 1_000.0));
                 }
             }
-            let page = page(&trio.nodes[leader]).await;
+            let page = page(&cluster.nodes[leader]).await;
             let entries = page.sum("serverv2_mirror_lag_entries", &[]);
             costs.lag_entries.push(Duration::from_millis(entries as u64));
             let lag = page.sum("serverv2_mirror_lag_seconds", &[]);
@@ -72,7 +72,7 @@ impl RedisCosts {
         costs.player_stats = read();
         costs.seconds = started_at.elapsed().as_secs_f64();
         costs.commands = subtract(self::commands(redis), &commands);
-        let (trips_after, buckets_after) = round_trips(trio).await;
+        let (trips_after, buckets_after) = round_trips(cluster).await;
         costs.trips = subtract(trips_after, &trips);
         costs.buckets = subtract(buckets_after, &buckets);
         costs
@@ -149,9 +149,9 @@ async fn page(node: &Server) -> MetricsPage {
 }
 
 /// Returns the round-trip counts by operation, and by operation and histogram bound.
-async fn round_trips(trio: &TestCluster) -> (Counts, Counts) {
+async fn round_trips(cluster: &TestCluster) -> (Counts, Counts) {
     let (mut trips, mut buckets) = (Counts::new(), Counts::new());
-    for page in join_all(trio.nodes.iter().map(page)).await {
+    for page in join_all(cluster.nodes.iter().map(page)).await {
         for sample in page.matching(&format!("{LATENCY_METRIC}_count"), &[]) {
             let operation = sample.label("operation").unwrap_or_default();
             *trips.entry(operation.to_owned()).or_default() += sample.value;

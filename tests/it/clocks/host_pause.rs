@@ -39,27 +39,27 @@ async fn paused_single_node_costs_players_no_time() {
 
 #[tokio::test]
 async fn paused_cluster_costs_no_time_and_marks_no_node_dead() {
-    let trio = TestCluster::start_with(|_, options| short_limits(options)).await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let cluster = TestCluster::start_with(|_, options| short_limits(options)).await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
-    assert_pause_costs_no_time(&trio.nodes, &duel).await;
+    assert_pause_costs_no_time(&cluster.nodes, &duel).await;
     let marked_dead =
-        trio.nodes.iter().any(|node| node.has_logged("marked an unresponsive node dead"));
+        cluster.nodes.iter().any(|node| node.has_logged("marked an unresponsive node dead"));
     assert!(!marked_dead, "no node may be marked dead while all were paused");
 }
 
 #[tokio::test]
 async fn time_without_a_majority_costs_players_no_time() {
-    let trio = TestCluster::start_with(|_, options| short_limits(options)).await;
-    let leader = trio.leader(0).await;
-    let a = TestPlayer::new(&trio.nodes[leader], 0).await;
-    let b = TestPlayer::new(&trio.nodes[leader], 1).await;
+    let cluster = TestCluster::start_with(|_, options| short_limits(options)).await;
+    let leader = cluster.leader(0).await;
+    let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[leader], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     let before = turn_left(&timer(&duel.a).await);
-    let others = || (0..3).filter(|at| *at != leader).map(|at| &trio.nodes[at]);
+    let others = || (0..3).filter(|at| *at != leader).map(|at| &cluster.nodes[at]);
     others().for_each(Server::pause);
     sleep(PAUSE_DURATION).await;
     others().for_each(Server::unpause);

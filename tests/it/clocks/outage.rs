@@ -19,10 +19,10 @@ fn total_left(timer: &Value) -> f64 {
 }
 
 /// Starts a battle between players on the two followers. Also returns the leader's index.
-async fn duel_on_followers(trio: &TestCluster) -> (Duel, usize) {
-    let leader = trio.leader(0).await;
-    let a = TestPlayer::new(&trio.nodes[(leader + 1) % 3], 0).await;
-    let b = TestPlayer::new(&trio.nodes[(leader + 2) % 3], 1).await;
+async fn duel_on_followers(cluster: &TestCluster) -> (Duel, usize) {
+    let leader = cluster.leader(0).await;
+    let a = TestPlayer::new(&cluster.nodes[(leader + 1) % 3], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[(leader + 2) % 3], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     (duel, leader)
@@ -30,12 +30,12 @@ async fn duel_on_followers(trio: &TestCluster) -> (Duel, usize) {
 
 #[tokio::test]
 async fn clocks_keep_correct_time_across_leader_failure() {
-    let mut trio = TestCluster::start().await;
-    let (duel, leader) = duel_on_followers(&trio).await;
+    let mut cluster = TestCluster::start().await;
+    let (duel, leader) = duel_on_followers(&cluster).await;
     // The server reads a clock at some time between the request and its response.
     let requested = Instant::now();
     let (before, answered) = (timer(&duel.a).await, Instant::now());
-    trio.nodes[leader].kill9();
+    cluster.nodes[leader].kill9();
     // This input needs a new leader.
     duel.b.attack().await;
     let at_least = answered.elapsed().as_secs_f64();
@@ -54,12 +54,12 @@ async fn clocks_keep_correct_time_across_leader_failure() {
 
 #[tokio::test]
 async fn animation_pauses_clocks_across_leader_failure() {
-    let mut trio = TestCluster::start().await;
-    let (duel, leader) = duel_on_followers(&trio).await;
+    let mut cluster = TestCluster::start().await;
+    let (duel, leader) = duel_on_followers(&cluster).await;
     let animation = json!({"source": "skill_x", "expectedDuration": 15_000, "ownerId": duel.a.id});
     let id = duel.a.client.ok("startAnimation", &[animation]).await;
     let before = timer(&duel.b).await;
-    trio.nodes[leader].kill9();
+    cluster.nodes[leader].kill9();
     duel.b.attack().await;
     let after = timer(&duel.a).await;
     assert!((turn_left(&after) - turn_left(&before)).abs() < 0.3, "{before} {after}");
@@ -74,11 +74,11 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
     let grace = |_, options: crate::harness::process::Options| {
         options.env("DISCONNECT_GRACE_PERIOD_TTL", "10")
     };
-    let mut trio = TestCluster::start_with(grace).await;
-    let (mut duel, _) = duel_on_followers(&trio).await;
+    let mut cluster = TestCluster::start_with(grace).await;
+    let (mut duel, _) = duel_on_followers(&cluster).await;
     let running = Duel::pair(
-        TestPlayer::new(&trio.nodes[0], 2).await,
-        TestPlayer::new(&trio.nodes[1], 3).await,
+        TestPlayer::new(&cluster.nodes[0], 2).await,
+        TestPlayer::new(&cluster.nodes[1], 3).await,
     );
     let mut running = running.await;
     running.ready().await;
@@ -89,18 +89,18 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
     let allowed_loss = || -0.1..since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + SLACK;
     let held = timer(&duel.b).await;
     // Player A of the first battle is disconnected when the cluster stops.
-    let node = &trio.nodes[0];
+    let node = &cluster.nodes[0];
     let elsewhere =
         std::mem::replace(&mut duel.a.client, crate::harness::connected_guest(node).await.1);
     elsewhere.disconnect();
     duel.b.client.event("opponentDisconnected").await;
     let before = timer(&running.a).await;
 
-    trio.nodes.iter_mut().for_each(Server::kill9);
+    cluster.nodes.iter_mut().for_each(Server::kill9);
     // Sleep, because the passing of time is what is being tested.
     sleep(OUTAGE).await;
-    trio.restart_dead().await;
-    running.a.reconnect(&trio.nodes[2]).await;
+    cluster.restart_dead().await;
+    running.a.reconnect(&cluster.nodes[2]).await;
     let after = timer(&running.a).await;
     let lost = turn_left(&before) - turn_left(&after);
     assert!(allowed_loss().contains(&lost), "{lost} s: {before} {after}");
@@ -113,8 +113,8 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
     )
     .await;
 
-    duel.b.reconnect(&trio.nodes[1]).await;
-    duel.a.reconnect(&trio.nodes[2]).await;
+    duel.b.reconnect(&cluster.nodes[1]).await;
+    duel.a.reconnect(&cluster.nodes[2]).await;
     let state = duel.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
     assert_eq!(state["status"], "On", "A's grace period did not expire during the outage");
     let now = timer(&duel.b).await;
@@ -129,6 +129,6 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
         |now| turn_left(now) < turn_left(&held) - 0.3,
     )
     .await;
-    running.b.reconnect(&trio.nodes[0]).await;
+    running.b.reconnect(&cluster.nodes[0]).await;
     running.attack_once(-1).await;
 }

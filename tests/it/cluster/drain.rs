@@ -24,22 +24,22 @@ fn slow_drain(options: Options) -> Options {
 
 #[tokio::test]
 async fn stopping_node_drains_without_ending_any_battle() {
-    let mut trio = TestCluster::start_with(|_, options| slow_drain(options)).await;
-    let draining_node = trio.leader(0).await;
+    let mut cluster = TestCluster::start_with(|_, options| slow_drain(options)).await;
+    let draining_node = cluster.leader(0).await;
     let [second, third] = [(draining_node + 1) % 3, (draining_node + 2) % 3];
-    let a = TestPlayer::new(&trio.nodes[draining_node], 0).await;
-    let b = TestPlayer::new(&trio.nodes[second], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[draining_node], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[second], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let prompt = duel.attack_once(-1).await;
     let clients: Vec<Client> =
-        join_all((0..CLIENTS).map(|_| connected_guest(&trio.nodes[draining_node])))
+        join_all((0..CLIENTS).map(|_| connected_guest(&cluster.nodes[draining_node])))
             .await
             .into_iter()
             .map(|(_, client)| client)
             .collect();
 
-    let address = trio.nodes[draining_node].address();
+    let address = cluster.nodes[draining_node].address();
     let closed = || async { clients.iter().filter(|client| client.is_closed()).count() };
     let watching = async {
         let ready = || async { Http::to(address, Method::GET, "/ready").send().await };
@@ -54,21 +54,21 @@ async fn stopping_node_drains_without_ending_any_battle() {
         let refused = Http::to(address, Method::GET, poll).send().await;
         assert_eq!(refused.status, 503, "new clients are rejected");
     };
-    let (status, ()) = tokio::join!(trio.nodes[draining_node].terminate(), watching);
+    let (status, ()) = tokio::join!(cluster.nodes[draining_node].terminate(), watching);
     assert!(status.success());
     for client in &clients {
         assert_connection_lost(client).await;
     }
 
-    let healthy = || async { trio.stats(third).await["instances"]["healthy"].as_u64() };
+    let healthy = || async { cluster.stats(third).await["instances"]["healthy"].as_u64() };
     eventually("two healthy nodes", healthy, |healthy| *healthy == Some(2)).await;
-    duel.a.reconnect(&trio.nodes[third]).await;
+    duel.a.reconnect(&cluster.nodes[third]).await;
     duel.a.client.resume().await;
     duel.attack_once(prompt).await;
-    trio.nodes[draining_node].restart().await;
+    cluster.nodes[draining_node].restart().await;
     eventually(
         "three healthy nodes",
-        || async { trio.stats(third).await["instances"]["healthy"].as_u64() },
+        || async { cluster.stats(third).await["instances"]["healthy"].as_u64() },
         |healthy| *healthy == Some(3),
     )
     .await;
@@ -78,9 +78,9 @@ const BATTLES: usize = 8;
 
 #[tokio::test]
 async fn rolling_restart_costs_at_most_one_reconnect_per_node() {
-    let mut trio = TestCluster::start_with(|_, options| slow_drain(options)).await;
+    let mut cluster = TestCluster::start_with(|_, options| slow_drain(options)).await;
     let manner = PlayStyle { think_ms: (20, 120), animate_one_in: 6, time_out_one_in: 0 };
-    let roamers = RoamingPlayers::start(&trio.nodes, BATTLES, manner).await;
+    let roamers = RoamingPlayers::start(&cluster.nodes, BATTLES, manner).await;
     let ended = || async { roamers.ledger.ended("all_pet_fainted") };
     for at in 0..3 {
         let enough = ended().await + BATTLES as u64 / 2;
@@ -88,11 +88,11 @@ async fn rolling_restart_costs_at_most_one_reconnect_per_node() {
         let before = roamers.connected();
         // Like a load balancer, send no new clients to a node that is not ready.
         roamers.addresses.set(at, None);
-        assert!(trio.nodes[at].terminate().await.success());
-        trio.nodes[at].restart().await;
-        let healthy = || async { trio.stats(at).await["instances"]["healthy"].as_u64() };
+        assert!(cluster.nodes[at].terminate().await.success());
+        cluster.nodes[at].restart().await;
+        let healthy = || async { cluster.stats(at).await["instances"]["healthy"].as_u64() };
         eventually("three healthy nodes", healthy, |healthy| *healthy == Some(3)).await;
-        roamers.addresses.set(at, Some(trio.nodes[at].address()));
+        roamers.addresses.set(at, Some(cluster.nodes[at].address()));
         let reconnects =
             roamers.connected().iter().zip(before).map(|(now, before)| now - before).max();
         assert!(

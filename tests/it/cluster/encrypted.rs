@@ -25,18 +25,18 @@ async fn certificates(dir: &Path) {
 
 /// Does a rolling restart with new settings, while two players continue on the other nodes.
 async fn rolling_restart(
-    trio: &mut TestCluster,
+    cluster: &mut TestCluster,
     duel: &mut Duel,
     settings: [&dyn Fn(usize) -> String; 2],
 ) {
     for at in 0..3 {
-        assert!(trio.nodes[at].terminate().await.success());
+        assert!(cluster.nodes[at].terminate().await.success());
         for (name, value) in [CERTS, TLS].into_iter().zip(settings) {
-            trio.nodes[at].set_env(name, &value(at));
+            cluster.nodes[at].set_env(name, &value(at));
         }
-        trio.nodes[at].restart().await;
+        cluster.nodes[at].restart().await;
         for fighter in [&mut duel.a, &mut duel.b] {
-            fighter.reconnect(&trio.nodes[(at + 2) % 3]).await;
+            fighter.reconnect(&cluster.nodes[(at + 2) % 3]).await;
             fighter.client.resume().await;
         }
     }
@@ -57,23 +57,24 @@ async fn running_cluster_enables_tls_and_then_rejects_plaintext_peers() {
     let dir = tempfile::tempdir().expect("create a directory");
     certificates(dir.path()).await;
     let own = |at: usize| dir.path().join(format!("node-{}", at + 1)).display().to_string();
-    let mut trio = TestCluster::start().await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[2], 1).await;
+    let mut cluster = TestCluster::start().await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[2], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let prompt = duel.attack_once(-1).await;
 
-    rolling_restart(&mut trio, &mut duel, [&own, &|_| "prefer".to_owned()]).await;
-    assert!(!plaintext_response(trio.peer_port(0)).await.contains("TLS"));
-    rolling_restart(&mut trio, &mut duel, [&own, &|_| String::new()]).await;
-    assert!(plaintext_response(trio.peer_port(0)).await.contains("requires TLS between nodes"));
+    rolling_restart(&mut cluster, &mut duel, [&own, &|_| "prefer".to_owned()]).await;
+    assert!(!plaintext_response(cluster.peer_port(0)).await.contains("TLS"));
+    rolling_restart(&mut cluster, &mut duel, [&own, &|_| String::new()]).await;
+    assert!(plaintext_response(cluster.peer_port(0)).await.contains("requires TLS between nodes"));
     let (end, same) = duel.play(3, prompt, true).await;
     assert_eq!(end.data, same.data);
 
-    trio.nodes[1].kill9();
-    trio.nodes[1].set_env(CERTS, "");
-    trio.nodes[1].start_again();
-    let logged = || async { trio.nodes[1].has_logged("this cluster requires TLS between nodes") };
+    cluster.nodes[1].kill9();
+    cluster.nodes[1].set_env(CERTS, "");
+    cluster.nodes[1].start_again();
+    let logged =
+        || async { cluster.nodes[1].has_logged("this cluster requires TLS between nodes") };
     eventually("the rejection to be logged", logged, |logged| *logged).await;
 }

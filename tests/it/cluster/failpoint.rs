@@ -14,14 +14,14 @@ const CRASH_REQUEST_ID: &str = "doomed";
 /// Starts a cluster whose first node is the leader, and will die between committing the request [`CRASH_REQUEST_ID`]
 /// and replying to it.
 async fn start_with_crashing_leader() -> TestCluster {
-    let trio = TestCluster::start_with(|at, options: Options| match at {
+    let cluster = TestCluster::start_with(|at, options: Options| match at {
         0 => options.env("FAILPOINTS", &format!("committed=return({CRASH_REQUEST_ID})")),
         // The others start no election until they detect its death.
         _ => options.env("RAFT_ELECTION_MIN_MS", "40000").env("RAFT_ELECTION_MAX_MS", "60000"),
     });
-    let trio = trio.await;
-    assert_eq!(trio.leader(1).await, 0);
-    trio
+    let cluster = cluster.await;
+    assert_eq!(cluster.leader(1).await, 0);
+    cluster
 }
 
 fn crash_request() -> Value {
@@ -30,16 +30,16 @@ fn crash_request() -> Value {
 
 #[tokio::test]
 async fn join_committed_before_leader_crash_applies_once_on_retry() {
-    let mut trio = start_with_crashing_leader().await;
-    let early = TestPlayer::new(&trio.nodes[1], 0).await;
+    let mut cluster = start_with_crashing_leader().await;
+    let early = TestPlayer::new(&cluster.nodes[1], 0).await;
     early.join().await;
-    let mut late = TestPlayer::new(&trio.nodes[0], 1).await;
+    let mut late = TestPlayer::new(&cluster.nodes[0], 1).await;
     let join = [late.team.clone(), crash_request()];
     late.client.emit_for_ack("joinMatchmaking", &join).await;
-    trio.nodes[0].wait_for_exit().await;
+    cluster.nodes[0].wait_for_exit().await;
     assert!(late.client.events("matchSuccess").is_empty(), "the match was not delivered");
 
-    late.reconnect(&trio.nodes[2]).await;
+    late.reconnect(&cluster.nodes[2]).await;
     let reply = late.client.ok("joinMatchmaking", &join).await;
     assert_eq!(reply, json!({"status": "QUEUED"}), "the original reply");
     let room = early.matched().await;
@@ -51,19 +51,19 @@ async fn join_committed_before_leader_crash_applies_once_on_retry() {
     for node in [1, 2] {
         let one_room =
             |stats: &Value| stats["rooms"]["total"] == 1 && stats["matchmaking"]["queueSize"] == 0;
-        eventually("one room and an empty queue", || trio.stats(node), one_room).await;
+        eventually("one room and an empty queue", || cluster.stats(node), one_room).await;
     }
 }
 
 #[tokio::test]
 async fn forwarded_join_is_acked_once_despite_leader_crash() {
-    let mut trio = start_with_crashing_leader().await;
-    let early = TestPlayer::new(&trio.nodes[1], 0).await;
+    let mut cluster = start_with_crashing_leader().await;
+    let early = TestPlayer::new(&cluster.nodes[1], 0).await;
     early.join().await;
-    let late = TestPlayer::new(&trio.nodes[2], 1).await;
+    let late = TestPlayer::new(&cluster.nodes[2], 1).await;
     let join = [late.team.clone(), crash_request()];
     let id = late.client.emit_for_ack("joinMatchmaking", &join).await;
-    trio.nodes[0].wait_for_exit().await;
+    cluster.nodes[0].wait_for_exit().await;
     let reply = late.client.ack(id, "joinMatchmaking").await;
     assert_eq!(reply["data"], json!({"status": "QUEUED"}), "the new leader replies: {reply}");
     let room = early.matched().await;
@@ -77,15 +77,15 @@ async fn forwarded_join_is_acked_once_despite_leader_crash() {
 
 #[tokio::test]
 async fn choice_committed_before_leader_crash_applies_once() {
-    let mut trio = start_with_crashing_leader().await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let mut cluster = start_with_crashing_leader().await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let choice = duel.a.available_of("use-skill").await;
     let submit = [choice.clone(), crash_request()];
     duel.a.client.emit_for_ack("submitPlayerSelection", &submit).await;
-    trio.nodes[0].wait_for_exit().await;
+    cluster.nodes[0].wait_for_exit().await;
 
     // The turn ends before the retry, which must not count as a choice for the next turn.
     duel.b.attack().await;
@@ -93,7 +93,7 @@ async fn choice_committed_before_leader_crash_applies_once() {
     let turn = messages(&duel.b.client);
     let used = turn.iter().filter(|message| message.kind == "SKILL_USE");
     assert_eq!(used.count(), 2, "both choices were played");
-    duel.a.reconnect(&trio.nodes[2]).await;
+    duel.a.reconnect(&cluster.nodes[2]).await;
     let reply = duel.a.client.ok("submitPlayerSelection", &submit).await;
     assert_eq!(reply, json!({"status": "ACTION_ACCEPTED"}), "the original reply");
     duel.b.wait_for_prompt(end.sequence).await;

@@ -2,7 +2,7 @@
 
 use crate::harness::cluster::TestCluster;
 use crate::harness::{Duel, Http, TestPlayer, eventually};
-use crate::members::{cluster, wait_until_listening};
+use crate::members::{run_cluster_command, wait_until_listening};
 
 /// One-way latency in milliseconds, for a round-trip time of about 150 ms.
 const LATENCY_MS: std::ops::Range<u64> = 60..90;
@@ -16,33 +16,35 @@ async fn attack(fighter: &TestPlayer) {
 
 #[tokio::test]
 async fn multi_region_cluster_plays_and_survives_leader_failure() {
-    let (mut trio, links) = TestCluster::start_with_latency(LATENCY_MS, |_, options| options).await;
-    let leader = trio.leader(0).await;
-    let terms = trio.terms().await;
+    let (mut cluster, links) =
+        TestCluster::start_with_latency(LATENCY_MS, |_, options| options).await;
+    let leader = cluster.leader(0).await;
+    let terms = cluster.terms().await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
     // These players use tokens, which a node only accepts while its state is fresh.
-    let a = TestPlayer::new(&trio.nodes[second], 0).await;
-    let b = TestPlayer::new(&trio.nodes[third], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[second], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[third], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     let last = duel.attack_once(-1).await;
 
     // A new node joins and catches up.
-    let newcomer = trio.joining_node(4);
+    let newcomer = cluster.joining_node(4);
     let mut node = newcomer.options.launch();
     wait_until_listening(&newcomer.member_spec).await;
-    let added = cluster(&trio.nodes[second], &["add", &newcomer.member_spec]).await;
+    let added = run_cluster_command(&cluster.nodes[second], &["add", &newcomer.member_spec]).await;
     assert!(added.contains("node 4 is a learner"), "{added}");
     node.until_ready().await;
-    assert_eq!(trio.terms().await, terms, "no election took place");
+    assert_eq!(cluster.terms().await, terms, "no election took place");
 
-    trio.nodes[leader].kill9();
+    cluster.nodes[leader].kill9();
     attack(&duel.a).await;
     attack(&duel.b).await;
     let turn = duel.b.message_after(last, "TURN_END").await;
     assert_eq!(turn.sequence, duel.a.message_after(last, "TURN_END").await.sequence);
-    trio.restart_dead().await;
-    let ready = || async { Http::get(&trio.nodes[leader], "/ready").send().await.status.as_u16() };
+    cluster.restart_dead().await;
+    let ready =
+        || async { Http::get(&cluster.nodes[leader], "/ready").send().await.status.as_u16() };
     eventually("the old leader to be ready", ready, |status| *status == 200).await;
     // Silently drop all connections between the nodes.
     links.blackhole_connections();

@@ -5,17 +5,17 @@ use crate::harness::{Duel, Server, eventually};
 
 /// Restarts a follower with a change, and asserts that both sides log the reason for rejecting it.
 async fn assert_rejected(change: impl FnOnce(&mut Server, usize), reason: &str) {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     // Prefer the lowest id, which forms a cluster if it has none.
     let outsider = if leader == 0 { 1 } else { 0 };
-    trio.nodes[outsider].kill9();
-    change(&mut trio.nodes[outsider], outsider);
-    let logged = || async { [leader, outsider].map(|node| trio.nodes[node].has_logged(reason)) };
+    cluster.nodes[outsider].kill9();
+    change(&mut cluster.nodes[outsider], outsider);
+    let logged = || async { [leader, outsider].map(|node| cluster.nodes[node].has_logged(reason)) };
     eventually("the rejection in both logs", logged, |logged| *logged == [true, true]).await;
-    let duel = Duel::paired(&trio.nodes[leader]).await;
+    let duel = Duel::paired(&cluster.nodes[leader]).await;
     duel.ready().await;
-    assert!(!trio.nodes[outsider].has_logged("READY"), "the rejected node never becomes ready");
+    assert!(!cluster.nodes[outsider].has_logged("READY"), "the rejected node never becomes ready");
 }
 
 #[tokio::test]
@@ -55,14 +55,14 @@ async fn dir_of_another_cluster_is_rejected_and_logged_on_both_sides() {
 
 #[tokio::test]
 async fn second_cluster_on_the_same_ports_fails_to_start() {
-    let trio = TestCluster::start().await;
-    let duel = Duel::paired(&trio.nodes[0]).await;
+    let cluster = TestCluster::start().await;
+    let duel = Duel::paired(&cluster.nodes[0]).await;
     for at in 0..3 {
-        let second = trio.options(at).run_to_exit().await;
+        let second = cluster.options(at).run_to_exit().await;
         let text = String::from_utf8_lossy(&second.stderr).into_owned();
         assert_eq!(second.status.code(), Some(1), "{text}");
         assert!(
-            text.contains("listen for peers") && text.contains(&trio.peer_port(at).to_string()),
+            text.contains("listen for peers") && text.contains(&cluster.peer_port(at).to_string()),
             "{text}"
         );
     }
@@ -71,31 +71,31 @@ async fn second_cluster_on_the_same_ports_fails_to_start() {
 
 #[tokio::test]
 async fn new_nodes_cannot_impersonate_dead_members() {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     let dead = [(leader + 1) % 3, (leader + 2) % 3];
     for node in dead {
-        trio.nodes[node].kill9();
+        cluster.nodes[node].kill9();
     }
     // If they were accepted, these two would form a majority of a different cluster.
-    let outsiders = dead.map(|node| trio.options(node).launch());
+    let outsiders = dead.map(|node| cluster.options(node).launch());
     let reason = "has a different data directory";
     let logged = || async { [outsiders[0].has_logged(reason), outsiders[1].has_logged(reason)] };
     eventually("both nodes to be rejected", logged, |logged| *logged == [true, true]).await;
     assert!(outsiders.iter().all(|outsider| !outsider.has_logged("READY")));
     drop(outsiders);
-    trio.restart_dead().await;
-    let duel = Duel::paired(&trio.nodes[leader]).await;
+    cluster.restart_dead().await;
+    let duel = Duel::paired(&cluster.nodes[leader]).await;
     duel.ready().await;
 }
 
 #[tokio::test]
 async fn cluster_forms_in_any_start_order() {
     for order in [[0, 1, 2], [1, 2, 0], [2, 1, 0]] {
-        let trio = TestCluster::start_in_order(order).await;
-        let formed = trio.nodes.iter().filter(|node| node.has_logged("formed the cluster"));
+        let cluster = TestCluster::start_in_order(order).await;
+        let formed = cluster.nodes.iter().filter(|node| node.has_logged("formed the cluster"));
         assert_eq!(formed.count(), 1, "exactly one node forms the cluster");
-        let leader = trio.leader(0).await;
-        assert_eq!((trio.leader(1).await, trio.leader(2).await), (leader, leader));
+        let leader = cluster.leader(0).await;
+        assert_eq!((cluster.leader(1).await, cluster.leader(2).await), (leader, leader));
     }
 }

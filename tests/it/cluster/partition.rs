@@ -29,17 +29,17 @@ async fn partitioned_leader_rejects_keeps_sockets_and_recovers() {
 async fn assert_partition_behaviour(is_leader: bool) {
     // No node is marked dead in this test; another test covers that.
     let never_mark_dead = |_, options: Options| options.env("NODE_GONE_AFTER_MS", "600000");
-    let (trio, links) = TestCluster::start_with_links(never_mark_dead).await;
-    let leader = trio.leader(0).await;
+    let (cluster, links) = TestCluster::start_with_links(never_mark_dead).await;
+    let leader = cluster.leader(0).await;
     let isolated = if is_leader { leader } else { (leader + 1) % 3 };
     let [second, third] = [(isolated + 1) % 3, (isolated + 2) % 3];
-    let a = TestPlayer::new(&trio.nodes[isolated], 0).await;
-    let b = TestPlayer::new(&trio.nodes[second], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[isolated], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[second], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
-    let queued = TestPlayer::new(&trio.nodes[isolated], 2).await;
+    let queued = TestPlayer::new(&cluster.nodes[isolated], 2).await;
     queued.join().await;
-    let joining = TestPlayer::new(&trio.nodes[isolated], 3).await;
+    let joining = TestPlayer::new(&cluster.nodes[isolated], 3).await;
     joining.client.settle().await;
     let choice = duel.a.available_of("use-skill").await;
 
@@ -51,7 +51,7 @@ async fn assert_partition_behaviour(is_leader: bool) {
         rejection(&joining.client, "joinMatchmaking", &join),
         rejection(&duel.a.client, "submitPlayerSelection", &submit),
         rejection(&queued.client, "cancelMatchmaking", &[]),
-        assert_rest_responds(&trio.nodes[isolated], &queued.id),
+        assert_rest_responds(&cluster.nodes[isolated], &queued.id),
     );
     let texts = |code: &str, details: &str| (code.to_owned(), details.to_owned());
     assert_eq!(join_refused, texts("VALIDATION_ERROR", "Failed to add to matchmaking queue"));
@@ -64,8 +64,8 @@ async fn assert_partition_behaviour(is_leader: bool) {
     assert_eq!(cancel_refused, texts("CANCEL_FAILED", "CLUSTER_UNAVAILABLE"));
 
     // The majority keeps serving, and the partitioned node's clients stay connected.
-    guest(&trio.nodes[second]).await;
-    guest(&trio.nodes[third]).await;
+    guest(&cluster.nodes[second]).await;
+    guest(&cluster.nodes[third]).await;
     duel.b.attack().await;
     for client in [&joining.client, &duel.a.client, &queued.client] {
         client.settle().await;
@@ -78,7 +78,7 @@ async fn assert_partition_behaviour(is_leader: bool) {
     duel.b.message("TURN_END").await;
     // The earlier cancellation had an unknown outcome, so repeat it.
     retry_until_success(&queued.client, "cancelMatchmaking", &[]).await;
-    let waiting = || async { trio.stats(third).await["matchmaking"]["queueSize"].clone() };
+    let waiting = || async { cluster.stats(third).await["matchmaking"]["queueSize"].clone() };
     let matched = joining.client.events("matchSuccess").len();
     let expected = json!(1 - matched);
     eventually("each ticket to be counted once", waiting, |queue| *queue == expected).await;
@@ -86,16 +86,16 @@ async fn assert_partition_behaviour(is_leader: bool) {
 
 #[tokio::test]
 async fn last_live_node_responds_to_rest_in_time_and_recovers() {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     for isolated in [leader, (leader + 1) % 3] {
-        let known = guest(&trio.nodes[isolated]).await;
+        let known = guest(&cluster.nodes[isolated]).await;
         for dying in [(isolated + 1) % 3, (isolated + 2) % 3] {
-            trio.nodes[dying].kill9();
+            cluster.nodes[dying].kill9();
         }
-        assert_rest_responds(&trio.nodes[isolated], &known).await;
-        trio.restart_dead().await;
-        guest(&trio.nodes[isolated]).await;
+        assert_rest_responds(&cluster.nodes[isolated], &known).await;
+        cluster.restart_dead().await;
+        guest(&cluster.nodes[isolated]).await;
     }
 }
 

@@ -14,28 +14,29 @@ async fn hung_leader_rejoins_and_its_players_resume() {
 }
 
 async fn hang(is_leader: bool) {
-    let trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     let hanging = if is_leader { leader } else { (leader + 1) % 3 };
     let others = [(hanging + 1) % 3, (hanging + 2) % 3];
-    let a = TestPlayer::new(&trio.nodes[hanging], 0).await;
-    let b = TestPlayer::new(&trio.nodes[others[0]], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[hanging], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[others[0]], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
-    let newcomer = guest(&trio.nodes[others[0]]).await;
+    let newcomer = guest(&cluster.nodes[others[0]]).await;
 
-    trio.nodes[hanging].pause();
+    cluster.nodes[hanging].pause();
     let message = "marked an unresponsive node dead";
-    let marked_dead = || async { others.iter().any(|node| trio.nodes[*node].has_logged(message)) };
+    let marked_dead =
+        || async { others.iter().any(|node| cluster.nodes[*node].has_logged(message)) };
     eventually("the node to be marked dead", marked_dead, |marked_dead| *marked_dead).await;
     duel.b.attack().await;
 
-    trio.nodes[hanging].unpause();
+    cluster.nodes[hanging].unpause();
     // A new client can connect even while the node is discovering that it was marked dead.
-    let newcomer = ClientBuilder::player(&trio.nodes[hanging], &newcomer).open().await;
+    let newcomer = ClientBuilder::player(&cluster.nodes[hanging], &newcomer).open().await;
     newcomer.settle().await;
     duel.a.client.closed_within(DEADLINE).await;
-    duel.a.reconnect(&trio.nodes[hanging]).await;
+    duel.a.reconnect(&cluster.nodes[hanging]).await;
     assert_eq!(duel.a.client.resume().await["status"], "On");
     duel.a.attack().await;
     let turn = duel.a.message("TURN_END").await;

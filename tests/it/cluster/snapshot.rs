@@ -57,26 +57,26 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
             // Turns time out for the partitioned players, so the battle continues without ending too soon.
             .env("TURN_TIME_LIMIT", "2")
     });
-    let (trio, links) = start.await;
-    let leader = trio.leader(0).await;
+    let (cluster, links) = start.await;
+    let leader = cluster.leader(0).await;
     let lagging = (leader + 1) % 3;
     let [second, third] = [(lagging + 1) % 3, (lagging + 2) % 3];
-    let a = TestPlayer::new(&trio.nodes[lagging], 0).await;
-    let b = TestPlayer::new(&trio.nodes[second], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[lagging], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[second], 1).await;
     let duel = Duel::pair(a, b).await;
-    let local_duel = Duel::paired(&trio.nodes[lagging]).await;
-    let waiting = TestPlayer::new(&trio.nodes[lagging], 2).await;
+    let local_duel = Duel::paired(&cluster.nodes[lagging]).await;
+    let waiting = TestPlayer::new(&cluster.nodes[lagging], 2).await;
     waiting.join().await;
     duel.ready().await;
     local_duel.ready().await;
 
     links.isolate(lagging);
-    let known = raft_index(&trio.nodes[leader], "written").await;
-    let partner = TestPlayer::new(&trio.nodes[third], 3).await;
+    let known = raft_index(&cluster.nodes[leader], "written").await;
+    let partner = TestPlayer::new(&cluster.nodes[third], 3).await;
     partner.join().await;
     let room = partner.matched().await;
     let before = newest(&duel.b);
-    purge_beyond([&trio.nodes[second], &trio.nodes[third]], known).await;
+    purge_beyond([&cluster.nodes[second], &cluster.nodes[third]], known).await;
     let first = duel.b.message_after(before, "TURN_END").await;
     let without = duel.b.message_after(first.sequence, "TURN_END").await.sequence;
     assert!(newest(&duel.a) < without, "the partitioned player has not received the turn");
@@ -86,7 +86,7 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     );
 
     links.heal();
-    let installed = || async { trio.nodes[lagging].has_logged(INSTALLED_MESSAGE) };
+    let installed = || async { cluster.nodes[lagging].has_logged(INSTALLED_MESSAGE) };
     eventually("the lagging node to install a snapshot", installed, |installed| *installed).await;
     assert_eq!(waiting.matched().await, room);
     // That node's battles continue with turns that start after the snapshot was installed.
@@ -107,7 +107,7 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     }
     assert_eq!(waiting.client.events("matchSuccess").len(), 1);
     let path = format!("/api/v1/auth/check-player/{}", partner.id);
-    assert_eq!(Http::get(&trio.nodes[lagging], &path).send().await.status, 200);
+    assert_eq!(Http::get(&cluster.nodes[lagging], &path).send().await.status, 200);
 }
 
 fn numbers(received: &[Message]) -> Vec<i64> {
@@ -121,7 +121,7 @@ fn newest(fighter: &TestPlayer) -> i64 {
 
 /// A cluster in which one node is halfway through receiving a snapshot, and the data that it must not lose.
 struct MidSnapshot {
-    trio: TestCluster,
+    cluster: TestCluster,
     links: Links,
     leader: usize,
     lagging: usize,
@@ -133,39 +133,39 @@ struct MidSnapshot {
 
 impl MidSnapshot {
     async fn start() -> Self {
-        let (mut trio, links) =
+        let (mut cluster, links) =
             TestCluster::start_with_links(|_, options| short_log(options)).await;
-        let leader = trio.leader(0).await;
+        let leader = cluster.leader(0).await;
         let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
-        let callers = GuestCreators::start(&trio.nodes, 16);
+        let callers = GuestCreators::start(&cluster.nodes, 16);
         for _ in 0..4 {
             callers.wait_for_more(GUESTS / 4).await;
         }
         let mut acknowledged = callers.stop().await;
-        trio.nodes[lagging].kill9();
-        let known = raft_index(&trio.nodes[leader], "written").await;
+        cluster.nodes[lagging].kill9();
+        let known = raft_index(&cluster.nodes[leader], "written").await;
         // The stopped node misses this battle and these guests.
-        let duel = Duel::started(&trio.nodes[third]).await;
+        let duel = Duel::started(&cluster.nodes[third]).await;
         duel.attack_once(-1).await;
-        let late = GuestCreators::start(slice::from_ref(&trio.nodes[third]), 1);
+        let late = GuestCreators::start(slice::from_ref(&cluster.nodes[third]), 1);
         late.wait_for_more(20).await;
         acknowledged.extend(late.stop().await);
-        purge_beyond([&trio.nodes[leader], &trio.nodes[third]], known).await;
+        purge_beyond([&cluster.nodes[leader], &cluster.nodes[third]], known).await;
         let battle_state = duel.a.state().await;
 
         links.hold_after(MIDDLE_BYTES, lagging);
-        trio.nodes[lagging].start_again();
+        cluster.nodes[lagging].start_again();
         links.held(1).await;
         // The node has already logged this, but its output is read with a delay.
-        let receiving = || async { trio.nodes[lagging].has_logged(RECEIVING_MESSAGE) };
+        let receiving = || async { cluster.nodes[lagging].has_logged(RECEIVING_MESSAGE) };
         eventually("a snapshot transfer to start", receiving, |receiving| *receiving).await;
-        assert!(!trio.nodes[lagging].has_logged(INSTALLED_MESSAGE));
-        Self { trio, links, leader, lagging, third, acknowledged, duel, battle_state }
+        assert!(!cluster.nodes[lagging].has_logged(INSTALLED_MESSAGE));
+        Self { cluster, links, leader, lagging, third, acknowledged, duel, battle_state }
     }
 
     /// With all nodes running, asserts that the lagging node installed a complete snapshot and lacks no data.
     async fn assert_nothing_is_missing(mut self) {
-        let nodes = &self.trio.nodes;
+        let nodes = &self.cluster.nodes;
         assert!(
             nodes[self.lagging].has_logged(INSTALLED_MESSAGE),
             "a ready node has installed the snapshot"
@@ -203,22 +203,22 @@ impl MidSnapshot {
 #[tokio::test]
 async fn node_killed_mid_snapshot_receives_it_again_in_full() {
     let mut fixture = MidSnapshot::start().await;
-    fixture.trio.nodes[fixture.lagging].kill9();
+    fixture.cluster.nodes[fixture.lagging].kill9();
     fixture.links.heal();
-    fixture.trio.nodes[fixture.lagging].restart().await;
+    fixture.cluster.nodes[fixture.lagging].restart().await;
     fixture.assert_nothing_is_missing().await;
 }
 
 #[tokio::test]
 async fn new_leader_resends_a_snapshot_after_the_old_one_is_killed() {
     let mut fixture = MidSnapshot::start().await;
-    fixture.trio.nodes[fixture.leader].kill9();
+    fixture.cluster.nodes[fixture.leader].kill9();
     // Data still in the dead leader's socket buffers is lost too.
     fixture.links.break_held();
     fixture.links.heal();
     // The lagging node is needed for a majority.
-    fixture.trio.nodes[fixture.lagging].until_ready().await;
-    assert_eq!(fixture.trio.leader(fixture.lagging).await, fixture.third);
-    fixture.trio.nodes[fixture.leader].restart().await;
+    fixture.cluster.nodes[fixture.lagging].until_ready().await;
+    assert_eq!(fixture.cluster.leader(fixture.lagging).await, fixture.third);
+    fixture.cluster.nodes[fixture.leader].restart().await;
     fixture.assert_nothing_is_missing().await;
 }

@@ -14,27 +14,27 @@ use crate::tokens::{
     refresh, request_with_token, require_tokens, verify,
 };
 
-async fn trio() -> TestCluster {
+async fn start_cluster() -> TestCluster {
     TestCluster::start_with(|_, options| require_tokens(options)).await
 }
 
 #[tokio::test]
 async fn logout_on_one_node_applies_on_all_nodes() {
-    let mut trio = trio().await;
-    let ann = GuestTokens::create(&trio.nodes[0]).await;
+    let mut cluster = start_cluster().await;
+    let ann = GuestTokens::create(&cluster.nodes[0]).await;
     let mut clients = Vec::new();
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         let client = ann.dial(node).open().await;
         client.settle().await;
         clients.push(client);
     }
     let logout =
-        request_with_token(&ann.access, &trio.nodes[0], Method::POST, "/api/v1/auth/logout")
+        request_with_token(&ann.access, &cluster.nodes[0], Method::POST, "/api/v1/auth/logout")
             .send()
             .await;
     assert_eq!(logout.status, 200, "{logout:?}");
     // No waiting: an acknowledged logout is already in effect everywhere.
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         assert_eq!(verify(&ann.access, node).await, 401);
         assert_eq!(handshake_rejection(ann.dial(node)).await, "TOKEN_BLACKLISTED");
         assert_eq!(refresh(&ann.refresh, node).await.0, 401);
@@ -44,13 +44,13 @@ async fn logout_on_one_node_applies_on_all_nodes() {
     }
 
     // The revocation also survives killing all nodes.
-    let bob = GuestTokens::create(&trio.nodes[0]).await;
-    trio.nodes.iter_mut().for_each(|node| node.kill9());
-    trio.nodes.iter_mut().for_each(|node| node.start_again());
-    for node in &mut trio.nodes {
+    let bob = GuestTokens::create(&cluster.nodes[0]).await;
+    cluster.nodes.iter_mut().for_each(|node| node.kill9());
+    cluster.nodes.iter_mut().for_each(|node| node.start_again());
+    for node in &mut cluster.nodes {
         node.until_ready().await;
     }
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         let good = || verify(&bob.access, node);
         eventually("a valid token to be accepted", good, |status| *status == 200).await;
         assert_eq!(verify(&ann.access, node).await, 401);
@@ -60,33 +60,36 @@ async fn logout_on_one_node_applies_on_all_nodes() {
 
 #[tokio::test]
 async fn concurrent_refresh_on_two_nodes_yields_one_token_pair() {
-    let trio = trio().await;
-    let ann = GuestTokens::create(&trio.nodes[0]).await;
-    let (one, other) =
-        tokio::join!(refresh(&ann.refresh, &trio.nodes[1]), refresh(&ann.refresh, &trio.nodes[2]));
+    let cluster = start_cluster().await;
+    let ann = GuestTokens::create(&cluster.nodes[0]).await;
+    let (one, other) = tokio::join!(
+        refresh(&ann.refresh, &cluster.nodes[1]),
+        refresh(&ann.refresh, &cluster.nodes[2])
+    );
     assert_eq!((one.0, other.0), (200, 200));
     assert_eq!(one.1, other.1);
     let text = |pair: &Value, name: &str| pair[name].as_str().expect("a token").to_owned();
     let (access, next) = (text(&one.1, "accessToken"), text(&one.1, "refreshToken"));
-    let client = ClientBuilder::player(&trio.nodes[0], &ann.id).token(&access).open().await;
+    let client = ClientBuilder::player(&cluster.nodes[0], &ann.id).token(&access).open().await;
     client.settle().await;
 
     // After the next refresh, any use of the old token must come from a copy.
-    assert_eq!(refresh(&next, &trio.nodes[1]).await.0, 200);
-    assert_eq!(refresh(&ann.refresh, &trio.nodes[2]).await.0, 401);
+    assert_eq!(refresh(&next, &cluster.nodes[1]).await.0, 200);
+    assert_eq!(refresh(&ann.refresh, &cluster.nodes[2]).await.0, 401);
     assert_disconnected_by_server(&client).await;
-    let refused = || verify(&access, &trio.nodes[1]);
+    let refused = || verify(&access, &cluster.nodes[1]);
     eventually("the revocation", refused, |status| *status == 401).await;
 }
 
 #[tokio::test]
 async fn session_can_be_ended_through_another_node() {
-    let trio = trio().await;
-    let ann = GuestTokens::create(&trio.nodes[0]).await;
-    let client = ann.dial(&trio.nodes[1]).session("tab").open().await;
+    let cluster = start_cluster().await;
+    let ann = GuestTokens::create(&cluster.nodes[0]).await;
+    let client = ann.dial(&cluster.nodes[1]).session("tab").open().await;
     client.settle().await;
     let path = format!("/api/v1/sessions/sessions/{}", ann.id);
-    let ended = request_with_token(&ann.access, &trio.nodes[2], Method::DELETE, &path).send().await;
+    let ended =
+        request_with_token(&ann.access, &cluster.nodes[2], Method::DELETE, &path).send().await;
     assert_eq!(ended.json()["data"]["removedSessionCount"], 1, "{ended:?}");
     assert_disconnected_by_server(&client).await;
 }
@@ -97,15 +100,15 @@ async fn token_check_waits_for_a_paused_majority_to_resume() {
     const PAUSE_DURATION: Duration = Duration::from_millis(1_100);
     /// Time for a request to reach the node.
     const REQUEST_DELAY: Duration = Duration::from_millis(200);
-    let trio = trio().await;
-    let leader = trio.leader(0).await;
-    let node = &trio.nodes[leader];
+    let cluster = start_cluster().await;
+    let leader = cluster.leader(0).await;
+    let node = &cluster.nodes[leader];
     let (ann, bob) = (GuestTokens::create(node).await, GuestTokens::create(node).await);
     let logout =
         request_with_token(&bob.access, node, Method::POST, "/api/v1/auth/logout").send().await;
     assert_eq!(logout.status, 200, "{logout:?}");
 
-    let others = [1, 2].map(|step| &trio.nodes[(leader + step) % 3]);
+    let others = [1, 2].map(|step| &cluster.nodes[(leader + step) % 3]);
     others.iter().for_each(|other| other.pause());
     sleep(PAUSE_DURATION).await;
     assert_eq!(verify(&bob.access, node).await, 401, "a known revocation is reported immediately");
@@ -123,15 +126,15 @@ async fn token_check_waits_for_a_paused_majority_to_resume() {
 async fn partitioned_node_cannot_validate_tokens() {
     let never_mark_dead =
         |_, options: Options| require_tokens(options).env("NODE_GONE_AFTER_MS", "600000");
-    let (trio, links) = TestCluster::start_with_links(never_mark_dead).await;
-    let isolated = (trio.leader(0).await + 1) % 3;
+    let (cluster, links) = TestCluster::start_with_links(never_mark_dead).await;
+    let isolated = (cluster.leader(0).await + 1) % 3;
     let other = (isolated + 1) % 3;
-    let ann = GuestTokens::create(&trio.nodes[other]).await;
-    let client: Client = ann.dial(&trio.nodes[isolated]).open().await;
+    let ann = GuestTokens::create(&cluster.nodes[other]).await;
+    let client: Client = ann.dial(&cluster.nodes[isolated]).open().await;
     client.settle().await;
 
     links.isolate(isolated);
-    let node = &trio.nodes[isolated];
+    let node = &cluster.nodes[isolated];
     let verify_status = || verify(&ann.access, node);
     eventually("doubt", verify_status, |status| *status == 503).await;
     let response =
@@ -139,9 +142,9 @@ async fn partitioned_node_cannot_validate_tokens() {
     response.assert_error(503, "CLUSTER_UNAVAILABLE", None);
     assert_eq!(handshake_rejection(ann.dial(node)).await, "AUTHENTICATION_ERROR");
     // The majority keeps serving, and waits no longer than necessary for the partitioned node.
-    assert_eq!(verify(&ann.access, &trio.nodes[other]).await, 200);
+    assert_eq!(verify(&ann.access, &cluster.nodes[other]).await, 200);
     let logout =
-        request_with_token(&ann.access, &trio.nodes[other], Method::POST, "/api/v1/auth/logout")
+        request_with_token(&ann.access, &cluster.nodes[other], Method::POST, "/api/v1/auth/logout")
             .send()
             .await;
     assert_eq!(logout.status, 200);

@@ -112,25 +112,25 @@ async fn wrong_peer_addresses_are_diagnosed() {
 
 #[tokio::test]
 async fn cluster_without_a_majority_reports_the_missing_nodes() {
-    let mut trio = TestCluster::start().await;
-    for node in &mut trio.nodes {
+    let mut cluster = TestCluster::start().await;
+    for node in &mut cluster.nodes {
         node.kill9();
     }
-    trio.nodes[1].start_again();
-    logged(&trio.nodes[1], "no leader: 2 of 3 voters are required, 1 reachable").await;
+    cluster.nodes[1].start_again();
+    logged(&cluster.nodes[1], "no leader: 2 of 3 voters are required, 1 reachable").await;
     logged(
-        &trio.nodes[1],
-        &format!("node 1 at 127.0.0.1:{}: connection refused", trio.peer_port(0)),
+        &cluster.nodes[1],
+        &format!("node 1 at 127.0.0.1:{}: connection refused", cluster.peer_port(0)),
     )
     .await;
-    trio.restart_dead().await;
-    trio.nodes[1].until_ready().await;
+    cluster.restart_dead().await;
+    cluster.nodes[1].until_ready().await;
 }
 
 #[tokio::test]
 async fn node_waiting_to_be_added_reports_the_command() {
-    let mut trio = TestCluster::start().await;
-    let newcomer = trio.joining_node(4);
+    let mut cluster = TestCluster::start().await;
+    let newcomer = cluster.joining_node(4);
     let node = newcomer.options.launch();
     logged(&node, &format!("serverv2 cluster add {}", newcomer.member_spec)).await;
 }
@@ -150,16 +150,16 @@ async fn starting_node_can_be_drained() {
 #[tokio::test]
 async fn last_of_three_nodes_is_unready_until_a_second_returns() {
     for was_leader in [true, false] {
-        let mut trio = TestCluster::start().await;
-        let leader = trio.leader(0).await;
+        let mut cluster = TestCluster::start().await;
+        let leader = cluster.leader(0).await;
         let last = if was_leader { leader } else { (leader + 1) % 3 };
         let others = [(last + 1) % 3, (last + 2) % 3];
         for at in others {
-            trio.nodes[at].kill9();
+            cluster.nodes[at].kill9();
         }
-        logged(&trio.nodes[last], "2 of 3 voters are required, 1 reachable").await;
-        trio.nodes[others[0]].restart().await;
-        let ready = || async { Http::get(&trio.nodes[last], "/ready").send().await.status };
+        logged(&cluster.nodes[last], "2 of 3 voters are required, 1 reachable").await;
+        cluster.nodes[others[0]].restart().await;
+        let ready = || async { Http::get(&cluster.nodes[last], "/ready").send().await.status };
         eventually("the node to be ready again", ready, |status| *status == 200).await;
     }
 }

@@ -68,17 +68,17 @@ async fn left(player: &TestPlayer, via: &TestPlayer) -> f64 {
 #[tokio::test]
 async fn leader_clock_jump_does_not_affect_player_time() {
     let dir = tempfile::tempdir().expect("create a temporary directory");
-    let mut trio = TestCluster::start_with(with_own_clock(dir.path())).await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start_with(with_own_clock(dir.path())).await;
+    let leader = cluster.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    let a = TestPlayer::new(&trio.nodes[second], 0).await;
-    let b = TestPlayer::new(&trio.nodes[third], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[second], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[third], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     let mut prompt = -1;
     for jump in [120, -120] {
         set_clock(dir.path(), leader, jump);
-        let off = ahead(&trio.nodes[leader], &trio.nodes[second]).await;
+        let off = ahead(&cluster.nodes[leader], &cluster.nodes[second]).await;
         assert!((off - jump).abs() <= 2, "its clock is {off} s ahead");
         // The leader stamps these entries. By its wall clock, the 100 s turn limit and the 110 s total would both have
         // expired.
@@ -89,7 +89,7 @@ async fn leader_clock_jump_does_not_affect_player_time() {
         }
     }
     // The next leader continues from the same log time.
-    trio.nodes[leader].kill9();
+    cluster.nodes[leader].kill9();
     prompt = duel.attack_once(prompt).await;
     for (player, via) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
         let left = left(player, via).await;

@@ -89,20 +89,20 @@ async fn duplicate_email_addresses_fail_startup_without_changes() {
 #[tokio::test]
 async fn concurrent_migration_works_and_newer_schema_is_rejected() {
     let database = Database::fresh().await;
-    let mut trio = TestCluster::start_with(|_, options| database.configure(options)).await;
+    let mut cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
     let steps = "select version, success from serverv2.migrations order by version";
     assert_eq!(database.sql(steps), "1|t\n2|t\n3|t");
     assert_eq!(database.sql("select count(*) from serverv2.identity"), "1");
-    let id = guest(&trio.nodes[0]).await;
-    for node in &trio.nodes {
+    let id = guest(&cluster.nodes[0]).await;
+    for node in &cluster.nodes {
         assert_eq!(check(node, &id).await.status, StatusCode::OK);
     }
 
     database.sql("insert into serverv2.migrations values (99, 'later', now(), true, '', 0)");
-    trio.nodes[1].terminate().await;
-    trio.nodes[1].start_again();
-    let log = trio.nodes[1].log();
-    assert_eq!(trio.nodes[1].wait_for_exit().await.code(), Some(1));
+    cluster.nodes[1].terminate().await;
+    cluster.nodes[1].start_again();
+    let log = cluster.nodes[1].log();
+    assert_eq!(cluster.nodes[1].wait_for_exit().await.code(), Some(1));
     assert!(log.find(|line| line.contains("a newer version")).is_some(), "{}", log.tail());
 }
 

@@ -22,12 +22,12 @@ async fn conflicting_requests_succeed_under_any_default_isolation() {
             "alter database {name} set default_transaction_isolation = '{isolation}'"
         ));
         // The nodes also create the tables concurrently.
-        let trio = TestCluster::start_with(|_, options| {
+        let cluster = TestCluster::start_with(|_, options| {
             let options = database.configure(options).env("RATE_LIMIT_EMAIL", "0");
             options.env("EMAIL_CODES_PER_IP", "0")
         })
         .await;
-        let server = &trio.nodes[0];
+        let server = &cluster.nodes[0];
         let id = guest(server).await;
         for round in 0..5 {
             // All requests count towards the same client IP address.

@@ -36,18 +36,18 @@ async fn cluster_works_through_pgbouncer_in_both_modes() {
         let pooled = pooler.database(&database);
         // Three nodes create the tables concurrently, and together have more connections than the pooler.
         let max = |options: Options| options.env("DATABASE_CONNECTIONS_MAX", "5");
-        let trio = TestCluster::start_with(|_, options| max(pooled.configure(options))).await;
-        let batches = trio.nodes.iter().map(create_concurrently);
+        let cluster = TestCluster::start_with(|_, options| max(pooled.configure(options))).await;
+        let batches = cluster.nodes.iter().map(create_concurrently);
         for response in futures::future::join_all(batches).await.into_iter().flatten() {
             assert_eq!(response.status, StatusCode::OK, "{settings}: {response:?}");
         }
         // A request that got a 503 may still have created its guest.
         let created: usize = database.sql("select count(*) from players").parse().expect("a count");
-        assert!(created >= CONCURRENT_GUESTS * trio.nodes.len(), "{settings}: {created}");
+        assert!(created >= CONCURRENT_GUESTS * cluster.nodes.len(), "{settings}: {created}");
 
-        let id = guest(&trio.nodes[0]).await;
-        let code = code(&trio.nodes[1], &database, "ann@game.example", &id).await;
-        let bound = post(&trio.nodes[2], BIND, &with_code("ann@game.example", &code, &id)).await;
+        let id = guest(&cluster.nodes[0]).await;
+        let code = code(&cluster.nodes[1], &database, "ann@game.example", &id).await;
+        let bound = post(&cluster.nodes[2], BIND, &with_code("ann@game.example", &code, &id)).await;
         assert_eq!(bound.status, StatusCode::OK, "{settings}: {bound:?}");
         // No session state is left on pooled connections.
         assert_eq!(pooled.sql("show statement_timeout"), "0", "{settings}");

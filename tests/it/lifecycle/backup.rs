@@ -14,7 +14,7 @@ use crate::harness::jwt::{SECRET, access};
 use crate::harness::ports::Port;
 use crate::harness::process::{Options, run_to_exit};
 use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
-use crate::members::{cluster, wait_until_listening};
+use crate::members::{run_cluster_command, wait_until_listening};
 use crate::reports::surrender;
 use crate::tokens::{request_with_token, verify};
 
@@ -46,40 +46,40 @@ async fn restored(file: &Path, node: u64, options: Options) -> Server {
 
 #[tokio::test]
 async fn backup_of_running_cluster_restores_with_battles_intact() {
-    let trio = TestCluster::start().await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let cluster = TestCluster::start().await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel.attack_once(-1).await;
     duel.a.attack().await;
-    let mut waiting = TestPlayer::new(&trio.nodes[2], 2).await;
+    let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
     let before = duel.b.state().await;
-    wait_until_applied(&trio.nodes).await;
+    wait_until_applied(&cluster.nodes).await;
 
     // Back up under load, through a follower. The backup must contain everything acknowledged before it started.
-    let callers = GuestCreators::start(&trio.nodes, 1);
+    let callers = GuestCreators::start(&cluster.nodes, 1);
     callers.wait_for_more(100).await;
     let early = callers.stop().await;
-    let callers = GuestCreators::start(&trio.nodes, 4);
+    let callers = GuestCreators::start(&cluster.nodes, 4);
     callers.wait_for_more(50).await;
     let temp_dir = tempfile::tempdir().expect("create a temporary directory");
     let file = temp_dir.path().join("one.backup");
     let backup = ["backup", "--to", path(&file)];
-    let node = (trio.leader(0).await + 1) % 3;
-    let text = success_output(&run_cli(&trio.nodes[node], &backup).await);
+    let node = (cluster.leader(0).await + 1) % 3;
+    let text = success_output(&run_cli(&cluster.nodes[node], &backup).await);
     assert!(text.contains("cluster \"serverv2\" as of"), "{text}");
     callers.wait_for_more(50).await;
     let acknowledged = callers.stop().await;
     assert_eq!(
-        missing(&trio.nodes, &acknowledged).await,
+        missing(&cluster.nodes, &acknowledged).await,
         Vec::<String>::new(),
         "the backup must not affect concurrent writes"
     );
     assert_eq!(fs::metadata(&file).expect("the backup file exists").mode() & 0o777, 0o600);
     let size = fs::metadata(&file).expect("the backup file exists").len();
-    let again = failure_output(&run_cli(&trio.nodes[0], &backup).await);
+    let again = failure_output(&run_cli(&cluster.nodes[0], &backup).await);
     assert!(again.contains("the file already exists"), "{again}");
     assert_eq!(
         fs::metadata(&file).expect("the backup file exists").len(),
@@ -119,30 +119,31 @@ async fn backup_of_running_cluster_restores_with_battles_intact() {
     duel.a.attack().await;
     duel.b.attack().await;
     duel.a.message_after(prompt, "TURN_END").await;
-    Duel::paired(&trio.nodes[0]).await.ready().await;
+    Duel::paired(&cluster.nodes[0]).await.ready().await;
 }
 
 #[tokio::test]
 async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
-    let trio = TestCluster::start().await;
-    let id = guest(&trio.nodes[0]).await;
+    let cluster = TestCluster::start().await;
+    let id = guest(&cluster.nodes[0]).await;
     let [left, stayed] = ["left", "stayed"].map(|token| access(&id, token));
-    let logout =
-        request_with_token(&left, &trio.nodes[0], Method::POST, "/api/v1/auth/logout").send().await;
+    let logout = request_with_token(&left, &cluster.nodes[0], Method::POST, "/api/v1/auth/logout")
+        .send()
+        .await;
     assert_eq!(logout.status, 200);
-    let duel = Duel::paired(&trio.nodes[1]).await;
+    let duel = Duel::paired(&cluster.nodes[1]).await;
     duel.ready().await;
     duel.attack_once(-1).await;
     surrender(&duel.a, &duel.b).await;
-    wait_until_applied(&trio.nodes).await;
+    wait_until_applied(&cluster.nodes).await;
     let battles = format!("/api/v1/players/{}/battles", duel.a.id);
-    let report = Http::get(&trio.nodes[0], &battles).send().await.json()["data"][0].clone();
+    let report = Http::get(&cluster.nodes[0], &battles).send().await.json()["data"][0].clone();
     assert_eq!(report["battle_result"], "player_b_wins", "{report}");
 
     let backups = tempfile::tempdir().expect("create a temporary directory");
     let file = backups.path().join("one.backup");
-    success_output(&run_cli(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
-    drop(trio);
+    success_output(&run_cli(&cluster.nodes[0], &["backup", "--to", path(&file)]).await);
+    drop(cluster);
     let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
     // The old nodes' ids cannot be reused, except for the one that the directory is restored for.
     let at = |id: usize| format!("127.0.0.1:{}", ports[id % 3].number);
@@ -154,9 +155,9 @@ async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
     for (joining, id) in nodes.iter_mut().zip(5..) {
         let peer = format!("{id}={}", at(id));
         wait_until_listening(&peer).await;
-        cluster(&first, &["add", &peer]).await;
+        run_cluster_command(&first, &["add", &peer]).await;
         joining.until_ready().await;
-        cluster(&first, &["promote", &id.to_string()]).await;
+        run_cluster_command(&first, &["promote", &id.to_string()]).await;
     }
     first.kill9();
     for node in &nodes {
@@ -235,10 +236,10 @@ async fn truncated_or_corrupt_backup_creates_no_dir() {
 #[tokio::test]
 async fn departed_nodes_are_removed_only_after_manual_upgrade() {
     let old = |_, options: Options| options.env("SERVERV2_PRETEND_LEVEL", "1");
-    let trio = TestCluster::start_with(old).await;
+    let cluster = TestCluster::start_with(old).await;
     let temp_dir = tempfile::tempdir().expect("create a temporary directory");
     let file = temp_dir.path().join("one.backup");
-    success_output(&run_cli(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
+    success_output(&run_cli(&cluster.nodes[0], &["backup", "--to", path(&file)]).await);
     let options =
         standalone(7).env("NODE_GONE_AFTER_MS", "1500").env("FAILPOINTS", "crowded=return");
     let mut server = restored(&file, 7, options).await;

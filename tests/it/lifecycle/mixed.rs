@@ -27,24 +27,24 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
             without_dead_node_timeout(options)
         }
     };
-    let mut trio = TestCluster::start_with(mixed).await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[2], 1).await;
+    let mut cluster = TestCluster::start_with(mixed).await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[2], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let mut prompt = duel.attack_once(-1).await;
-    let text = failure_output(&run_cli(&trio.nodes[2], &["cluster", "upgrade"]).await);
+    let text = failure_output(&run_cli(&cluster.nodes[2], &["cluster", "upgrade"]).await);
     assert!(text.contains("supports feature level"), "{text}");
     assert!(text.contains(", not 8: upgrade it first"), "{text}");
 
     for at in 0..2 {
         let elsewhere = 1 - at;
-        assert!(trio.nodes[at].terminate().await.success());
-        trio.nodes[at].set_env(PRETEND, "");
-        trio.nodes[at].upgrade();
-        trio.nodes[at].restart().await;
-        duel.a.reconnect(&trio.nodes[elsewhere]).await;
-        duel.b.reconnect(&trio.nodes[2]).await;
+        assert!(cluster.nodes[at].terminate().await.success());
+        cluster.nodes[at].set_env(PRETEND, "");
+        cluster.nodes[at].upgrade();
+        cluster.nodes[at].restart().await;
+        duel.a.reconnect(&cluster.nodes[elsewhere]).await;
+        duel.b.reconnect(&cluster.nodes[2]).await;
         duel.a.client.resume().await;
         duel.b.client.resume().await;
         duel.a.attack().await;
@@ -53,39 +53,40 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
         prompt = duel.b.wait_for_prompt(turn).await;
         duel.a.wait_for_prompt(turn).await;
     }
-    let leader = trio.leader(2).await;
-    let due = || async { trio.nodes[leader].has_logged("`serverv2 cluster upgrade` to enable it") };
+    let leader = cluster.leader(2).await;
+    let due =
+        || async { cluster.nodes[leader].has_logged("`serverv2 cluster upgrade` to enable it") };
     eventually("log line that an upgrade is available", due, |logged| *logged).await;
     let (end, same) = duel.play(3, prompt, true).await;
     assert_eq!(end.data, same.data);
-    trio
+    cluster
 }
 
 /// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
-async fn raise_level_and_reject_old_node(trio: &mut TestCluster) {
-    let text = success_output(&run_cli(&trio.nodes[0], &["cluster", "upgrade"]).await);
+async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
+    let text = success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
     assert!(text.contains("raised the feature level") && text.contains(" to 8:"), "{text}");
     // Kill the node: a graceful shutdown would write a command that the older build cannot decode from its own Raft
     // log.
-    trio.nodes[1].kill9();
-    trio.nodes[1].set_env(PRETEND, "2");
-    trio.nodes[1].start_again();
+    cluster.nodes[1].kill9();
+    cluster.nodes[1].set_env(PRETEND, "2");
+    cluster.nodes[1].start_again();
     let is_rejected = || async {
-        [0, 2].map(|at| trio.nodes[at].has_logged("it supports feature level 2")).contains(&true)
+        [0, 2].map(|at| cluster.nodes[at].has_logged("it supports feature level 2")).contains(&true)
     };
     eventually("rejection of the old node", is_rejected, |logged| *logged).await;
-    assert!(trio.nodes[1].log().find(|line| line.starts_with("READY")).is_none());
-    Duel::paired(&trio.nodes[0]).await.ready().await;
-    trio.nodes[1].kill9();
-    trio.nodes[1].set_env(PRETEND, "");
-    trio.nodes[1].restart().await;
-    Duel::paired(&trio.nodes[1]).await.ready().await;
+    assert!(cluster.nodes[1].log().find(|line| line.starts_with("READY")).is_none());
+    Duel::paired(&cluster.nodes[0]).await.ready().await;
+    cluster.nodes[1].kill9();
+    cluster.nodes[1].set_env(PRETEND, "");
+    cluster.nodes[1].restart().await;
+    Duel::paired(&cluster.nodes[1]).await.ready().await;
 }
 
 #[tokio::test]
 async fn rolling_upgrade_keeps_battle_running_then_rejects_old_nodes() {
-    let mut trio = upgrade_one_by_one(|options| options.env(PRETEND, "1")).await;
-    raise_level_and_reject_old_node(&mut trio).await;
+    let mut cluster = upgrade_one_by_one(|options| options.env(PRETEND, "1")).await;
+    raise_level_and_reject_old_node(&mut cluster).await;
 }
 
 #[tokio::test]
@@ -93,6 +94,6 @@ async fn rolling_upgrade_keeps_battle_running_then_rejects_old_nodes() {
 async fn rolling_upgrade_from_real_older_build_keeps_battle_running() {
     let binary = std::env::var_os("SERVERV2_PREVIOUS").expect("SERVERV2_PREVIOUS names a binary");
     let binary = PathBuf::from(binary);
-    let mut trio = upgrade_one_by_one(|options| options.binary(&binary)).await;
-    raise_level_and_reject_old_node(&mut trio).await;
+    let mut cluster = upgrade_one_by_one(|options| options.binary(&binary)).await;
+    raise_level_and_reject_old_node(&mut cluster).await;
 }

@@ -40,27 +40,27 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
     write_spring_pack(packs.path());
     let dir = packs.path().to_str().expect("the path is valid UTF-8");
     // Prevent nodes from being marked dead because the test host is busy. Nodes that stop announce it themselves.
-    let trio = TestCluster::start_with(|_, options| options.env("NODE_GONE_AFTER_MS", "600000"));
-    let mut trio = trio.await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let cluster = TestCluster::start_with(|_, options| options.env("NODE_GONE_AFTER_MS", "600000"));
+    let mut cluster = cluster.await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let mut prompt = duel.attack_once(-1).await;
     let before = hit_points(&duel.a).await;
     let activate = ["cluster", "activate-pack", "spring"];
     for at in 0..3 {
-        let text = failure_output(&run_cli(&trio.nodes[at], &activate).await);
+        let text = failure_output(&run_cli(&cluster.nodes[at], &activate).await);
         assert!(text.contains("no pack matching \"spring\". Specify one of these"), "{text}");
-        assert!(trio.nodes[at].terminate().await.success());
-        trio.nodes[at].set_env("PACKS_DIR", dir);
-        trio.nodes[at].restart().await;
+        assert!(cluster.nodes[at].terminate().await.success());
+        cluster.nodes[at].set_env("PACKS_DIR", dir);
+        cluster.nodes[at].restart().await;
         if at < 2 {
-            let text = failure_output(&run_cli(&trio.nodes[at], &activate).await);
+            let text = failure_output(&run_cli(&cluster.nodes[at], &activate).await);
             assert!(text.contains("has not loaded the pack"), "{text}");
         }
-        duel.a.reconnect(&trio.nodes[at]).await;
-        duel.b.reconnect(&trio.nodes[(at + 1) % 3]).await;
+        duel.a.reconnect(&cluster.nodes[at]).await;
+        duel.b.reconnect(&cluster.nodes[(at + 1) % 3]).await;
         duel.a.client.resume().await;
         duel.b.client.resume().await;
         duel.a.attack().await;
@@ -69,21 +69,21 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
         prompt = duel.b.wait_for_prompt(turn).await;
         duel.a.wait_for_prompt(turn).await;
     }
-    let text = success_output(&run_cli(&trio.nodes[1], &activate).await);
+    let text = success_output(&run_cli(&cluster.nodes[1], &activate).await);
     assert!(text.contains("new battles use builtin"), "{text}");
     assert_eq!(hit_points(&duel.a).await, before, "the running battle must keep its pack");
-    let new = Duel::paired(&trio.nodes[2]).await;
+    let new = Duel::paired(&cluster.nodes[2]).await;
     new.ready().await;
     assert!(hit_points(&new.a).await > before, "a new battle must use the new pack");
     let (end, same) = duel.play(5, prompt, true).await;
     assert_eq!(end.data, same.data);
 
     // A node without the active pack is not admitted.
-    assert!(trio.nodes[0].terminate().await.success());
-    trio.nodes[0].set_env("PACKS_DIR", "");
-    trio.nodes[0].start_again();
-    let log = trio.nodes[0].log();
-    assert_eq!(trio.nodes[0].wait_for_exit().await.code(), Some(1), "{}", log.tail());
+    assert!(cluster.nodes[0].terminate().await.success());
+    cluster.nodes[0].set_env("PACKS_DIR", "");
+    cluster.nodes[0].start_again();
+    let log = cluster.nodes[0].log();
+    assert_eq!(cluster.nodes[0].wait_for_exit().await.code(), Some(1), "{}", log.tail());
     let reason = log
         .find(|line| line.contains("the cluster rejected this node"))
         .expect("the reason is logged");

@@ -11,25 +11,25 @@ const RECOVER: [&str; 3] = ["cluster", "recover", "--lose-the-others"];
 
 #[tokio::test]
 async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
-    let mut trio = TestCluster::start().await;
-    let survivor = (trio.leader(0).await + 1) % 3;
+    let mut cluster = TestCluster::start().await;
+    let survivor = (cluster.leader(0).await + 1) % 3;
     let other = (survivor + 1) % 3;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel.attack_once(-1).await;
     duel.a.attack().await;
-    let mut waiting = TestPlayer::new(&trio.nodes[2], 2).await;
+    let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
-    let callers = GuestCreators::start(&trio.nodes, 2);
+    let callers = GuestCreators::start(&cluster.nodes, 2);
     callers.wait_for_more(60).await;
     let acknowledged = callers.stop().await;
     let before = duel.b.state().await;
-    wait_until_applied(&trio.nodes).await;
-    kill_all(&mut trio);
+    wait_until_applied(&cluster.nodes).await;
+    kill_all(&mut cluster);
 
-    let dir = trio.nodes[survivor].dir().to_owned();
+    let dir = cluster.nodes[survivor].dir().to_owned();
     let unconfirmed = run_on_dir(&dir, &RECOVER[..2]).await;
     assert_eq!(unconfirmed.status.code(), Some(2));
     let text = String::from_utf8_lossy(&unconfirmed.stdout).into_owned();
@@ -38,8 +38,8 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     assert!(text.contains(&format!("members {}; last index", survivor + 1)), "{text}");
 
     // The survivor's configuration still lists the other nodes.
-    trio.nodes[survivor].restart().await;
-    let alone = &trio.nodes[survivor];
+    cluster.nodes[survivor].restart().await;
+    let alone = &cluster.nodes[survivor];
     duel.a.reconnect(alone).await;
     duel.b.reconnect(alone).await;
     assert_eq!(duel.b.client.resume().await, before, "the battle state must be unchanged");
@@ -55,11 +55,11 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     assert_eq!(waiting.matched().await, late.matched().await, "the ticket must be kept");
     assert_eq!(missing(std::slice::from_ref(alone), &acknowledged).await, Vec::<String>::new());
 
-    trio.nodes[other].start_again();
-    let is_rejected = || async { trio.nodes[other].has_logged("it belongs to another cluster") };
+    cluster.nodes[other].start_again();
+    let is_rejected = || async { cluster.nodes[other].has_logged("it belongs to another cluster") };
     eventually("rejection of the old member", is_rejected, |logged| *logged).await;
     duel.attack_once(prompt).await;
-    let status = Http::get(&trio.nodes[survivor], "/cluster/status").send().await.json();
+    let status = Http::get(&cluster.nodes[survivor], "/cluster/status").send().await.json();
     assert_eq!(status["raft"]["leader"], survivor as u64 + 1);
 }
 
@@ -112,18 +112,18 @@ async fn recovery_keeps_records_when_log_is_purged() {
     let eager = |_, options: Options| {
         options.env("RAFT_SNAPSHOT_ENTRIES", "100").env("RAFT_KEEP_ENTRIES", "100")
     };
-    let mut trio = TestCluster::start_with(eager).await;
-    let callers = GuestCreators::start(&trio.nodes, 1);
+    let mut cluster = TestCluster::start_with(eager).await;
+    let callers = GuestCreators::start(&cluster.nodes, 1);
     callers.wait_for_more(300).await;
     let acknowledged = callers.stop().await;
-    wait_until_applied(&trio.nodes).await;
-    kill_all(&mut trio);
-    success_output(&run_on_dir(trio.nodes[0].dir(), &RECOVER).await);
-    trio.nodes[0].restart().await;
-    assert_eq!(missing(&trio.nodes[..1], &acknowledged).await, Vec::<String>::new());
+    wait_until_applied(&cluster.nodes).await;
+    kill_all(&mut cluster);
+    success_output(&run_on_dir(cluster.nodes[0].dir(), &RECOVER).await);
+    cluster.nodes[0].restart().await;
+    assert_eq!(missing(&cluster.nodes[..1], &acknowledged).await, Vec::<String>::new());
     // Restart once more, this time from the recovered node's own Raft log.
-    trio.nodes[0].kill9();
-    trio.nodes[0].restart().await;
-    let duel = Duel::paired(&trio.nodes[0]).await;
+    cluster.nodes[0].kill9();
+    cluster.nodes[0].restart().await;
+    let duel = Duel::paired(&cluster.nodes[0]).await;
     duel.ready().await;
 }

@@ -33,13 +33,13 @@ async fn burst_without_quorum(at_leader: bool) {
             .env("WAITING_PROPOSALS_MAX", &WAITING_MAX.to_string())
             .env("NODE_GONE_AFTER_MS", "600000")
     };
-    let trio = TestCluster::start_with(small).await;
-    let leader = trio.leader(0).await;
+    let cluster = TestCluster::start_with(small).await;
+    let leader = cluster.leader(0).await;
     let target = if at_leader { leader } else { (leader + 1) % 3 };
-    let node = &trio.nodes[target];
+    let node = &cluster.nodes[target];
     let fighter = TestPlayer::new(node, 0).await;
     fighter.client.settle().await;
-    let paused = [(target + 1) % 3, (target + 2) % 3].map(|at| &trio.nodes[at]);
+    let paused = [(target + 1) % 3, (target + 2) % 3].map(|at| &cluster.nodes[at]);
 
     paused.iter().for_each(|node| node.pause());
     let create = || Http::post(node, "/api/v1/auth/create-guest").send();
@@ -71,19 +71,19 @@ async fn node_rejects_sockets_while_too_many_session_closes_are_pending() {
         let options = options.env("CONNECTIONS_MAX", &CONNECTIONS_MAX.to_string());
         options.env("NODE_GONE_AFTER_MS", "600000")
     };
-    let trio = TestCluster::start_with(small).await;
-    let node = &trio.nodes[0];
+    let cluster = TestCluster::start_with(small).await;
+    let node = &cluster.nodes[0];
     let player = guest(node).await;
-    trio.nodes[1].pause();
-    trio.nodes[2].pause();
+    cluster.nodes[1].pause();
+    cluster.nodes[2].pause();
     let connect_error = || async { ClientBuilder::player(node, &player).try_open().await.err() };
     let rejected = Some("AUTHENTICATION_ERROR".to_owned());
     eventually("rejection of a new socket", connect_error, |rejection| *rejection == rejected)
         .await;
     assert_eq!(Http::get(node, "/health").send().await.status, 200);
 
-    trio.nodes[1].unpause();
-    trio.nodes[2].unpause();
+    cluster.nodes[1].unpause();
+    cluster.nodes[2].unpause();
     let connect_error = || async { ClientBuilder::player(node, &player).try_open().await.err() };
     eventually("accepted socket", connect_error, Option::is_none).await;
     eventually(

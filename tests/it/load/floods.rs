@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use super::{Battles, assert_serves_new_client, trio_with_long_election_timeout};
+use super::{Battles, assert_serves_new_client, start_cluster_with_long_election_timeout};
 use crate::harness::cluster::TestCluster;
 use crate::harness::polling::PollingClient;
 use crate::harness::{Http, RawSocket, Server, cpu_permit, guest, raise_open_files};
@@ -45,14 +45,14 @@ const FLOODS: &[Flood] = &[
 async fn fifty_battles_are_unaffected_by_floods() {
     let _turn = cpu_permit().await;
     raise_open_files();
-    let trio = trio_with_long_election_timeout().await;
-    let terms = trio.terms().await;
-    let before: Vec<u64> = trio.nodes.iter().map(Server::resident_kib).collect();
-    let battles = Battles::start(&trio, 50).await;
-    flood_while(&trio, &battles).await;
+    let cluster = start_cluster_with_long_election_timeout().await;
+    let terms = cluster.terms().await;
+    let before: Vec<u64> = cluster.nodes.iter().map(Server::resident_kib).collect();
+    let battles = Battles::start(&cluster, 50).await;
+    flood_while(&cluster, &battles).await;
     battles.assert_all_complete().await;
-    assert_eq!(trio.terms().await, terms, "an election occurred");
-    for (node, before) in trio.nodes.iter().zip(before) {
+    assert_eq!(cluster.terms().await, terms, "an election occurred");
+    for (node, before) in cluster.nodes.iter().zip(before) {
         assert_serves_new_client(node).await;
         let after = node.resident_kib();
         assert!(after < before + GROWTH_KIB_MAX, "memory grew from {before} to {after} KiB");
@@ -60,11 +60,11 @@ async fn fifty_battles_are_unaffected_by_floods() {
 }
 
 /// Runs all floods until the battles end. Each starts on a different node and moves to the next after each pass.
-async fn flood_while(trio: &TestCluster, battles: &Battles) {
+async fn flood_while(cluster: &TestCluster, battles: &Battles) {
     let floods = FLOODS.iter().enumerate().map(|(first, flood)| async move {
         let mut node = first;
         loop {
-            flood(&trio.nodes[node % trio.nodes.len()]).await;
+            flood(&cluster.nodes[node % cluster.nodes.len()]).await;
             if !battles.are_running() {
                 return;
             }

@@ -19,7 +19,7 @@ use crate::tokens::{
 const DUELS: usize = 6;
 
 /// Starts three nodes whose effect feeds drop effects at this rate.
-async fn trio_with_feed_gaps(rate: &str) -> TestCluster {
+async fn start_cluster_with_feed_gaps(rate: &str) -> TestCluster {
     let armed = format!("feed={rate}return");
     TestCluster::start_with(|_, options: Options| options.env("FAILPOINTS", &armed)).await
 }
@@ -37,7 +37,7 @@ async fn assert_all_events_are_delivered(nodes: &[Server]) {
 
 #[tokio::test]
 async fn events_arrive_once_and_in_order_when_a_third_of_effects_are_dropped() {
-    assert_all_events_are_delivered(&trio_with_feed_gaps("30%").await.nodes).await;
+    assert_all_events_are_delivered(&start_cluster_with_feed_gaps("30%").await.nodes).await;
 }
 
 #[tokio::test]

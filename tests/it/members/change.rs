@@ -1,6 +1,6 @@
 //! Tests of growing and shrinking a cluster, replacing nodes and transferring leadership.
 
-use super::{cluster, join, status, voters, wait_until_listening};
+use super::{join, run_cluster_command, status, voters, wait_until_listening};
 use crate::harness::cluster::TestCluster;
 use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::ports::Port;
@@ -9,33 +9,33 @@ use crate::harness::{Duel, Http, TestPlayer, eventually};
 
 #[tokio::test]
 async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
-    let mut trio = TestCluster::start().await;
-    let callers = GuestCreators::start(&trio.nodes, 1);
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[2], 1).await;
+    let mut cluster = TestCluster::start().await;
+    let callers = GuestCreators::start(&cluster.nodes, 1);
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[2], 1).await;
     let mut duel = Duel::pair(a, b).await;
     duel.ready().await;
     let mut prompt = duel.attack_once(-1).await;
 
-    let four = join(&mut trio, 4, 1).await;
+    let four = join(&mut cluster, 4, 1).await;
     assert_eq!(voters(&four).await, [1, 2, 3], "node 4 must be a learner");
     // A learner serves players, their commands and their battles.
     duel.a.reconnect(&four).await;
     assert_eq!(duel.a.client.resume().await["status"], "On");
     prompt = duel.attack_once(prompt).await;
-    let five = join(&mut trio, 5, 2).await;
-    cluster(&four, &["promote", "4"]).await;
-    cluster(&trio.nodes[0], &["promote", "5"]).await;
-    assert!(cluster(&five, &["promote", "5"]).await.contains("nothing to do"));
-    assert_eq!(voters(&trio.nodes[1]).await, [1, 2, 3, 4, 5]);
+    let five = join(&mut cluster, 5, 2).await;
+    run_cluster_command(&four, &["promote", "4"]).await;
+    run_cluster_command(&cluster.nodes[0], &["promote", "5"]).await;
+    assert!(run_cluster_command(&five, &["promote", "5"]).await.contains("nothing to do"));
+    assert_eq!(voters(&cluster.nodes[1]).await, [1, 2, 3, 4, 5]);
     prompt = duel.attack_once(prompt).await;
     callers.wait_for_more(20).await;
 
     // A leader that is removed transfers leadership first.
-    cluster(&trio.nodes[2], &["transfer-leader", "1"]).await;
-    cluster(&trio.nodes[2], &["remove", "1"]).await;
-    cluster(&five, &["remove", "2"]).await;
-    assert_eq!(voters(&trio.nodes[2]).await, [3, 4, 5]);
+    run_cluster_command(&cluster.nodes[2], &["transfer-leader", "1"]).await;
+    run_cluster_command(&cluster.nodes[2], &["remove", "1"]).await;
+    run_cluster_command(&five, &["remove", "2"]).await;
+    assert_eq!(voters(&cluster.nodes[2]).await, [3, 4, 5]);
     assert_eq!(status(&four).await["removed"], serde_json::json!([1, 2]));
     let (end, same) = duel.play(5, prompt, true).await;
     assert_eq!(end.data, same.data, "both players must see the same end");
@@ -64,9 +64,9 @@ async fn single_node_grows_to_three_that_find_peers_by_membership() {
     for (id, joining) in [(2, &mut second), (3, &mut third)] {
         let peer = format!("{id}={}", at(id));
         wait_until_listening(&peer).await;
-        cluster(&first, &["add", &peer]).await;
+        run_cluster_command(&first, &["add", &peer]).await;
         joining.until_ready().await;
-        cluster(&first, &["promote", &id.to_string()]).await;
+        run_cluster_command(&first, &["promote", &id.to_string()]).await;
     }
     assert_eq!(voters(&third).await, [1, 2, 3]);
     first.kill9();
@@ -81,17 +81,18 @@ async fn single_node_grows_to_three_that_find_peers_by_membership() {
 
 #[tokio::test]
 async fn transfer_leader_moves_leadership_to_requested_node() {
-    let trio = TestCluster::start().await;
+    let cluster = TestCluster::start().await;
     for to in [2, 3, 1] {
-        let output = cluster(&trio.nodes[0], &["transfer-leader", &to.to_string()]).await;
+        let output =
+            run_cluster_command(&cluster.nodes[0], &["transfer-leader", &to.to_string()]).await;
         assert!(output.contains(&format!("node {to} is the leader")), "{output}");
-        assert_eq!(trio.leader(0).await, to - 1);
+        assert_eq!(cluster.leader(0).await, to - 1);
     }
-    let output = cluster(&trio.nodes[1], &["transfer-leader", "1"]).await;
+    let output = run_cluster_command(&cluster.nodes[1], &["transfer-leader", "1"]).await;
     assert!(output.contains("nothing to do"), "{output}");
-    cluster(&trio.nodes[1], &["transfer-leader"]).await;
-    assert_ne!(trio.leader(0).await, 0);
-    let table = cluster(&trio.nodes[2], &["status"]).await;
+    run_cluster_command(&cluster.nodes[1], &["transfer-leader"]).await;
+    assert_ne!(cluster.leader(0).await, 0);
+    let table = run_cluster_command(&cluster.nodes[2], &["status"]).await;
     assert_eq!(table.matches("live").count(), 3, "{table}");
     // The first line also names the leader.
     assert_eq!(table.lines().skip(1).filter(|row| row.contains("leader")).count(), 1, "{table}");
@@ -99,17 +100,18 @@ async fn transfer_leader_moves_leadership_to_requested_node() {
 
 #[tokio::test]
 async fn dead_learner_is_marked_dead_and_demoted_voter_keeps_serving() {
-    let mut trio = TestCluster::start().await;
-    let mut four = join(&mut trio, 4, 0).await;
-    let healthy = || async { trio.stats(0).await["instances"]["healthy"].as_u64() };
+    let mut cluster = TestCluster::start().await;
+    let mut four = join(&mut cluster, 4, 0).await;
+    let healthy = || async { cluster.stats(0).await["instances"]["healthy"].as_u64() };
     eventually("count of four healthy nodes", healthy, |healthy| *healthy == Some(4)).await;
     four.kill9();
     eventually("count of three healthy nodes", healthy, |healthy| *healthy == Some(3)).await;
-    let leader = trio.leader(0).await;
-    let output = cluster(&trio.nodes[0], &["demote", &(leader + 1).to_string()]).await;
+    let leader = cluster.leader(0).await;
+    let output =
+        run_cluster_command(&cluster.nodes[0], &["demote", &(leader + 1).to_string()]).await;
     assert!(output.contains("is a learner"), "{output}");
-    assert_eq!(voters(&trio.nodes[0]).await.len(), 2);
-    assert_eq!(Http::get(&trio.nodes[leader], "/ready").send().await.status, 200);
-    let duel = Duel::paired(&trio.nodes[leader]).await;
+    assert_eq!(voters(&cluster.nodes[0]).await.len(), 2);
+    assert_eq!(Http::get(&cluster.nodes[leader], "/ready").send().await.status, 200);
+    let duel = Duel::paired(&cluster.nodes[leader]).await;
     duel.ready().await;
 }

@@ -1,6 +1,6 @@
 //! Tests of rejected membership changes and their error codes.
 
-use super::{cluster, join, voters, wait_until_listening};
+use super::{join, run_cluster_command, voters, wait_until_listening};
 use crate::control::{failure_output, run_cli};
 use crate::harness::Server;
 use crate::harness::cluster::TestCluster;
@@ -16,12 +16,12 @@ async fn assert_rejected(server: &Server, command: &[&str], code: &str, text: &s
 
 #[tokio::test]
 async fn change_that_would_lose_quorum_is_rejected() {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     let [dead, other] = [(leader + 1) % 3, (leader + 2) % 3];
     let [leader_id, follower_id] = [leader, other].map(|at| (at + 1).to_string());
-    trio.nodes[dead].kill9();
-    let target = &trio.nodes[other];
+    cluster.nodes[dead].kill9();
+    let target = &cluster.nodes[other];
     for change in ["remove", "demote"] {
         let text = "would leave 2 voters, of which only 1 are live";
         assert_rejected(target, &[change, &follower_id], "QUORUM_LOST", text).await;
@@ -29,18 +29,18 @@ async fn change_that_would_lose_quorum_is_rejected() {
     }
     assert_eq!(voters(target).await, [1, 2, 3]);
     // The dead node can be removed.
-    cluster(target, &["remove", &(dead + 1).to_string()]).await;
-    cluster(target, &["demote", &follower_id]).await;
+    run_cluster_command(target, &["remove", &(dead + 1).to_string()]).await;
+    run_cluster_command(target, &["demote", &follower_id]).await;
     assert_rejected(target, &["remove", &leader_id], "LAST_VOTER", "is the only voter").await;
     assert_rejected(target, &["transfer-leader"], "LAST_VOTER", "is the only voter").await;
     assert_rejected(target, &["transfer-leader", &follower_id], "NOT_A_VOTER", "promote it").await;
-    assert!(cluster(target, &["demote", &follower_id]).await.contains("nothing to do"));
+    assert!(run_cluster_command(target, &["demote", &follower_id]).await.contains("nothing to do"));
 }
 
 #[tokio::test]
 async fn foreign_nodes_are_not_added_and_unreachable_ones_not_promoted() {
-    let mut trio = TestCluster::start().await;
-    let target = &trio.nodes[0];
+    let mut cluster = TestCluster::start().await;
+    let target = &cluster.nodes[0];
     for change in ["promote", "demote", "remove", "transfer-leader"] {
         assert_rejected(target, &[change, "9"], "NODE_UNKNOWN", "whose members are [1, 2, 3]")
             .await;
@@ -48,55 +48,55 @@ async fn foreign_nodes_are_not_added_and_unreachable_ones_not_promoted() {
     let unused_port = Port::reserve();
     let peer = format!("9=127.0.0.1:{}", unused_port.number);
     assert_rejected(target, &["add", &peer], "NODE_UNREACHABLE", "is unreachable at").await;
-    let peer = format!("9=127.0.0.1:{}", trio.peer_port(1));
+    let peer = format!("9=127.0.0.1:{}", cluster.peer_port(1));
     assert_rejected(target, &["add", &peer], "NODE_FOREIGN", "reached node 2 instead of node 9")
         .await;
-    let member = format!("2=127.0.0.1:{}", trio.peer_port(1));
-    assert!(cluster(target, &["add", &member]).await.contains("nothing to do"));
+    let member = format!("2=127.0.0.1:{}", cluster.peer_port(1));
+    assert!(run_cluster_command(target, &["add", &member]).await.contains("nothing to do"));
 
-    let lone = trio.joining_node(7);
+    let lone = cluster.joining_node(7);
     let _other = lone.options.env("PEERS", "").start().await;
     assert_rejected(
-        &trio.nodes[0],
+        &cluster.nodes[0],
         &["add", &lone.member_spec],
         "NODE_FOREIGN",
         "belongs to another cluster",
     )
     .await;
-    let other_secret = trio.joining_node(8);
+    let other_secret = cluster.joining_node(8);
     let _wrong_secret =
         other_secret.options.env("CLUSTER_SECRET", "somebody else's secret").launch();
     wait_until_listening(&other_secret.member_spec).await;
     let text = "the secret does not match";
-    assert_rejected(&trio.nodes[0], &["add", &other_secret.member_spec], "NODE_FOREIGN", text)
+    assert_rejected(&cluster.nodes[0], &["add", &other_secret.member_spec], "NODE_FOREIGN", text)
         .await;
 
-    let mut four = join(&mut trio, 4, 0).await;
+    let mut four = join(&mut cluster, 4, 0).await;
     four.kill9();
     assert_rejected(
-        &trio.nodes[1],
+        &cluster.nodes[1],
         &["promote", "4"],
         "NODE_UNREACHABLE",
         "check that it is running",
     )
     .await;
-    assert_eq!(voters(&trio.nodes[0]).await, [1, 2, 3]);
+    assert_eq!(voters(&cluster.nodes[0]).await, [1, 2, 3]);
 }
 
 #[tokio::test]
 async fn change_without_quorum_reports_unknown_or_quorum_lost() {
-    let mut trio = TestCluster::start().await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start().await;
+    let leader = cluster.leader(0).await;
     for dead in [(leader + 1) % 3, (leader + 2) % 3] {
-        trio.nodes[dead].kill9();
+        cluster.nodes[dead].kill9();
     }
     let dead = ((leader + 1) % 3 + 1).to_string();
     let error = failure_output(
-        &run_cli(&trio.nodes[leader], &["cluster", "remove", &dead, "--timeout", "3"]).await,
+        &run_cli(&cluster.nodes[leader], &["cluster", "remove", &dead, "--timeout", "3"]).await,
     );
     assert!(error.contains("(UNKNOWN)") || error.contains("(QUORUM_LOST)"), "{error}");
-    trio.restart_dead().await;
-    assert_eq!(voters(&trio.nodes[leader]).await, [1, 2, 3]);
+    cluster.restart_dead().await;
+    assert_eq!(voters(&cluster.nodes[leader]).await, [1, 2, 3]);
 }
 
 #[tokio::test]
@@ -112,8 +112,8 @@ async fn node_without_advertised_address_cannot_add_members() {
         .env("PEER_BIND", &format!("0.0.0.0:{}", port.number))
         .start()
         .await;
-    let mut trio = TestCluster::start().await;
-    let newcomer = trio.joining_node(4);
+    let mut cluster = TestCluster::start().await;
+    let newcomer = cluster.joining_node(4);
     let _joining = newcomer.options.launch();
     wait_until_listening(&newcomer.member_spec).await;
     assert_rejected(
@@ -129,6 +129,6 @@ async fn node_without_advertised_address_cannot_add_members() {
 async fn dev_node_cannot_add_members() {
     let server = Server::start().await;
     assert_rejected(&server, &["add", "2=127.0.0.1:1"], "ALONE", "does not listen for peers").await;
-    let table = cluster(&server, &["status"]).await;
+    let table = run_cluster_command(&server, &["status"]).await;
     assert!(table.contains("node 1 is the leader"), "{table}");
 }

@@ -122,14 +122,14 @@ async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (Duel, TestPlayer) {
 
 async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
     let (relay, redis) = (SmtpRelay::start().await, Redis::start().await);
-    let mut trio = TestCluster::start_with(|_, options| {
+    let mut cluster = TestCluster::start_with(|_, options| {
         store.configure(relay.configure(options)).env("REDIS_URL", redis.url())
     })
     .await;
-    let (duel, bob) = plant(&trio.nodes, &relay).await;
+    let (duel, bob) = plant(&cluster.nodes, &relay).await;
     let planted = [NAME, EMAIL, duel.a.id.as_str()];
     let backups = tempfile::tempdir().expect("create a temporary directory");
-    for (at, node) in trio.nodes.iter().enumerate() {
+    for (at, node) in cluster.nodes.iter().enumerate() {
         // A backup takes a snapshot, which writes the records to disk.
         let file = backups.path().join(at.to_string());
         cli(node, &["backup", "--to", text_of(&file)]).await;
@@ -144,23 +144,23 @@ async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
         }
     }
     // This node misses the erasure, and the entries that the others then purge.
-    trio.nodes[2].kill9();
+    cluster.nodes[2].kill9();
     let erase = ["player", "erase", duel.a.id.as_str(), "--yes"];
     eventually(
         "a leader",
-        || run_cli(&trio.nodes[0], &["erasure", "status"]),
+        || run_cli(&cluster.nodes[0], &["erasure", "status"]),
         |it| it.status.success(),
     )
     .await;
-    cli(&trio.nodes[0], &erase).await;
+    cli(&cluster.nodes[0], &erase).await;
     let waits_for_one = |it: &Value| it["unfinished"] == 0 && it["unscrubbedNodes"] == json!([3]);
-    eventually("two scrubbed nodes", || status(&trio.nodes[0]), waits_for_one).await;
-    let acknowledged = guest(&trio.nodes[0]).await;
-    trio.nodes[2].restart().await;
-    wait_until_complete(&trio.nodes[0], 1).await;
+    eventually("two scrubbed nodes", || status(&cluster.nodes[0]), waits_for_one).await;
+    let acknowledged = guest(&cluster.nodes[0]).await;
+    cluster.nodes[2].restart().await;
+    wait_until_complete(&cluster.nodes[0], 1).await;
 
     for value in planted {
-        for node in &trio.nodes {
+        for node in &cluster.nodes {
             assert_eq!(files_with(node.dir(), value), Vec::<PathBuf>::new(), "{value}");
         }
         if let AccountStorage::Postgres(database) = &store {
@@ -169,9 +169,9 @@ async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
         eventually("no Redis keys", async || keys_mentioning(&redis, value), Vec::is_empty).await;
     }
     // The scrubbed directories are valid, and have lost nothing else.
-    trio.nodes.iter_mut().for_each(Server::kill9);
-    trio.restart_dead().await;
-    for node in &trio.nodes {
+    cluster.nodes.iter_mut().for_each(Server::kill9);
+    cluster.restart_dead().await;
+    for node in &cluster.nodes {
         assert!(node.dir().join("failed-battles/bob.json").exists());
         for player in [&bob.id, &acknowledged] {
             eventually("a connection", || rejection(node, player), Option::is_none).await;

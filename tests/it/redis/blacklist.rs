@@ -14,7 +14,7 @@ use crate::tokens::{
     require_tokens, verify,
 };
 
-async fn trio(redis: &Redis) -> TestCluster {
+async fn start_cluster(redis: &Redis) -> TestCluster {
     TestCluster::start_with(|_, options| require_tokens(options).env("REDIS_URL", redis.url()))
         .await
 }
@@ -40,11 +40,13 @@ async fn wait_until_revoked(redis: &Redis, token: &str) {
 #[tokio::test]
 async fn logout_is_published_even_after_redis_outage_or_data_loss() {
     let mut redis = Redis::start().await;
-    let trio = trio(&redis).await;
-    let (ann, bob) =
-        (GuestTokens::create(&trio.nodes[0]).await, GuestTokens::create(&trio.nodes[1]).await);
+    let cluster = start_cluster(&redis).await;
+    let (ann, bob) = (
+        GuestTokens::create(&cluster.nodes[0]).await,
+        GuestTokens::create(&cluster.nodes[1]).await,
+    );
     let logout = |holder: &GuestTokens, at: usize| {
-        request_with_token(&holder.access, &trio.nodes[at], Method::POST, "/api/v1/auth/logout")
+        request_with_token(&holder.access, &cluster.nodes[at], Method::POST, "/api/v1/auth/logout")
             .send()
     };
     assert_eq!(logout(&ann, 1).await.status, 200);
@@ -52,7 +54,7 @@ async fn logout_is_published_even_after_redis_outage_or_data_loss() {
 
     redis.kill();
     assert_eq!(logout(&bob, 2).await.status, 200, "logout does not wait for Redis");
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         assert_eq!(verify(&bob.access, node).await, 401, "the revocation applies without Redis");
     }
     redis.start_again().await;
@@ -71,12 +73,14 @@ fn revoke(redis: &impl RedisDeployment, token: &str) {
 #[tokio::test]
 async fn external_revocation_disconnects_sockets_on_all_nodes() {
     let mut redis = Redis::start().await;
-    let trio = trio(&redis).await;
-    let (ann, bob) =
-        (GuestTokens::create(&trio.nodes[0]).await, GuestTokens::create(&trio.nodes[0]).await);
+    let cluster = start_cluster(&redis).await;
+    let (ann, bob) = (
+        GuestTokens::create(&cluster.nodes[0]).await,
+        GuestTokens::create(&cluster.nodes[0]).await,
+    );
     let mut ann_clients = Vec::new();
     let mut bob_clients = Vec::new();
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         ann_clients.push(ann.dial(node).session(&format!("at-{}", node.pid())).open().await);
         bob_clients.push(bob.dial(node).session(&format!("at-{}", node.pid())).open().await);
     }
@@ -88,7 +92,7 @@ async fn external_revocation_disconnects_sockets_on_all_nodes() {
         assert_disconnected_by_server(client).await;
     }
     redis.kill();
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         let check = || verify(&ann.access, node);
         eventually("rejection without Redis", check, |status| *status == 401).await;
     }
@@ -124,16 +128,16 @@ async fn external_revocation_disconnects_sockets_with_redis_cluster() {
 #[tokio::test]
 async fn external_revocation_applies_on_all_nodes_even_without_redis() {
     let mut redis = Redis::start().await;
-    let trio = trio(&redis).await;
-    let ann = GuestTokens::create(&trio.nodes[0]).await;
-    for node in &trio.nodes {
+    let cluster = start_cluster(&redis).await;
+    let ann = GuestTokens::create(&cluster.nodes[0]).await;
+    for node in &cluster.nodes {
         assert_eq!(verify(&ann.access, node).await, 200);
     }
     revoke(&redis, &ann.access);
-    let check_first_node = || verify(&ann.access, &trio.nodes[0]);
+    let check_first_node = || verify(&ann.access, &cluster.nodes[0]);
     eventually("rejection", check_first_node, |status| *status == 401).await;
     redis.kill();
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         let check = || verify(&ann.access, node);
         eventually("rejection without Redis", check, |status| *status == 401).await;
         assert_eq!(handshake_rejection(ann.dial(node)).await, "TOKEN_BLACKLISTED");

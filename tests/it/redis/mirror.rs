@@ -13,7 +13,7 @@ use crate::harness::redis::{Redis, RedisCluster};
 use crate::harness::{ClientBuilder, Duel, Http, Server, TestPlayer, eventually};
 use crate::tokens::{GuestTokens, request_with_token, require_tokens};
 
-async fn trio(redis: &Redis) -> TestCluster {
+async fn start_cluster(redis: &Redis) -> TestCluster {
     TestCluster::start_with(|_, options| options.env("REDIS_URL", redis.url())).await
 }
 
@@ -103,11 +103,11 @@ async fn mirrored_connection_is_newest_open_socket_of_session() {
 #[tokio::test]
 async fn mirror_recovers_from_flush_restart_pause_and_leader_crash() {
     let mut redis = Redis::start().await;
-    let mut trio = trio(&redis).await;
-    let leader = trio.leader(0).await;
+    let mut cluster = start_cluster(&redis).await;
+    let leader = cluster.leader(0).await;
     let (here, there) = ((leader + 1) % 3, (leader + 2) % 3);
-    let duel = Duel::started(&trio.nodes[here]).await;
-    let waiting = TestPlayer::new(&trio.nodes[there], 2).await;
+    let duel = Duel::started(&cluster.nodes[here]).await;
+    let waiting = TestPlayer::new(&cluster.nodes[there], 2).await;
     waiting.join().await;
     wait_for_mirror(&redis, &[&waiting], &[(&duel, "active")]).await;
 
@@ -131,7 +131,7 @@ async fn mirror_recovers_from_flush_restart_pause_and_leader_crash() {
     wait_for_mirror(&redis, &[&waiting], &[(&duel, "active")]).await;
 
     let before = term(&redis);
-    trio.nodes[leader].kill9();
+    cluster.nodes[leader].kill9();
     waiting.client.ok("cancelMatchmaking", &[]).await;
     wait_for_mirror(&redis, &[], &[(&duel, "active")]).await;
     let now = || async { term(&redis) };
@@ -143,24 +143,24 @@ async fn mirror_recovers_from_flush_restart_pause_and_leader_crash() {
 #[tokio::test]
 async fn stale_leader_neither_overwrites_nor_restores_keys() {
     let redis = Redis::start().await;
-    let trio = trio(&redis).await;
-    let leader = trio.leader(0).await;
+    let cluster = start_cluster(&redis).await;
+    let leader = cluster.leader(0).await;
     let other = (leader + 1) % 3;
-    let waiting = TestPlayer::new(&trio.nodes[other], 2).await;
+    let waiting = TestPlayer::new(&cluster.nodes[other], 2).await;
     waiting.join().await;
     wait_for_mirror(&redis, &[&waiting], &[]).await;
     let before = term(&redis);
     // Pause the leader while a change is in flight.
-    let pausing = async { trio.nodes[leader].pause() };
+    let pausing = async { cluster.nodes[leader].pause() };
     let (_, ()) = tokio::join!(waiting.client.ok("cancelMatchmaking", &[]), pausing);
-    let duel = Duel::started(&trio.nodes[other]).await;
+    let duel = Duel::started(&cluster.nodes[other]).await;
     let now = || async { term(&redis) };
     eventually("another writer", now, |now| *now > before).await;
     wait_for_mirror(&redis, &[], &[(&duel, "active")]).await;
 
-    trio.nodes[leader].unpause();
+    cluster.nodes[leader].unpause();
     let follows = || async {
-        let status = Http::get(&trio.nodes[leader], "/health").send().await.json();
+        let status = Http::get(&cluster.nodes[leader], "/health").send().await.json();
         status["cluster"]["details"]["redis"].clone()
     };
     let stopped_writing = eventually("the old leader to stop writing the mirror", follows, |it| {
@@ -280,11 +280,12 @@ async fn battles_do_not_wait_for_the_mirror() {
 
 /// Checks that a three-node cluster mirrors its rooms, queue and instances into a Redis Cluster.
 pub(super) async fn check_mirror_and_registry(redis: &RedisCluster) {
-    let trio = TestCluster::start_with(|_, options| options.env("REDIS_URL", &redis.url())).await;
+    let cluster =
+        TestCluster::start_with(|_, options| options.env("REDIS_URL", &redis.url())).await;
     let instances = || async { redis.keys("arcadia:service:instance:*").len() };
     eventually("three instances", instances, |instances| *instances == 3).await;
-    let duels = [Duel::started(&trio.nodes[0]).await, Duel::started(&trio.nodes[1]).await];
-    let waiting = TestPlayer::new(&trio.nodes[2], 2).await;
+    let duels = [Duel::started(&cluster.nodes[0]).await, Duel::started(&cluster.nodes[1]).await];
+    let waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
     let both = [(&duels[0], "active"), (&duels[1], "active")];
     wait_for_mirror(redis, &[&waiting], &both).await;
@@ -300,9 +301,9 @@ pub(super) async fn check_mirror_and_registry(redis: &RedisCluster) {
 
 /// Checks that a three-node cluster mirrors its logins and revocations into Redis or a Redis Cluster.
 pub(super) async fn check_logins(redis: &impl RedisDeployment, url: &str) {
-    let trio =
+    let cluster =
         TestCluster::start_with(|_, options| require_tokens(options).env("REDIS_URL", url)).await;
-    let ann = GuestTokens::create(&trio.nodes[0]).await;
+    let ann = GuestTokens::create(&cluster.nodes[0]).await;
     let logins = || async { redis.keys("arcadia:session:*") };
     let login_keys = eventually("a login", logins, |keys| keys.len() == 2).await;
     for key in &login_keys {
@@ -316,7 +317,7 @@ pub(super) async fn check_logins(redis: &impl RedisDeployment, url: &str) {
         assert!(expires > 60, "{expires}");
     }
     let logout =
-        request_with_token(&ann.access, &trio.nodes[1], Method::POST, "/api/v1/auth/logout")
+        request_with_token(&ann.access, &cluster.nodes[1], Method::POST, "/api/v1/auth/logout")
             .send()
             .await;
     assert_eq!(logout.status, 200);

@@ -35,16 +35,16 @@ fn writes(page: &MetricsPage, outcome: &str) -> f64 {
 #[tokio::test]
 async fn only_the_current_leader_reports_mirror_progress() {
     let redis = Redis::start().await;
-    let mut trio =
+    let mut cluster =
         TestCluster::start_with(|_, options| options.env("REDIS_URL", redis.url())).await;
-    let leader = trio.leader(0).await;
-    let all: Vec<&Server> = trio.nodes.iter().collect();
+    let leader = cluster.leader(0).await;
+    let all: Vec<&Server> = cluster.nodes.iter().collect();
     let alone = (vec![leader], vec![leader]);
     eventually("one writer", || writers(&all), |now| *now == alone).await;
-    let (_, _client) = connected_guest(&trio.nodes[(leader + 1) % 3]).await;
+    let (_, _client) = connected_guest(&cluster.nodes[(leader + 1) % 3]).await;
     let status = || async {
-        let mirror = health(&trio.nodes[leader]).await["mirror"].clone();
-        let status = Http::get(&trio.nodes[leader], "/cluster/status").send().await.json();
+        let mirror = health(&cluster.nodes[leader]).await["mirror"].clone();
+        let status = Http::get(&cluster.nodes[leader], "/cluster/status").send().await.json();
         (mirror, status["raft"]["appliedIndex"].as_u64())
     };
     let is_caught_up = |(mirror, applied): &(Value, Option<u64>)| {
@@ -52,8 +52,8 @@ async fn only_the_current_leader_reports_mirror_progress() {
     };
     eventually("the mirror to catch up", status, is_caught_up).await;
 
-    trio.nodes[leader].kill9();
-    let rest: Vec<&Server> = trio.nodes.iter().filter(|node| node.is_running()).collect();
+    cluster.nodes[leader].kill9();
+    let rest: Vec<&Server> = cluster.nodes.iter().filter(|node| node.is_running()).collect();
     let one = |(by_health, by_metrics): &(Vec<usize>, Vec<usize>)| {
         by_health.len() == 1 && by_health == by_metrics
     };

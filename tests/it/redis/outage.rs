@@ -107,15 +107,15 @@ async fn run_outage(fault: Fault) {
     let mut redis = Redis::start().await;
     // Each node has its own link to Redis.
     let links = Links::to(&[redis.port(); 3]).await;
-    let trio = TestCluster::start_with(|at, options| {
+    let cluster = TestCluster::start_with(|at, options| {
         let link_url = format!("redis://{}", links.address(at, at));
         let url = if fault == Fault::PartitionedFromLeader { &link_url } else { redis.url() };
         // Battles stay idle for as long as the test needs, so turns must not time out.
         require_tokens(options).env("REDIS_URL", url).env("TURN_TIME_LIMIT", "300")
     })
     .await;
-    let leader = trio.leader(0).await;
-    let nodes = &trio.nodes;
+    let leader = cluster.leader(0).await;
+    let nodes = &cluster.nodes;
     for node in nodes {
         connection::wait_for_status(node, "healthy").await;
     }

@@ -28,15 +28,15 @@ async fn wait_for_instances(redis: &Redis, ids: &[&str]) {
 #[tokio::test]
 async fn nodes_register_with_load_survive_flush_and_deregister() {
     let redis = Redis::start().await;
-    let mut trio =
+    let mut cluster =
         TestCluster::start_with(|_, options| options.env("REDIS_URL", redis.url())).await;
     let all = ["node-1", "node-2", "node-3"];
     wait_for_instances(&redis, &all).await;
-    let (_, _client) = connected_guest(&trio.nodes[1]).await;
+    let (_, _client) = connected_guest(&cluster.nodes[1]).await;
     let entry = || async { instance(&redis, "node-2") };
     let entry =
         eventually("the socket to be counted", entry, |entry| entry["connections"] == "1").await;
-    let port = trio.nodes[1].address().port().to_string();
+    let port = cluster.nodes[1].address().port().to_string();
     assert_eq!((entry["id"].as_str(), &entry["port"]), ("node-2", &port));
     assert_eq!(entry["status"], "healthy");
     assert!(entry["load"].parse::<f64>().is_ok() && entry["lastHeartbeat"].parse::<u64>().is_ok());
@@ -46,6 +46,6 @@ async fn nodes_register_with_load_survive_flush_and_deregister() {
     let () = redis.query(&redis::cmd("FLUSHALL"));
     wait_for_instances(&redis, &all).await;
 
-    assert!(trio.nodes[2].terminate().await.success());
+    assert!(cluster.nodes[2].terminate().await.success());
     wait_for_instances(&redis, &all[..2]).await;
 }

@@ -60,55 +60,55 @@ async fn another_node_renders_the_report_if_the_coordinator_is_killed(store: Acc
         let options = store.configure(options).env("NODE_GONE_AFTER_MS", "1500");
         if at == 0 { options.env(BLOCK_RENDERING.0, BLOCK_RENDERING.1) } else { options }
     });
-    let mut trio = start.await;
+    let mut cluster = start.await;
     // The coordinator is the node of A's socket.
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     surrender(&duel.a, &duel.b).await;
-    trio.nodes[0].kill9();
-    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
-    trio.nodes[0].restart().await;
-    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+    cluster.nodes[0].kill9();
+    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    cluster.nodes[0].restart().await;
+    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
 }
 
 async fn killing_the_leader_at_the_end_loses_no_report(store: AccountStorage) {
-    let mut trio = TestCluster::start_with(|_, options| {
+    let mut cluster = TestCluster::start_with(|_, options| {
         store.configure(options).env("NODE_GONE_AFTER_MS", "1500")
     })
     .await;
-    let leader = trio.leader(0).await;
+    let leader = cluster.leader(0).await;
     // The leader is also the coordinator.
-    let a = TestPlayer::new(&trio.nodes[leader], 0).await;
-    let b = TestPlayer::new(&trio.nodes[(leader + 1) % 3], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[(leader + 1) % 3], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     duel.b.attack().await;
     duel.a.submit(&duel.a.surrender()).await;
-    trio.nodes[leader].kill9();
+    cluster.nodes[leader].kill9();
     duel.b.message("BATTLE_END").await;
-    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
-    trio.nodes[leader].restart().await;
-    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    cluster.nodes[leader].restart().await;
+    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
 }
 
 async fn log_replay_after_killing_all_nodes_counts_the_battle_once(store: AccountStorage) {
-    let mut trio = TestCluster::start_with(|_, options| {
+    let mut cluster = TestCluster::start_with(|_, options| {
         store.configure(options).env(BLOCK_RENDERING.0, BLOCK_RENDERING.1)
     })
     .await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     surrender(&duel.a, &duel.b).await;
-    for node in &mut trio.nodes {
+    for node in &mut cluster.nodes {
         node.kill9();
         node.set_env(BLOCK_RENDERING.0, "");
     }
-    trio.restart_dead().await;
-    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+    cluster.restart_dead().await;
+    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
 }
 
 #[tokio::test]
@@ -116,28 +116,31 @@ async fn snapshot_includes_the_reports() {
     let short_log = |options: Options| {
         options.env("RAFT_SNAPSHOT_ENTRIES", "100").env("RAFT_KEEP_ENTRIES", "100")
     };
-    let mut trio = TestCluster::start_with(|_, options| short_log(options)).await;
-    let leader = trio.leader(0).await;
+    let mut cluster = TestCluster::start_with(|_, options| short_log(options)).await;
+    let leader = cluster.leader(0).await;
     let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    trio.nodes[lagging].kill9();
-    let duel = Duel::started(&trio.nodes[third]).await;
+    cluster.nodes[lagging].kill9();
+    let duel = Duel::started(&cluster.nodes[third]).await;
     surrender(&duel.a, &duel.b).await;
-    let report = last_report(&trio.nodes[leader], &duel.a.id).await;
+    let report = last_report(&cluster.nodes[leader], &duel.a.id).await;
     let upto = async |node: &Server, what: &str| {
         scrape(node).await.sum("serverv2_raft_index", &[("upto", what)]) as u64
     };
-    let known = upto(&trio.nodes[leader], "applied").await;
+    let known = upto(&cluster.nodes[leader], "applied").await;
     let purged_index = || async {
         for number in 0..40 {
-            guest(&trio.nodes[[leader, third][number % 2]]).await;
+            guest(&cluster.nodes[[leader, third][number % 2]]).await;
         }
-        upto(&trio.nodes[leader], "purged").await.min(upto(&trio.nodes[third], "purged").await)
+        upto(&cluster.nodes[leader], "purged")
+            .await
+            .min(upto(&cluster.nodes[third], "purged").await)
     };
     eventually("purged logs", purged_index, |purged| *purged > known).await;
-    trio.nodes[lagging].restart().await;
-    let installed = || async { trio.nodes[lagging].has_logged("installed a snapshot from a peer") };
+    cluster.nodes[lagging].restart().await;
+    let installed =
+        || async { cluster.nodes[lagging].has_logged("installed a snapshot from a peer") };
     eventually("a snapshot", installed, |installed| *installed).await;
-    let same: Value = last_report(&trio.nodes[lagging], &duel.a.id).await;
+    let same: Value = last_report(&cluster.nodes[lagging], &duel.a.id).await;
     assert_eq!(same, report);
-    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
 }

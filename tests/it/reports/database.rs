@@ -156,22 +156,22 @@ async fn another_node_finishes_a_report_after_the_coordinator_dies() {
         let options = database.configure(options).env("NODE_GONE_AFTER_MS", "1500");
         if at == 0 { options.env(PAUSE_AFTER_WRITE.0, PAUSE_AFTER_WRITE.1) } else { options }
     });
-    let mut trio = start.await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
+    let mut cluster = start.await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     surrender(&duel.a, &duel.b).await;
     until_in_database(&database, "1").await;
-    trio.nodes[0].kill9();
-    for node in &trio.nodes[1..] {
+    cluster.nodes[0].kill9();
+    for node in &cluster.nodes[1..] {
         until_written(node).await;
     }
     assert_rows(&database, 1);
-    assert_reported_once(&trio.nodes, &duel.a.id, &duel.b.id).await;
-    trio.nodes[0].set_env(PAUSE_AFTER_WRITE.0, "");
-    trio.nodes[0].restart().await;
-    until_written(&trio.nodes[0]).await;
+    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    cluster.nodes[0].set_env(PAUSE_AFTER_WRITE.0, "");
+    cluster.nodes[0].restart().await;
+    until_written(&cluster.nodes[0]).await;
     assert_rows(&database, 1);
 }
 
