@@ -155,14 +155,14 @@ impl RunResult {
 
 /// Starts legitimate players that play one battle after another. A task only ends if its player is disconnected.
 async fn fight(cluster: &TestCluster, battles: usize, ledger: &Arc<PlayStats>) -> JoinSet<()> {
-    let manner = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 0 };
+    let style = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 0 };
     let mut fights = JoinSet::new();
     for (at, id) in guests(cluster, 2 * battles).await.iter().enumerate() {
         let mut player =
             LightPlayer::connect(&cluster.nodes[at % 3], id, address(100, at / 10)).await;
         let ledger = ledger.clone();
         fights.spawn(
-            async move { while player.play_one_battle(at, manner, &ledger).await.is_ok() {} },
+            async move { while player.play_one_battle(at, style, &ledger).await.is_ok() {} },
         );
     }
     fights

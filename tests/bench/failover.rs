@@ -109,8 +109,8 @@ async fn main() {
     let mut number = |default| numbers.next().unwrap_or(default);
     let (battles, kills) = (number(BATTLES), number(KILLS));
     let mut cluster = TestCluster::start().await;
-    let manner = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 0 };
-    let roamers = RoamingPlayers::start(&cluster.nodes, battles, manner).await;
+    let style = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 0 };
+    let roamers = RoamingPlayers::start(&cluster.nodes, battles, style).await;
     let observed = Arc::<CallerStats>::default();
     let mut loads = Vec::new();
     for node in &cluster.nodes {

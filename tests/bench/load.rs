@@ -111,18 +111,18 @@ async fn main() -> ExitCode {
     };
     let dial = |(at, id): (usize, String)| connect(node_for(at), at, id);
     let dials = futures::stream::iter(ids.into_iter().enumerate().map(dial));
-    let fighters: Vec<LightPlayer> = dials.buffered(CONCURRENT_REQUESTS).collect().await;
+    let players: Vec<LightPlayer> = dials.buffered(CONCURRENT_REQUESTS).collect().await;
     let until = Instant::now() + Duration::from_secs(seconds as u64);
-    let manner = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 24 };
-    let fights: Vec<_> = fighters
+    let style = PlayStyle { think_ms: (1_500, 5_500), animate_one_in: 3, time_out_one_in: 24 };
+    let fights: Vec<_> = players
         .into_iter()
         .enumerate()
-        .map(|(team, mut fighter)| {
+        .map(|(team, mut player)| {
             let ledger = ledger.clone();
             tokio::spawn(async move {
                 // Each player's last battle is interrupted when the program exits.
                 while Instant::now() < until {
-                    fighter.play_one_battle(team, manner, &ledger).await?;
+                    player.play_one_battle(team, style, &ledger).await?;
                 }
                 Ok(())
             })

@@ -38,7 +38,7 @@ use parts::recorder::{LatencyKind, Recorder, WindowStats, quantile};
 const BATTLES: usize = 60;
 const LONG_S: usize = 30;
 const SHORT_S: usize = 10;
-const MANNER: BattlePacing = BattlePacing { think_ms: (500, 1_500), turns_max: 40 };
+const PACING: BattlePacing = BattlePacing { think_ms: (500, 1_500), turns_max: 40 };
 /// Interval between logins on each node.
 const LOGIN_INTERVAL: Duration = Duration::from_millis(500);
 /// Warm-up time before measurements start.
@@ -198,7 +198,7 @@ async fn play_until_lost(
     let players = [account(addresses[0]).await, account(addresses[1]).await];
     let mut duo = PlayerPair::connect(addresses, &players, recorder).await?;
     loop {
-        duo.fight(queue, MANNER, rng).await?;
+        duo.fight(queue, PACING, rng).await?;
     }
 }
 

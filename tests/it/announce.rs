@@ -9,7 +9,7 @@ use crate::harness::process::{Options, run_to_exit};
 use crate::harness::redis::{Redis, RedisCluster};
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{
-    Client, Duel, Http, HttpResponse, Server, TestPlayer, connected_guest, eventually,
+    Client, Http, HttpResponse, Server, TestBattle, TestPlayer, connected_guest, eventually,
 };
 use crate::tokens::{assert_disconnected_by_server, request_with_token};
 
@@ -113,12 +113,12 @@ async fn assert_every_target_is_reached(fixture: &AnnounceFixture) {
 
     let nodes = &fixture.cluster.nodes;
     let (ann, bob) = (TestPlayer::new(&nodes[0], 0).await, TestPlayer::new(&nodes[1], 1).await);
-    let duel = Duel::pair(ann, bob).await;
-    fixture.announce(2, json!({"room": duel.room}), 4).await;
-    assert_received(&duel.a.client, &[4]).await;
-    assert_received(&duel.b.client, &[4]).await;
+    let battle = TestBattle::pair(ann, bob).await;
+    fixture.announce(2, json!({"room": battle.room}), 4).await;
+    assert_received(&battle.a.client, &[4]).await;
+    assert_received(&battle.b.client, &[4]).await;
     fixture.announce(1, json!("all"), 5).await;
-    assert_received(&duel.a.client, &[4, 5]).await;
+    assert_received(&battle.a.client, &[4, 5]).await;
     assert_received(&fixture.guests[0].1, &[0, 1, 2, 5]).await;
     assert_received(target_client, &[0, 1, 2, 3, 5]).await;
 }

@@ -12,7 +12,7 @@ use crate::harness::jwt::{self, SECRET};
 use crate::harness::process::Options;
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{
-    ClientBuilder, DEADLINE, Duel, Http, HttpResponse, Server, TestPlayer, eventually, guest,
+    ClientBuilder, DEADLINE, Http, HttpResponse, Server, TestBattle, TestPlayer, eventually, guest,
 };
 
 const ADMIN: &str = "admin@game.example";
@@ -33,13 +33,13 @@ async fn rename(server: &Server, player: &str) -> HttpResponse {
 
 async fn banned_player_forfeits_the_battle_and_is_rejected(storage: AccountStorage) {
     let server = storage.start().await;
-    let duel = Duel::started(&server).await;
-    let ann = duel.a.id.clone();
+    let battle = TestBattle::started(&server).await;
+    let ann = battle.a.id.clone();
     let command = ["ban", "player", &ann, "--for", "7d", "--reason", "a bot\u{7}\nis free"];
     let banned = success_output(&run_cli(&server, &command).await);
     assert!(banned.contains("is banned for 7 days; one connection was closed"), "{banned}");
-    duel.a.client.closed_within(DEADLINE).await;
-    duel.b.message("BATTLE_END").await;
+    battle.a.client.closed_within(DEADLINE).await;
+    battle.b.message("BATTLE_END").await;
 
     assert_eq!(rejection(ClientBuilder::player(&server, &ann)).await, "BANNED");
     let reply = rename(&server, &ann).await;

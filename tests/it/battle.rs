@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::harness::battle::messages;
 use crate::harness::socket::{Record, events};
 use crate::harness::visibility::{assert_no_hidden_data_leaked, assert_same_messages, unknown_pet};
-use crate::harness::{Duel, Server, TestPlayer, team};
+use crate::harness::{Server, TestBattle, TestPlayer, team};
 
 /// Runs each test twice: with no grace period, so that a disconnected player loses as on the Node server, and with a
 /// one-minute grace period. Players that stay connected must see no difference.
@@ -45,11 +45,11 @@ with_and_without_grace! {
 }
 
 /// Waits for `roomClosed`, and asserts that it follows exactly one `BATTLE_END` (row 22).
-async fn assert_closed_properly(fighter: &TestPlayer, room: &str) {
-    let closed = fighter.client.event("roomClosed").await;
+async fn assert_closed_properly(player: &TestPlayer, room: &str) {
+    let closed = player.client.event("roomClosed").await;
     assert_eq!(*closed.arg(), json!({"roomId": room}));
-    fighter.client.settle().await;
-    let records = fighter.client.records();
+    player.client.settle().await;
+    let records = player.client.records();
     let positions: Vec<(usize, &str)> = events(&records)
         .enumerate()
         .filter_map(|(at, event)| match (event.name.as_str(), event.arg()["type"].as_str()) {
@@ -65,16 +65,16 @@ async fn assert_closed_properly(fighter: &TestPlayer, room: &str) {
 
 async fn full_battles_are_consistent_for_both_clients(server: Server) {
     for seed in [1, 2] {
-        let duel = Duel::started(&server).await;
-        let (end_a, end_b) = duel.play(seed, -1, false).await;
+        let battle = TestBattle::started(&server).await;
+        let (end_a, end_b) = battle.play(seed, -1, false).await;
         assert_eq!(end_a.data, end_b.data);
         assert_eq!(end_a.data["reason"], "all_pet_fainted");
-        let (a, b) = (messages(&duel.a.client), messages(&duel.b.client));
+        let (a, b) = (messages(&battle.a.client), messages(&battle.b.client));
         assert_same_messages(&a, &b);
-        assert_no_hidden_data_leaked(&duel.a.id, &duel.b.id, &a);
-        assert_no_hidden_data_leaked(&duel.b.id, &duel.a.id, &b);
-        for fighter in [&duel.a, &duel.b] {
-            assert_closed_properly(fighter, &duel.room).await;
+        assert_no_hidden_data_leaked(&battle.a.id, &battle.b.id, &a);
+        assert_no_hidden_data_leaked(&battle.b.id, &battle.a.id, &b);
+        for player in [&battle.a, &battle.b] {
+            assert_closed_properly(player, &battle.room).await;
         }
         let state = &a.last().expect("the battle has messages").state;
         assert_eq!((&state["status"], &state["currentPhase"]), (&json!("Ended"), &json!("ENDED")));
@@ -82,13 +82,13 @@ async fn full_battles_are_consistent_for_both_clients(server: Server) {
             |player: usize| state["players"][player]["teamAlives"].as_u64().expect("a count");
         let winner = end_a.data["winner"].as_str();
         assert_eq!(
-            winner == Some(duel.a.id.as_str()),
+            winner == Some(battle.a.id.as_str()),
             alive(0) > 0 && alive(1) == 0,
             "{}",
             end_a.raw
         );
         assert_eq!(
-            winner == Some(duel.b.id.as_str()),
+            winner == Some(battle.b.id.as_str()),
             alive(1) > 0 && alive(0) == 0,
             "{}",
             end_a.raw
@@ -97,8 +97,8 @@ async fn full_battles_are_consistent_for_both_clients(server: Server) {
 }
 
 async fn state_after_the_match_is_unstarted_with_a_hidden_bench(server: Server) {
-    let duel = Duel::paired(&server).await;
-    for (own, opponent) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
+    let battle = TestBattle::paired(&server).await;
+    for (own, opponent) in [(&battle.a, &battle.b), (&battle.b, &battle.a)] {
         let state = own.state().await;
         let head = (&state["status"], &state["currentPhase"], &state["currentTurn"]);
         assert_eq!(head, (&json!("Unstarted"), &json!("SELECTION_PHASE"), &json!(0)));
@@ -126,8 +126,8 @@ async fn state_after_the_match_is_unstarted_with_a_hidden_bench(server: Server) 
 }
 
 async fn pets_without_ids_get_unique_ids(server: Server) {
-    let duel = Duel::paired(&server).await;
-    let state = duel.a.state().await;
+    let battle = TestBattle::paired(&server).await;
+    let state = battle.a.state().await;
     let pets = state["players"]
         .as_array()
         .unwrap()
@@ -140,43 +140,39 @@ async fn pets_without_ids_get_unique_ids(server: Server) {
 }
 
 async fn battle_starts_only_when_both_are_ready(server: Server) {
-    let duel = Duel::paired(&server).await;
+    let battle = TestBattle::paired(&server).await;
     for _ in 0..2 {
         assert_eq!(
-            duel.a.client.ok("ready", &[]).await,
+            battle.a.client.ok("ready", &[]).await,
             json!({"status": "READY"}),
             "repeating it has no effect"
         );
     }
-    let early = json!({"type": "do-nothing", "player": duel.a.id});
-    let (code, details) = duel.a.client.rejected("submitPlayerSelection", &[early]).await;
+    let early = json!({"type": "do-nothing", "player": battle.a.id});
+    let (code, details) = battle.a.client.rejected("submitPlayerSelection", &[early]).await;
     assert_eq!((code.as_str(), details.as_str()), ("BATTLE_ACTION_ERROR", "INVALID_SELECTION"));
-    assert_eq!(duel.a.state().await["status"], "Unstarted");
-    for fighter in [&duel.a, &duel.b] {
-        fighter.client.settle().await;
-        assert!(fighter.client.events("battleEvent").is_empty());
+    assert_eq!(battle.a.state().await["status"], "Unstarted");
+    for player in [&battle.a, &battle.b] {
+        player.client.settle().await;
+        assert!(player.client.events("battleEvent").is_empty());
     }
     // A legacy client sends no ack callback.
-    duel.b.client.emit("ready", &[]).await;
-    for fighter in [&duel.a, &duel.b] {
-        assert_eq!(
-            fighter.message("BATTLE_START").await.sequence,
-            0,
-            "sequence numbers start at 0"
-        );
-        fighter.message("TURN_ACTION").await;
-        fighter.assert_state_in_sync().await;
+    battle.b.client.emit("ready", &[]).await;
+    for player in [&battle.a, &battle.b] {
+        assert_eq!(player.message("BATTLE_START").await.sequence, 0, "sequence numbers start at 0");
+        player.message("TURN_ACTION").await;
+        player.assert_state_in_sync().await;
     }
 }
 
 async fn choices_are_available_when_prompted(server: Server) {
-    let duel = Duel::started(&server).await;
-    for fighter in [&duel.a, &duel.b] {
+    let battle = TestBattle::started(&server).await;
+    for player in [&battle.a, &battle.b] {
         assert_eq!(
-            fighter.message("TURN_ACTION").await.data["player"],
-            json!([duel.a.id, duel.b.id])
+            player.message("TURN_ACTION").await.data["player"],
+            json!([battle.a.id, battle.b.id])
         );
-        let offered = fighter.available().await;
+        let offered = player.available().await;
         let kinds: Vec<&str> =
             offered.iter().map(|choice| choice["type"].as_str().unwrap()).collect();
         assert_eq!(kinds.last(), Some(&"surrender"), "{kinds:?}");
@@ -192,34 +188,34 @@ async fn choices_are_available_when_prompted(server: Server) {
         });
         assert_eq!(kinds, ordered, "in the contract's order");
         for choice in &offered {
-            assert_eq!(choice["player"], json!(fighter.id), "{choice}");
+            assert_eq!(choice["player"], json!(player.id), "{choice}");
         }
     }
 }
 
 async fn choice_can_be_replaced_until_the_turn_resolves(server: Server) {
-    let duel = Duel::started(&server).await;
-    duel.a.attack().await;
-    let switch = duel.a.available_of("switch-pet").await;
-    duel.a.submit(&switch).await;
-    duel.b.attack().await;
-    let switched = duel.b.message("PET_SWITCH").await;
+    let battle = TestBattle::started(&server).await;
+    battle.a.attack().await;
+    let switch = battle.a.available_of("switch-pet").await;
+    battle.a.submit(&switch).await;
+    battle.b.attack().await;
+    let switched = battle.b.message("PET_SWITCH").await;
     assert_eq!(
         (&switched.data["player"], &switched.data["toPet"]),
-        (&json!(duel.a.id), &switch["pet"])
+        (&json!(battle.a.id), &switch["pet"])
     );
-    duel.b.message("TURN_END").await;
-    let used = messages(&duel.b.client).into_iter().filter(|m| m.kind == "SKILL_USE").count();
+    battle.b.message("TURN_END").await;
+    let used = messages(&battle.b.client).into_iter().filter(|m| m.kind == "SKILL_USE").count();
     assert!(used <= 1, "only B used a skill");
 }
 
 async fn illegal_choices_are_rejected(server: Server) {
-    let duel = Duel::started(&server).await;
-    let a = &duel.a;
+    let battle = TestBattle::started(&server).await;
+    let a = &battle.a;
     let state = a.state().await;
     let own = &state["players"][0];
     let legal = a.available_of("use-skill").await;
-    let opponent_skill = duel.b.available_of("use-skill").await["skill"].clone();
+    let opponent_skill = battle.b.available_of("use-skill").await["skill"].clone();
     let refused = async |choice: Value| {
         let (code, details) =
             a.client.rejected("submitPlayerSelection", std::slice::from_ref(&choice)).await;
@@ -249,76 +245,77 @@ async fn illegal_choices_are_rejected(server: Server) {
     assert_eq!(refused(switch(&json!("AAAAAAAAAAAAAAAAAAAAA"))).await, "Unknown pet");
 
     let mut foreign = legal.clone();
-    foreign["player"] = json!(duel.b.id);
+    foreign["player"] = json!(battle.b.id);
     assert_eq!(refused(foreign).await, "INVALID_SELECTION_DATA", "a choice for the opponent");
     let mut extra = legal.clone();
     extra["extra"] = json!(1);
     assert_eq!(refused(extra).await, "INVALID_SELECTION_DATA", "unknown fields are rejected");
     // None of these counted as a choice.
-    assert_eq!(duel.b.client.events("battleEvent").len(), a.client.events("battleEvent").len());
+    assert_eq!(battle.b.client.events("battleEvent").len(), a.client.events("battleEvent").len());
     let mut other_target = legal;
     other_target["target"] = json!("self");
     a.submit(&other_target).await;
 }
 
 async fn surrender_after_the_opponents_choice_resolves_the_turn(server: Server) {
-    let duel = Duel::started(&server).await;
-    duel.b.attack().await;
-    duel.a.submit(&duel.a.surrender()).await;
-    for fighter in [&duel.a, &duel.b] {
-        let end = fighter.message("BATTLE_END").await;
-        assert_eq!(end.data, json!({"winner": duel.b.id, "reason": "surrender"}));
-        let kinds: Vec<String> = messages(&fighter.client).into_iter().map(|m| m.kind).collect();
+    let battle = TestBattle::started(&server).await;
+    battle.b.attack().await;
+    battle.a.submit(&battle.a.surrender()).await;
+    for player in [&battle.a, &battle.b] {
+        let end = player.message("BATTLE_END").await;
+        assert_eq!(end.data, json!({"winner": battle.b.id, "reason": "surrender"}));
+        let kinds: Vec<String> = messages(&player.client).into_iter().map(|m| m.kind).collect();
         assert_eq!(
             kinds[kinds.len() - 2..],
             ["TURN_START", "BATTLE_END"],
             "no TURN_END, no action"
         );
-        assert_closed_properly(fighter, &duel.room).await;
+        assert_closed_properly(player, &battle.room).await;
     }
 }
 
 async fn surrender_ends_the_battle_without_the_opponents_choice(server: Server) {
-    let duel = Duel::started(&server).await;
-    duel.b.submit(&duel.b.surrender()).await;
-    let (_, details) = duel.a.client.rejected("submitPlayerSelection", &[duel.a.surrender()]).await;
+    let battle = TestBattle::started(&server).await;
+    battle.b.submit(&battle.b.surrender()).await;
+    let (_, details) =
+        battle.a.client.rejected("submitPlayerSelection", &[battle.a.surrender()]).await;
     assert_eq!(details, "INVALID_SELECTION", "the first surrender decides");
-    for fighter in [&duel.a, &duel.b] {
-        let end = fighter.message("BATTLE_END").await;
-        assert_eq!(end.data, json!({"winner": duel.a.id, "reason": "surrender"}));
-        assert!(messages(&fighter.client).iter().all(|m| m.kind != "TURN_START"));
-        assert_closed_properly(fighter, &duel.room).await;
+    for player in [&battle.a, &battle.b] {
+        let end = player.message("BATTLE_END").await;
+        assert_eq!(end.data, json!({"winner": battle.a.id, "reason": "surrender"}));
+        assert!(messages(&player.client).iter().all(|m| m.kind != "TURN_START"));
+        assert_closed_properly(player, &battle.room).await;
     }
 }
 
 async fn surrender_before_the_start_loses_unless_kept_waiting(server: Server) {
-    let lost = Duel::paired(&server).await;
+    let lost = TestBattle::paired(&server).await;
     lost.a.submit(&lost.a.surrender()).await;
     let end = lost.b.message("BATTLE_END").await;
     assert_eq!(end.data, json!({"winner": lost.b.id, "reason": "surrender"}));
 
-    let aborted = Duel::paired(&server).await;
+    let aborted = TestBattle::paired(&server).await;
     aborted.a.client.ok("ready", &[]).await;
     aborted.a.submit(&aborted.a.surrender()).await;
-    for fighter in [&aborted.a, &aborted.b] {
-        fighter.client.event("roomClosed").await;
-        assert!(fighter.client.events("battleEvent").is_empty(), "the battle has no winner");
+    for player in [&aborted.a, &aborted.b] {
+        player.client.event("roomClosed").await;
+        assert!(player.client.events("battleEvent").is_empty(), "the battle has no winner");
     }
 }
 
 async fn ended_battle_is_readable_for_a_while_and_then_removed(server: Server) {
-    let duel = Duel::started(&server).await;
-    duel.a.submit(&duel.a.surrender()).await;
-    duel.a.client.event("roomClosed").await;
-    let state = duel.a.state().await;
+    let battle = TestBattle::started(&server).await;
+    battle.a.submit(&battle.a.surrender()).await;
+    battle.a.client.event("roomClosed").await;
+    let state = battle.a.state().await;
     assert_eq!(state["status"], "Ended", "readable after a normal end");
     let late =
-        async || duel.a.client.rejected("submitPlayerSelection", &[duel.a.surrender()]).await;
+        async || battle.a.client.rejected("submitPlayerSelection", &[battle.a.surrender()]).await;
     let too_late = ("BATTLE_ACTION_ERROR".to_owned(), "INVALID_SELECTION".to_owned());
     assert_eq!(late().await, too_late);
     let gone = crate::harness::eventually(
         "removal of the room",
-        || duel.a.client.request("getState", &[]),
+        || battle.a.client.request("getState", &[]),
         |ack| ack["status"] == "ERROR",
     );
     let gone = gone.await;
@@ -327,37 +324,37 @@ async fn ended_battle_is_readable_for_a_while_and_then_removed(server: Server) {
         (&json!("GET_STATE_ERROR"), &json!("BATTLE_NOT_FOUND"))
     );
     assert_eq!(late().await, too_late, "a client may still be displaying the end of the battle");
-    assert_eq!(duel.a.client.ok("getServerState", &[]).await["rooms"], 0);
+    assert_eq!(battle.a.client.ok("getServerState", &[]).await["rooms"], 0);
 }
 
 async fn same_clients_can_start_a_new_battle_immediately(server: Server) {
-    let duel = Duel::started(&server).await;
-    duel.a.submit(&duel.a.surrender()).await;
-    for fighter in [&duel.a, &duel.b] {
-        fighter.message("BATTLE_END").await;
-        fighter.client.event("roomClosed").await;
+    let battle = TestBattle::started(&server).await;
+    battle.a.submit(&battle.a.surrender()).await;
+    for player in [&battle.a, &battle.b] {
+        player.message("BATTLE_END").await;
+        player.client.event("roomClosed").await;
     }
-    duel.a.join().await;
-    duel.b.join().await;
-    let second = duel
+    battle.a.join().await;
+    battle.b.join().await;
+    let second = battle
         .a
         .client
-        .event_where("matchSuccess", |found| found.arg()["data"]["roomId"] != json!(duel.room))
+        .event_where("matchSuccess", |found| found.arg()["data"]["roomId"] != json!(battle.room))
         .await;
     // The new battle takes precedence, although the old one is still readable.
-    for fighter in [&duel.a, &duel.b] {
-        fighter
+    for player in [&battle.a, &battle.b] {
+        player
             .client
             .event_where("matchSuccess", |found| {
                 found.arg() != &Value::Null
                     && found.arg()["data"]["roomId"] == second.arg()["data"]["roomId"]
             })
             .await;
-        assert_eq!(fighter.state().await["status"], "Unstarted");
+        assert_eq!(player.state().await["status"], "Unstarted");
     }
     // No `roomClosed` may arrive between the second match and its end, because the client would close the new battle.
-    duel.a.client.settle().await;
-    let records = duel.a.client.records();
+    battle.a.client.settle().await;
+    let records = battle.a.client.records();
     let last_match =
         records.iter().rposition(|r| matches!(r, Record::Event(e) if e.name == "matchSuccess"));
     let last_closed =
@@ -367,12 +364,12 @@ async fn same_clients_can_start_a_new_battle_immediately(server: Server) {
 
 async fn bystanders_and_other_sessions_get_no_battle_events(server: Server) {
     let bystander = TestPlayer::new(&server, 2).await;
-    let duel = Duel::started(&server).await;
-    let tab = crate::harness::ClientBuilder::player(&server, &duel.a.id)
+    let battle = TestBattle::started(&server).await;
+    let tab = crate::harness::ClientBuilder::player(&server, &battle.a.id)
         .session("second-tab")
         .open()
         .await;
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
     for client in [&bystander.client, &tab] {
         client.settle().await;
         assert!(

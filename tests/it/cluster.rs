@@ -22,7 +22,7 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::process::Options;
 use crate::harness::visibility::assert_same_messages;
-use crate::harness::{ClientBuilder, Duel, Http, TestPlayer, eventually, guest, team};
+use crate::harness::{ClientBuilder, Http, TestBattle, TestPlayer, eventually, guest, team};
 
 #[tokio::test]
 async fn players_on_different_nodes_are_matched_and_finish_a_battle() {
@@ -30,13 +30,13 @@ async fn players_on_different_nodes_are_matched_and_finish_a_battle() {
     for (one, other) in [(0, 1), (1, 2), (2, 0)] {
         let a = TestPlayer::new(&cluster.nodes[one], 0).await;
         let b = TestPlayer::new(&cluster.nodes[other], 1).await;
-        let duel = Duel::pair(a, b).await;
-        duel.ready().await;
-        let (end, same) = duel.play(5, -1, false).await;
+        let battle = TestBattle::pair(a, b).await;
+        battle.ready().await;
+        let (end, same) = battle.play(5, -1, false).await;
         assert_eq!(end.data, same.data);
-        assert_same_messages(&messages(&duel.a.client), &messages(&duel.b.client));
-        duel.a.client.event("roomClosed").await;
-        duel.b.client.event("roomClosed").await;
+        assert_same_messages(&messages(&battle.a.client), &messages(&battle.b.client));
+        battle.a.client.event("roomClosed").await;
+        battle.b.client.event("roomClosed").await;
     }
 }
 
@@ -47,22 +47,22 @@ async fn battle_continues_when_the_leader_dies_with_a_player_on_it() {
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
     let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
     let b = TestPlayer::new(&cluster.nodes[second], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let last = duel.attack_once(-1).await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let last = battle.attack_once(-1).await;
 
     // The leader acknowledges this choice and is killed immediately afterwards.
-    duel.a.attack().await;
+    battle.a.attack().await;
     cluster.nodes[leader].kill9();
-    duel.a.reconnect(&cluster.nodes[third]).await;
-    assert_eq!(duel.a.client.resume().await["status"], "On");
-    duel.b.attack().await;
-    let turn = duel.b.message_after(last, "TURN_END").await;
-    assert_eq!(turn.sequence, duel.a.message_after(last, "TURN_END").await.sequence);
+    battle.a.reconnect(&cluster.nodes[third]).await;
+    assert_eq!(battle.a.client.resume().await["status"], "On");
+    battle.b.attack().await;
+    let turn = battle.b.message_after(last, "TURN_END").await;
+    assert_eq!(turn.sequence, battle.a.message_after(last, "TURN_END").await.sequence);
 
-    let prompt = duel.b.wait_for_prompt(turn.sequence).await;
-    duel.a.wait_for_prompt(turn.sequence).await;
-    let (end, same) = duel.play(7, prompt, true).await;
+    let prompt = battle.b.wait_for_prompt(turn.sequence).await;
+    battle.a.wait_for_prompt(turn.sequence).await;
+    let (end, same) = battle.play(7, prompt, true).await;
     assert_eq!(end.data, same.data, "both players saw the same end");
 
     cluster.nodes[leader].restart().await;
@@ -76,10 +76,10 @@ async fn follower_death_fails_no_command() {
     let [second, dying] = [(leader + 1) % 3, (leader + 2) % 3];
     let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
     let b = TestPlayer::new(&cluster.nodes[second], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
     cluster.nodes[dying].kill9();
-    let (end, same) = duel.play(11, -1, false).await;
+    let (end, same) = battle.play(11, -1, false).await;
     assert_eq!(end.data, same.data);
 }
 
@@ -87,9 +87,9 @@ async fn follower_death_fails_no_command() {
 async fn leader_shuts_down_cleanly_and_the_others_continue() {
     let mut cluster = TestCluster::start().await;
     let leader = cluster.leader(0).await;
-    let duel = Duel::started(&cluster.nodes[(leader + 1) % 3]).await;
+    let battle = TestBattle::started(&cluster.nodes[(leader + 1) % 3]).await;
     assert!(cluster.nodes[leader].terminate().await.success());
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
     cluster.nodes[leader].restart().await;
 }
 
@@ -125,26 +125,26 @@ async fn battles_rooms_and_queue_survive_killing_all_nodes() {
     let mut cluster = TestCluster::start().await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    duel.attack_once(-1).await;
-    duel.a.attack().await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    battle.attack_once(-1).await;
+    battle.a.attack().await;
     let c = TestPlayer::new(&cluster.nodes[2], 4).await;
     let d = TestPlayer::new(&cluster.nodes[0], 5).await;
-    let mut room = Duel::pair(c, d).await;
+    let mut room = TestBattle::pair(c, d).await;
     room.a.client.ok("ready", &[]).await;
     let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
-    let (before, before_it_begins) = (duel.b.state().await, room.b.state().await);
+    let (before, before_it_begins) = (battle.b.state().await, room.b.state().await);
 
     cluster.nodes.iter_mut().for_each(crate::harness::Server::kill9);
     cluster.restart_dead().await;
-    duel.a.reconnect(&cluster.nodes[1]).await;
-    duel.b.reconnect(&cluster.nodes[2]).await;
-    assert_eq!(duel.b.client.resume().await, before);
-    duel.a.client.resume().await;
-    duel.b.attack().await;
-    duel.b.message("TURN_END").await;
+    battle.a.reconnect(&cluster.nodes[1]).await;
+    battle.b.reconnect(&cluster.nodes[2]).await;
+    assert_eq!(battle.b.client.resume().await, before);
+    battle.a.client.resume().await;
+    battle.b.attack().await;
+    battle.b.message("TURN_END").await;
 
     room.a.reconnect(&cluster.nodes[0]).await;
     room.b.reconnect(&cluster.nodes[1]).await;
@@ -196,13 +196,13 @@ async fn ended_battle_is_readable_through_an_uninvolved_node() {
     let cluster = TestCluster::start().await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    duel.a.attack().await;
-    duel.b.submit(&duel.b.surrender()).await;
-    let end = duel.a.message("BATTLE_END").await;
-    duel.a.reconnect(&cluster.nodes[2]).await;
-    let state = duel.a.state().await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    battle.a.attack().await;
+    battle.b.submit(&battle.b.surrender()).await;
+    let end = battle.a.message("BATTLE_END").await;
+    battle.a.reconnect(&cluster.nodes[2]).await;
+    let state = battle.a.state().await;
     assert_eq!((&state["status"], &state["sequenceId"]), (&json!("Ended"), &json!(end.sequence)));
 }
 
@@ -267,6 +267,6 @@ async fn dead_leader_is_replaced_before_the_election_timeout() {
     let mut cluster = TestCluster::start_with(long_election_timeouts).await;
     let leader = cluster.leader(0).await;
     cluster.nodes[leader].kill9();
-    let duel = Duel::paired(&cluster.nodes[(leader + 1) % 3]).await;
-    duel.ready().await;
+    let battle = TestBattle::paired(&cluster.nodes[(leader + 1) % 3]).await;
+    battle.ready().await;
 }

@@ -3,7 +3,7 @@
 
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::{Options, signal};
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
 use crate::metrics::scrape;
 
 async fn coordinated_rooms(server: &Server) -> f64 {
@@ -11,10 +11,10 @@ async fn coordinated_rooms(server: &Server) -> f64 {
 }
 
 /// Pairs A, on the first node, with B, on the second. The first node becomes the coordinator.
-async fn pair_on(cluster: &TestCluster) -> Duel {
+async fn pair_on(cluster: &TestCluster) -> TestBattle {
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    Duel::pair(a, b).await
+    TestBattle::pair(a, b).await
 }
 
 #[tokio::test]
@@ -26,17 +26,17 @@ async fn hung_coordinator_does_not_stall_turns_or_battle_end() {
     .await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
+    let mut battle = TestBattle::pair(a, b).await;
     // The node is still live, so it remains the coordinator.
-    duel.a.reconnect(&cluster.nodes[2]).await;
-    duel.ready().await;
+    battle.a.reconnect(&cluster.nodes[2]).await;
+    battle.ready().await;
     // Neither player chooses, so another node proposes the timeout.
-    let turn = duel.b.message("TURN_END").await;
-    assert_eq!(duel.a.message("TURN_END").await.sequence, turn.sequence);
-    duel.b.submit(&duel.b.surrender()).await;
-    for fighter in [&duel.a, &duel.b] {
-        fighter.message("BATTLE_END").await;
-        fighter.client.event("roomClosed").await;
+    let turn = battle.b.message("TURN_END").await;
+    assert_eq!(battle.a.message("TURN_END").await.sequence, turn.sequence);
+    battle.b.submit(&battle.b.surrender()).await;
+    for player in [&battle.a, &battle.b] {
+        player.message("BATTLE_END").await;
+        player.client.event("roomClosed").await;
     }
     assert!(
         !cluster.nodes[1].has_logged("marked an unresponsive node dead"),
@@ -47,16 +47,16 @@ async fn hung_coordinator_does_not_stall_turns_or_battle_end() {
 #[tokio::test]
 async fn paused_coordinator_does_not_stall_turns() {
     let cluster = TestCluster::start_with(|_, options| options.env("TURN_TIME_LIMIT", "2")).await;
-    let mut duel = pair_on(&cluster).await;
-    duel.ready().await;
+    let mut battle = pair_on(&cluster).await;
+    battle.ready().await;
     cluster.nodes[0].pause();
     // The paused node's player is unreachable, so their turn times out.
-    let turn = duel.b.message("TURN_END").await;
-    duel.a.reconnect(&cluster.nodes[2]).await;
-    let state = duel.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
+    let turn = battle.b.message("TURN_END").await;
+    battle.a.reconnect(&cluster.nodes[2]).await;
+    let state = battle.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
     assert!(state["sequenceId"].as_i64() >= Some(turn.sequence), "{state}");
-    let next = duel.b.message_after(turn.sequence, "TURN_END").await;
-    duel.a.message_after(turn.sequence, "TURN_END").await;
+    let next = battle.b.message_after(turn.sequence, "TURN_END").await;
+    battle.a.message_after(turn.sequence, "TURN_END").await;
     // It is A's new node if A reconnected before the paused node was marked dead, and otherwise B's.
     eventually(
         "another node coordinates the battle",
@@ -67,7 +67,7 @@ async fn paused_coordinator_does_not_stall_turns() {
     )
     .await;
     cluster.nodes[0].unpause();
-    duel.b.message_after(next.sequence, "TURN_END").await;
+    battle.b.message_after(next.sequence, "TURN_END").await;
 }
 
 #[tokio::test]
@@ -78,8 +78,8 @@ async fn draining_node_hands_over_its_battles_and_gets_no_new_ones() {
         _ => options,
     })
     .await;
-    let duel = pair_on(&cluster).await;
-    duel.ready().await;
+    let battle = pair_on(&cluster).await;
+    battle.ready().await;
     eventually(
         "A's node coordinates the battle",
         || coordinated_rooms(&cluster.nodes[0]),
@@ -99,9 +99,12 @@ async fn draining_node_hands_over_its_battles_and_gets_no_new_ones() {
         |count| *count > 0.5,
     )
     .await;
-    assert!(!duel.a.client.is_closed(), "the coordinator moves before any client is disconnected");
+    assert!(
+        !battle.a.client.is_closed(),
+        "the coordinator moves before any client is disconnected"
+    );
     // The draining node's sockets can still play, including new battles.
-    let new = Duel::pair(c, d).await;
+    let new = TestBattle::pair(c, d).await;
     new.ready().await;
     eventually(
         "B's node coordinates the new battle",

@@ -206,18 +206,18 @@ async fn retried_request_is_applied_once_across_nodes() {
 async fn matches_show_player_names_from_the_database() {
     let database = Database::fresh().await;
     let cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
-    let mut fighters = Vec::new();
+    let mut players = Vec::new();
     for (at, name) in [(0, "Ännchen"), (1, "Bob")] {
         let id = guest(&cluster.nodes[at]).await;
         database.sql(&format!("update players set name = '{name}' where id = '{id}'"));
         let client = ClientBuilder::player(&cluster.nodes[at], &id).session("tab").open().await;
-        fighters.push(TestPlayer { team: schema(2, &id), session: "tab".to_owned(), id, client });
+        players.push(TestPlayer { team: schema(2, &id), session: "tab".to_owned(), id, client });
     }
-    for fighter in &fighters {
-        fighter.join().await;
+    for player in &players {
+        player.join().await;
     }
-    for (fighter, opponent) in fighters.iter().zip(["Bob", "Ännchen"]) {
-        let found = fighter.client.event("matchSuccess").await;
+    for (player, opponent) in players.iter().zip(["Bob", "Ännchen"]) {
+        let found = player.client.event("matchSuccess").await;
         assert_eq!(found.arg()["data"]["opponent"]["name"], opponent);
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use tokio::net::TcpStream;
 
 use crate::harness::process::{Options, address_of, run_to_exit, signal};
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
 
 async fn start_three_nodes() -> Server {
     Options::default().arg("--nodes").arg("3").start().await
@@ -54,9 +54,9 @@ async fn one_command_starts_a_cluster_and_one_signal_stops_it() {
 async fn killed_node_is_restarted_while_the_others_serve() {
     let mut server = start_three_nodes().await;
     let (_, pid) = nodes(&server)[1];
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     signal("KILL", pid);
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
     let restarted = || async { server.has_logged("node 2 is ready again") };
     eventually("node 2 to restart", restarted, |restarted| *restarted).await;
     assert!(server.terminate().await.success());

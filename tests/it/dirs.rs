@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::harness::cluster::TestCluster;
 use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::process::Options;
-use crate::harness::{Duel, Server, eventually, guest};
+use crate::harness::{Server, TestBattle, eventually, guest};
 
 const DAMAGED: &str = "do not restart the node with this directory";
 
@@ -151,8 +151,8 @@ async fn node_with_corrupt_wal_fails_to_start_and_cluster_continues() {
     truncate_half(&newest_wal_segment(cluster.nodes[victim].dir()));
     assert_refuses_to_start(&mut cluster.nodes[victim], ["the data directory is damaged", DAMAGED])
         .await;
-    let duel = Duel::paired(&cluster.nodes[(victim + 1) % 3]).await;
-    duel.ready().await;
+    let battle = TestBattle::paired(&cluster.nodes[(victim + 1) % 3]).await;
+    battle.ready().await;
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use jsonschema::Validator;
 use serde_json::{Value, json};
 
 use crate::harness::socket::events;
-use crate::harness::{Client, ClientBuilder, Duel, Http, Server, TestPlayer, guest};
+use crate::harness::{Client, ClientBuilder, Http, Server, TestBattle, TestPlayer, guest};
 
 /// The AsyncAPI document.
 struct AsyncApi(Value);
@@ -91,34 +91,34 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     document.request(&friend, "joinPrivateRoom", Some(code)).await;
     idle.event("privateRoomEvent").await;
 
-    let mut duel = Duel::started(&server).await;
-    let prompt = duel.a.message("TURN_ACTION").await.sequence;
-    for fighter in [&duel.a, &duel.b] {
-        document.assert_event("joinMatchmaking", &fighter.team);
-        document.assert_event("joinMatchmaking", &json!({"playerSchema": fighter.team}));
+    let mut battle = TestBattle::started(&server).await;
+    let prompt = battle.a.message("TURN_ACTION").await.sequence;
+    for player in [&battle.a, &battle.b] {
+        document.assert_event("joinMatchmaking", &player.team);
+        document.assert_event("joinMatchmaking", &json!({"playerSchema": player.team}));
         for query in QUERIES {
-            document.request(&fighter.client, query, None).await;
+            document.request(&player.client, query, None).await;
         }
-        let body = json!({"playerId": fighter.id});
-        document.request(&fighter.client, "getPlayerTimerState", Some(body)).await;
-        for choice in fighter.available().await {
+        let body = json!({"playerId": player.id});
+        document.request(&player.client, "getPlayerTimerState", Some(body)).await;
+        for choice in player.available().await {
             document.assert_event("submitPlayerSelection", &choice);
         }
     }
-    let animation = json!({"source": "x", "expectedDuration": 1, "ownerId": duel.a.id});
-    let started = document.request(&duel.a.client, "startAnimation", Some(animation)).await;
+    let animation = json!({"source": "x", "expectedDuration": 1, "ownerId": battle.a.id});
+    let started = document.request(&battle.a.client, "startAnimation", Some(animation)).await;
     let ended = json!({"animationId": started["data"], "actualDuration": 1});
     document.assert_event("endAnimation", &ended);
-    duel.a.client.emit("endAnimation", &[ended]).await;
+    battle.a.client.emit("endAnimation", &[ended]).await;
     // One player disconnects and reconnects.
-    let Duel { a, b: TestPlayer { id, session, team, client }, room } = duel;
+    let TestBattle { a, b: TestPlayer { id, session, team, client }, room } = battle;
     client.disconnect();
     a.client.event("opponentDisconnected").await;
     let client = ClientBuilder::player(&server, &id).session(&session).open().await;
     a.client.event("opponentReconnected").await;
     client.event("reconnectTest").await;
-    duel = Duel { a, b: TestPlayer { id, session, team, client }, room };
-    duel.play(3, prompt, true).await;
+    battle = TestBattle { a, b: TestPlayer { id, session, team, client }, room };
+    battle.play(3, prompt, true).await;
 
     for _ in 0..60 {
         idle.send(r#"42["getServerState"]"#.to_owned()).await;
@@ -126,11 +126,11 @@ async fn all_battle_traffic_matches_the_asyncapi_document() {
     idle.event("rateLimitWarning").await;
 
     let mut received = BTreeSet::new();
-    for client in [&duel.a.client, &duel.b.client] {
+    for client in [&battle.a.client, &battle.b.client] {
         client.event("roomClosed").await;
         client.event("updateState").await;
     }
-    for client in [&duel.a.client, &duel.b.client, &idle] {
+    for client in [&battle.a.client, &battle.b.client, &idle] {
         for event in events(&client.records()) {
             received.insert(event.name.clone());
             if event.name != "ping" {

@@ -4,7 +4,9 @@
 use std::time::Duration;
 
 use crate::harness::polling::PollingClient;
-use crate::harness::{DEADLINE, Duel, Http, RawSocket, Server, connected_guest, eventually, guest};
+use crate::harness::{
+    DEADLINE, Http, RawSocket, Server, TestBattle, connected_guest, eventually, guest,
+};
 
 /// Maximum lasting memory growth after a flood, compared with an idle node.
 const GROWTH_KIB_MAX: u64 = 96 * 1024;
@@ -205,7 +207,7 @@ async fn malformed_frames_do_not_harm_the_node() {
 #[tokio::test]
 async fn flooding_client_is_disconnected_while_others_keep_playing() {
     let server = Server::start().await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let before = server.resident_kib();
     let mut flooder = RawSocket::connect(&server, &guest(&server).await).await;
     let started = tokio::time::Instant::now();
@@ -224,16 +226,16 @@ async fn flooding_client_is_disconnected_while_others_keep_playing() {
         "{sent} events and still connected"
     );
     assert!(sent > 60, "a burst of 60 is allowed, but the client was disconnected after {sent}");
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
     assert_healthy(&server, before).await;
 }
 
 #[tokio::test]
 async fn spectator_acks_arrive_in_request_order() {
     let server = Server::start().await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let mut raw = RawSocket::connect(&server, &guest(&server).await).await;
-    raw.send(&format!(r#"420["joinSpectateBattle",{{"battleRoomId":"{}"}}]"#, duel.room)).await;
+    raw.send(&format!(r#"420["joinSpectateBattle",{{"battleRoomId":"{}"}}]"#, battle.room)).await;
     let join_ack = raw.text_where("the join ack", |text| text.starts_with("430[")).await;
     assert!(join_ack.contains("SUCCESS"), "{join_ack}");
     for (number, event) in (1..=30).zip(["getState", "getServerState"].iter().cycle()) {

@@ -10,7 +10,9 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Duel, Http, RawSocket, Server, codec, connected_guest, guest, team};
+use crate::harness::{
+    Client, Http, RawSocket, Server, TestBattle, codec, connected_guest, guest, team,
+};
 
 /// Events that are always acknowledged.
 const ACKED_EVENTS: &[&str] = &[
@@ -41,11 +43,11 @@ async fn battle_finishes_while_other_clients_send_random_input() {
     println!("FUZZ_SEED={seed}");
     let server = Server::start().await;
     // Start the battle before any fuzzing client can queue.
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let rng = |part: u64| StdRng::seed_from_u64(seed.wrapping_add(part));
     let fuzzers = futures::future::join_all((0..CLIENTS).map(|n| payloads(&server, rng(n))));
     let (ends, ..) = tokio::join!(
-        duel.play(seed, -1, false),
+        battle.play(seed, -1, false),
         fuzzers,
         frames(&server, rng(100)),
         polling(&server, rng(101)),

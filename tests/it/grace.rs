@@ -7,18 +7,18 @@ use serde_json::json;
 
 use crate::harness::battle::messages;
 use crate::harness::socket::events;
-use crate::harness::{Client, ClientBuilder, Duel, Server, TestPlayer, eventually, team};
+use crate::harness::{Client, ClientBuilder, Server, TestBattle, TestPlayer, eventually, team};
 
 const GRACE: &str = "DISCONNECT_GRACE_PERIOD_TTL";
 /// A loopback address that the server sees as a different host.
 const OTHER_HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 77);
 
-async fn assert_wins_by_surrender(fighter: &TestPlayer, room: &str) {
-    let end = fighter.message("BATTLE_END").await;
-    assert_eq!(end.data, json!({"winner": fighter.id, "reason": "surrender"}));
-    let closed = fighter.client.event("roomClosed").await;
+async fn assert_wins_by_surrender(player: &TestPlayer, room: &str) {
+    let end = player.message("BATTLE_END").await;
+    assert_eq!(end.data, json!({"winner": player.id, "reason": "surrender"}));
+    let closed = player.client.event("roomClosed").await;
     assert_eq!(*closed.arg(), json!({"roomId": room}));
-    assert_eq!(messages(&fighter.client).iter().filter(|m| m.kind == "BATTLE_END").count(), 1);
+    assert_eq!(messages(&player.client).iter().filter(|m| m.kind == "BATTLE_END").count(), 1);
 }
 
 /// Waits until the server has noticed a disconnect and counts only `others` players as online.
@@ -30,7 +30,7 @@ async fn wait_for_online_count(client: &Client, others: u64) {
 #[tokio::test]
 async fn disconnect_without_grace_period_loses_immediately() {
     let server = Server::with(GRACE, "0").start().await;
-    let Duel { a, b, room } = Duel::started(&server).await;
+    let TestBattle { a, b, room } = TestBattle::started(&server).await;
     a.client.disconnect();
     assert_wins_by_surrender(&b, &room).await;
     let gone = eventually(
@@ -48,7 +48,7 @@ async fn disconnect_without_grace_period_loses_immediately() {
 #[tokio::test]
 async fn disconnect_without_grace_period_ends_unstarted_battle() {
     let server = Server::with(GRACE, "0").start().await;
-    let Duel { a, b, room } = Duel::paired(&server).await;
+    let TestBattle { a, b, room } = TestBattle::paired(&server).await;
     b.client.leave().await;
     assert_wins_by_surrender(&a, &room).await;
     assert_eq!(
@@ -61,25 +61,25 @@ async fn disconnect_without_grace_period_ends_unstarted_battle() {
 #[tokio::test]
 async fn same_session_resumes_battle_within_grace_period() {
     let server = Server::start().await;
-    let mut duel = Duel::started(&server).await;
-    let next = duel.attack_once(-1).await;
-    let before = duel.a.state().await;
-    let TestPlayer { id, session, team, client } = duel.a;
+    let mut battle = TestBattle::started(&server).await;
+    let next = battle.attack_once(-1).await;
+    let before = battle.a.state().await;
+    let TestPlayer { id, session, team, client } = battle.a;
     client.disconnect();
-    wait_for_online_count(&duel.b.client, 1).await;
-    duel.b.attack().await;
-    assert!(duel.b.client.events("roomClosed").is_empty());
+    wait_for_online_count(&battle.b.client, 1).await;
+    battle.b.attack().await;
+    assert!(battle.b.client.events("roomClosed").is_empty());
 
     let client = ClientBuilder::player(&server, &id).session(&session).open().await;
-    duel.a = TestPlayer { id, session, team, client };
-    assert_eq!(duel.a.client.resume().await, before, "nothing was resolved meanwhile");
-    duel.a.attack().await;
-    let turn_end = duel.b.message_after(next, "TURN_END").await;
-    assert_eq!(duel.a.message_after(next, "TURN_END").await.data, turn_end.data);
-    duel.a.assert_state_in_sync().await;
+    battle.a = TestPlayer { id, session, team, client };
+    assert_eq!(battle.a.client.resume().await, before, "nothing was resolved meanwhile");
+    battle.a.attack().await;
+    let turn_end = battle.b.message_after(next, "TURN_END").await;
+    assert_eq!(battle.a.message_after(next, "TURN_END").await.data, turn_end.data);
+    battle.a.assert_state_in_sync().await;
     let (a, b) = tokio::join!(
-        duel.a.play(5, turn_end.sequence, false),
-        duel.b.play(6, turn_end.sequence, false)
+        battle.a.play(5, turn_end.sequence, false),
+        battle.b.play(6, turn_end.sequence, false)
     );
     assert_eq!((a.data, a.sequence), (b.data, b.sequence));
 }
@@ -87,15 +87,15 @@ async fn same_session_resumes_battle_within_grace_period() {
 #[tokio::test]
 async fn turn_played_while_disconnected_is_visible_after_reconnect() {
     let server = Server::with("TURN_TIME_LIMIT", "2").start().await;
-    let mut duel = Duel::started(&server).await;
-    let TestPlayer { id, session, team, client } = duel.a;
+    let mut battle = TestBattle::started(&server).await;
+    let TestPlayer { id, session, team, client } = battle.a;
     client.disconnect();
-    wait_for_online_count(&duel.b.client, 1).await;
+    wait_for_online_count(&battle.b.client, 1).await;
     // The disconnected player's clock keeps running, so the server chooses for them and the turn ends.
-    let turn_end = duel.b.message("TURN_END").await;
+    let turn_end = battle.b.message("TURN_END").await;
     let client = ClientBuilder::player(&server, &id).session(&session).open().await;
-    duel.a = TestPlayer { id, session, team, client };
-    let state = duel.a.client.resume().await;
+    battle.a = TestPlayer { id, session, team, client };
+    let state = battle.a.client.resume().await;
     assert!(state["sequenceId"].as_i64().unwrap() >= turn_end.sequence, "{state}");
     assert!(state["currentTurn"].as_u64().unwrap() >= 1);
 }
@@ -103,7 +103,7 @@ async fn turn_played_while_disconnected_is_visible_after_reconnect() {
 #[tokio::test]
 async fn battle_is_lost_after_grace_period() {
     let server = Server::with(GRACE, "1").start().await;
-    let Duel { a, b, room } = Duel::started(&server).await;
+    let TestBattle { a, b, room } = TestBattle::started(&server).await;
     let (id, session) = (a.id.clone(), a.session.clone());
     a.client.disconnect();
     assert_wins_by_surrender(&b, &room).await;
@@ -116,21 +116,21 @@ async fn battle_is_lost_after_grace_period() {
 #[tokio::test]
 async fn new_session_from_same_ip_takes_disconnected_seat() {
     let server = Server::start().await;
-    let mut duel = Duel::started(&server).await;
-    let TestPlayer { id, team, client, .. } = duel.a;
+    let mut battle = TestBattle::started(&server).await;
+    let TestPlayer { id, team, client, .. } = battle.a;
     client.disconnect();
-    wait_for_online_count(&duel.b.client, 1).await;
+    wait_for_online_count(&battle.b.client, 1).await;
     let session = "a-new-tab".to_owned();
     let client = ClientBuilder::player(&server, &id).session(&session).open().await;
     assert_eq!(client.resume().await["status"], "On");
-    duel.a = TestPlayer { id, session, team, client };
-    duel.attack_once(1).await;
+    battle.a = TestPlayer { id, session, team, client };
+    battle.attack_once(1).await;
 }
 
 #[tokio::test]
 async fn guest_id_from_another_ip_cannot_take_seat_or_forfeit_battle() {
     let server = Server::start().await;
-    let Duel { a, b, .. } = Duel::started(&server).await;
+    let TestBattle { a, b, .. } = TestBattle::started(&server).await;
     let (id, session) = (a.id.clone(), a.session.clone());
     a.client.disconnect();
     wait_for_online_count(&b.client, 1).await;
@@ -152,9 +152,9 @@ async fn already_connected_tab_does_not_affect_battle() {
     let server = Server::start().await;
     let a = TestPlayer::new(&server, 0).await;
     let tab = ClientBuilder::player(&server, &a.id).session("other-tab").open().await;
-    let duel = Duel::pair(a, TestPlayer::new(&server, 1).await).await;
-    duel.ready().await;
-    let Duel { a, b, .. } = duel;
+    let battle = TestBattle::pair(a, TestPlayer::new(&server, 1).await).await;
+    battle.ready().await;
+    let TestBattle { a, b, .. } = battle;
     let (id, session) = (a.id.clone(), a.session.clone());
     a.client.disconnect();
     // The tab keeps the player online, so the online count does not show the disconnect. Only the tab's restrictions
@@ -170,8 +170,8 @@ async fn already_connected_tab_does_not_affect_battle() {
 /// Checks the events, and their order, that a reconnected client receives when it queues again instead of resuming its
 /// battle.
 async fn assert_queueing_again_ends_the_old_battle(server: &Server, returning: ClientBuilder) {
-    let duel = Duel::started(server).await;
-    let Duel { a, b, room } = duel;
+    let battle = TestBattle::started(server).await;
+    let TestBattle { a, b, room } = battle;
     let id = a.id.clone();
     a.client.disconnect();
     wait_for_online_count(&b.client, 1).await;

@@ -33,7 +33,7 @@ async fn start_cluster_with_long_election_timeout() -> TestCluster {
 
 /// Running battles with two players each, spread over the nodes.
 struct Battles {
-    fighters: Vec<JoinHandle<Result<(), Disconnected>>>,
+    players: Vec<JoinHandle<Result<(), Disconnected>>>,
     ledger: Arc<PlayStats>,
 }
 
@@ -44,24 +44,24 @@ impl Battles {
             let node = &cluster.nodes[at % cluster.nodes.len()];
             LightPlayer::connect(node, &guest(node).await, Ipv4Addr::LOCALHOST).await
         });
-        let fighters = join_all(connecting).await.into_iter().enumerate();
-        let fighters = fighters.map(|(team, mut fighter)| {
+        let players = join_all(connecting).await.into_iter().enumerate();
+        let players = players.map(|(team, mut player)| {
             let ledger = ledger.clone();
-            tokio::spawn(async move { fighter.play_one_battle(team, QUICK, &ledger).await })
+            tokio::spawn(async move { player.play_one_battle(team, QUICK, &ledger).await })
         });
-        Self { fighters: fighters.collect(), ledger }
+        Self { players: players.collect(), ledger }
     }
 
     /// Returns whether any player is still playing.
     fn are_running(&self) -> bool {
-        self.fighters.iter().any(|fighter| !fighter.is_finished())
+        self.players.iter().any(|player| !player.is_finished())
     }
 
     /// Waits for all battles to end, and asserts that each was played to completion.
     async fn assert_all_complete(self) {
-        let players = self.fighters.len() as u64;
-        for fighter in join_all(self.fighters).await {
-            fighter.expect("no player times out").expect("no player is disconnected");
+        let players = self.players.len() as u64;
+        for player in join_all(self.players).await {
+            player.expect("no player times out").expect("no player is disconnected");
         }
         let ends = self.ledger.ends.lock().clone();
         assert_eq!(self.ledger.ended("all_pet_fainted"), players, "ends: {ends:?}");

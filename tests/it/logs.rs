@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::team::{schema, secret_name};
-use crate::harness::{Duel, Server, TestPlayer, eventually, jwt};
+use crate::harness::{Server, TestBattle, TestPlayer, eventually, jwt};
 use crate::tokens::{GuestTokens, refresh, request_with_token, require_tokens};
 
 fn with_debug_logs(options: Options) -> Options {
@@ -24,13 +24,14 @@ fn line(node: &Server, wanted: impl Fn(&Value) -> bool) -> Option<Value> {
 async fn request_id_traces_selection_to_socket_on_other_node() {
     let cluster = TestCluster::start_with(|_, options| with_debug_logs(options)).await;
     let [one, other] = [&cluster.nodes[0], &cluster.nodes[1]];
-    let duel = Duel::pair(TestPlayer::new(one, 0).await, TestPlayer::new(other, 1).await).await;
-    duel.ready().await;
+    let battle =
+        TestBattle::pair(TestPlayer::new(one, 0).await, TestPlayer::new(other, 1).await).await;
+    battle.ready().await;
     // B selects last, so B's selection triggers the turn.
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
     let proposed = line(other, |line| {
         line["event"] == "submitPlayerSelection"
-            && line["player.id"] == *duel.b.id
+            && line["player.id"] == *battle.b.id
             && line["request.id"].is_string()
     });
     let request = proposed.expect("the event is logged")["request.id"].clone();
@@ -38,13 +39,16 @@ async fn request_id_traces_selection_to_socket_on_other_node() {
         line(one, |line| {
             let span = &line["span"];
             line["event"] == "battleEvent"
-                && line["player.id"] == *duel.a.id
+                && line["player.id"] == *battle.a.id
                 && span["request.id"] == request
         })
     };
     let emitted = eventually("log line on the other node", emitted, Option::is_some).await;
     let emitted = emitted.expect("the log line exists");
-    assert_eq!((&emitted["node.id"], &emitted["span"]["room.id"]), (&json!(1), &json!(duel.room)));
+    assert_eq!(
+        (&emitted["node.id"], &emitted["span"]["room.id"]),
+        (&json!(1), &json!(battle.room))
+    );
     assert!(
         emitted["span"]["raft.index"].is_u64() && emitted["span"]["raft.term"].is_u64(),
         "{emitted}"

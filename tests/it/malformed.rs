@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Duel, Server, TestPlayer, connected_guest};
+use crate::harness::{Client, Server, TestBattle, TestPlayer, connected_guest};
 
 /// Returns values that are not a valid payload of any event.
 fn malformed_payloads() -> Vec<Value> {
@@ -54,12 +54,12 @@ async fn malformed_join_is_rejected() {
 #[tokio::test]
 async fn unknown_fields_in_team_are_ignored() {
     let server = Server::start().await;
-    let fighter = TestPlayer::new(&server, 0).await;
-    let mut payload = fighter.team.clone();
+    let player = TestPlayer::new(&server, 0).await;
+    let mut payload = player.team.clone();
     payload["notes"] = json!("x".repeat(3_000_000));
     payload["team"][0]["history"] = json!([[["deep"]]]);
-    assert_eq!(fighter.client.ok("joinMatchmaking", &[payload]).await["status"], "QUEUED");
-    let (code, details) = fighter.client.rejected("joinMatchmaking", &[]).await;
+    assert_eq!(player.client.ok("joinMatchmaking", &[payload]).await["status"], "QUEUED");
+    let (code, details) = player.client.rejected("joinMatchmaking", &[]).await;
     assert_eq!((&*code, &*details), ("VALIDATION_ERROR", "Invalid player data: Required"));
 }
 
@@ -68,17 +68,17 @@ async fn malformed_selection_is_rejected_in_and_outside_battle() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
     assert_all_rejected(&client, "submitPlayerSelection").await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     for payload in malformed_payloads() {
         let (code, details) =
-            duel.a.client.rejected("submitPlayerSelection", std::slice::from_ref(&payload)).await;
+            battle.a.client.rejected("submitPlayerSelection", std::slice::from_ref(&payload)).await;
         assert_eq!(
             (code.as_str(), details.as_str()),
             ("BATTLE_ACTION_ERROR", "INVALID_SELECTION_DATA"),
             "{payload}"
         );
     }
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
 }
 
 #[tokio::test]
@@ -88,15 +88,15 @@ async fn malformed_animation_events_do_not_affect_battle() {
     for payload in malformed_payloads() {
         assert_eq!(client.ok("startAnimation", &[payload]).await, json!("disabled"));
     }
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     for payload in malformed_payloads() {
-        assert_eq!(duel.a.client.ok("startAnimation", &[payload]).await, json!("disabled"));
+        assert_eq!(battle.a.client.ok("startAnimation", &[payload]).await, json!("disabled"));
     }
     for payload in malformed_payloads() {
-        duel.a.client.emit("endAnimation", std::slice::from_ref(&payload)).await;
-        duel.a.client.emit("reportAnimationEnd", &[payload]).await;
+        battle.a.client.emit("endAnimation", std::slice::from_ref(&payload)).await;
+        battle.a.client.emit("reportAnimationEnd", &[payload]).await;
     }
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
 }
 
 #[tokio::test]
@@ -107,12 +107,12 @@ async fn malformed_timer_request_is_always_acked() {
         let ack = client.request("getPlayerTimerState", &[payload]).await;
         assert!(ack["status"] == "SUCCESS" || ack["code"].is_string(), "{ack}");
     }
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     for payload in malformed_payloads() {
-        let ack = duel.a.client.request("getPlayerTimerState", &[payload]).await;
+        let ack = battle.a.client.request("getPlayerTimerState", &[payload]).await;
         assert!(ack["status"] == "SUCCESS" || ack["code"].is_string(), "{ack}");
     }
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use self::exposition::MetricsPage;
 use crate::control::{run_cli, success_output};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{ClientBuilder, Duel, Http, Server, connected_guest, eventually, guest};
+use crate::harness::{ClientBuilder, Http, Server, TestBattle, connected_guest, eventually, guest};
 
 /// Metric names of the Node server that existing dashboards query.
 const CONTRACT: [(&str, &str); 12] = [
@@ -91,7 +91,7 @@ async fn contract_metrics_exist_with_types_labels_and_buckets() {
 async fn metrics_follow_guest_creation_pairing_and_battles() {
     let server = Server::start().await;
     let before = scrape(&server).await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let page = scrape_until(&server, "battle_rooms_active", &[], 1.0).await;
     let value = |series: &str, labels: &[(&str, &str)]| page.sum(series, labels);
     assert_eq!((value("serverv2_ready", &[]), value("serverv2_raft_is_leader", &[])), (1.0, 1.0));
@@ -132,7 +132,7 @@ async fn metrics_follow_guest_creation_pairing_and_battles() {
     let kernel = server.resident_kib() as f64;
     assert!(resident > kernel / 2.0 && resident < kernel * 2.0, "{resident} KiB, not {kernel}");
 
-    duel.play(3, -1, false).await;
+    battle.play(3, -1, false).await;
     let ended = [("state", "ended")];
     let page = scrape_until(&server, "serverv2_cluster_rooms", &ended, 1.0).await;
     assert_eq!(page.sum("battle_rooms_active", &[]), 0.0);
@@ -194,17 +194,17 @@ async fn rejected_handshakes_and_rate_limited_requests_are_counted() {
 #[tokio::test]
 async fn metrics_contain_no_ids_and_clients_cannot_create_series() {
     let server = Server::start().await;
-    let duel = Duel::started(&server).await;
-    Http::get(&server, &format!("/api/v1/auth/check-player/{}", duel.a.id)).send().await;
+    let battle = TestBattle::started(&server).await;
+    Http::get(&server, &format!("/api/v1/auth/check-player/{}", battle.a.id)).send().await;
     let before = scrape_until(&server, "battle_rooms_active", &[], 1.0).await;
     for made_up in ["one", "two", "three"] {
-        Http::get(&server, &format!("/{made_up}/{}", duel.b.id)).send().await;
+        Http::get(&server, &format!("/{made_up}/{}", battle.b.id)).send().await;
         let method = hyper::Method::from_bytes(made_up.as_bytes())
             .expect("any token is a valid HTTP method");
         Http::new(&server, method, "/health").send().await;
     }
     let page = scrape_until(&server, "http_requests_total", &[("route", "none")], 3.0).await;
-    for id in [&duel.a.id, &duel.b.id, &duel.a.session, &duel.b.session, &duel.room] {
+    for id in [&battle.a.id, &battle.b.id, &battle.a.session, &battle.b.session, &battle.room] {
         assert!(!page.text.contains(id.as_str()), "{id} is on the page");
     }
     let labels = label_values(&page);
@@ -218,7 +218,7 @@ async fn metrics_contain_no_ids_and_clients_cannot_create_series() {
 #[tokio::test]
 async fn concurrent_scrapes_share_cached_page_during_battle() {
     let server = Server::start().await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let address = server.address();
     let scraping = async {
         let mut scrapes = JoinSet::new();
@@ -235,7 +235,7 @@ async fn concurrent_scrapes_share_cached_page_during_battle() {
         scrapes.join_all().await.into_iter().flatten().collect::<BTreeSet<_>>()
     };
     let started = std::time::Instant::now();
-    let (pages, (end, same)) = tokio::join!(scraping, duel.play(5, -1, false));
+    let (pages, (end, same)) = tokio::join!(scraping, battle.play(5, -1, false));
     // At most one page is rendered per 200 ms, however busy the host is.
     let bound = started.elapsed().as_millis() / 200 + 1;
     assert!((pages.len() as u128) <= bound, "{} pages, {bound} at most", pages.len());
@@ -256,7 +256,7 @@ async fn metrics_are_served_outside_cluster_mode() {
 #[tokio::test]
 async fn three_nodes_report_one_leader_and_same_cluster_metrics() {
     let cluster = TestCluster::start().await;
-    Duel::started(&cluster.nodes[0]).await;
+    TestBattle::started(&cluster.nodes[0]).await;
     let mut leaders = 0.0;
     let mut coordinators = 0.0;
     for (at, node) in cluster.nodes.iter().enumerate() {
@@ -274,12 +274,12 @@ async fn three_nodes_report_one_leader_and_same_cluster_metrics() {
 #[tokio::test]
 async fn battle_reconnects_and_last_backup_time_are_reported() {
     let server = Server::with("DISCONNECT_GRACE_PERIOD_TTL", "1").start().await;
-    let mut duel = Duel::started(&server).await;
+    let mut battle = TestBattle::started(&server).await;
     let returned = async |outcome: &'static str| {
         scrape(&server).await.sum("serverv2_battle_returns_total", &[("outcome", outcome)])
     };
-    duel.a.reconnect(&server).await;
-    let Duel { a, b, .. } = duel;
+    battle.a.reconnect(&server).await;
+    let TestBattle { a, b, .. } = battle;
     a.client.disconnect();
     b.client.event("roomClosed").await;
     eventually("reconnect counted as too late", || returned("too_late"), |count| *count > 0.5)

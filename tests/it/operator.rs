@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
-use crate::harness::{DEADLINE, Duel, Http, HttpResponse, Server, TestPlayer, eventually};
+use crate::harness::{DEADLINE, Http, HttpResponse, Server, TestBattle, TestPlayer, eventually};
 
 async fn queried(server: &Server, command: &[&str]) -> Value {
     let output = success_output(&run_cli(server, &[command, &["--json"]].concat()).await);
@@ -34,38 +34,38 @@ async fn console_post(server: &Server, console_token: &str, what: &str) -> HttpR
 #[tokio::test]
 async fn commands_list_and_show_rooms_queue_players_and_battles() {
     let server = Server::start().await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let waiting = TestPlayer::new(&server, 2).await;
     waiting.join().await;
 
     let rooms = queried(&server, &["room", "list"]).await;
-    assert_eq!((&rooms["total"], &rooms["rooms"][0]["roomId"]), (&json!(1), &json!(duel.room)));
-    let room = queried(&server, &["room", "show", &duel.room]).await;
+    assert_eq!((&rooms["total"], &rooms["rooms"][0]["roomId"]), (&json!(1), &json!(battle.room)));
+    let room = queried(&server, &["room", "show", &battle.room]).await;
     assert_eq!(room["state"], "active");
     assert_eq!(room["messages"][0]["sequenceId"], 0, "messages start at the first one");
-    let shown = success_output(&run_cli(&server, &["room", "show", &duel.room]).await);
+    let shown = success_output(&run_cli(&server, &["room", "show", &battle.room]).await);
     assert!(shown.contains("BATTLE_START") || shown.contains("TURN_ACTION"), "{shown}");
 
     let queue = queried(&server, &["queue", "list"]).await;
     assert_eq!(queue["tickets"][0]["playerId"], json!(waiting.id));
     assert_eq!(queue["tickets"][0]["why"], "no other player is waiting");
     success_output(&run_cli(&server, &["queue", "show", &waiting.id]).await);
-    let not_queued = failure_output(&run_cli(&server, &["queue", "show", &duel.a.id]).await);
+    let not_queued = failure_output(&run_cli(&server, &["queue", "show", &battle.a.id]).await);
     assert!(not_queued.contains("a battle is in progress"), "{not_queued}");
 
     let players = queried(&server, &["player", "list"]).await;
     assert_eq!(players["total"], 3);
-    let player = queried(&server, &["player", "show", &duel.a.id]).await;
-    assert_eq!((&player["roomId"], &player["isRegistered"]), (&json!(duel.room), &json!(false)));
+    let player = queried(&server, &["player", "show", &battle.a.id]).await;
+    assert_eq!((&player["roomId"], &player["isRegistered"]), (&json!(battle.room), &json!(false)));
     let unknown = failure_output(&run_cli(&server, &["player", "show", "no such one"]).await);
     assert!(unknown.contains("no player has the id or name"), "{unknown}");
 
-    duel.a.submit(&duel.a.surrender()).await;
-    duel.b.client.event("roomClosed").await;
+    battle.a.submit(&battle.a.surrender()).await;
+    battle.b.client.event("roomClosed").await;
     let ended = async || queried(&server, &["battle", "list"]).await;
     let battles =
         eventually("the report", ended, |it| it["battles"][0]["reason"] == "surrender").await;
-    assert_eq!(battles["battles"][0]["winner"], json!(duel.b.id));
+    assert_eq!(battles["battles"][0]["winner"], json!(battle.b.id));
     let id = battles["battles"][0]["battleId"].as_str().expect("the battle has an id");
     let shown = success_output(&run_cli(&server, &["battle", "show", id]).await);
     assert!(shown.contains("BATTLE_END"), "{shown}");
@@ -74,17 +74,17 @@ async fn commands_list_and_show_rooms_queue_players_and_battles() {
 #[tokio::test]
 async fn commands_close_a_room_and_kick_a_player() {
     let server = Server::start().await;
-    let duel = Duel::started(&server).await;
-    let closed = success_output(&run_cli(&server, &["room", "close", &duel.room]).await);
+    let battle = TestBattle::started(&server).await;
+    let closed = success_output(&run_cli(&server, &["room", "close", &battle.room]).await);
     assert!(closed.contains("has no winner"), "{closed}");
-    for fighter in [&duel.a, &duel.b] {
-        fighter.client.event("roomClosed").await;
+    for player in [&battle.a, &battle.b] {
+        player.client.event("roomClosed").await;
     }
-    let again = failure_output(&run_cli(&server, &["room", "close", &duel.room]).await);
+    let again = failure_output(&run_cli(&server, &["room", "close", &battle.room]).await);
     assert!(again.contains("BATTLE_OVER") || again.contains("ROOM_UNKNOWN"), "{again}");
-    success_output(&run_cli(&server, &["player", "kick", &duel.a.id]).await);
-    duel.a.client.closed_within(DEADLINE).await;
-    assert!(!duel.b.client.is_closed());
+    success_output(&run_cli(&server, &["player", "kick", &battle.a.id]).await);
+    battle.a.client.closed_within(DEADLINE).await;
+    assert!(!battle.b.client.is_closed());
     server.wait_for_log("was disconnected on 1 of 1 nodes").await;
 }
 
@@ -131,12 +131,12 @@ async fn console_requires_token_and_operator_role_for_actions() {
         unknown.assert_error(401, "TOKEN_MISSING", None);
     }
     console_get(&server, &operator, "nothing").await.assert_error(404, "UNKNOWN_COMMAND", None);
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let actions = [
         "leader".to_owned(),
         "nodes/1/drain".to_owned(),
-        format!("players/{}/kick", duel.a.id),
-        format!("rooms/{}/close", duel.room),
+        format!("players/{}/kick", battle.a.id),
+        format!("rooms/{}/close", battle.room),
         "announce".to_owned(),
     ];
     for action in &actions {
@@ -148,7 +148,7 @@ async fn console_requires_token_and_operator_role_for_actions() {
         );
     }
     assert_eq!(console_post(&server, &operator, &actions[3]).await.status, 200);
-    duel.b.client.event("roomClosed").await;
+    battle.b.client.event("roomClosed").await;
     server.wait_for_log("operator=Ann").await;
     let events = console_get(&server, &viewer, "history").await.json()["events"].clone();
     let reported = events

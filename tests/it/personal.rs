@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::{
-    ClientBuilder, DEADLINE, Duel, Http, HttpResponse, Server, eventually, guest,
+    ClientBuilder, DEADLINE, Http, HttpResponse, Server, TestBattle, eventually, guest,
 };
 use crate::reports::surrender;
 use crate::tokens::request_with_token;
@@ -32,8 +32,8 @@ async fn data(server: &Server, method: Method, player: &str, token: &str) -> Htt
 }
 
 /// Waits until the battle's report has its messages, and returns the loser's exported data.
-async fn wait_for_export(server: &Server, duel: &Duel, token: &str) -> Value {
-    let poll = async || data(server, Method::GET, &duel.a.id, token).await.json();
+async fn wait_for_export(server: &Server, battle: &TestBattle, token: &str) -> Value {
+    let poll = async || data(server, Method::GET, &battle.a.id, token).await.json();
     let is_complete = |data: &Value| {
         let messages = data["battles"][0]["messages"].as_array();
         messages.is_some_and(|it| it.len() > 3) && data["statistics"].is_object()
@@ -48,11 +48,11 @@ async fn history(server: &Server, player: &str) -> Value {
 
 async fn player_exports_and_erases_own_data(store: AccountStorage) {
     let server = store.start().await;
-    let duel = Duel::started(&server).await;
-    surrender(&duel.a, &duel.b).await;
-    let ann = duel.a.id.clone();
+    let battle = TestBattle::started(&server).await;
+    surrender(&battle.a, &battle.b).await;
+    let ann = battle.a.id.clone();
     let token = claim(&server, &ann).await;
-    let export = wait_for_export(&server, &duel, &token).await;
+    let export = wait_for_export(&server, &battle, &token).await;
     assert_eq!((&export["playerId"], &export["statistics"]["losses"]), (&json!(ann), &json!(1)));
     assert_eq!(export["ratings"][0]["history"][0]["result"], "loss", "{export}");
     assert_eq!(export["battles"].as_array().map(Vec::len), Some(1));
@@ -60,21 +60,21 @@ async fn player_exports_and_erases_own_data(store: AccountStorage) {
     let erased = data(&server, Method::DELETE, &ann, &token).await;
     assert_eq!(erased.json()["data"]["battles"], 1, "{erased:?}");
     server.wait_for_log(&format!("player {ann} was erased")).await;
-    duel.a.client.closed_within(DEADLINE).await;
+    battle.a.client.closed_within(DEADLINE).await;
     data(&server, Method::GET, &ann, &token).await.assert_error(404, "PLAYER_NOT_FOUND", None);
     let connect_error = ClientBuilder::player(&server, &ann).try_open().await.err();
     assert_eq!(connect_error.as_deref(), Some("PLAYER_NOT_FOUND"));
     assert_eq!(history(&server, &ann).await, json!([]));
 
     // The opponent keeps the battle, but it no longer identifies the erased player.
-    let left = history(&server, &duel.b.id).await;
+    let left = history(&server, &battle.b.id).await;
     assert_eq!(left[0]["is_winner"], true, "{left}");
     let id = left[0]["id"].as_str().expect("the battle has an id");
     let report = Http::get(&server, &format!("/api/v1/battles/{id}")).send().await.json();
     assert_eq!(report["battle_messages"], json!([]));
     let name = export["playerName"].as_str().expect("the export has a name");
-    let token = claim(&server, &duel.b.id).await;
-    let bobs = data(&server, Method::GET, &duel.b.id, &token).await.json();
+    let token = claim(&server, &battle.b.id).await;
+    let bobs = data(&server, Method::GET, &battle.b.id, &token).await.json();
     for text in [left.to_string(), report.to_string(), bobs.to_string()] {
         assert!(!text.contains(&ann) && text.contains("已注销玩家"), "{text}");
         // Guests created in the same second have the same name.
@@ -99,8 +99,8 @@ async fn player_exports_and_erases_own_data(store: AccountStorage) {
 
 async fn operator_exports_and_erases_player_by_command(store: AccountStorage) {
     let server = store.start().await;
-    let duel = Duel::started(&server).await;
-    let ann = duel.a.id.clone();
+    let battle = TestBattle::started(&server).await;
+    let ann = battle.a.id.clone();
     let dir = tempfile::tempdir().expect("create a temporary directory");
     let file = dir.path().join("ann.json");
     let path = file.to_str().expect("the path is valid UTF-8");
@@ -122,11 +122,11 @@ async fn operator_exports_and_erases_player_by_command(store: AccountStorage) {
 
     let dry_run = failure_output(&run_cli(&server, &["player", "erase", &ann]).await);
     assert!(dry_run.contains("would be erased permanently"), "{dry_run}");
-    assert!(!duel.a.client.is_closed());
+    assert!(!battle.a.client.is_closed());
     let erased = success_output(&run_cli(&server, &["player", "erase", &ann, "--yes"]).await);
     assert!(erased.contains("one battle stays in an opponent's list"), "{erased}");
     server.wait_for_log(&format!("player {ann} was erased")).await;
-    duel.b.message("BATTLE_END").await;
+    battle.b.message("BATTLE_END").await;
     let gone = failure_output(&run_cli(&server, &["player", "show", &ann]).await);
     assert!(gone.contains("PLAYER_UNKNOWN"), "{gone}");
     assert!(!success_output(&run_cli(&server, &["ban", "list"]).await).contains(&ann));

@@ -22,7 +22,7 @@ use self::votes::VoteTracker;
 use crate::harness::cluster::TestCluster;
 use crate::harness::guests::missing;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Server, TestPlayer};
+use crate::harness::{Server, TestBattle, TestPlayer};
 
 const CYCLES: usize = 3;
 
@@ -75,19 +75,19 @@ async fn choice_survives_power_cut_of_all_nodes() {
         TestCluster::start_with(|_, options: Options| options.on_power_loss_disk()).await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let last = duel.attack_once(-1).await;
-    duel.a.attack().await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let last = battle.attack_once(-1).await;
+    battle.a.attack().await;
     cut_power(&mut cluster.nodes, &[0, 1, 2], async {}).await;
     cluster.restart_dead().await;
-    duel.a.reconnect(&cluster.nodes[2]).await;
-    duel.b.reconnect(&cluster.nodes[0]).await;
-    duel.a.client.resume().await;
-    duel.b.client.resume().await;
-    duel.b.attack().await;
-    let turn = duel.b.message_after(last, "TURN_END").await;
-    assert_eq!(duel.a.message_after(last, "TURN_END").await.sequence, turn.sequence);
+    battle.a.reconnect(&cluster.nodes[2]).await;
+    battle.b.reconnect(&cluster.nodes[0]).await;
+    battle.a.client.resume().await;
+    battle.b.client.resume().await;
+    battle.b.attack().await;
+    let turn = battle.b.message_after(last, "TURN_END").await;
+    assert_eq!(battle.a.message_after(last, "TURN_END").await.sequence, turn.sequence);
 }
 
 /// Configures a disk that loses unsynced writes and can be slowed down.

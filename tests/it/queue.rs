@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::harness::socket::Record;
 use crate::harness::{
-    Client, ClientBuilder, Duel, Server, TestPlayer, connected_guest, eventually, guest, team,
+    Client, ClientBuilder, Server, TestBattle, TestPlayer, connected_guest, eventually, guest, team,
 };
 
 async fn queue_length(client: &Client) -> u64 {
@@ -16,9 +16,9 @@ async fn queue_length(client: &Client) -> u64 {
 #[tokio::test]
 async fn queued_ack_arrives_before_match_success() {
     let server = Server::start().await;
-    let duel = Duel::paired(&server).await;
-    for fighter in [&duel.a, &duel.b] {
-        let records = fighter.client.records();
+    let battle = TestBattle::paired(&server).await;
+    for player in [&battle.a, &battle.b] {
+        let records = player.client.records();
         let ack = records
             .iter()
             .position(|r| matches!(r, Record::Ack { id: 0, .. }))
@@ -32,9 +32,9 @@ async fn queued_ack_arrives_before_match_success() {
 #[tokio::test]
 async fn both_players_get_one_match_with_same_room_and_opponent_name() {
     let server = Server::start().await;
-    let duel = Duel::paired(&server).await;
-    assert_eq!(duel.room.len(), 21);
-    for (own, other) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
+    let battle = TestBattle::paired(&server).await;
+    assert_eq!(battle.room.len(), 21);
+    for (own, other) in [(&battle.a, &battle.b), (&battle.b, &battle.a)] {
         own.client.settle().await;
         let found = own.client.events("matchSuccess");
         assert_eq!(found.len(), 1);
@@ -42,20 +42,23 @@ async fn both_players_get_one_match_with_same_room_and_opponent_name() {
         let name =
             crate::harness::Http::get(&server, &path).send().await.json()["data"]["playerName"]
                 .clone();
-        let expected = json!({"status": "SUCCESS", "data": {"roomId": duel.room, "opponent": {"id": other.id, "name": name}}});
+        let expected = json!({"status": "SUCCESS", "data": {"roomId": battle.room, "opponent": {"id": other.id, "name": name}}});
         assert_eq!(*found[0].arg(), expected);
     }
-    let state = duel.a.client.ok("getServerState", &[]).await;
+    let state = battle.a.client.ok("getServerState", &[]).await;
     assert_eq!((&state["matchmakingQueue"], &state["rooms"]), (&json!(0), &json!(1)), "{state}");
 }
 
 #[tokio::test]
 async fn older_ticket_becomes_player_a() {
     let server = Server::start().await;
-    let duel = Duel::paired(&server).await;
-    for fighter in [&duel.a, &duel.b] {
-        let players = fighter.state().await["players"].clone();
-        assert_eq!((&players[0]["id"], &players[1]["id"]), (&json!(duel.a.id), &json!(duel.b.id)));
+    let battle = TestBattle::paired(&server).await;
+    for player in [&battle.a, &battle.b] {
+        let players = player.state().await["players"].clone();
+        assert_eq!(
+            (&players[0]["id"], &players[1]["id"]),
+            (&json!(battle.a.id), &json!(battle.b.id))
+        );
     }
 }
 
@@ -126,19 +129,19 @@ async fn cancel_is_idempotent_and_prevents_pairing() {
     }
     assert_eq!(queue_length(&a.client).await, 0);
 
-    let duel = Duel::paired(&server).await;
+    let battle = TestBattle::paired(&server).await;
     a.client.settle().await;
     assert!(
         a.client.events("matchSuccess").is_empty(),
         "the two others were paired: room {}",
-        duel.room
+        battle.room
     );
     assert_eq!(
-        duel.a.client.ok("cancelMatchmaking", &[]).await,
+        battle.a.client.ok("cancelMatchmaking", &[]).await,
         cancelled,
         "cancelling after a match is not an error"
     );
-    assert_eq!(duel.a.state().await["status"], "Unstarted", "the room still exists");
+    assert_eq!(battle.a.state().await["status"], "Unstarted", "the room still exists");
 }
 
 #[tokio::test]
@@ -153,8 +156,8 @@ async fn disconnect_removes_ticket_of_client_without_session_id() {
     eventually("empty queue", || queue_length(&watcher), |count| *count == 0).await;
     let back = ClientBuilder::player(&server, &id).open().await;
     assert_eq!(queue_length(&back).await, 0);
-    let duel = Duel::paired(&server).await;
-    assert_eq!(duel.a.state().await["players"][0]["id"], json!(duel.a.id));
+    let battle = TestBattle::paired(&server).await;
+    assert_eq!(battle.a.state().await["players"][0]["id"], json!(battle.a.id));
 }
 
 #[tokio::test]
@@ -178,23 +181,23 @@ async fn disconnect_suspends_ticket_until_its_session_reconnects() {
 #[tokio::test]
 async fn twenty_concurrent_joins_make_ten_distinct_pairs() {
     let server = Server::start().await;
-    let fighters =
+    let players =
         futures::future::join_all((0..20).map(|number| TestPlayer::new(&server, number))).await;
-    futures::future::join_all(fighters.iter().map(TestPlayer::join)).await;
-    let rooms = futures::future::join_all(fighters.iter().map(TestPlayer::matched)).await;
+    futures::future::join_all(players.iter().map(TestPlayer::join)).await;
+    let rooms = futures::future::join_all(players.iter().map(TestPlayer::matched)).await;
     let mut seats: std::collections::BTreeMap<&String, Vec<&String>> =
         std::collections::BTreeMap::new();
-    for (room, fighter) in rooms.iter().zip(&fighters) {
-        seats.entry(room).or_default().push(&fighter.id);
+    for (room, player) in rooms.iter().zip(&players) {
+        seats.entry(room).or_default().push(&player.id);
     }
     assert_eq!(seats.len(), 10, "{seats:?}");
     assert!(
         seats.values().all(|players| players.len() == 2 && players[0] != players[1]),
         "{seats:?}"
     );
-    assert_eq!(queue_length(&fighters[0].client).await, 0);
-    for fighter in &fighters {
-        assert_eq!(fighter.client.events("matchSuccess").len(), 1);
+    assert_eq!(queue_length(&players[0].client).await, 0);
+    for player in &players {
+        assert_eq!(player.client.events("matchSuccess").len(), 1);
     }
 }
 
@@ -203,9 +206,9 @@ async fn all_test_teams_are_valid() {
     let server = Server::start().await;
     assert!(team::count() >= 3);
     for number in 0..team::count() {
-        let fighter = TestPlayer::new(&server, number).await;
-        fighter.join().await;
-        fighter.client.ok("cancelMatchmaking", &[]).await;
+        let player = TestPlayer::new(&server, number).await;
+        player.join().await;
+        player.client.ok("cancelMatchmaking", &[]).await;
     }
 }
 
@@ -269,25 +272,25 @@ fn invalid_teams(valid: &Value) -> Vec<(Value, &'static str)> {
 #[tokio::test]
 async fn invalid_team_is_rejected_with_specific_error() {
     let server = Server::start().await;
-    let fighter = TestPlayer::new(&server, 0).await;
-    for (team, text) in invalid_teams(&fighter.team) {
+    let player = TestPlayer::new(&server, 0).await;
+    for (team, text) in invalid_teams(&player.team) {
         let (code, details) =
-            fighter.client.rejected("joinMatchmaking", std::slice::from_ref(&team)).await;
+            player.client.rejected("joinMatchmaking", std::slice::from_ref(&team)).await;
         assert_eq!(code, "VALIDATION_ERROR", "{team}");
         assert!(
             details.starts_with("Invalid player data: ") && details.contains(text),
             "{details:?} for {team}"
         );
     }
-    fighter.join().await;
+    player.join().await;
 }
 
 #[tokio::test]
 async fn team_with_wrong_player_or_unknown_ids_is_rejected() {
     let server = Server::start().await;
-    let fighter = TestPlayer::new(&server, 0).await;
-    let rejection = async |team: Value| fighter.client.rejected("joinMatchmaking", &[team]).await;
-    let mut foreign = fighter.team.clone();
+    let player = TestPlayer::new(&server, 0).await;
+    let rejection = async |team: Value| player.client.rejected("joinMatchmaking", &[team]).await;
+    let mut foreign = player.team.clone();
     foreign["id"] = json!("AAAAAAAAAAAAAAAAAAAAA");
     assert_eq!(rejection(foreign).await, ("VALIDATION_ERROR".into(), "PLAYER_ID_MISMATCH".into()));
     for (path, value) in [
@@ -296,7 +299,7 @@ async fn team_with_wrong_player_or_unknown_ids_is_rejected() {
         ("/team/0/ability", json!("mark_that_nobody_bears")),
         ("/team/0/emblem", json!("mark_that_nobody_bears")),
     ] {
-        let mut team = fighter.team.clone();
+        let mut team = player.team.clone();
         match team.pointer_mut(path) {
             Some(field) => *field = value,
             None => {
@@ -310,5 +313,5 @@ async fn team_with_wrong_player_or_unknown_ids_is_rejected() {
             "{path}"
         );
     }
-    assert_eq!(queue_length(&fighter.client).await, 0);
+    assert_eq!(queue_length(&player.client).await, 0);
 }

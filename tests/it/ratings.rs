@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::control::{run_cli, success_output};
 use crate::harness::jwt::SECRET;
-use crate::harness::{Duel, Http, HttpResponse, Server, TestPlayer, eventually};
+use crate::harness::{Http, HttpResponse, Server, TestBattle, TestPlayer, eventually};
 use crate::reports::surrender;
 
 /// The rule set of clients that do not select one.
@@ -27,23 +27,23 @@ pub(crate) async fn elo(server: &Server, path: &str) -> Value {
 
 async fn battle_moves_sixteen_rating_points_readable_immediately(store: AccountStorage) {
     let server = store.start().await;
-    let duel = Duel::started(&server).await;
-    assert_eq!(elo(&server, &format!("player/{}", duel.a.id)).await, json!([]));
-    surrender(&duel.a, &duel.b).await;
-    for (fighter, rating, rank, wins) in [(&duel.a, 1184, 2, 0), (&duel.b, 1216, 1, 1)] {
-        let ratings = elo(&server, &format!("player/{}", fighter.id)).await;
+    let battle = TestBattle::started(&server).await;
+    assert_eq!(elo(&server, &format!("player/{}", battle.a.id)).await, json!([]));
+    surrender(&battle.a, &battle.b).await;
+    for (player, rating, rank, wins) in [(&battle.a, 1184, 2, 0), (&battle.b, 1216, 1, 1)] {
+        let ratings = elo(&server, &format!("player/{}", player.id)).await;
         let row = &ratings[0];
         assert_eq!(
             [&row["rule_set_id"], &row["elo_rating"], &row["rank"], &row["wins"]],
             [&json!(CASUAL), &json!(rating), &json!(rank), &json!(wins)],
             "{ratings}"
         );
-        assert_eq!(elo(&server, &format!("player/{}/{CASUAL}", fighter.id)).await, *row);
+        assert_eq!(elo(&server, &format!("player/{}/{CASUAL}", player.id)).await, *row);
     }
     let board = elo(&server, &format!("leaderboard/{CASUAL}?limit=50&offset=0")).await;
     assert_eq!((&board["total"], &board["has_more"]), (&json!(2), &json!(false)), "{board}");
     let rows: Vec<_> = board["data"].as_array().expect("a list").iter().collect();
-    assert_eq!([&rows[0]["player_id"], &rows[1]["player_id"]], [&duel.b.id, &duel.a.id]);
+    assert_eq!([&rows[0]["player_id"], &rows[1]["player_id"]], [&battle.b.id, &battle.a.id]);
     assert_eq!([&rows[0]["win_rate"], &rows[1]["win_rate"]], [&json!(100.0), &json!(0.0)]);
     assert!(rows[0]["player_name"].as_str().is_some_and(|name| name.starts_with("游客-")));
     let statistics = elo(&server, &format!("statistics/{CASUAL}")).await;
@@ -51,16 +51,16 @@ async fn battle_moves_sixteen_rating_points_readable_immediately(store: AccountS
         [&statistics["total_players"], &statistics["average_elo"]],
         [&json!(2), &json!(1200.0)]
     );
-    let games = elo(&server, &format!("player/{}/{CASUAL}/history", duel.a.id)).await;
+    let games = elo(&server, &format!("player/{}/{CASUAL}/history", battle.a.id)).await;
     assert_eq!([&games[0]["result"], &games[0]["elo_after"]], [&json!("loss"), &json!(1184)]);
     assert!(games[0]["opponent_name"].is_string(), "{games}");
 }
 
 async fn permanently_banned_player_is_unranked_until_the_ban_is_lifted(store: AccountStorage) {
     let server = store.start().await;
-    let duel = Duel::started(&server).await;
-    surrender(&duel.a, &duel.b).await;
-    let (winner, loser) = (duel.b.id.as_str(), duel.a.id.as_str());
+    let battle = TestBattle::started(&server).await;
+    surrender(&battle.a, &battle.b).await;
+    let (winner, loser) = (battle.b.id.as_str(), battle.a.id.as_str());
     let standings = async || {
         let first = elo(&server, &format!("leaderboard/{CASUAL}?limit=1")).await;
         let second = elo(&server, &format!("leaderboard/{CASUAL}?limit=1&offset=1")).await;
@@ -98,9 +98,9 @@ async fn blocks(
 }
 
 /// Returns the reason why a player has no opponent yet.
-async fn reason(server: &Server, fighter: &TestPlayer) -> Value {
-    let path = format!("/api/v1/matchmaking/explain?playerId={}", fighter.id);
-    let response = Http::get(server, &path).with_token_of(&fighter.id).send().await;
+async fn reason(server: &Server, player: &TestPlayer) -> Value {
+    let path = format!("/api/v1/matchmaking/explain?playerId={}", player.id);
+    let response = Http::get(server, &path).with_token_of(&player.id).send().await;
     assert_eq!(response.status, 200, "{response:?}");
     response.json().pointer_mut("/data/tickets/0/reason").map(Value::take).unwrap_or_default()
 }
@@ -112,8 +112,8 @@ async fn blocked_players_are_not_matched_until_unblocked(store: AccountStorage) 
     a.join().await;
     assert_eq!(reason(&server, &a).await, "alone");
     b.join().await;
-    for fighter in [&a, &b] {
-        assert_eq!(reason(&server, fighter).await, "nobody_allowed");
+    for player in [&a, &b] {
+        assert_eq!(reason(&server, player).await, "nobody_allowed");
     }
     assert_eq!(blocks(&server, Method::DELETE, &a, &b).await.status, 200);
     assert_eq!(a.matched().await, b.matched().await);

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::socket::events;
-use crate::harness::{Client, ClientBuilder, Duel, Server, TestPlayer, eventually};
+use crate::harness::{Client, ClientBuilder, Server, TestBattle, TestPlayer, eventually};
 
 /// Upper bound on reconnects. It exceeds the number of messages in any battle between these teams.
 const RECONNECTS_MAX: usize = 2_000;
@@ -62,21 +62,21 @@ async fn assert_reconnect_events(client: &Client, room: &str) -> Value {
     received["fullBattleState"].clone()
 }
 
-async fn duel_on(cluster: &TestCluster) -> Duel {
+async fn battle_on(cluster: &TestCluster) -> TestBattle {
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    duel
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    battle
 }
 
 #[tokio::test]
 async fn reconnect_through_any_node_notifies_both_and_resumes_battle() {
     let cluster = TestCluster::start().await;
-    let mut duel = duel_on(&cluster).await;
-    let mut prompt = duel.attack_once(-1).await;
+    let mut battle = battle_on(&cluster).await;
+    let mut prompt = battle.attack_once(-1).await;
     for (times, node) in [(1, 2), (2, 0), (3, 1)] {
-        let Duel { a: TestPlayer { id, session, team, client }, b, room } = duel;
+        let TestBattle { a: TestPlayer { id, session, team, client }, b, room } = battle;
         client.disconnect();
         wait_for_disconnect_notice(&id, &b, times).await;
         let client =
@@ -86,22 +86,25 @@ async fn reconnect_through_any_node_notifies_both_and_resumes_battle() {
         let a = TestPlayer { id, session, team, client };
         assert_eq!(state, a.state().await);
         assert_eq!(state["sequenceId"], json!(prompt));
-        duel = Duel { a, b, room };
+        battle = TestBattle { a, b, room };
         // The client checks that each further message follows the previous one and applies to its state.
-        prompt = duel.attack_once(prompt).await;
-        duel.a.assert_state_in_sync().await;
+        prompt = battle.attack_once(prompt).await;
+        battle.a.assert_state_in_sync().await;
     }
-    assert_eq!(presence_events(&duel.b), ["opponentDisconnected", "opponentReconnected"].repeat(3));
-    assert!(presence_events(&duel.a).is_empty(), "the opponent never disconnected");
+    assert_eq!(
+        presence_events(&battle.b),
+        ["opponentDisconnected", "opponentReconnected"].repeat(3)
+    );
+    assert!(presence_events(&battle.a).is_empty(), "the opponent never disconnected");
 }
 
 #[tokio::test]
 async fn successive_new_sessions_resume_the_battle() {
     let cluster = TestCluster::start().await;
-    let mut duel = duel_on(&cluster).await;
-    let mut prompt = duel.attack_once(-1).await;
+    let mut battle = battle_on(&cluster).await;
+    let mut prompt = battle.attack_once(-1).await;
     for (times, node) in [(1, 1), (2, 2)] {
-        let Duel { a: TestPlayer { id, team, client, .. }, b, room } = duel;
+        let TestBattle { a: TestPlayer { id, team, client, .. }, b, room } = battle;
         client.disconnect();
         wait_for_disconnect_notice(&id, &b, times).await;
         let session = format!("life-{times}");
@@ -110,16 +113,16 @@ async fn successive_new_sessions_resume_the_battle() {
         let state = assert_reconnect_events(&client, &room).await;
         assert_eq!(state["sequenceId"], json!(prompt));
         wait_for_reconnect_notice(&id, &b, times).await;
-        duel = Duel { a: TestPlayer { id, session, team, client }, b, room };
-        prompt = duel.attack_once(prompt).await;
-        duel.a.assert_state_in_sync().await;
+        battle = TestBattle { a: TestPlayer { id, session, team, client }, b, room };
+        prompt = battle.attack_once(prompt).await;
+        battle.a.assert_state_in_sync().await;
     }
 }
 
 #[tokio::test]
 async fn reconnect_reports_disconnected_opponent_after_state() {
     let server = Server::start().await;
-    let Duel { a, b, room } = Duel::started(&server).await;
+    let TestBattle { a, b, room } = TestBattle::started(&server).await;
     let (id, session) = (a.id.clone(), a.session.clone());
     b.client.disconnect();
     let received = a.client.event("opponentDisconnected").await;
@@ -137,20 +140,21 @@ async fn reconnect_reports_disconnected_opponent_after_state() {
 #[tokio::test]
 async fn newer_socket_gets_state_without_notifying_opponent() {
     let server = Server::start().await;
-    let mut duel = Duel::started(&server).await;
-    let prompt = duel.attack_once(-1).await;
-    let newer = ClientBuilder::player(&server, &duel.a.id).session(&duel.a.session).open().await;
-    assert_reconnect_events(&newer, &duel.room).await;
-    std::mem::replace(&mut duel.a.client, newer).leave().await;
-    duel.attack_once(prompt).await;
-    duel.a.assert_state_in_sync().await;
-    assert!(presence_events(&duel.b).is_empty(), "{:?}", presence_events(&duel.b));
+    let mut battle = TestBattle::started(&server).await;
+    let prompt = battle.attack_once(-1).await;
+    let newer =
+        ClientBuilder::player(&server, &battle.a.id).session(&battle.a.session).open().await;
+    assert_reconnect_events(&newer, &battle.room).await;
+    std::mem::replace(&mut battle.a.client, newer).leave().await;
+    battle.attack_once(prompt).await;
+    battle.a.assert_state_in_sync().await;
+    assert!(presence_events(&battle.b).is_empty(), "{:?}", presence_events(&battle.b));
 }
 
 #[tokio::test]
 async fn no_presence_events_without_grace_period() {
     let server = Server::with("DISCONNECT_GRACE_PERIOD_TTL", "0").start().await;
-    let Duel { a, b, .. } = Duel::started(&server).await;
+    let TestBattle { a, b, .. } = TestBattle::started(&server).await;
     a.client.disconnect();
     b.client.event("roomClosed").await;
     b.client.settle().await;
@@ -241,7 +245,7 @@ impl FlappingPlayer {
 #[tokio::test]
 async fn disconnect_after_each_message_loses_and_repeats_nothing() {
     let cluster = TestCluster::start().await;
-    let Duel { a, b, .. } = duel_on(&cluster).await;
+    let TestBattle { a, b, .. } = battle_on(&cluster).await;
     let mut flapping = FlappingPlayer {
         id: a.id.clone(),
         session: a.session.clone(),
@@ -293,8 +297,8 @@ async fn match_success_is_sent_on_reconnect_if_node_died_before_sending() {
     assert_eq!(event_names(&waiting.client)[0], "matchSuccess", "matchSuccess comes first");
     let received = waiting.client.event("battleReconnect").await;
     assert_eq!(received.arg()["fullBattleState"]["status"], "Unstarted");
-    let duel = Duel { a: waiting, b: late, room };
-    duel.ready().await;
-    let (end, same) = duel.play(3, -1, false).await;
+    let battle = TestBattle { a: waiting, b: late, room };
+    battle.ready().await;
+    let (end, same) = battle.play(3, -1, false).await;
     assert_eq!(end.data, same.data);
 }

@@ -7,7 +7,7 @@ use crate::harness::battle::messages;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::visibility::assert_same_messages;
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
 use crate::metrics::scrape;
 
 /// Panics in the middle of the second turn, when A has received more of it than B.
@@ -35,34 +35,34 @@ async fn start_cluster_with(at: usize, failpoints: &str) -> TestCluster {
 }
 
 /// Starts a battle with A on the first node, which is the coordinator, and B on the second.
-async fn duel_on(cluster: &TestCluster) -> Duel {
+async fn battle_on(cluster: &TestCluster) -> TestBattle {
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    duel
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    battle
 }
 
-async fn play_to_normal_end(duel: &Duel) {
-    let (end, same) = duel.play(5, -1, false).await;
+async fn play_to_normal_end(battle: &TestBattle) {
+    let (end, same) = battle.play(5, -1, false).await;
     assert_eq!(end.data, same.data);
-    assert_same_messages(&messages(&duel.a.client), &messages(&duel.b.client));
-    for fighter in [&duel.a, &duel.b] {
-        fighter.client.event("roomClosed").await;
+    assert_same_messages(&messages(&battle.a.client), &messages(&battle.b.client));
+    for player in [&battle.a, &battle.b] {
+        player.client.event("roomClosed").await;
     }
 }
 
 /// Asserts that both players get `roomClosed` without a winner and can queue again, and that the report shows an
 /// abandoned battle.
-async fn assert_aborted(duel: &Duel, server: &Server) {
-    for fighter in [&duel.a, &duel.b] {
-        let closed = fighter.client.event("roomClosed").await;
-        assert_eq!(*closed.arg(), json!({"roomId": duel.room}));
-        assert!(messages(&fighter.client).iter().all(|message| message.kind != "BATTLE_END"));
-        fighter.join().await;
-        fighter.client.ok("cancelMatchmaking", &[]).await;
+async fn assert_aborted(battle: &TestBattle, server: &Server) {
+    for player in [&battle.a, &battle.b] {
+        let closed = player.client.event("roomClosed").await;
+        assert_eq!(*closed.arg(), json!({"roomId": battle.room}));
+        assert!(messages(&player.client).iter().all(|message| message.kind != "BATTLE_END"));
+        player.join().await;
+        player.client.ok("cancelMatchmaking", &[]).await;
     }
-    let path = format!("/api/v1/players/{}/battles", duel.a.id);
+    let path = format!("/api/v1/players/{}/battles", battle.a.id);
     let results = || async {
         let reports = Http::get(server, &path).send().await.json();
         let reports = reports["data"].as_array().cloned().unwrap_or_default();
@@ -79,8 +79,8 @@ async fn engine_that_fails_once_is_rebuilt_transparently() {
         .may_panic(&[FAILPOINT])
         .start()
         .await;
-    let duel = Duel::started(&server).await;
-    play_to_normal_end(&duel).await;
+    let battle = TestBattle::started(&server).await;
+    play_to_normal_end(&battle).await;
     wait_for_faults(&server, "rebuilt", 1.0).await;
     assert!(faults(&server, "given_up").await < 1.0);
 }
@@ -91,12 +91,12 @@ async fn battle_is_aborted_when_its_engine_keeps_failing() {
         .may_panic(&[FAILPOINT])
         .start()
         .await;
-    let duel = Duel::started(&server).await;
-    duel.attack_once(-1).await;
-    duel.a.attack().await;
-    let last = duel.b.available().await.swap_remove(0);
-    duel.b.client.request("submitPlayerSelection", &[last]).await;
-    assert_aborted(&duel, &server).await;
+    let battle = TestBattle::started(&server).await;
+    battle.attack_once(-1).await;
+    battle.a.attack().await;
+    let last = battle.b.available().await.swap_remove(0);
+    battle.b.client.request("submitPlayerSelection", &[last]).await;
+    assert_aborted(&battle, &server).await;
     wait_for_faults(&server, "given_up", 1.0).await;
     assert!(server.has_panicked(), "the harness detects the logged panic");
 }
@@ -104,8 +104,8 @@ async fn battle_is_aborted_when_its_engine_keeps_failing() {
 #[tokio::test]
 async fn diverged_replica_is_rebuilt_and_converges() {
     let cluster = start_cluster_with(1, "diverge=5*off->1*return->off").await;
-    let duel = duel_on(&cluster).await;
-    play_to_normal_end(&duel).await;
+    let battle = battle_on(&cluster).await;
+    play_to_normal_end(&battle).await;
     wait_for_faults(&cluster.nodes[1], "rebuilt", 1.0).await;
     assert!(
         faults(&cluster.nodes[1], "differed").await < 2.0,
@@ -117,8 +117,8 @@ async fn diverged_replica_is_rebuilt_and_converges() {
 #[tokio::test]
 async fn diverged_coordinator_is_rebuilt_and_converges() {
     let cluster = start_cluster_with(0, "diverge=5*off->1*return->off").await;
-    let duel = duel_on(&cluster).await;
-    play_to_normal_end(&duel).await;
+    let battle = battle_on(&cluster).await;
+    play_to_normal_end(&battle).await;
     wait_for_faults(&cluster.nodes[0], "rebuilt", 1.0).await;
     assert!(faults(&cluster.nodes[0], "given_up").await < 1.0);
 }
@@ -126,41 +126,41 @@ async fn diverged_coordinator_is_rebuilt_and_converges() {
 #[tokio::test]
 async fn battle_is_aborted_when_replicas_keep_diverging() {
     let cluster = start_cluster_with(1, "diverge=return").await;
-    let duel = duel_on(&cluster).await;
+    let battle = battle_on(&cluster).await;
     let mut rounds = -1;
-    while duel.a.client.events("roomClosed").is_empty() {
+    while battle.a.client.events("roomClosed").is_empty() {
         // The battle may be aborted in any turn.
-        for fighter in [&duel.a, &duel.b] {
-            let choices = fighter.client.request("getAvailableSelection", &[]).await;
+        for player in [&battle.a, &battle.b] {
+            let choices = player.client.request("getAvailableSelection", &[]).await;
             let first = choices["data"].as_array().and_then(|choices| choices.first()).cloned();
             if let Some(choice) = first {
-                fighter.client.request("submitPlayerSelection", &[choice]).await;
+                player.client.request("submitPlayerSelection", &[choice]).await;
             }
         }
         rounds += 1;
         assert!(rounds < 200, "the battle was never aborted");
     }
-    assert_aborted(&duel, &cluster.nodes[2]).await;
+    assert_aborted(&battle, &cluster.nodes[2]).await;
 }
 
 #[tokio::test]
 async fn replica_is_dropped_when_players_leave_and_rebuilt_on_demand() {
     let cluster = TestCluster::start().await;
-    let mut duel = duel_on(&cluster).await;
-    let prompt = duel.attack_once(-1).await;
+    let mut battle = battle_on(&cluster).await;
+    let prompt = battle.attack_once(-1).await;
     let replica_count = |at: usize| {
         let node = &cluster.nodes[at];
         move || async move { scrape(node).await.sum("serverv2_battle_replicas", &[]) }
     };
     eventually("a replica on B's node", replica_count(1), |count| *count > 0.5).await;
-    duel.b.reconnect(&cluster.nodes[2]).await;
+    battle.b.reconnect(&cluster.nodes[2]).await;
     eventually("no replica on the node that B left", replica_count(1), |count| *count < 0.5).await;
     // The coordinator keeps its replica even without a socket.
-    duel.a.reconnect(&cluster.nodes[2]).await;
-    duel.b.reconnect(&cluster.nodes[1]).await;
-    duel.a.client.event("reconnectTest").await;
-    duel.b.client.event("reconnectTest").await;
-    duel.attack_once(prompt).await;
-    duel.b.assert_state_in_sync().await;
+    battle.a.reconnect(&cluster.nodes[2]).await;
+    battle.b.reconnect(&cluster.nodes[1]).await;
+    battle.a.client.event("reconnectTest").await;
+    battle.b.client.event("reconnectTest").await;
+    battle.attack_once(prompt).await;
+    battle.b.assert_state_in_sync().await;
     assert!(replica_count(0)().await > 0.5, "the coordinator keeps its replica");
 }

@@ -12,7 +12,7 @@ use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::harness::battle::messages;
 use crate::harness::patch;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
 
 for_each_account_storage! {
     battle_is_reported_from_match_to_end
@@ -95,8 +95,8 @@ fn assert_complete_report(report: &Value) {
 
 async fn battle_is_reported_from_match_to_end(store: AccountStorage) {
     let server = store.start().await;
-    let duel = Duel::paired(&server).await;
-    let (a, b) = (&duel.a.id, &duel.b.id);
+    let battle = TestBattle::paired(&server).await;
+    let (a, b) = (&battle.a.id, &battle.b.id);
     let open = only_report(&server, a).await;
     assert_eq!((&open["opponent_id"], &open["is_winner"]), (&json!(b), &Value::Null));
     assert_eq!((&open["ended_at"], &open["battle_result"]), (&Value::Null, &json!("abandoned")));
@@ -104,15 +104,15 @@ async fn battle_is_reported_from_match_to_end(store: AccountStorage) {
     let row = get(&server, &format!("/battles/{id}")).await;
     assert_eq!((&row["battle_messages"], &row["final_state"]), (&json!([]), &json!({})));
     assert_eq!((&row["end_reason"], &row["winner_id"]), (&json!("disconnect"), &Value::Null));
-    assert_eq!(row["metadata"], json!({"battleId": duel.room}));
+    assert_eq!(row["metadata"], json!({"battleId": battle.room}));
     assert_eq!(stats(&server, a).await, Value::Null);
     assert_eq!(get(&server, "/statistics").await["total_battles"], 0, "the battle has not ended");
 
-    duel.ready().await;
-    duel.attack_once(-1).await;
-    surrender(&duel.a, &duel.b).await;
+    battle.ready().await;
+    battle.attack_once(-1).await;
+    surrender(&battle.a, &battle.b).await;
     let report = get(&server, &format!("/battles/{id}")).await;
-    let received = messages(&duel.b.client);
+    let received = messages(&battle.b.client);
     let reported: Vec<_> = report["battle_messages"].as_array().expect("a list").clone();
     assert_eq!(reported.len(), received.len(), "as many messages as the players received");
     for (reported, message) in reported.iter().zip(&received) {
@@ -152,10 +152,10 @@ async fn battle_is_reported_from_match_to_end(store: AccountStorage) {
 async fn battle_without_messages_is_reported(store: AccountStorage) {
     let server = store.configure(Server::with("DISCONNECT_GRACE_PERIOD_TTL", "0")).start().await;
     // Neither player is ready, and one disconnects.
-    let duel = Duel::paired(&server).await;
-    let (a, b) = (duel.a.id.clone(), duel.b.id.clone());
-    drop(duel.a);
-    duel.b.client.event("roomClosed").await;
+    let battle = TestBattle::paired(&server).await;
+    let (a, b) = (battle.a.id.clone(), battle.b.id.clone());
+    drop(battle.a);
+    battle.b.client.event("roomClosed").await;
     let ended = || async { only_report(&server, &b).await };
     let seen = eventually("a closed report", ended, |seen| !seen["ended_at"].is_null()).await;
     assert_eq!(seen["opponent_id"], json!(a));
@@ -166,8 +166,8 @@ async fn battle_without_messages_is_reported(store: AccountStorage) {
 async fn reports_can_be_disabled(store: AccountStorage) {
     let options = Options::default().arg("--enable-battle-reports=false");
     let server = store.configure(options).start().await;
-    let duel = Duel::started(&server).await;
-    surrender(&duel.a, &duel.b).await;
+    let battle = TestBattle::started(&server).await;
+    surrender(&battle.a, &battle.b).await;
     for path in ["/api/v1/battles", "/api/v1/statistics"] {
         let response = Http::get(&server, path).send().await;
         assert_eq!(response.status, 404);

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::harness::battle::{Message, messages};
 use crate::harness::visibility::{assert_no_hidden_data_leaked, assert_same_messages};
-use crate::harness::{Duel, Http, Server, TestPlayer, connected_guest};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, connected_guest};
 
 #[tokio::test]
 async fn players_and_their_names_survive_kill_9() {
@@ -61,131 +61,131 @@ async fn ticket_survives_kill_9_and_waits_for_its_session() {
 #[tokio::test]
 async fn room_waiting_for_ready_survives_kill_9() {
     let mut server = Server::start().await;
-    let mut duel = Duel::paired(&server).await;
-    duel.a.client.ok("ready", &[]).await;
-    let before = duel.b.state().await;
+    let mut battle = TestBattle::paired(&server).await;
+    battle.a.client.ok("ready", &[]).await;
+    let before = battle.b.state().await;
     server.kill9();
     server.restart().await;
-    duel.a.reconnect(&server).await;
-    duel.b.reconnect(&server).await;
-    assert_eq!(duel.b.state().await, before);
-    duel.b.client.ok("ready", &[]).await;
-    assert_eq!(duel.a.message("BATTLE_START").await.sequence, 0, "A's ready survived");
-    duel.b.message("TURN_ACTION").await;
-    duel.attack_once(1).await;
+    battle.a.reconnect(&server).await;
+    battle.b.reconnect(&server).await;
+    assert_eq!(battle.b.state().await, before);
+    battle.b.client.ok("ready", &[]).await;
+    assert_eq!(battle.a.message("BATTLE_START").await.sequence, 0, "A's ready survived");
+    battle.b.message("TURN_ACTION").await;
+    battle.attack_once(1).await;
 }
 
 #[tokio::test]
 async fn running_battle_survives_repeated_kill_9_and_finishes() {
     let mut server = Server::start().await;
-    let mut duel = Duel::started(&server).await;
-    let mut last = duel.attack_once(-1).await;
-    let mut received: [Vec<Message>; 2] = [messages(&duel.a.client), messages(&duel.b.client)];
+    let mut battle = TestBattle::started(&server).await;
+    let mut last = battle.attack_once(-1).await;
+    let mut received: [Vec<Message>; 2] = [messages(&battle.a.client), messages(&battle.b.client)];
     for round in 0..3 {
         // An acknowledged choice is committed, so it need not be repeated after the crash.
-        duel.a.attack().await;
-        let before = [duel.a.state().await, duel.b.state().await];
+        battle.a.attack().await;
+        let before = [battle.a.state().await, battle.b.state().await];
         server.kill9();
         server.restart().await;
-        duel.a.reconnect(&server).await;
-        duel.b.reconnect(&server).await;
-        let after = [duel.a.client.resume().await, duel.b.client.resume().await];
+        battle.a.reconnect(&server).await;
+        battle.b.reconnect(&server).await;
+        let after = [battle.a.client.resume().await, battle.b.client.resume().await];
         assert_eq!(before, after, "round {round}");
 
-        duel.b.attack().await;
-        let turn_end = duel.a.message_after(last, "TURN_END").await;
-        let first = messages(&duel.a.client)[0].sequence;
+        battle.b.attack().await;
+        let turn_end = battle.a.message_after(last, "TURN_END").await;
+        let first = messages(&battle.a.client)[0].sequence;
         assert_eq!(first, last + 1, "sequence numbers continue where they stopped");
-        last = duel.a.wait_for_prompt(turn_end.sequence).await;
-        duel.b.wait_for_prompt(turn_end.sequence).await;
-        duel.a.assert_state_in_sync().await;
-        duel.b.assert_state_in_sync().await;
+        last = battle.a.wait_for_prompt(turn_end.sequence).await;
+        battle.b.wait_for_prompt(turn_end.sequence).await;
+        battle.a.assert_state_in_sync().await;
+        battle.b.assert_state_in_sync().await;
         if round < 2 {
-            received[0].extend(messages(&duel.a.client));
-            received[1].extend(messages(&duel.b.client));
+            received[0].extend(messages(&battle.a.client));
+            received[1].extend(messages(&battle.b.client));
         }
     }
-    let (end, _) = duel.play(9, last, true).await;
+    let (end, _) = battle.play(9, last, true).await;
     assert_eq!(end.data["reason"], "all_pet_fainted");
-    received[0].extend(messages(&duel.a.client));
-    received[1].extend(messages(&duel.b.client));
+    received[0].extend(messages(&battle.a.client));
+    received[1].extend(messages(&battle.b.client));
     assert_same_messages(&received[0], &received[1]);
-    assert_no_hidden_data_leaked(&duel.a.id, &duel.b.id, &received[0]);
-    assert_no_hidden_data_leaked(&duel.b.id, &duel.a.id, &received[1]);
-    duel.a.client.event("roomClosed").await;
+    assert_no_hidden_data_leaked(&battle.a.id, &battle.b.id, &received[0]);
+    assert_no_hidden_data_leaked(&battle.b.id, &battle.a.id, &received[1]);
+    battle.a.client.event("roomClosed").await;
 }
 
 #[tokio::test]
 async fn downtime_does_not_count_against_the_clock() {
     let mut server = Server::with("TURN_TIME_LIMIT", "10").start().await;
-    let mut duel = Duel::started(&server).await;
-    let left = async |fighter: &TestPlayer| {
+    let mut battle = TestBattle::started(&server).await;
+    let left = async |player: &TestPlayer| {
         let timer =
-            fighter.client.ok("getPlayerTimerState", &[json!({"playerId": fighter.id})]).await;
+            player.client.ok("getPlayerTimerState", &[json!({"playerId": player.id})]).await;
         (
             timer["remainingTurnTime"].as_f64().unwrap(),
             timer["remainingTotalTime"].as_f64().unwrap(),
         )
     };
-    let before = left(&duel.a).await;
+    let before = left(&battle.a).await;
     server.kill9();
     // Stay down for longer than the tolerance below.
     tokio::time::sleep(Duration::from_secs(3)).await;
     server.restart().await;
-    duel.a.reconnect(&server).await;
-    let after = left(&duel.a).await;
+    battle.a.reconnect(&server).await;
+    let after = left(&battle.a).await;
     // The Raft log only has the time of its last entry, so the time between that and the crash is refunded.
     assert!(
         after.0 <= 10.0 && after.1 <= 1500.0,
         "no clock exceeds its limit: {before:?} {after:?}"
     );
     assert!(before.1 - after.1 < 3.0, "an outage costs no player time: {before:?} {after:?}");
-    duel.b.reconnect(&server).await;
+    battle.b.reconnect(&server).await;
 }
 
 #[tokio::test]
 async fn ended_battle_stays_ended_after_kill_9() {
     let mut server = Server::start().await;
-    let mut duel = Duel::started(&server).await;
-    duel.a.submit(&duel.a.surrender()).await;
-    let end = duel.a.message("BATTLE_END").await;
-    duel.a.client.event("roomClosed").await;
+    let mut battle = TestBattle::started(&server).await;
+    battle.a.submit(&battle.a.surrender()).await;
+    let end = battle.a.message("BATTLE_END").await;
+    battle.a.client.event("roomClosed").await;
     server.kill9();
     server.restart().await;
-    for fighter in [&mut duel.a, &mut duel.b] {
-        fighter.reconnect(&server).await;
+    for player in [&mut battle.a, &mut battle.b] {
+        player.reconnect(&server).await;
         // The server cannot know whether the end was delivered before the crash, so it repeats it.
-        assert_eq!(*fighter.client.event("roomClosed").await.arg(), json!({"roomId": duel.room}));
-        let repeated = fighter.client.event("battleEvent").await;
+        assert_eq!(*player.client.event("roomClosed").await.arg(), json!({"roomId": battle.room}));
+        let repeated = player.client.event("battleEvent").await;
         assert_eq!(repeated.arg()["sequenceId"], end.sequence);
         assert_eq!(repeated.arg()["data"], end.data);
-        assert_eq!(fighter.state().await["status"], "Ended");
+        assert_eq!(player.state().await["status"], "Ended");
     }
-    let next = Duel::pair(duel.a, duel.b).await;
-    assert_ne!(next.room, duel.room, "a room id is never reused");
+    let next = TestBattle::pair(battle.a, battle.b).await;
+    assert_ne!(next.room, battle.room, "a room id is never reused");
 }
 
 #[tokio::test]
 async fn sigterm_disconnects_clients_exits_0_and_restart_resumes() {
     let mut server = Server::start().await;
-    let mut duel = Duel::started(&server).await;
-    duel.a.attack().await;
-    let before = duel.b.state().await;
+    let mut battle = TestBattle::started(&server).await;
+    battle.a.attack().await;
+    let before = battle.b.state().await;
     let status = server.terminate().await;
     assert_eq!(status.code(), Some(0), "{status:?}");
-    duel.a.client.closed_within(Duration::from_secs(5)).await;
+    battle.a.client.closed_within(Duration::from_secs(5)).await;
     server.restart().await;
-    duel.a.reconnect(&server).await;
-    duel.b.reconnect(&server).await;
-    assert_eq!(duel.b.client.resume().await, before);
-    duel.b.attack().await;
-    duel.b.message("TURN_END").await;
+    battle.a.reconnect(&server).await;
+    battle.b.reconnect(&server).await;
+    assert_eq!(battle.b.client.resume().await, before);
+    battle.b.attack().await;
+    battle.b.message("TURN_END").await;
 }
 
 #[tokio::test]
 async fn battle_survives_stop_and_crash_even_without_a_grace_period() {
     let mut server = Server::with("DISCONNECT_GRACE_PERIOD_TTL", "0").start().await;
-    let mut duel = Duel::started(&server).await;
+    let mut battle = TestBattle::started(&server).await;
     for crash in [false, true] {
         if crash {
             server.kill9();
@@ -193,10 +193,10 @@ async fn battle_survives_stop_and_crash_even_without_a_grace_period() {
             server.terminate().await;
         }
         server.restart().await;
-        duel.a.reconnect(&server).await;
-        duel.b.reconnect(&server).await;
-        assert_eq!(duel.a.client.resume().await["status"], "On", "crash: {crash}");
-        duel.b.client.resume().await;
+        battle.a.reconnect(&server).await;
+        battle.b.reconnect(&server).await;
+        assert_eq!(battle.a.client.resume().await["status"], "On", "crash: {crash}");
+        battle.b.client.resume().await;
     }
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
 }

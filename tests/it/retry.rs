@@ -4,38 +4,38 @@
 use serde_json::json;
 
 use crate::harness::battle::messages;
-use crate::harness::{Duel, Http, Server, TestPlayer, connected_guest};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, connected_guest};
 
 #[tokio::test]
 async fn retried_join_is_applied_once() {
     let server = Server::start().await;
-    let fighter = TestPlayer::new(&server, 0).await;
-    let join = [fighter.team.clone(), json!({"requestId": "join-1"})];
-    assert_eq!(fighter.client.ok("joinMatchmaking", &join).await, json!({"status": "QUEUED"}));
-    fighter.client.ok("cancelMatchmaking", &[]).await;
+    let player = TestPlayer::new(&server, 0).await;
+    let join = [player.team.clone(), json!({"requestId": "join-1"})];
+    assert_eq!(player.client.ok("joinMatchmaking", &join).await, json!({"status": "QUEUED"}));
+    player.client.ok("cancelMatchmaking", &[]).await;
     assert_eq!(
-        fighter.client.ok("joinMatchmaking", &join).await,
+        player.client.ok("joinMatchmaking", &join).await,
         json!({"status": "QUEUED"}),
         "the original reply"
     );
     assert_eq!(
-        fighter.client.ok("getServerState", &[]).await["matchmakingQueue"],
+        player.client.ok("getServerState", &[]).await["matchmakingQueue"],
         0,
         "the retry had no effect"
     );
-    let again = [fighter.team.clone(), json!({"requestId": "join-2"})];
-    fighter.client.ok("joinMatchmaking", &again).await;
-    assert_eq!(fighter.client.ok("getServerState", &[]).await["matchmakingQueue"], 1);
+    let again = [player.team.clone(), json!({"requestId": "join-2"})];
+    player.client.ok("joinMatchmaking", &again).await;
+    assert_eq!(player.client.ok("getServerState", &[]).await["matchmakingQueue"], 1);
 }
 
 #[tokio::test]
 async fn request_ids_are_scoped_per_player() {
     let server = Server::start().await;
     let (a, b) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
-    for fighter in [&a, &b] {
-        fighter
+    for player in [&a, &b] {
+        player
             .client
-            .ok("joinMatchmaking", &[fighter.team.clone(), json!({"requestId": "the-same"})])
+            .ok("joinMatchmaking", &[player.team.clone(), json!({"requestId": "the-same"})])
             .await;
     }
     assert_eq!(a.matched().await, b.matched().await);
@@ -44,51 +44,53 @@ async fn request_ids_are_scoped_per_player() {
 #[tokio::test]
 async fn retried_choice_gets_original_reply_and_skips_the_next_turn() {
     let server = Server::start().await;
-    let duel = Duel::started(&server).await;
-    let choice = duel.a.available_of("use-skill").await;
+    let battle = TestBattle::started(&server).await;
+    let choice = battle.a.available_of("use-skill").await;
     let submit = [choice, json!({"requestId": "turn-1"})];
     let accepted = json!({"status": "ACTION_ACCEPTED"});
-    assert_eq!(duel.a.client.ok("submitPlayerSelection", &submit).await, accepted);
-    assert_eq!(duel.a.client.ok("submitPlayerSelection", &submit).await, accepted);
-    duel.b.attack().await;
-    let turn_end = duel.a.message("TURN_END").await;
-    duel.a.wait_for_prompt(turn_end.sequence).await;
+    assert_eq!(battle.a.client.ok("submitPlayerSelection", &submit).await, accepted);
+    assert_eq!(battle.a.client.ok("submitPlayerSelection", &submit).await, accepted);
+    battle.b.attack().await;
+    let turn_end = battle.a.message("TURN_END").await;
+    battle.a.wait_for_prompt(turn_end.sequence).await;
     assert_eq!(
-        duel.a.client.ok("submitPlayerSelection", &submit).await,
+        battle.a.client.ok("submitPlayerSelection", &submit).await,
         accepted,
         "also after the turn has ended"
     );
-    let timer = duel.a.client.ok("getPlayerTimerState", &[json!({"playerId": duel.a.id})]).await;
+    let timer =
+        battle.a.client.ok("getPlayerTimerState", &[json!({"playerId": battle.a.id})]).await;
     assert_eq!(timer["state"], "running", "no choice was made for this turn");
-    assert!(messages(&duel.a.client).iter().filter(|m| m.kind == "TURN_START").count() == 1);
+    assert!(messages(&battle.a.client).iter().filter(|m| m.kind == "TURN_START").count() == 1);
 }
 
 #[tokio::test]
 async fn retried_request_gets_the_original_reply_after_a_crash() {
     let mut server = Server::start().await;
-    let mut duel = Duel::started(&server).await;
-    let submit = [duel.a.available_of("use-skill").await, json!({"requestId": "before-the-crash"})];
-    let accepted = duel.a.client.ok("submitPlayerSelection", &submit).await;
+    let mut battle = TestBattle::started(&server).await;
+    let submit =
+        [battle.a.available_of("use-skill").await, json!({"requestId": "before-the-crash"})];
+    let accepted = battle.a.client.ok("submitPlayerSelection", &submit).await;
     server.kill9();
     server.restart().await;
-    duel.a.reconnect(&server).await;
-    duel.b.reconnect(&server).await;
-    assert_eq!(duel.a.client.ok("submitPlayerSelection", &submit).await, accepted);
-    duel.b.client.resume().await;
-    duel.b.attack().await;
-    duel.b.message("TURN_END").await;
+    battle.a.reconnect(&server).await;
+    battle.b.reconnect(&server).await;
+    assert_eq!(battle.a.client.ok("submitPlayerSelection", &submit).await, accepted);
+    battle.b.client.resume().await;
+    battle.b.attack().await;
+    battle.b.message("TURN_END").await;
 }
 
 #[tokio::test]
 async fn invalid_request_id_is_rejected_without_effect() {
     let server = Server::start().await;
-    let fighter = TestPlayer::new(&server, 0).await;
+    let player = TestPlayer::new(&server, 0).await;
     for bad in [json!(""), json!("a b"), json!("x".repeat(65)), json!(5), json!(null), json!("é")]
     {
-        let join = [fighter.team.clone(), json!({"requestId": bad})];
-        fighter.client.rejected("joinMatchmaking", &join).await;
+        let join = [player.team.clone(), json!({"requestId": bad})];
+        player.client.rejected("joinMatchmaking", &join).await;
     }
-    assert_eq!(fighter.client.ok("getServerState", &[]).await["matchmakingQueue"], 0);
+    assert_eq!(player.client.ok("getServerState", &[]).await["matchmakingQueue"], 0);
 }
 
 #[tokio::test]

@@ -2,19 +2,19 @@
 
 use serde_json::json;
 
-use crate::harness::{ClientBuilder, Duel, Server, TestPlayer, guest, team};
+use crate::harness::{ClientBuilder, Server, TestBattle, TestPlayer, guest, team};
 
 #[tokio::test]
 async fn second_login_does_not_disturb_the_first() {
     let server = Server::start().await;
-    let duel = Duel::started(&server).await;
-    let second = ClientBuilder::player(&server, &duel.a.id).open().await;
+    let battle = TestBattle::started(&server).await;
+    let second = ClientBuilder::player(&server, &battle.a.id).open().await;
     second.settle().await;
-    let next = duel.attack_once(-1).await;
+    let next = battle.attack_once(-1).await;
     second.leave().await;
-    duel.attack_once(next).await;
-    assert!(!duel.a.client.is_closed());
-    assert_eq!(duel.a.state().await["status"], "On");
+    battle.attack_once(next).await;
+    assert!(!battle.a.client.is_closed());
+    assert_eq!(battle.a.state().await["status"], "On");
 }
 
 #[tokio::test]
@@ -27,8 +27,8 @@ async fn one_player_can_play_two_battles_in_two_sessions() {
         id: id.clone(),
         session: session.to_owned(),
     };
-    let first = Duel::pair(tab("one", 0).await, TestPlayer::new(&server, 1).await).await;
-    let second = Duel::pair(tab("two", 2).await, TestPlayer::new(&server, 1).await).await;
+    let first = TestBattle::pair(tab("one", 0).await, TestPlayer::new(&server, 1).await).await;
+    let second = TestBattle::pair(tab("two", 2).await, TestPlayer::new(&server, 1).await).await;
     first.ready().await;
     second.ready().await;
     first.attack_once(-1).await;
@@ -46,48 +46,49 @@ async fn one_player_can_play_two_battles_in_two_sessions() {
 #[tokio::test]
 async fn newer_socket_takes_over_and_closing_the_older_is_harmless() {
     let server = Server::start().await;
-    let mut duel = Duel::started(&server).await;
-    let newer = ClientBuilder::player(&server, &duel.a.id).session(&duel.a.session).open().await;
+    let mut battle = TestBattle::started(&server).await;
+    let newer =
+        ClientBuilder::player(&server, &battle.a.id).session(&battle.a.session).open().await;
     let state = newer.resume().await;
     assert_eq!(state["status"], "On", "the newer socket is in the battle");
-    let older = std::mem::replace(&mut duel.a.client, newer);
+    let older = std::mem::replace(&mut battle.a.client, newer);
     assert!(!older.is_closed(), "the older socket stays open");
     older.settle().await;
     let received = older.events("battleEvent").len();
 
-    let next = duel.attack_once(-1).await;
+    let next = battle.attack_once(-1).await;
     older.settle().await;
     assert_eq!(older.events("battleEvent").len(), received, "messages go to the newer socket");
     older.leave().await;
-    let after = duel.attack_once(next).await;
-    duel.a.assert_state_in_sync().await;
-    duel.b.assert_state_in_sync().await;
-    assert!(after > next && duel.b.client.events("roomClosed").is_empty());
+    let after = battle.attack_once(next).await;
+    battle.a.assert_state_in_sync().await;
+    battle.b.assert_state_in_sync().await;
+    assert!(after > next && battle.b.client.events("roomClosed").is_empty());
 }
 
 #[tokio::test]
 async fn closing_an_older_socket_keeps_the_session_queued() {
     let server = Server::start().await;
-    let mut fighter = TestPlayer::new(&server, 0).await;
-    fighter.join().await;
-    let newer = ClientBuilder::player(&server, &fighter.id).session(&fighter.session).open().await;
-    std::mem::replace(&mut fighter.client, newer).leave().await;
+    let mut player = TestPlayer::new(&server, 0).await;
+    player.join().await;
+    let newer = ClientBuilder::player(&server, &player.id).session(&player.session).open().await;
+    std::mem::replace(&mut player.client, newer).leave().await;
     let other = TestPlayer::new(&server, 1).await;
     other.join().await;
     let room = other.matched().await;
-    assert_eq!(fighter.matched().await, room);
+    assert_eq!(player.matched().await, room);
 }
 
 #[tokio::test]
 async fn older_socket_can_queue_and_the_newer_receives_the_match() {
     let server = Server::start().await;
-    let mut fighter = TestPlayer::new(&server, 0).await;
-    let newer = ClientBuilder::player(&server, &fighter.id).session(&fighter.session).open().await;
+    let mut player = TestPlayer::new(&server, 0).await;
+    let newer = ClientBuilder::player(&server, &player.id).session(&player.session).open().await;
     newer.settle().await;
-    fighter.join().await;
+    player.join().await;
     let other = TestPlayer::new(&server, 1).await;
     other.join().await;
-    let older = std::mem::replace(&mut fighter.client, newer);
-    assert_eq!(fighter.matched().await, other.matched().await);
+    let older = std::mem::replace(&mut player.client, newer);
+    assert_eq!(player.matched().await, other.matched().await);
     assert!(older.events("matchSuccess").is_empty());
 }

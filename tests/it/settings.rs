@@ -161,8 +161,8 @@ async fn flag_overrides_environment_which_overrides_file() {
         "https://flag.example"
     );
     assert_eq!(origin("https://env.example").await.header("access-control-allow-origin"), "");
-    let duel = crate::harness::Duel::paired(&server).await;
-    let config = duel.a.client.ok("getTimerConfig", &[]).await;
+    let battle = crate::harness::TestBattle::paired(&server).await;
+    let config = battle.a.client.ok("getTimerConfig", &[]).await;
     assert_eq!((&config["turnTimeLimit"], &config["totalTimeLimit"]), (&7.into(), &800.into()));
 }
 
@@ -221,8 +221,8 @@ async fn platform_style_environment_starts_and_logs_ignored_values() {
         assert!(server.has_logged(expected), "{expected}: {}", server.log().tail());
     }
     assert!(!server.has_logged("tell nobody"), "a secret is never logged");
-    let duel = crate::harness::Duel::paired(&server).await;
-    assert_eq!(duel.a.client.ok("getTimerConfig", &[]).await["turnTimeLimit"], 45);
+    let battle = crate::harness::TestBattle::paired(&server).await;
+    assert_eq!(battle.a.client.ok("getTimerConfig", &[]).await["turnTimeLimit"], 45);
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Client, ClientBuilder, Duel, Server, TestPlayer, eventually};
+use crate::harness::{Client, ClientBuilder, Server, TestBattle, TestPlayer, eventually};
 
 /// Waits until the feature level is raised. Before that, the Raft log only tracks a session's newest socket.
 async fn wait_until_upgraded(cluster: &TestCluster) {
@@ -43,7 +43,7 @@ async fn close_tabs_in_order(server: &Server, [first, second]: [usize; 2]) {
     a.join().await;
     let (two, three) = (duplicate(&a, server).await, duplicate(&a, server).await);
     let mut tabs = [Some(std::mem::replace(&mut a.client, three)), Some(two), None];
-    // The newest tab (index 2) is the fighter's client, which receives the events.
+    // The newest tab (index 2) is the player's client, which receives the events.
     if first == 2 {
         let next = tabs[1].take().expect("the second tab");
         std::mem::replace(&mut a.client, next).leave().await;
@@ -54,22 +54,22 @@ async fn close_tabs_in_order(server: &Server, [first, second]: [usize; 2]) {
     b.join().await;
     let room = b.matched().await;
     assert_eq!(a.matched().await, room, "the newest open tab receives the match");
-    let mut duel = Duel { a, b, room };
-    duel.ready().await;
-    let prompt = duel.attack_once(-1).await;
+    let mut battle = TestBattle { a, b, room };
+    battle.ready().await;
+    let prompt = battle.attack_once(-1).await;
     let newest = if first == 2 { 1 } else { 2 };
     let mut older = tabs.into_iter().flatten();
     let last = older.next().expect("one of the older tabs is open");
     if second == newest {
-        std::mem::replace(&mut duel.a.client, last).leave().await;
-        wait_until_current(&duel.a.client, &duel.a.id).await;
-        duel.a.client.resume().await;
+        std::mem::replace(&mut battle.a.client, last).leave().await;
+        wait_until_current(&battle.a.client, &battle.a.id).await;
+        battle.a.client.resume().await;
     } else {
         last.leave().await;
     }
-    duel.attack_once(prompt).await;
-    duel.a.assert_state_in_sync().await;
-    assert_noticed_nothing(&duel.b);
+    battle.attack_once(prompt).await;
+    battle.a.assert_state_in_sync().await;
+    assert_noticed_nothing(&battle.b);
 }
 
 #[tokio::test]
@@ -92,7 +92,7 @@ async fn tabs_on_one_node_keep_ticket_and_battle_before_the_upgrade() {
 #[tokio::test]
 async fn closing_the_last_tab_disconnects_the_player() {
     let server = Server::with(NO_GRACE.0, NO_GRACE.1).start().await;
-    let Duel { a, b, .. } = Duel::started(&server).await;
+    let TestBattle { a, b, .. } = TestBattle::started(&server).await;
     let newer = duplicate(&a, &server).await;
     newer.leave().await;
     assert_noticed_nothing(&b);
@@ -104,22 +104,22 @@ async fn closing_the_last_tab_disconnects_the_player() {
 #[tokio::test]
 async fn older_tab_takes_over_when_the_newer_misses_its_heartbeat() {
     let server = Server::with(NO_GRACE.0, NO_GRACE.1).start().await;
-    let duel = Duel::started(&server).await;
-    let dead = duplicate(&duel.a, &server).await;
+    let battle = TestBattle::started(&server).await;
+    let dead = duplicate(&battle.a, &server).await;
     dead.go_silent();
-    let prompt = duel.b.wait_for_prompt(-1).await;
-    wait_until_current(&duel.a.client, &duel.a.id).await;
+    let prompt = battle.b.wait_for_prompt(-1).await;
+    wait_until_current(&battle.a.client, &battle.a.id).await;
     assert!(dead.is_closed(), "it missed its heartbeat");
-    duel.a.client.resume().await;
-    duel.attack_once(prompt).await;
-    assert_noticed_nothing(&duel.b);
-    duel.a.assert_state_in_sync().await;
+    battle.a.client.resume().await;
+    battle.attack_once(prompt).await;
+    assert_noticed_nothing(&battle.b);
+    battle.a.assert_state_in_sync().await;
 }
 
 #[tokio::test]
 async fn dead_older_socket_does_not_keep_the_player_connected() {
     let server = Server::with(NO_GRACE.0, NO_GRACE.1).start().await;
-    let Duel { a, b, .. } = Duel::started(&server).await;
+    let TestBattle { a, b, .. } = TestBattle::started(&server).await;
     a.client.go_silent();
     duplicate(&a, &server).await.leave().await;
     let end = b.message("BATTLE_END").await;
@@ -145,13 +145,13 @@ async fn lose_node_of_newer_tabs(loss: NodeLoss) {
     let [surviving, lost] = [leader, (leader + 1) % 3];
     let a = TestPlayer::new(&cluster.nodes[surviving], 0).await;
     let b = TestPlayer::new(&cluster.nodes[surviving], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let prompt = duel.attack_once(-1).await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let prompt = battle.attack_once(-1).await;
     let queued = TestPlayer::new(&cluster.nodes[surviving], 2).await;
     queued.join().await;
     let newer = [
-        duplicate(&duel.a, &cluster.nodes[lost]).await,
+        duplicate(&battle.a, &cluster.nodes[lost]).await,
         duplicate(&queued, &cluster.nodes[lost]).await,
     ];
     match loss {
@@ -159,11 +159,11 @@ async fn lose_node_of_newer_tabs(loss: NodeLoss) {
         NodeLoss::Stopped => assert!(cluster.nodes[lost].terminate().await.success()),
         NodeLoss::Partitioned => links.isolate(lost),
     }
-    wait_until_current(&duel.a.client, &duel.a.id).await;
-    duel.a.client.resume().await;
-    duel.attack_once(prompt).await;
-    duel.a.assert_state_in_sync().await;
-    assert_noticed_nothing(&duel.b);
+    wait_until_current(&battle.a.client, &battle.a.id).await;
+    battle.a.client.resume().await;
+    battle.attack_once(prompt).await;
+    battle.a.assert_state_in_sync().await;
+    assert_noticed_nothing(&battle.b);
     let other = TestPlayer::new(&cluster.nodes[surviving], 3).await;
     other.join().await;
     assert_eq!(queued.matched().await, other.matched().await);
@@ -191,18 +191,18 @@ async fn older_tab_continues_when_a_newer_tab_on_another_node_closes() {
     wait_until_upgraded(&cluster).await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let prompt = duel.attack_once(-1).await;
-    duplicate(&duel.a, &cluster.nodes[2]).await.leave().await;
-    wait_until_current(&duel.a.client, &duel.a.id).await;
-    duel.a.client.resume().await;
-    duel.attack_once(prompt).await;
-    assert_noticed_nothing(&duel.b);
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let prompt = battle.attack_once(-1).await;
+    duplicate(&battle.a, &cluster.nodes[2]).await.leave().await;
+    wait_until_current(&battle.a.client, &battle.a.id).await;
+    battle.a.client.resume().await;
+    battle.attack_once(prompt).await;
+    assert_noticed_nothing(&battle.b);
     // The reverse case: the older tab closes while a newer one is open.
-    let newer = duplicate(&duel.a, &cluster.nodes[2]).await;
-    std::mem::replace(&mut duel.a.client, newer).leave().await;
-    let prompt = duel.a.client.resume().await["sequenceId"].as_i64().expect("a number");
-    duel.attack_once(prompt).await;
-    assert_noticed_nothing(&duel.b);
+    let newer = duplicate(&battle.a, &cluster.nodes[2]).await;
+    std::mem::replace(&mut battle.a.client, newer).leave().await;
+    let prompt = battle.a.client.resume().await["sequenceId"].as_i64().expect("a number");
+    battle.attack_once(prompt).await;
+    assert_noticed_nothing(&battle.b);
 }

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::{Duel, Server, TestPlayer, eventually};
+use crate::harness::{Server, TestBattle, TestPlayer, eventually};
 
 /// A mock OTLP collector and the spans that it has received.
 #[derive(Clone, Default)]
@@ -93,10 +93,10 @@ async fn choice_is_one_trace_across_both_players_nodes() {
     .await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    duel.a.wait_for_prompt(-1).await;
-    duel.a.attack().await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    battle.a.wait_for_prompt(-1).await;
+    battle.a.attack().await;
     let spans = collector.trace("submitPlayerSelection", 2).await;
     let [root] = named(&spans, "submitPlayerSelection").collect::<Vec<_>>()[..] else {
         panic!("expected exactly one root span: {spans:#?}");
@@ -118,8 +118,8 @@ async fn choice_is_one_trace_across_both_players_nodes() {
 #[tokio::test]
 async fn unreachable_collector_does_not_affect_players() {
     let server = Server::with("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:1").start().await;
-    let duel = Duel::started(&server).await;
-    duel.a.submit(&duel.a.surrender()).await;
-    duel.b.client.event("roomClosed").await;
+    let battle = TestBattle::started(&server).await;
+    battle.a.submit(&battle.a.surrender()).await;
+    battle.b.client.event("roomClosed").await;
     server.wait_for_log("trace export failed; dropping spans").await;
 }

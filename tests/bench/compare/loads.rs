@@ -164,8 +164,8 @@ async fn fight(
         ([side.address(at), side.address(at + 1)], [(first, None), (second, None)]);
     // The lost connection has already been counted.
     let Ok(mut duo) = PlayerPair::connect(nodes, &players, book).await else { return };
-    let manner = BattlePacing { think_ms: (TURN_MS, TURN_MS), turns_max: u32::MAX };
-    let fighting = async { while duo.fight(queue, manner, &mut rng).await.is_ok() {} };
+    let style = BattlePacing { think_ms: (TURN_MS, TURN_MS), turns_max: u32::MAX };
+    let fighting = async { while duo.fight(queue, style, &mut rng).await.is_ok() {} };
     let ended = async {
         while !stop.load(Ordering::Relaxed) {
             sleep(Duration::from_millis(100)).await;

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use super::{timer, turn_left};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Server, TestPlayer, eventually};
+use crate::harness::{Server, TestBattle, TestPlayer, eventually};
 
 /// Length of the pause, which exceeds the turn limit and the grace period.
 const PAUSE_DURATION: Duration = Duration::from_secs(8);
@@ -19,22 +19,22 @@ fn short_limits(options: Options) -> Options {
     options.env("TURN_TIME_LIMIT", LIMIT).env("DISCONNECT_GRACE_PERIOD_TTL", LIMIT)
 }
 
-async fn assert_pause_costs_no_time(nodes: &[Server], duel: &Duel) {
-    let before = turn_left(&timer(&duel.a).await);
+async fn assert_pause_costs_no_time(nodes: &[Server], battle: &TestBattle) {
+    let before = turn_left(&timer(&battle.a).await);
     nodes.iter().for_each(Server::pause);
     // Sleep, because the passing of time is what is being tested.
     sleep(PAUSE_DURATION).await;
     nodes.iter().for_each(Server::unpause);
-    let after = turn_left(&timer(&duel.a).await);
+    let after = turn_left(&timer(&battle.a).await);
     assert!((-0.1..SLACK).contains(&(before - after)), "from {before} to {after}");
-    eventually("a running clock", || timer(&duel.a), |now| turn_left(now) < after - 0.3).await;
+    eventually("a running clock", || timer(&battle.a), |now| turn_left(now) < after - 0.3).await;
 }
 
 #[tokio::test]
 async fn paused_single_node_costs_players_no_time() {
     let server = short_limits(Options::default()).start().await;
-    let duel = Duel::started(&server).await;
-    assert_pause_costs_no_time(std::slice::from_ref(&server), &duel).await;
+    let battle = TestBattle::started(&server).await;
+    assert_pause_costs_no_time(std::slice::from_ref(&server), &battle).await;
 }
 
 #[tokio::test]
@@ -42,9 +42,9 @@ async fn paused_cluster_costs_no_time_and_marks_no_node_dead() {
     let cluster = TestCluster::start_with(|_, options| short_limits(options)).await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    assert_pause_costs_no_time(&cluster.nodes, &duel).await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    assert_pause_costs_no_time(&cluster.nodes, &battle).await;
     let marked_dead =
         cluster.nodes.iter().any(|node| node.has_logged("marked an unresponsive node dead"));
     assert!(!marked_dead, "no node may be marked dead while all were paused");
@@ -56,14 +56,14 @@ async fn time_without_a_majority_costs_players_no_time() {
     let leader = cluster.leader(0).await;
     let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
     let b = TestPlayer::new(&cluster.nodes[leader], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let before = turn_left(&timer(&duel.a).await);
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let before = turn_left(&timer(&battle.a).await);
     let others = || (0..3).filter(|at| *at != leader).map(|at| &cluster.nodes[at]);
     others().for_each(Server::pause);
     sleep(PAUSE_DURATION).await;
     others().for_each(Server::unpause);
-    let after = || async { turn_left(&timer(&duel.a).await) };
+    let after = || async { turn_left(&timer(&battle.a).await) };
     let after = eventually("a response", after, |_| true).await;
     assert!((-0.1..SLACK).contains(&(before - after)), "from {before} to {after}");
 }

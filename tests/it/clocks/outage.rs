@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{timer, turn_left};
 use crate::harness::cluster::TestCluster;
-use crate::harness::{Duel, Server, TestPlayer, eventually};
+use crate::harness::{Server, TestBattle, TestPlayer, eventually};
 
 /// Length of the outage, which exceeds the timers that must not expire during it.
 const OUTAGE: Duration = Duration::from_secs(11);
@@ -19,27 +19,27 @@ fn total_left(timer: &Value) -> f64 {
 }
 
 /// Starts a battle between players on the two followers. Also returns the leader's index.
-async fn duel_on_followers(cluster: &TestCluster) -> (Duel, usize) {
+async fn battle_on_followers(cluster: &TestCluster) -> (TestBattle, usize) {
     let leader = cluster.leader(0).await;
     let a = TestPlayer::new(&cluster.nodes[(leader + 1) % 3], 0).await;
     let b = TestPlayer::new(&cluster.nodes[(leader + 2) % 3], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    (duel, leader)
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    (battle, leader)
 }
 
 #[tokio::test]
 async fn clocks_keep_correct_time_across_leader_failure() {
     let mut cluster = TestCluster::start().await;
-    let (duel, leader) = duel_on_followers(&cluster).await;
+    let (battle, leader) = battle_on_followers(&cluster).await;
     // The server reads a clock at some time between the request and its response.
     let requested = Instant::now();
-    let (before, answered) = (timer(&duel.a).await, Instant::now());
+    let (before, answered) = (timer(&battle.a).await, Instant::now());
     cluster.nodes[leader].kill9();
     // This input needs a new leader.
-    duel.b.attack().await;
+    battle.b.attack().await;
     let at_least = answered.elapsed().as_secs_f64();
-    let after = timer(&duel.a).await;
+    let after = timer(&battle.a).await;
     let at_most = requested.elapsed().as_secs_f64();
     let lost = turn_left(&before) - turn_left(&after);
     assert!(
@@ -48,24 +48,26 @@ async fn clocks_keep_correct_time_across_leader_failure() {
     );
     let lost_total = total_left(&before) - total_left(&after);
     assert!((lost - lost_total).abs() < 0.05, "both clocks run together: {lost} {lost_total}");
-    let theirs = timer(&duel.b).await;
+    let theirs = timer(&battle.b).await;
     assert_eq!(theirs["state"], "paused", "B has chosen");
 }
 
 #[tokio::test]
 async fn animation_pauses_clocks_across_leader_failure() {
     let mut cluster = TestCluster::start().await;
-    let (duel, leader) = duel_on_followers(&cluster).await;
-    let animation = json!({"source": "skill_x", "expectedDuration": 15_000, "ownerId": duel.a.id});
-    let id = duel.a.client.ok("startAnimation", &[animation]).await;
-    let before = timer(&duel.b).await;
+    let (battle, leader) = battle_on_followers(&cluster).await;
+    let animation =
+        json!({"source": "skill_x", "expectedDuration": 15_000, "ownerId": battle.a.id});
+    let id = battle.a.client.ok("startAnimation", &[animation]).await;
+    let before = timer(&battle.b).await;
     cluster.nodes[leader].kill9();
-    duel.b.attack().await;
-    let after = timer(&duel.a).await;
+    battle.b.attack().await;
+    let after = timer(&battle.a).await;
     assert!((turn_left(&after) - turn_left(&before)).abs() < 0.3, "{before} {after}");
-    duel.a.client.emit("endAnimation", &[json!({"animationId": id})]).await;
+    battle.a.client.emit("endAnimation", &[json!({"animationId": id})]).await;
     let paused_at = turn_left(&after);
-    eventually("a running clock", || timer(&duel.a), |now| turn_left(now) < paused_at - 0.3).await;
+    eventually("a running clock", || timer(&battle.a), |now| turn_left(now) < paused_at - 0.3)
+        .await;
 }
 
 #[tokio::test]
@@ -75,25 +77,25 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
         options.env("DISCONNECT_GRACE_PERIOD_TTL", "10")
     };
     let mut cluster = TestCluster::start_with(grace).await;
-    let (mut duel, _) = duel_on_followers(&cluster).await;
-    let running = Duel::pair(
+    let (mut battle, _) = battle_on_followers(&cluster).await;
+    let running = TestBattle::pair(
         TestPlayer::new(&cluster.nodes[0], 2).await,
         TestPlayer::new(&cluster.nodes[1], 3).await,
     );
     let mut running = running.await;
     running.ready().await;
-    let animation = json!({"source": "skill_x", "expectedDuration": 5_000, "ownerId": duel.a.id});
-    duel.a.client.ok("startAnimation", &[animation]).await;
+    let animation = json!({"source": "skill_x", "expectedDuration": 5_000, "ownerId": battle.a.id});
+    battle.a.client.ok("startAnimation", &[animation]).await;
     let since = Instant::now();
     // Startup and requests can take any time on a busy host.
     let allowed_loss = || -0.1..since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + SLACK;
-    let held = timer(&duel.b).await;
+    let held = timer(&battle.b).await;
     // Player A of the first battle is disconnected when the cluster stops.
     let node = &cluster.nodes[0];
     let elsewhere =
-        std::mem::replace(&mut duel.a.client, crate::harness::connected_guest(node).await.1);
+        std::mem::replace(&mut battle.a.client, crate::harness::connected_guest(node).await.1);
     elsewhere.disconnect();
-    duel.b.client.event("opponentDisconnected").await;
+    battle.b.client.event("opponentDisconnected").await;
     let before = timer(&running.a).await;
 
     cluster.nodes.iter_mut().for_each(Server::kill9);
@@ -113,11 +115,11 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
     )
     .await;
 
-    duel.b.reconnect(&cluster.nodes[1]).await;
-    duel.a.reconnect(&cluster.nodes[2]).await;
-    let state = duel.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
+    battle.b.reconnect(&cluster.nodes[1]).await;
+    battle.a.reconnect(&cluster.nodes[2]).await;
+    let state = battle.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
     assert_eq!(state["status"], "On", "A's grace period did not expire during the outage");
-    let now = timer(&duel.b).await;
+    let now = timer(&battle.b).await;
     let lost = turn_left(&held) - turn_left(&now);
     assert!(
         allowed_loss().contains(&lost),
@@ -125,7 +127,7 @@ async fn full_outage_does_not_consume_clocks_animations_or_grace() {
     );
     eventually(
         "the clock to resume",
-        || timer(&duel.b),
+        || timer(&battle.b),
         |now| turn_left(now) < turn_left(&held) - 0.3,
     )
     .await;

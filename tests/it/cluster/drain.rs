@@ -8,7 +8,7 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::light_player::PlayStyle;
 use crate::harness::process::Options;
 use crate::harness::roaming_players::RoamingPlayers;
-use crate::harness::{Client, Duel, Http, TestPlayer, connected_guest, eventually};
+use crate::harness::{Client, Http, TestBattle, TestPlayer, connected_guest, eventually};
 use crate::tokens::assert_connection_lost;
 
 const CLIENTS: usize = 24;
@@ -29,9 +29,9 @@ async fn stopping_node_drains_without_ending_any_battle() {
     let [second, third] = [(draining_node + 1) % 3, (draining_node + 2) % 3];
     let a = TestPlayer::new(&cluster.nodes[draining_node], 0).await;
     let b = TestPlayer::new(&cluster.nodes[second], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let prompt = duel.attack_once(-1).await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let prompt = battle.attack_once(-1).await;
     let clients: Vec<Client> =
         join_all((0..CLIENTS).map(|_| connected_guest(&cluster.nodes[draining_node])))
             .await
@@ -62,9 +62,9 @@ async fn stopping_node_drains_without_ending_any_battle() {
 
     let healthy = || async { cluster.stats(third).await["instances"]["healthy"].as_u64() };
     eventually("two healthy nodes", healthy, |healthy| *healthy == Some(2)).await;
-    duel.a.reconnect(&cluster.nodes[third]).await;
-    duel.a.client.resume().await;
-    duel.attack_once(prompt).await;
+    battle.a.reconnect(&cluster.nodes[third]).await;
+    battle.a.client.resume().await;
+    battle.attack_once(prompt).await;
     cluster.nodes[draining_node].restart().await;
     eventually(
         "three healthy nodes",
@@ -79,8 +79,8 @@ const BATTLES: usize = 8;
 #[tokio::test]
 async fn rolling_restart_costs_at_most_one_reconnect_per_node() {
     let mut cluster = TestCluster::start_with(|_, options| slow_drain(options)).await;
-    let manner = PlayStyle { think_ms: (20, 120), animate_one_in: 6, time_out_one_in: 0 };
-    let roamers = RoamingPlayers::start(&cluster.nodes, BATTLES, manner).await;
+    let style = PlayStyle { think_ms: (20, 120), animate_one_in: 6, time_out_one_in: 0 };
+    let roamers = RoamingPlayers::start(&cluster.nodes, BATTLES, style).await;
     let ended = || async { roamers.ledger.ended("all_pet_fainted") };
     for at in 0..3 {
         let enough = ended().await + BATTLES as u64 / 2;

@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::run_to_exit;
-use crate::harness::{Duel, TestPlayer, eventually};
+use crate::harness::{TestBattle, TestPlayer, eventually};
 
 const CERTS: &str = "PEER_CERTS";
 const TLS: &str = "PEER_TLS";
@@ -26,7 +26,7 @@ async fn certificates(dir: &Path) {
 /// Does a rolling restart with new settings, while two players continue on the other nodes.
 async fn rolling_restart(
     cluster: &mut TestCluster,
-    duel: &mut Duel,
+    battle: &mut TestBattle,
     settings: [&dyn Fn(usize) -> String; 2],
 ) {
     for at in 0..3 {
@@ -35,9 +35,9 @@ async fn rolling_restart(
             cluster.nodes[at].set_env(name, &value(at));
         }
         cluster.nodes[at].restart().await;
-        for fighter in [&mut duel.a, &mut duel.b] {
-            fighter.reconnect(&cluster.nodes[(at + 2) % 3]).await;
-            fighter.client.resume().await;
+        for player in [&mut battle.a, &mut battle.b] {
+            player.reconnect(&cluster.nodes[(at + 2) % 3]).await;
+            player.client.resume().await;
         }
     }
 }
@@ -60,15 +60,15 @@ async fn running_cluster_enables_tls_and_then_rejects_plaintext_peers() {
     let mut cluster = TestCluster::start().await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[2], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let prompt = duel.attack_once(-1).await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let prompt = battle.attack_once(-1).await;
 
-    rolling_restart(&mut cluster, &mut duel, [&own, &|_| "prefer".to_owned()]).await;
+    rolling_restart(&mut cluster, &mut battle, [&own, &|_| "prefer".to_owned()]).await;
     assert!(!plaintext_response(cluster.peer_port(0)).await.contains("TLS"));
-    rolling_restart(&mut cluster, &mut duel, [&own, &|_| String::new()]).await;
+    rolling_restart(&mut cluster, &mut battle, [&own, &|_| String::new()]).await;
     assert!(plaintext_response(cluster.peer_port(0)).await.contains("requires TLS between nodes"));
-    let (end, same) = duel.play(3, prompt, true).await;
+    let (end, same) = battle.play(3, prompt, true).await;
     assert_eq!(end.data, same.data);
 
     cluster.nodes[1].kill9();

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::harness::battle::messages;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
 
 /// The request id that triggers the failpoint.
 const CRASH_REQUEST_ID: &str = "doomed";
@@ -43,11 +43,11 @@ async fn join_committed_before_leader_crash_applies_once_on_retry() {
     let reply = late.client.ok("joinMatchmaking", &join).await;
     assert_eq!(reply, json!({"status": "QUEUED"}), "the original reply");
     let room = early.matched().await;
-    let battle = late.state().await;
-    assert_eq!(battle["players"].as_array().map(Vec::len), Some(2), "the battle exists");
-    let duel = Duel { a: early, b: late, room };
-    duel.ready().await;
-    assert_eq!(duel.a.client.events("matchSuccess").len(), 1, "matched once");
+    let state = late.state().await;
+    assert_eq!(state["players"].as_array().map(Vec::len), Some(2), "the battle exists");
+    let battle = TestBattle { a: early, b: late, room };
+    battle.ready().await;
+    assert_eq!(battle.a.client.events("matchSuccess").len(), 1, "matched once");
     for node in [1, 2] {
         let one_room =
             |stats: &Value| stats["rooms"]["total"] == 1 && stats["matchmaking"]["queueSize"] == 0;
@@ -68,10 +68,10 @@ async fn forwarded_join_is_acked_once_despite_leader_crash() {
     assert_eq!(reply["data"], json!({"status": "QUEUED"}), "the new leader replies: {reply}");
     let room = early.matched().await;
     assert_eq!(late.matched().await, room);
-    let duel = Duel { a: early, b: late, room };
-    duel.ready().await;
-    for fighter in [&duel.a, &duel.b] {
-        assert_eq!(fighter.client.events("matchSuccess").len(), 1, "matched once");
+    let battle = TestBattle { a: early, b: late, room };
+    battle.ready().await;
+    for player in [&battle.a, &battle.b] {
+        assert_eq!(player.client.events("matchSuccess").len(), 1, "matched once");
     }
 }
 
@@ -80,24 +80,25 @@ async fn choice_committed_before_leader_crash_applies_once() {
     let mut cluster = start_with_crashing_leader().await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let choice = duel.a.available_of("use-skill").await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let choice = battle.a.available_of("use-skill").await;
     let submit = [choice.clone(), crash_request()];
-    duel.a.client.emit_for_ack("submitPlayerSelection", &submit).await;
+    battle.a.client.emit_for_ack("submitPlayerSelection", &submit).await;
     cluster.nodes[0].wait_for_exit().await;
 
     // The turn ends before the retry, which must not count as a choice for the next turn.
-    duel.b.attack().await;
-    let end = duel.b.message("TURN_END").await;
-    let turn = messages(&duel.b.client);
+    battle.b.attack().await;
+    let end = battle.b.message("TURN_END").await;
+    let turn = messages(&battle.b.client);
     let used = turn.iter().filter(|message| message.kind == "SKILL_USE");
     assert_eq!(used.count(), 2, "both choices were played");
-    duel.a.reconnect(&cluster.nodes[2]).await;
-    let reply = duel.a.client.ok("submitPlayerSelection", &submit).await;
+    battle.a.reconnect(&cluster.nodes[2]).await;
+    let reply = battle.a.client.ok("submitPlayerSelection", &submit).await;
     assert_eq!(reply, json!({"status": "ACTION_ACCEPTED"}), "the original reply");
-    duel.b.wait_for_prompt(end.sequence).await;
-    let timer = duel.a.client.ok("getPlayerTimerState", &[json!({"playerId": duel.a.id})]).await;
+    battle.b.wait_for_prompt(end.sequence).await;
+    let timer =
+        battle.a.client.ok("getPlayerTimerState", &[json!({"playerId": battle.a.id})]).await;
     assert_eq!(timer["state"], "running", "no choice was made for the next turn");
 }
 

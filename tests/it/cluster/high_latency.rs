@@ -1,16 +1,16 @@
 //! Nodes in different regions, with high and variable latency between them.
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::{Duel, Http, TestPlayer, eventually};
+use crate::harness::{Http, TestBattle, TestPlayer, eventually};
 use crate::members::{run_cluster_command, wait_until_listening};
 
 /// One-way latency in milliseconds, for a round-trip time of about 150 ms.
 const LATENCY_MS: std::ops::Range<u64> = 60..90;
 
 /// Submits a choice, retrying while there is no leader.
-async fn attack(fighter: &TestPlayer) {
-    let choice = fighter.available().await[0].clone();
-    let choose = || fighter.client.request("submitPlayerSelection", std::slice::from_ref(&choice));
+async fn attack(player: &TestPlayer) {
+    let choice = player.available().await[0].clone();
+    let choose = || player.client.request("submitPlayerSelection", std::slice::from_ref(&choice));
     eventually("an accepted choice", choose, |ack| ack["status"] == "SUCCESS").await;
 }
 
@@ -24,9 +24,9 @@ async fn multi_region_cluster_plays_and_survives_leader_failure() {
     // These players use tokens, which a node only accepts while its state is fresh.
     let a = TestPlayer::new(&cluster.nodes[second], 0).await;
     let b = TestPlayer::new(&cluster.nodes[third], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let last = duel.attack_once(-1).await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let last = battle.attack_once(-1).await;
 
     // A new node joins and catches up.
     let newcomer = cluster.joining_node(4);
@@ -38,17 +38,17 @@ async fn multi_region_cluster_plays_and_survives_leader_failure() {
     assert_eq!(cluster.terms().await, terms, "no election took place");
 
     cluster.nodes[leader].kill9();
-    attack(&duel.a).await;
-    attack(&duel.b).await;
-    let turn = duel.b.message_after(last, "TURN_END").await;
-    assert_eq!(turn.sequence, duel.a.message_after(last, "TURN_END").await.sequence);
+    attack(&battle.a).await;
+    attack(&battle.b).await;
+    let turn = battle.b.message_after(last, "TURN_END").await;
+    assert_eq!(turn.sequence, battle.a.message_after(last, "TURN_END").await.sequence);
     cluster.restart_dead().await;
     let ready =
         || async { Http::get(&cluster.nodes[leader], "/ready").send().await.status.as_u16() };
     eventually("the old leader to be ready", ready, |status| *status == 200).await;
     // Silently drop all connections between the nodes.
     links.blackhole_connections();
-    duel.a.attack().await;
-    duel.b.attack().await;
-    duel.a.message_after(turn.sequence, "TURN_END").await;
+    battle.a.attack().await;
+    battle.b.attack().await;
+    battle.a.message_after(turn.sequence, "TURN_END").await;
 }

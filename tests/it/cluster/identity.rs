@@ -1,7 +1,7 @@
 //! Peer identity: only nodes of this cluster with their original data directories are accepted.
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::{Duel, Server, eventually};
+use crate::harness::{Server, TestBattle, eventually};
 
 /// Restarts a follower with a change, and asserts that both sides log the reason for rejecting it.
 async fn assert_rejected(change: impl FnOnce(&mut Server, usize), reason: &str) {
@@ -13,8 +13,8 @@ async fn assert_rejected(change: impl FnOnce(&mut Server, usize), reason: &str) 
     change(&mut cluster.nodes[outsider], outsider);
     let logged = || async { [leader, outsider].map(|node| cluster.nodes[node].has_logged(reason)) };
     eventually("the rejection in both logs", logged, |logged| *logged == [true, true]).await;
-    let duel = Duel::paired(&cluster.nodes[leader]).await;
-    duel.ready().await;
+    let battle = TestBattle::paired(&cluster.nodes[leader]).await;
+    battle.ready().await;
     assert!(!cluster.nodes[outsider].has_logged("READY"), "the rejected node never becomes ready");
 }
 
@@ -56,7 +56,7 @@ async fn dir_of_another_cluster_is_rejected_and_logged_on_both_sides() {
 #[tokio::test]
 async fn second_cluster_on_the_same_ports_fails_to_start() {
     let cluster = TestCluster::start().await;
-    let duel = Duel::paired(&cluster.nodes[0]).await;
+    let battle = TestBattle::paired(&cluster.nodes[0]).await;
     for at in 0..3 {
         let second = cluster.options(at).run_to_exit().await;
         let text = String::from_utf8_lossy(&second.stderr).into_owned();
@@ -66,7 +66,7 @@ async fn second_cluster_on_the_same_ports_fails_to_start() {
             "{text}"
         );
     }
-    duel.ready().await;
+    battle.ready().await;
 }
 
 #[tokio::test]
@@ -85,8 +85,8 @@ async fn new_nodes_cannot_impersonate_dead_members() {
     assert!(outsiders.iter().all(|outsider| !outsider.has_logged("READY")));
     drop(outsiders);
     cluster.restart_dead().await;
-    let duel = Duel::paired(&cluster.nodes[leader]).await;
-    duel.ready().await;
+    let battle = TestBattle::paired(&cluster.nodes[leader]).await;
+    battle.ready().await;
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::socket::Client;
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
 
 /// A node without a majority responds within 5 s (contract 3.3). The rest is allowance for latency.
 const ACK_TIMEOUT: Duration = Duration::from_secs(7);
@@ -35,13 +35,13 @@ async fn assert_partition_behaviour(is_leader: bool) {
     let [second, third] = [(isolated + 1) % 3, (isolated + 2) % 3];
     let a = TestPlayer::new(&cluster.nodes[isolated], 0).await;
     let b = TestPlayer::new(&cluster.nodes[second], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
     let queued = TestPlayer::new(&cluster.nodes[isolated], 2).await;
     queued.join().await;
     let joining = TestPlayer::new(&cluster.nodes[isolated], 3).await;
     joining.client.settle().await;
-    let choice = duel.a.available_of("use-skill").await;
+    let choice = battle.a.available_of("use-skill").await;
 
     links.isolate(isolated);
     let key = |id: &str| json!({"requestId": id});
@@ -49,7 +49,7 @@ async fn assert_partition_behaviour(is_leader: bool) {
     let submit = [choice, key("choice")];
     let (join_refused, choice_refused, cancel_refused, ()) = tokio::join!(
         rejection(&joining.client, "joinMatchmaking", &join),
-        rejection(&duel.a.client, "submitPlayerSelection", &submit),
+        rejection(&battle.a.client, "submitPlayerSelection", &submit),
         rejection(&queued.client, "cancelMatchmaking", &[]),
         assert_rest_responds(&cluster.nodes[isolated], &queued.id),
     );
@@ -59,23 +59,23 @@ async fn assert_partition_behaviour(is_leader: bool) {
         choice_refused,
         texts("BATTLE_ACTION_ERROR", "BATTLE_OWNER_TEMP_UNAVAILABLE"),
         "{}",
-        duel.a.client.transcript()
+        battle.a.client.transcript()
     );
     assert_eq!(cancel_refused, texts("CANCEL_FAILED", "CLUSTER_UNAVAILABLE"));
 
     // The majority keeps serving, and the partitioned node's clients stay connected.
     guest(&cluster.nodes[second]).await;
     guest(&cluster.nodes[third]).await;
-    duel.b.attack().await;
-    for client in [&joining.client, &duel.a.client, &queued.client] {
+    battle.b.attack().await;
+    for client in [&joining.client, &battle.a.client, &queued.client] {
         client.settle().await;
     }
 
     links.heal();
     retry_until_success(&joining.client, "joinMatchmaking", &join).await;
-    retry_until_success(&duel.a.client, "submitPlayerSelection", &submit).await;
-    duel.a.message("TURN_END").await;
-    duel.b.message("TURN_END").await;
+    retry_until_success(&battle.a.client, "submitPlayerSelection", &submit).await;
+    battle.a.message("TURN_END").await;
+    battle.b.message("TURN_END").await;
     // The earlier cancellation had an unknown outcome, so repeat it.
     retry_until_success(&queued.client, "cancelMatchmaking", &[]).await;
     let waiting = || async { cluster.stats(third).await["matchmaking"]["queueSize"].clone() };

@@ -1,7 +1,7 @@
 //! A hung process is marked dead, and rejoins as a new incarnation when it resumes.
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::{ClientBuilder, DEADLINE, Duel, TestPlayer, eventually, guest};
+use crate::harness::{ClientBuilder, DEADLINE, TestBattle, TestPlayer, eventually, guest};
 
 #[tokio::test]
 async fn hung_follower_rejoins_and_its_players_resume() {
@@ -20,8 +20,8 @@ async fn hang(is_leader: bool) {
     let others = [(hanging + 1) % 3, (hanging + 2) % 3];
     let a = TestPlayer::new(&cluster.nodes[hanging], 0).await;
     let b = TestPlayer::new(&cluster.nodes[others[0]], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
     let newcomer = guest(&cluster.nodes[others[0]]).await;
 
     cluster.nodes[hanging].pause();
@@ -29,19 +29,19 @@ async fn hang(is_leader: bool) {
     let marked_dead =
         || async { others.iter().any(|node| cluster.nodes[*node].has_logged(message)) };
     eventually("the node to be marked dead", marked_dead, |marked_dead| *marked_dead).await;
-    duel.b.attack().await;
+    battle.b.attack().await;
 
     cluster.nodes[hanging].unpause();
     // A new client can connect even while the node is discovering that it was marked dead.
     let newcomer = ClientBuilder::player(&cluster.nodes[hanging], &newcomer).open().await;
     newcomer.settle().await;
-    duel.a.client.closed_within(DEADLINE).await;
-    duel.a.reconnect(&cluster.nodes[hanging]).await;
-    assert_eq!(duel.a.client.resume().await["status"], "On");
-    duel.a.attack().await;
-    let turn = duel.a.message("TURN_END").await;
-    duel.a.wait_for_prompt(turn.sequence).await;
-    let prompt = duel.b.wait_for_prompt(turn.sequence).await;
-    let (end, same) = duel.play(13, prompt, true).await;
+    battle.a.client.closed_within(DEADLINE).await;
+    battle.a.reconnect(&cluster.nodes[hanging]).await;
+    assert_eq!(battle.a.client.resume().await["status"], "On");
+    battle.a.attack().await;
+    let turn = battle.a.message("TURN_END").await;
+    battle.a.wait_for_prompt(turn.sequence).await;
+    let prompt = battle.b.wait_for_prompt(turn.sequence).await;
+    let (end, same) = battle.play(13, prompt, true).await;
     assert_eq!(end.data, same.data, "both players saw the same end");
 }

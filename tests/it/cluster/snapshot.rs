@@ -11,7 +11,7 @@ use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::links::Links;
 use crate::harness::process::Options;
 use crate::harness::visibility::assert_same_messages;
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
 use crate::metrics::scrape;
 
 /// Entries between snapshots, and entries retained behind one. This is the minimum.
@@ -63,23 +63,23 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     let [second, third] = [(lagging + 1) % 3, (lagging + 2) % 3];
     let a = TestPlayer::new(&cluster.nodes[lagging], 0).await;
     let b = TestPlayer::new(&cluster.nodes[second], 1).await;
-    let duel = Duel::pair(a, b).await;
-    let local_duel = Duel::paired(&cluster.nodes[lagging]).await;
+    let battle = TestBattle::pair(a, b).await;
+    let local_battle = TestBattle::paired(&cluster.nodes[lagging]).await;
     let waiting = TestPlayer::new(&cluster.nodes[lagging], 2).await;
     waiting.join().await;
-    duel.ready().await;
-    local_duel.ready().await;
+    battle.ready().await;
+    local_battle.ready().await;
 
     links.isolate(lagging);
     let known = raft_index(&cluster.nodes[leader], "written").await;
     let partner = TestPlayer::new(&cluster.nodes[third], 3).await;
     partner.join().await;
     let room = partner.matched().await;
-    let before = newest(&duel.b);
+    let before = newest(&battle.b);
     purge_beyond([&cluster.nodes[second], &cluster.nodes[third]], known).await;
-    let first = duel.b.message_after(before, "TURN_END").await;
-    let without = duel.b.message_after(first.sequence, "TURN_END").await.sequence;
-    assert!(newest(&duel.a) < without, "the partitioned player has not received the turn");
+    let first = battle.b.message_after(before, "TURN_END").await;
+    let without = battle.b.message_after(first.sequence, "TURN_END").await.sequence;
+    assert!(newest(&battle.a) < without, "the partitioned player has not received the turn");
     assert!(
         waiting.client.events("matchSuccess").is_empty(),
         "nor has the waiting player received the match"
@@ -90,17 +90,18 @@ async fn snapshot_during_battles_loses_no_message_or_match() {
     eventually("the lagging node to install a snapshot", installed, |installed| *installed).await;
     assert_eq!(waiting.matched().await, room);
     // That node's battles continue with turns that start after the snapshot was installed.
-    for fighter in [&duel.a, &local_duel.a, &local_duel.b] {
-        let now = newest(fighter).max(without);
-        let turn = fighter.message_after(now, "TURN_ACTION").await;
-        fighter.message_after(turn.sequence, "TURN_END").await;
+    for player in [&battle.a, &local_battle.a, &local_battle.b] {
+        let now = newest(player).max(without);
+        let turn = player.message_after(now, "TURN_ACTION").await;
+        player.message_after(turn.sequence, "TURN_END").await;
     }
     // Both players receive the same messages to the end, with no sequence number missing.
-    for (duel, leaves) in [(&duel, &duel.a), (&local_duel, &local_duel.b)] {
+    for (battle, leaves) in [(&battle, &battle.a), (&local_battle, &local_battle.b)] {
         leaves.submit(&leaves.surrender()).await;
-        let (end, same) = tokio::join!(duel.a.message("BATTLE_END"), duel.b.message("BATTLE_END"));
+        let (end, same) =
+            tokio::join!(battle.a.message("BATTLE_END"), battle.b.message("BATTLE_END"));
         assert_eq!(end.data, same.data);
-        let histories = [messages(&duel.a.client), messages(&duel.b.client)];
+        let histories = [messages(&battle.a.client), messages(&battle.b.client)];
         let all: Vec<i64> = (0..=end.sequence).collect();
         assert_eq!(histories.each_ref().map(|received| numbers(received)), [all.clone(), all]);
         assert_same_messages(&histories[0], &histories[1]);
@@ -115,8 +116,8 @@ fn numbers(received: &[Message]) -> Vec<i64> {
 }
 
 /// Returns the sequence number of the last message that a player has received.
-fn newest(fighter: &TestPlayer) -> i64 {
-    numbers(&messages(&fighter.client)).last().copied().unwrap_or(-1)
+fn newest(player: &TestPlayer) -> i64 {
+    numbers(&messages(&player.client)).last().copied().unwrap_or(-1)
 }
 
 /// A cluster in which one node is halfway through receiving a snapshot, and the data that it must not lose.
@@ -127,7 +128,7 @@ struct MidSnapshot {
     lagging: usize,
     third: usize,
     acknowledged: Vec<String>,
-    duel: Duel,
+    battle: TestBattle,
     battle_state: Value,
 }
 
@@ -145,13 +146,13 @@ impl MidSnapshot {
         cluster.nodes[lagging].kill9();
         let known = raft_index(&cluster.nodes[leader], "written").await;
         // The stopped node misses this battle and these guests.
-        let duel = Duel::started(&cluster.nodes[third]).await;
-        duel.attack_once(-1).await;
+        let battle = TestBattle::started(&cluster.nodes[third]).await;
+        battle.attack_once(-1).await;
         let late = GuestCreators::start(slice::from_ref(&cluster.nodes[third]), 1);
         late.wait_for_more(20).await;
         acknowledged.extend(late.stop().await);
         purge_beyond([&cluster.nodes[leader], &cluster.nodes[third]], known).await;
-        let battle_state = duel.a.state().await;
+        let battle_state = battle.a.state().await;
 
         links.hold_after(MIDDLE_BYTES, lagging);
         cluster.nodes[lagging].start_again();
@@ -160,7 +161,7 @@ impl MidSnapshot {
         let receiving = || async { cluster.nodes[lagging].has_logged(RECEIVING_MESSAGE) };
         eventually("a snapshot transfer to start", receiving, |receiving| *receiving).await;
         assert!(!cluster.nodes[lagging].has_logged(INSTALLED_MESSAGE));
-        Self { cluster, links, leader, lagging, third, acknowledged, duel, battle_state }
+        Self { cluster, links, leader, lagging, third, acknowledged, battle, battle_state }
     }
 
     /// With all nodes running, asserts that the lagging node installed a complete snapshot and lacks no data.
@@ -182,15 +183,15 @@ impl MidSnapshot {
         let lost = missing(slice::from_ref(&nodes[self.lagging]), &some).await;
         assert!(lost.is_empty(), "{} of {} guests are lost", lost.len(), some.len());
 
-        self.duel.a.reconnect(&nodes[self.lagging]).await;
+        self.battle.a.reconnect(&nodes[self.lagging]).await;
         assert_eq!(
-            self.duel.a.client.resume().await,
+            self.battle.a.client.resume().await,
             self.battle_state,
             "the battle state is unchanged"
         );
-        self.duel.a.attack().await;
-        self.duel.b.attack().await;
-        let [here, there] = [&self.duel.a, &self.duel.b];
+        self.battle.a.attack().await;
+        self.battle.b.attack().await;
+        let [here, there] = [&self.battle.a, &self.battle.b];
         let after = self.battle_state["sequenceId"].as_i64().expect("a number");
         let (turn, same) = tokio::join!(
             here.message_after(after, "TURN_END"),

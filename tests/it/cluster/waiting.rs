@@ -9,7 +9,7 @@ use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
 use crate::harness::ports::Port;
 use crate::harness::process::run_to_exit;
-use crate::harness::{Duel, Http, Server, eventually};
+use crate::harness::{Http, Server, TestBattle, eventually};
 
 /// Returns the output of `cluster status` on the node.
 async fn status(node: &Server) -> String {
@@ -61,7 +61,7 @@ async fn new_cluster_reports_missing_peers_until_it_forms() {
     }
     assert!(!status(&first).await.contains("waiting: "));
     assert!(Http::get(&first, "/ready").send().await.json().get("waitsFor").is_none());
-    Duel::paired(&first).await.ready().await;
+    TestBattle::paired(&first).await.ready().await;
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Http, Server, TestPlayer};
+use crate::harness::{Http, Server, TestBattle, TestPlayer};
 
 /// Gives each node its own wall clock, controlled by a file. Monotonic clocks are unaffected.
 fn with_own_clock(dir: &Path) -> impl Fn(usize, Options) -> Options {
@@ -73,8 +73,8 @@ async fn leader_clock_jump_does_not_affect_player_time() {
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
     let a = TestPlayer::new(&cluster.nodes[second], 0).await;
     let b = TestPlayer::new(&cluster.nodes[third], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
     let mut prompt = -1;
     for jump in [120, -120] {
         set_clock(dir.path(), leader, jump);
@@ -82,19 +82,19 @@ async fn leader_clock_jump_does_not_affect_player_time() {
         assert!((off - jump).abs() <= 2, "its clock is {off} s ahead");
         // The leader stamps these entries. By its wall clock, the 100 s turn limit and the 110 s total would both have
         // expired.
-        prompt = duel.attack_once(prompt).await;
-        for (player, opponent) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
+        prompt = battle.attack_once(prompt).await;
+        for (player, opponent) in [(&battle.a, &battle.b), (&battle.b, &battle.a)] {
             let left = left(player, opponent).await;
             assert!(left > 60.0, "{left} s of 110 remain");
         }
     }
     // The next leader continues from the same log time.
     cluster.nodes[leader].kill9();
-    prompt = duel.attack_once(prompt).await;
-    for (player, via) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
+    prompt = battle.attack_once(prompt).await;
+    for (player, via) in [(&battle.a, &battle.b), (&battle.b, &battle.a)] {
         let left = left(player, via).await;
         assert!(left > 60.0, "{left} s of 110 remain");
     }
-    let chosen: Vec<Value> = duel.b.available().await;
+    let chosen: Vec<Value> = battle.b.available().await;
     assert!(!chosen.is_empty() && prompt > 0, "the battle continues");
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{BIND, check, code, post, with_code};
 use crate::harness::postgres::Postgres;
 use crate::harness::process::Options;
-use crate::harness::{ClientBuilder, Duel, Http, eventually, guest};
+use crate::harness::{ClientBuilder, Http, TestBattle, eventually, guest};
 
 const UNAVAILABLE: &str = "DATABASE_UNAVAILABLE";
 
@@ -17,7 +17,7 @@ async fn node_reports_a_database_outage_and_recovers() {
     let server = database.configure(Options::default()).start().await;
     let (known, unknown) = (guest(&server).await, guest(&server).await);
     ClientBuilder::player(&server, &known).open().await.settle().await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
 
     postgres.kill();
     let response = check(&server, &known).await;
@@ -40,7 +40,7 @@ async fn node_reports_a_database_outage_and_recovers() {
     };
     assert_eq!(refused, "AUTHENTICATION_ERROR");
     // Battles in progress continue.
-    duel.play(7, -1, false).await;
+    battle.play(7, -1, false).await;
 
     postgres.start_again().await;
     let found = || async { check(&server, &known).await.status };

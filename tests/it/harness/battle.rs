@@ -219,13 +219,13 @@ impl TestPlayer {
 }
 
 /// Two players in one room. `a` queued first.
-pub(crate) struct Duel {
+pub(crate) struct TestBattle {
     pub(crate) a: TestPlayer,
     pub(crate) b: TestPlayer,
     pub(crate) room: String,
 }
 
-impl Duel {
+impl TestBattle {
     /// Creates and matches two guests with different teams of three.
     pub(crate) async fn paired(server: &Server) -> Self {
         Self::pair(TestPlayer::new(server, 0).await, TestPlayer::new(server, 1).await).await
@@ -242,9 +242,9 @@ impl Duel {
 
     /// Creates two guests whose battle has started and is waiting for the first choices.
     pub(crate) async fn started(server: &Server) -> Self {
-        let duel = Self::paired(server).await;
-        duel.ready().await;
-        duel
+        let battle = Self::paired(server).await;
+        battle.ready().await;
+        battle
     }
 
     /// Sends `ready` for both players and waits until both are prompted for their first choice.

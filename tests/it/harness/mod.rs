@@ -41,7 +41,7 @@ use std::time::Duration;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::Instant;
 
-pub(crate) use battle::{Duel, TestPlayer};
+pub(crate) use battle::{TestBattle, TestPlayer};
 pub(crate) use cpu_permits::cpu_permit;
 pub(crate) use http::{Http, HttpResponse};
 pub(crate) use process::Server;

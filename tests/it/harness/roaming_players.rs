@@ -36,7 +36,7 @@ pub(crate) struct RoamingPlayers {
 
 impl RoamingPlayers {
     /// Starts the players for this many concurrent battles.
-    pub(crate) async fn start(nodes: &[Server], battles: usize, manner: PlayStyle) -> Self {
+    pub(crate) async fn start(nodes: &[Server], battles: usize, style: PlayStyle) -> Self {
         let addresses = Arc::<NodeAddresses>::default();
         for (at, node) in nodes.iter().enumerate() {
             addresses.set(at, Some(node.address()));
@@ -52,7 +52,7 @@ impl RoamingPlayers {
             let connections = Arc::<AtomicU64>::default();
             roamers.connections.push(connections.clone());
             let (addresses, ledger) = (roamers.addresses.clone(), roamers.ledger.clone());
-            let roaming = roam(addresses, player_index, id, manner, ledger, connections);
+            let roaming = roam(addresses, player_index, id, style, ledger, connections);
             roamers.players.push(tokio::spawn(roaming));
         }
         roamers
@@ -74,7 +74,7 @@ async fn roam(
     addresses: Arc<NodeAddresses>,
     player_index: usize,
     id: String,
-    manner: PlayStyle,
+    style: PlayStyle,
     ledger: Arc<PlayStats>,
     connections: Arc<AtomicU64>,
 ) {
@@ -85,7 +85,7 @@ async fn roam(
                 LightPlayer::try_connect(address, &id, Ipv4Addr::LOCALHOST).await
         {
             connections.fetch_add(1, Ordering::Relaxed);
-            let Err(_gone) = player.play_forever(player_index, manner, &ledger).await;
+            let Err(_gone) = player.play_forever(player_index, style, &ledger).await;
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }

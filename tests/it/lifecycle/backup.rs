@@ -13,7 +13,7 @@ use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::jwt::{SECRET, access};
 use crate::harness::ports::Port;
 use crate::harness::process::{Options, run_to_exit};
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
 use crate::members::{run_cluster_command, wait_until_listening};
 use crate::reports::surrender;
 use crate::tokens::{request_with_token, verify};
@@ -49,13 +49,13 @@ async fn backup_of_running_cluster_restores_with_battles_intact() {
     let cluster = TestCluster::start().await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    duel.attack_once(-1).await;
-    duel.a.attack().await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    battle.attack_once(-1).await;
+    battle.a.attack().await;
     let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
-    let before = duel.b.state().await;
+    let before = battle.b.state().await;
     wait_until_applied(&cluster.nodes).await;
 
     // Back up under load, through a follower. The backup must contain everything acknowledged before it started.
@@ -95,14 +95,14 @@ async fn backup_of_running_cluster_restores_with_battles_intact() {
     // Restore with the id of an original member, while the original cluster keeps running.
     let mut server = restored(&file, 2, standalone(2)).await;
     server.restart().await;
-    duel.a.reconnect(&server).await;
-    duel.b.reconnect(&server).await;
-    assert_eq!(duel.b.client.resume().await, before, "the battle state must be unchanged");
-    duel.a.client.resume().await;
-    duel.b.attack().await;
-    let turn = duel.b.message("TURN_END").await.sequence;
-    let prompt = duel.b.wait_for_prompt(turn).await;
-    duel.a.wait_for_prompt(turn).await;
+    battle.a.reconnect(&server).await;
+    battle.b.reconnect(&server).await;
+    assert_eq!(battle.b.client.resume().await, before, "the battle state must be unchanged");
+    battle.a.client.resume().await;
+    battle.b.attack().await;
+    let turn = battle.b.message("TURN_END").await.sequence;
+    let prompt = battle.b.wait_for_prompt(turn).await;
+    battle.a.wait_for_prompt(turn).await;
     waiting.reconnect(&server).await;
     waiting.join().await;
     let late = TestPlayer::new(&server, 3).await;
@@ -112,14 +112,14 @@ async fn backup_of_running_cluster_restores_with_battles_intact() {
 
     server.kill9();
     server.restart().await;
-    duel.a.reconnect(&server).await;
-    duel.b.reconnect(&server).await;
-    duel.a.client.resume().await;
-    duel.b.client.resume().await;
-    duel.a.attack().await;
-    duel.b.attack().await;
-    duel.a.message_after(prompt, "TURN_END").await;
-    Duel::paired(&cluster.nodes[0]).await.ready().await;
+    battle.a.reconnect(&server).await;
+    battle.b.reconnect(&server).await;
+    battle.a.client.resume().await;
+    battle.b.client.resume().await;
+    battle.a.attack().await;
+    battle.b.attack().await;
+    battle.a.message_after(prompt, "TURN_END").await;
+    TestBattle::paired(&cluster.nodes[0]).await.ready().await;
 }
 
 #[tokio::test]
@@ -131,12 +131,12 @@ async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
         .send()
         .await;
     assert_eq!(logout.status, 200);
-    let duel = Duel::paired(&cluster.nodes[1]).await;
-    duel.ready().await;
-    duel.attack_once(-1).await;
-    surrender(&duel.a, &duel.b).await;
+    let battle = TestBattle::paired(&cluster.nodes[1]).await;
+    battle.ready().await;
+    battle.attack_once(-1).await;
+    surrender(&battle.a, &battle.b).await;
     wait_until_applied(&cluster.nodes).await;
-    let battles = format!("/api/v1/players/{}/battles", duel.a.id);
+    let battles = format!("/api/v1/players/{}/battles", battle.a.id);
     let report = Http::get(&cluster.nodes[0], &battles).send().await.json()["data"][0].clone();
     assert_eq!(report["battle_result"], "player_b_wins", "{report}");
 
@@ -168,7 +168,7 @@ async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
         .await;
         assert_eq!(Http::get(node, &battles).send().await.json()["data"][0], report);
     }
-    Duel::paired(&nodes[0]).await.ready().await;
+    TestBattle::paired(&nodes[0]).await.ready().await;
 }
 
 #[tokio::test]

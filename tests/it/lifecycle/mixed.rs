@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, TestPlayer, eventually};
+use crate::harness::{TestBattle, TestPlayer, eventually};
 
 const PRETEND: &str = "SERVERV2_PRETEND_LEVEL";
 
@@ -30,9 +30,9 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
     let mut cluster = TestCluster::start_with(mixed).await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[2], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let mut prompt = duel.attack_once(-1).await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let mut prompt = battle.attack_once(-1).await;
     let text = failure_output(&run_cli(&cluster.nodes[2], &["cluster", "upgrade"]).await);
     assert!(text.contains("supports feature level"), "{text}");
     assert!(text.contains(", not 8: upgrade it first"), "{text}");
@@ -43,21 +43,21 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
         cluster.nodes[at].set_env(PRETEND, "");
         cluster.nodes[at].upgrade();
         cluster.nodes[at].restart().await;
-        duel.a.reconnect(&cluster.nodes[elsewhere]).await;
-        duel.b.reconnect(&cluster.nodes[2]).await;
-        duel.a.client.resume().await;
-        duel.b.client.resume().await;
-        duel.a.attack().await;
-        duel.b.attack().await;
-        let turn = duel.b.message_after(prompt, "TURN_END").await.sequence;
-        prompt = duel.b.wait_for_prompt(turn).await;
-        duel.a.wait_for_prompt(turn).await;
+        battle.a.reconnect(&cluster.nodes[elsewhere]).await;
+        battle.b.reconnect(&cluster.nodes[2]).await;
+        battle.a.client.resume().await;
+        battle.b.client.resume().await;
+        battle.a.attack().await;
+        battle.b.attack().await;
+        let turn = battle.b.message_after(prompt, "TURN_END").await.sequence;
+        prompt = battle.b.wait_for_prompt(turn).await;
+        battle.a.wait_for_prompt(turn).await;
     }
     let leader = cluster.leader(2).await;
     let due =
         || async { cluster.nodes[leader].has_logged("`serverv2 cluster upgrade` to enable it") };
     eventually("log line that an upgrade is available", due, |logged| *logged).await;
-    let (end, same) = duel.play(3, prompt, true).await;
+    let (end, same) = battle.play(3, prompt, true).await;
     assert_eq!(end.data, same.data);
     cluster
 }
@@ -76,11 +76,11 @@ async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
     };
     eventually("rejection of the old node", is_rejected, |logged| *logged).await;
     assert!(cluster.nodes[1].log().find(|line| line.starts_with("READY")).is_none());
-    Duel::paired(&cluster.nodes[0]).await.ready().await;
+    TestBattle::paired(&cluster.nodes[0]).await.ready().await;
     cluster.nodes[1].kill9();
     cluster.nodes[1].set_env(PRETEND, "");
     cluster.nodes[1].restart().await;
-    Duel::paired(&cluster.nodes[1]).await.ready().await;
+    TestBattle::paired(&cluster.nodes[1]).await.ready().await;
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::cluster::TestCluster;
-use crate::harness::{Duel, TestPlayer};
+use crate::harness::{TestBattle, TestPlayer};
 
 /// Writes the pack `write_spring_pack`: a copy of the starter pack with higher hit points.
 fn write_spring_pack(dir: &Path) {
@@ -23,12 +23,12 @@ fn write_spring_pack(dir: &Path) {
 }
 
 /// Returns the total hit points of a player's pets, from that player's view.
-async fn hit_points(fighter: &TestPlayer) -> i64 {
-    let state = fighter.state().await;
+async fn hit_points(player: &TestPlayer) -> i64 {
+    let state = player.state().await;
     let players = state["players"].as_array().expect("two players");
     let own = players
         .iter()
-        .find(|player| player["id"] == json!(fighter.id))
+        .find(|side| side["id"] == json!(player.id))
         .expect("the state includes the player");
     let team = own["team"].as_array().expect("the player has a team");
     team.iter().filter_map(|pet| pet["maxHp"].as_i64()).sum()
@@ -44,10 +44,10 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
     let mut cluster = cluster.await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let mut prompt = duel.attack_once(-1).await;
-    let before = hit_points(&duel.a).await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let mut prompt = battle.attack_once(-1).await;
+    let before = hit_points(&battle.a).await;
     let activate = ["cluster", "activate-pack", "spring"];
     for at in 0..3 {
         let text = failure_output(&run_cli(&cluster.nodes[at], &activate).await);
@@ -59,23 +59,23 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
             let text = failure_output(&run_cli(&cluster.nodes[at], &activate).await);
             assert!(text.contains("has not loaded the pack"), "{text}");
         }
-        duel.a.reconnect(&cluster.nodes[at]).await;
-        duel.b.reconnect(&cluster.nodes[(at + 1) % 3]).await;
-        duel.a.client.resume().await;
-        duel.b.client.resume().await;
-        duel.a.attack().await;
-        duel.b.attack().await;
-        let turn = duel.b.message_after(prompt, "TURN_END").await.sequence;
-        prompt = duel.b.wait_for_prompt(turn).await;
-        duel.a.wait_for_prompt(turn).await;
+        battle.a.reconnect(&cluster.nodes[at]).await;
+        battle.b.reconnect(&cluster.nodes[(at + 1) % 3]).await;
+        battle.a.client.resume().await;
+        battle.b.client.resume().await;
+        battle.a.attack().await;
+        battle.b.attack().await;
+        let turn = battle.b.message_after(prompt, "TURN_END").await.sequence;
+        prompt = battle.b.wait_for_prompt(turn).await;
+        battle.a.wait_for_prompt(turn).await;
     }
     let text = success_output(&run_cli(&cluster.nodes[1], &activate).await);
     assert!(text.contains("new battles use builtin"), "{text}");
-    assert_eq!(hit_points(&duel.a).await, before, "the running battle must keep its pack");
-    let new = Duel::paired(&cluster.nodes[2]).await;
+    assert_eq!(hit_points(&battle.a).await, before, "the running battle must keep its pack");
+    let new = TestBattle::paired(&cluster.nodes[2]).await;
     new.ready().await;
     assert!(hit_points(&new.a).await > before, "a new battle must use the new pack");
-    let (end, same) = duel.play(5, prompt, true).await;
+    let (end, same) = battle.play(5, prompt, true).await;
     assert_eq!(end.data, same.data);
 
     // A node without the active pack is not admitted.

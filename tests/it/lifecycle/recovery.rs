@@ -5,7 +5,7 @@ use crate::control::success_output;
 use crate::harness::cluster::TestCluster;
 use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::process::Options;
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
 
 const RECOVER: [&str; 3] = ["cluster", "recover", "--lose-the-others"];
 
@@ -16,16 +16,16 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     let other = (survivor + 1) % 3;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    duel.attack_once(-1).await;
-    duel.a.attack().await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    battle.attack_once(-1).await;
+    battle.a.attack().await;
     let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
     let callers = GuestCreators::start(&cluster.nodes, 2);
     callers.wait_for_more(60).await;
     let acknowledged = callers.stop().await;
-    let before = duel.b.state().await;
+    let before = battle.b.state().await;
     wait_until_applied(&cluster.nodes).await;
     kill_all(&mut cluster);
 
@@ -40,14 +40,14 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     // The survivor's configuration still lists the other nodes.
     cluster.nodes[survivor].restart().await;
     let alone = &cluster.nodes[survivor];
-    duel.a.reconnect(alone).await;
-    duel.b.reconnect(alone).await;
-    assert_eq!(duel.b.client.resume().await, before, "the battle state must be unchanged");
-    duel.a.client.resume().await;
-    duel.b.attack().await;
-    let turn = duel.b.message("TURN_END").await.sequence;
-    let prompt = duel.b.wait_for_prompt(turn).await;
-    duel.a.wait_for_prompt(turn).await;
+    battle.a.reconnect(alone).await;
+    battle.b.reconnect(alone).await;
+    assert_eq!(battle.b.client.resume().await, before, "the battle state must be unchanged");
+    battle.a.client.resume().await;
+    battle.b.attack().await;
+    let turn = battle.b.message("TURN_END").await.sequence;
+    let prompt = battle.b.wait_for_prompt(turn).await;
+    battle.a.wait_for_prompt(turn).await;
     waiting.reconnect(alone).await;
     waiting.join().await;
     let late = TestPlayer::new(alone, 3).await;
@@ -58,7 +58,7 @@ async fn recovered_survivor_keeps_all_state_and_rejects_old_members() {
     cluster.nodes[other].start_again();
     let is_rejected = || async { cluster.nodes[other].has_logged("it belongs to another cluster") };
     eventually("rejection of the old member", is_rejected, |logged| *logged).await;
-    duel.attack_once(prompt).await;
+    battle.attack_once(prompt).await;
     let status = Http::get(&cluster.nodes[survivor], "/cluster/status").send().await.json();
     assert_eq!(status["raft"]["leader"], survivor as u64 + 1);
 }
@@ -124,6 +124,6 @@ async fn recovery_keeps_records_when_log_is_purged() {
     // Restart once more, this time from the recovered node's own Raft log.
     cluster.nodes[0].kill9();
     cluster.nodes[0].restart().await;
-    let duel = Duel::paired(&cluster.nodes[0]).await;
-    duel.ready().await;
+    let battle = TestBattle::paired(&cluster.nodes[0]).await;
+    battle.ready().await;
 }

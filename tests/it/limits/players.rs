@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{LimitChecks, run_checks, with_memory_limit};
 use crate::harness::process::Options;
 use crate::harness::{
-    Client, ClientBuilder, DEADLINE, Duel, Server, guest, raise_open_files, team,
+    Client, ClientBuilder, DEADLINE, Server, TestBattle, guest, raise_open_files, team,
 };
 
 pub(super) const CHECKS: LimitChecks = &[
@@ -40,13 +40,15 @@ async fn spectator_limits_match_documentation() {
 }
 
 async fn choices(server: &Server, max: usize) {
-    let duel = Duel::started(server).await;
+    let battle = TestBattle::started(server).await;
     let overhead = json!({"type": "use-skill", "skill": "", "target": "self"}).to_string().len();
     let choose = |bytes: usize| {
-        let (skill, player) = ("s".repeat(bytes - overhead), &duel.a.id);
+        let (skill, player) = ("s".repeat(bytes - overhead), &battle.a.id);
         let choice =
             json!({"type": "use-skill", "player": player, "skill": skill, "target": "self"});
-        async { duel.a.client.request("submitPlayerSelection", &[choice]).await["details"].clone() }
+        async {
+            battle.a.client.request("submitPlayerSelection", &[choice]).await["details"].clone()
+        }
     };
     assert_eq!(choose(max).await, "Unknown skill");
     assert_eq!(choose(max + 1).await, "INVALID_SELECTION_DATA");
@@ -58,19 +60,19 @@ async fn animate(client: &Client, owner: &str, source: &str) -> Value {
 }
 
 async fn sources(server: &Server, max: usize) {
-    let duel = Duel::started(server).await;
+    let battle = TestBattle::started(server).await;
     let start_animation =
-        async |bytes: usize| animate(&duel.a.client, &duel.a.id, &"s".repeat(bytes)).await;
+        async |bytes: usize| animate(&battle.a.client, &battle.a.id, &"s".repeat(bytes)).await;
     let [accepted, rejected] = [start_animation(max).await, start_animation(max + 1).await];
     assert!(accepted != "disabled" && rejected == "disabled", "{accepted}, {rejected}");
 }
 
 async fn animations(server: &Server, max: usize) {
-    let duel = Duel::started(server).await;
+    let battle = TestBattle::started(server).await;
     for _ in 0..max {
-        assert_ne!(animate(&duel.a.client, &duel.a.id, "skill").await, "disabled");
+        assert_ne!(animate(&battle.a.client, &battle.a.id, "skill").await, "disabled");
     }
-    assert_eq!(animate(&duel.b.client, &duel.b.id, "skill").await, "disabled");
+    assert_eq!(animate(&battle.b.client, &battle.b.id, "skill").await, "disabled");
 }
 
 async fn sessions(server: &Server, max: usize) {
@@ -104,12 +106,12 @@ async fn spectate(client: &Client, room: &str) -> bool {
 }
 
 async fn spectators(server: &Server, max: usize) {
-    let duel = Duel::started(server).await;
+    let battle = TestBattle::started(server).await;
     let crowd = crowd(server, max + 1).await;
     let (last, others) = crowd.split_last().expect("there is at least one socket");
-    let watching = join_all(others.iter().map(|(_, client)| spectate(client, &duel.room))).await;
+    let watching = join_all(others.iter().map(|(_, client)| spectate(client, &battle.room))).await;
     assert!(watching.iter().all(|watches| *watches));
-    assert!(!spectate(&last.1, &duel.room).await, "a spectator above the limit must be rejected");
+    assert!(!spectate(&last.1, &battle.room).await, "a spectator above the limit must be rejected");
 }
 
 /// Pairs two sessions while no other is queued, and returns their room.

@@ -81,12 +81,12 @@ async fn quoted_keys(server: &Server, max: usize) {
 
 /// Joins the queue as a new player with a modified team, and returns the ack.
 async fn join(server: &Server, change: impl Fn(&mut Value)) -> Value {
-    let fighter = TestPlayer::new(server, 0).await;
-    let mut team = fighter.team.clone();
+    let player = TestPlayer::new(server, 0).await;
+    let mut team = player.team.clone();
     change(&mut team);
-    let ack = fighter.client.request("joinMatchmaking", &[team]).await;
+    let ack = player.client.request("joinMatchmaking", &[team]).await;
     // Leave the queue, so that the next player is not paired with this one.
-    fighter.client.ok("cancelMatchmaking", &[]).await;
+    player.client.ok("cancelMatchmaking", &[]).await;
     ack
 }
 
@@ -150,10 +150,10 @@ async fn teams(server: &Server, max: usize) {
 
 async fn rule_sets(server: &Server, max: usize) {
     for length in [max, max + 1] {
-        let fighter = TestPlayer::new(server, 0).await;
-        let wrapped = json!({"playerSchema": fighter.team, "ruleSetId": "r".repeat(length)});
-        assert_eq!(fighter.client.ok("joinMatchmaking", &[wrapped]).await["status"], "QUEUED");
-        fighter.client.ok("cancelMatchmaking", &[]).await;
+        let player = TestPlayer::new(server, 0).await;
+        let wrapped = json!({"playerSchema": player.team, "ruleSetId": "r".repeat(length)});
+        assert_eq!(player.client.ok("joinMatchmaking", &[wrapped]).await["status"], "QUEUED");
+        player.client.ok("cancelMatchmaking", &[]).await;
     }
 }
 

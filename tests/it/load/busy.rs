@@ -37,16 +37,16 @@ async fn burst_without_quorum(at_leader: bool) {
     let leader = cluster.leader(0).await;
     let target = if at_leader { leader } else { (leader + 1) % 3 };
     let node = &cluster.nodes[target];
-    let fighter = TestPlayer::new(node, 0).await;
-    fighter.client.settle().await;
+    let player = TestPlayer::new(node, 0).await;
+    player.client.settle().await;
     let paused = [(target + 1) % 3, (target + 2) % 3].map(|at| &cluster.nodes[at]);
 
     paused.iter().for_each(|node| node.pause());
     let create = || Http::post(node, "/api/v1/auth/create-guest").send();
-    let join = fighter.client.emit_for_ack("joinMatchmaking", std::slice::from_ref(&fighter.team));
+    let join = player.client.emit_for_ack("joinMatchmaking", std::slice::from_ref(&player.team));
     let join = join.await;
     let burst = timeout(RESPONSE_TIMEOUT, join_all((0..BURST).map(|_| create())));
-    let joined = fighter.client.ack_within(RESPONSE_TIMEOUT, join, "joinMatchmaking");
+    let joined = player.client.ack_within(RESPONSE_TIMEOUT, join, "joinMatchmaking");
     let (responses, joined) = tokio::join!(burst, joined);
     for response in responses.expect("every request of the burst gets a response in time") {
         response.assert_error(503, "CLUSTER_UNAVAILABLE", None);
@@ -61,7 +61,7 @@ async fn burst_without_quorum(at_leader: bool) {
     // The queue has drained. Use only half of it, because the node makes its own requests, such as `CloseSession`.
     let wave = timeout(DEADLINE, join_all((0..WAITING_MAX / 2).map(|_| guest(node))));
     wave.await.expect("the node serves again");
-    fighter.client.settle().await;
+    player.client.settle().await;
 }
 
 #[tokio::test]

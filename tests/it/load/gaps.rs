@@ -10,13 +10,13 @@ use tokio::sync::Mutex;
 use super::slow_workers::play_two_battles;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Server, TestPlayer};
+use crate::harness::{Server, TestBattle, TestPlayer};
 use crate::tokens::{
     GuestTokens, assert_connection_lost, assert_disconnected_by_server, request_with_token,
     require_tokens,
 };
 
-const DUELS: usize = 6;
+const BATTLES: usize = 6;
 
 /// Starts three nodes whose effect feeds drop effects at this rate.
 async fn start_cluster_with_feed_gaps(rate: &str) -> TestCluster {
@@ -25,14 +25,15 @@ async fn start_cluster_with_feed_gaps(rate: &str) -> TestCluster {
 }
 
 async fn assert_all_events_are_delivered(nodes: &[Server]) {
-    let mut duels = Vec::new();
-    for at in 0..DUELS {
+    let mut battles = Vec::new();
+    for at in 0..BATTLES {
         let [one, other] = [at, at + 1].map(|at| &nodes[at % nodes.len()]);
-        duels
-            .push(Duel::pair(TestPlayer::new(one, 0).await, TestPlayer::new(other, 1).await).await);
+        battles.push(
+            TestBattle::pair(TestPlayer::new(one, 0).await, TestPlayer::new(other, 1).await).await,
+        );
     }
     let queue = Mutex::new(());
-    join_all(duels.into_iter().map(|duel| play_two_battles(duel, &queue))).await;
+    join_all(battles.into_iter().map(|battle| play_two_battles(battle, &queue))).await;
 }
 
 #[tokio::test]

@@ -83,7 +83,7 @@ async fn never_read(requests: usize) -> Server {
 }
 
 /// Starts a battle between two players, one of whom uses polling.
-async fn polling_duel(server: &Server) -> (TestPlayer, PollingClient<'_>) {
+async fn polling_battle(server: &Server) -> (TestPlayer, PollingClient<'_>) {
     let honest = TestPlayer::new(server, 0).await;
     let id = guest(server).await;
     let polling = PollingClient::connect(server, &format!("playerId={id}&")).await;
@@ -99,7 +99,7 @@ async fn polling_duel(server: &Server) -> (TestPlayer, PollingClient<'_>) {
 #[tokio::test]
 async fn polling_player_who_never_polls_is_disconnected_and_loses() {
     let server = server_with_high_rate_limits().await;
-    let (honest, polling) = polling_duel(&server).await;
+    let (honest, polling) = polling_battle(&server).await;
     let before = server.resident_kib();
     let mut requests = vec![STATE_EVENT; 20];
     requests.push(PONG);
@@ -115,7 +115,7 @@ async fn polling_player_who_never_polls_is_disconnected_and_loses() {
 #[tokio::test]
 async fn silent_polling_player_is_disconnected_and_loses() {
     let server = server_with_high_rate_limits().await;
-    let (honest, polling) = polling_duel(&server).await;
+    let (honest, polling) = polling_battle(&server).await;
     assert_wins(&honest).await;
     assert_eq!(
         polling.poll().await,

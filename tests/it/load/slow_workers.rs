@@ -6,9 +6,9 @@ use tokio::sync::Mutex;
 
 use crate::harness::battle::messages;
 use crate::harness::socket::{Event, events};
-use crate::harness::{Duel, Server, TestPlayer};
+use crate::harness::{Server, TestBattle, TestPlayer};
 
-const DUELS: usize = 6;
+const BATTLES: usize = 6;
 
 /// Starts a server whose workers sleep this long before each task.
 async fn slow_workers(ms: u32) -> Server {
@@ -16,16 +16,16 @@ async fn slow_workers(ms: u32) -> Server {
 }
 
 /// Waits for a match in a room other than `last`.
-async fn matched_again(fighter: &TestPlayer, last: &str) -> String {
+async fn matched_again(player: &TestPlayer, last: &str) -> String {
     let other = |found: &Event| found.arg()["data"]["roomId"] != last;
-    let found = fighter.client.event_where("matchSuccess", other).await;
+    let found = player.client.event_where("matchSuccess", other).await;
     found.arg()["data"]["roomId"].as_str().expect("a match has a room").to_owned()
 }
 
 /// Waits for the first message of this type after a sequence number in this room's battle, and returns its sequence
 /// number.
-async fn message(fighter: &TestPlayer, room: &str, after: i64, kind: &str) -> i64 {
-    let found = fighter.client.wait(kind, |records| {
+async fn message(player: &TestPlayer, room: &str, after: i64, kind: &str) -> i64 {
+    let found = player.client.wait(kind, |records| {
         let is_before_match = |event: &&Event| event.arg()["data"]["roomId"] != room;
         let mut numbers = events(records)
             .skip_while(is_before_match)
@@ -37,46 +37,46 @@ async fn message(fighter: &TestPlayer, room: &str, after: i64, kind: &str) -> i6
 }
 
 /// Plays one turn, then player A surrenders. Returns once both have received the end.
-async fn play_battle(duel: &Duel) {
-    let both = [&duel.a, &duel.b];
+async fn play_battle(battle: &TestBattle) {
+    let both = [&battle.a, &battle.b];
     let mut after = -1;
-    for fighter in both {
-        fighter.client.ok("ready", &[]).await;
+    for player in both {
+        player.client.ok("ready", &[]).await;
     }
     for turn in 0..2 {
-        let prompt = both.map(|fighter| message(fighter, &duel.room, after, "TURN_ACTION"));
+        let prompt = both.map(|player| message(player, &battle.room, after, "TURN_ACTION"));
         after = join_all(prompt).await[0];
         if turn == 0 {
             join_all(both.map(TestPlayer::attack)).await;
         }
     }
-    duel.a.submit(&duel.a.surrender()).await;
-    join_all(both.map(|fighter| message(fighter, &duel.room, after, "BATTLE_END"))).await;
+    battle.a.submit(&battle.a.surrender()).await;
+    join_all(both.map(|player| message(player, &battle.room, after, "BATTLE_END"))).await;
 }
 
 /// Plays two battles between the same players and checks the events that they received.
-pub(super) async fn play_two_battles(mut duel: Duel, queue: &Mutex<()>) {
-    play_battle(&duel).await;
-    let first = duel.room.clone();
+pub(super) async fn play_two_battles(mut battle: TestBattle, queue: &Mutex<()>) {
+    play_battle(&battle).await;
+    let first = battle.room.clone();
     {
         // Queue one pair at a time. The first room may not be closed yet, but the next match must be delivered after
         // its closing.
         let _turn = queue.lock().await;
-        tokio::join!(duel.a.join(), duel.b.join());
-        duel.room = matched_again(&duel.a, &first).await;
-        assert_eq!(duel.room, matched_again(&duel.b, &first).await);
+        tokio::join!(battle.a.join(), battle.b.join());
+        battle.room = matched_again(&battle.a, &first).await;
+        assert_eq!(battle.room, matched_again(&battle.b, &first).await);
     }
-    play_battle(&duel).await;
-    for fighter in [&duel.a, &duel.b] {
-        let closed = |event: &Event| *event.arg() == json!({"roomId": duel.room});
-        fighter.client.event_where("roomClosed", closed).await;
-        fighter.client.settle().await;
-        assert_delivered_once_and_in_order(fighter, &[&first, &duel.room]);
+    play_battle(&battle).await;
+    for player in [&battle.a, &battle.b] {
+        let closed = |event: &Event| *event.arg() == json!({"roomId": battle.room});
+        player.client.event_where("roomClosed", closed).await;
+        player.client.settle().await;
+        assert_delivered_once_and_in_order(player, &[&first, &battle.room]);
     }
 }
 
 /// Returns the battle events that a socket received, one line each.
-fn event_summary(fighter: &TestPlayer) -> Vec<String> {
+fn event_summary(player: &TestPlayer) -> Vec<String> {
     let line = |event: &Event| {
         let it = event.arg();
         match event.name.as_str() {
@@ -86,12 +86,12 @@ fn event_summary(fighter: &TestPlayer) -> Vec<String> {
             _ => None,
         }
     };
-    events(&fighter.client.records()).filter_map(line).collect()
+    events(&player.client.records()).filter_map(line).collect()
 }
 
 /// Asserts that each room's match, gapless messages and closing were received exactly once and in order.
-fn assert_delivered_once_and_in_order(fighter: &TestPlayer, rooms: &[&str]) {
-    let all = messages(&fighter.client);
+fn assert_delivered_once_and_in_order(player: &TestPlayer, rooms: &[&str]) {
+    let all = messages(&player.client);
     let battles: Vec<_> = all.chunk_by(|a, b| a.battle == b.battle).collect();
     assert_eq!(battles.len(), rooms.len());
     let mut expected = Vec::new();
@@ -102,36 +102,36 @@ fn assert_delivered_once_and_in_order(fighter: &TestPlayer, rooms: &[&str]) {
         let ends = battle.iter().filter(|message| message.kind == "BATTLE_END").count();
         assert_eq!(ends, 1);
     }
-    assert_eq!(event_summary(fighter), expected);
+    assert_eq!(event_summary(player), expected);
 }
 
 #[tokio::test]
 async fn lagging_worker_delivers_all_events_once_and_in_order() {
     let server = slow_workers(100).await;
-    let mut duels = Vec::new();
-    for _ in 0..DUELS {
-        duels.push(Duel::paired(&server).await);
+    let mut battles = Vec::new();
+    for _ in 0..BATTLES {
+        battles.push(TestBattle::paired(&server).await);
     }
     let queue = Mutex::new(());
-    join_all(duels.into_iter().map(|duel| play_two_battles(duel, &queue))).await;
+    join_all(battles.into_iter().map(|battle| play_two_battles(battle, &queue))).await;
 }
 
 #[tokio::test]
 async fn reconnect_with_lagging_worker_resumes_after_sent_state() {
     let server = slow_workers(40).await;
-    let mut duel = Duel::started(&server).await;
-    let prompt = duel.attack_once(-1).await;
-    duel.a.reconnect(&server).await;
-    duel.b.attack().await;
-    duel.a.client.resume().await;
-    duel.a.attack().await;
-    let turn = duel.a.message_after(prompt, "TURN_END").await;
-    duel.a.message_after(turn.sequence, "TURN_ACTION").await;
-    duel.a.assert_state_in_sync().await;
-    duel.a.submit(&duel.a.surrender()).await;
-    for fighter in [&duel.a, &duel.b] {
-        fighter.message("BATTLE_END").await;
-        fighter.client.event("roomClosed").await;
+    let mut battle = TestBattle::started(&server).await;
+    let prompt = battle.attack_once(-1).await;
+    battle.a.reconnect(&server).await;
+    battle.b.attack().await;
+    battle.a.client.resume().await;
+    battle.a.attack().await;
+    let turn = battle.a.message_after(prompt, "TURN_END").await;
+    battle.a.message_after(turn.sequence, "TURN_ACTION").await;
+    battle.a.assert_state_in_sync().await;
+    battle.a.submit(&battle.a.surrender()).await;
+    for player in [&battle.a, &battle.b] {
+        player.message("BATTLE_END").await;
+        player.client.event("roomClosed").await;
     }
 }
 
@@ -139,7 +139,7 @@ async fn reconnect_with_lagging_worker_resumes_after_sent_state() {
 async fn hung_worker_reports_battle_as_temporarily_unavailable() {
     // Sleep for longer than the timeout of a request to the worker.
     let server = slow_workers(8_000).await;
-    let duel = Duel::paired(&server).await;
-    let rejection = duel.a.client.rejected("ready", &[]).await;
+    let battle = TestBattle::paired(&server).await;
+    let rejection = battle.a.client.rejected("ready", &[]).await;
     assert_eq!(rejection, ("READY_ERROR".into(), "BATTLE_OWNER_TEMP_UNAVAILABLE".into()));
 }

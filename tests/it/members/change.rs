@@ -5,7 +5,7 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::ports::Port;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Http, TestPlayer, eventually};
+use crate::harness::{Http, TestBattle, TestPlayer, eventually};
 
 #[tokio::test]
 async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
@@ -13,22 +13,22 @@ async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
     let callers = GuestCreators::start(&cluster.nodes, 1);
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[2], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    let mut prompt = duel.attack_once(-1).await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    let mut prompt = battle.attack_once(-1).await;
 
     let four = join(&mut cluster, 4, 1).await;
     assert_eq!(voters(&four).await, [1, 2, 3], "node 4 must be a learner");
     // A learner serves players, their commands and their battles.
-    duel.a.reconnect(&four).await;
-    assert_eq!(duel.a.client.resume().await["status"], "On");
-    prompt = duel.attack_once(prompt).await;
+    battle.a.reconnect(&four).await;
+    assert_eq!(battle.a.client.resume().await["status"], "On");
+    prompt = battle.attack_once(prompt).await;
     let five = join(&mut cluster, 5, 2).await;
     run_cluster_command(&four, &["promote", "4"]).await;
     run_cluster_command(&cluster.nodes[0], &["promote", "5"]).await;
     assert!(run_cluster_command(&five, &["promote", "5"]).await.contains("nothing to do"));
     assert_eq!(voters(&cluster.nodes[1]).await, [1, 2, 3, 4, 5]);
-    prompt = duel.attack_once(prompt).await;
+    prompt = battle.attack_once(prompt).await;
     callers.wait_for_more(20).await;
 
     // A leader that is removed transfers leadership first.
@@ -37,7 +37,7 @@ async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
     run_cluster_command(&five, &["remove", "2"]).await;
     assert_eq!(voters(&cluster.nodes[2]).await, [3, 4, 5]);
     assert_eq!(status(&four).await["removed"], serde_json::json!([1, 2]));
-    let (end, same) = duel.play(5, prompt, true).await;
+    let (end, same) = battle.play(5, prompt, true).await;
     assert_eq!(end.data, same.data, "both players must see the same end");
     let acknowledged = callers.stop().await;
     assert_eq!(missing(&[four, five], &acknowledged).await, Vec::<String>::new());
@@ -70,9 +70,9 @@ async fn single_node_grows_to_three_that_find_peers_by_membership() {
     }
     assert_eq!(voters(&third).await, [1, 2, 3]);
     first.kill9();
-    let duel =
-        Duel::pair(TestPlayer::new(&second, 0).await, TestPlayer::new(&third, 1).await).await;
-    duel.ready().await;
+    let battle =
+        TestBattle::pair(TestPlayer::new(&second, 0).await, TestPlayer::new(&third, 1).await).await;
+    battle.ready().await;
     // The first node's own settings still list no peers.
     first.restart().await;
     let leader = || async { status(&first).await["leader"].as_u64() };
@@ -112,6 +112,6 @@ async fn dead_learner_is_marked_dead_and_demoted_voter_keeps_serving() {
     assert!(output.contains("is a learner"), "{output}");
     assert_eq!(voters(&cluster.nodes[0]).await.len(), 2);
     assert_eq!(Http::get(&cluster.nodes[leader], "/ready").send().await.status, 200);
-    let duel = Duel::paired(&cluster.nodes[leader]).await;
-    duel.ready().await;
+    let battle = TestBattle::paired(&cluster.nodes[leader]).await;
+    battle.ready().await;
 }

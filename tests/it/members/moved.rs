@@ -3,7 +3,7 @@
 use super::{join, run_cluster_command, status, wait_until_listening};
 use crate::harness::cluster::TestCluster;
 use crate::harness::ports::Port;
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
 
 fn peer_entry(id: usize, port: &Port) -> String {
     format!("{id}=127.0.0.1:{}", port.number)
@@ -47,13 +47,13 @@ async fn moved_voter_and_learner_are_reachable_from_any_leader() {
 
     for to in 1..=3 {
         run_cluster_command(&cluster.nodes[leader], &["transfer-leader", &to.to_string()]).await;
-        let duel = Duel::pair(
+        let battle = TestBattle::pair(
             TestPlayer::new(&cluster.nodes[moving], 0).await,
             TestPlayer::new(&learner, 1).await,
         );
-        let duel = duel.await;
-        duel.ready().await;
-        duel.attack_once(-1).await;
+        let battle = battle.await;
+        battle.ready().await;
+        battle.attack_once(-1).await;
     }
 }
 
@@ -80,7 +80,7 @@ async fn remaining_node_rejoins_after_two_moved_nodes_are_re_added() {
     eventually("readiness of the node that did not move", ready, |status| *status == 200).await;
     let (a, b) =
         (TestPlayer::new(&cluster.nodes[0], 0).await, TestPlayer::new(&cluster.nodes[1], 1).await);
-    Duel::pair(a, b).await.ready().await;
+    TestBattle::pair(a, b).await.ready().await;
     let members = status(&cluster.nodes[0]).await["members"].clone();
     for (at, peer_entry) in moved.iter().enumerate() {
         assert!(
@@ -113,5 +113,5 @@ async fn fully_moved_cluster_reconnects_using_peers_setting() {
     }
     let (a, b) =
         (TestPlayer::new(&cluster.nodes[0], 0).await, TestPlayer::new(&cluster.nodes[2], 1).await);
-    Duel::pair(a, b).await.ready().await;
+    TestBattle::pair(a, b).await.ready().await;
 }

@@ -3,7 +3,7 @@
 use super::{join, run_cluster_command, status, voters, wait_until_listening};
 use crate::control::{failure_output, run_cli};
 use crate::harness::cluster::TestCluster;
-use crate::harness::{Duel, Http, Server, TestPlayer, connected_guest, eventually};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, connected_guest, eventually};
 use crate::tokens::assert_connection_lost;
 
 const REMOVED_MESSAGE: &str = "was removed from the cluster";
@@ -22,9 +22,9 @@ async fn node_removed_while_paused_does_not_disrupt_cluster() {
     let [gone, other] = [(leader + 1) % 3, (leader + 2) % 3];
     let (_, client) = connected_guest(&cluster.nodes[gone]).await;
     let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
-    let duel = Duel::pair(a, TestPlayer::new(&cluster.nodes[other], 1).await).await;
-    duel.ready().await;
-    let prompt = duel.attack_once(-1).await;
+    let battle = TestBattle::pair(a, TestPlayer::new(&cluster.nodes[other], 1).await).await;
+    battle.ready().await;
+    let prompt = battle.attack_once(-1).await;
     let term = status(&cluster.nodes[leader]).await["term"].clone();
 
     cluster.nodes[gone].pause();
@@ -38,14 +38,14 @@ async fn node_removed_while_paused_does_not_disrupt_cluster() {
         503,
         "a removed node must accept no clients"
     );
-    let prompt = duel.attack_once(prompt).await;
+    let prompt = battle.attack_once(prompt).await;
     assert!(cluster.nodes[gone].terminate().await.success());
 
     cluster.nodes[gone].start_again();
     let logged = || async { cluster.nodes[gone].has_logged(REMOVED_MESSAGE) };
     eventually("removal log line after the restart", logged, |logged| *logged).await;
     assert!(!cluster.nodes[gone].has_logged("READY"));
-    duel.attack_once(prompt).await;
+    battle.attack_once(prompt).await;
     assert_eq!(status(&cluster.nodes[leader]).await["term"], term, "no election may have occurred");
     assert!(
         cluster.nodes[gone].terminate().await.success(),
@@ -99,6 +99,6 @@ async fn node_with_wiped_disk_is_replaced_under_new_id() {
     assert!(voters.len() == 3 && voters.contains(&4), "{voters:?}");
     // The cluster again tolerates the loss of any one node.
     cluster.nodes[leader].kill9();
-    let duel = Duel::paired(&four).await;
-    duel.ready().await;
+    let battle = TestBattle::paired(&four).await;
+    battle.ready().await;
 }

@@ -11,7 +11,7 @@ use super::queried;
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::control::{failure_output, run_cli, success_output};
 use crate::harness::process::BINARY;
-use crate::harness::{DEADLINE, Duel, Http, Server, TestPlayer, guest};
+use crate::harness::{DEADLINE, Http, Server, TestBattle, TestPlayer, guest};
 
 /// A name that has the form of an id.
 const LIKE_AN_ID: &str = "xX_DarkLord_Slayer_Xx";
@@ -171,12 +171,12 @@ async fn text_of_players_stays_on_its_line() {
     rename(&server, &ann.id, FORGED).await;
     ann.team["name"] = json!(FORGED);
     ann.team["team"][0]["name"] = json!(FORGED);
-    let duel = Duel::pair(ann, bob).await;
-    duel.ready().await;
-    let (ann, bob) = (duel.a.id.as_str(), duel.b.id.as_str());
+    let battle = TestBattle::pair(ann, bob).await;
+    battle.ready().await;
+    let (ann, bob) = (battle.a.id.as_str(), battle.b.id.as_str());
     let commands: [&[&str]; 12] = [
         &["room", "list"],
-        &["room", "show", &duel.room],
+        &["room", "show", &battle.room],
         &["player", "list"],
         &["player", "block", bob, ann],
         &["player", "show", bob],

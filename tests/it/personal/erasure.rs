@@ -14,7 +14,9 @@ use crate::harness::postgres::Database;
 use crate::harness::process::{Options, run_to_exit};
 use crate::harness::redis::Redis;
 use crate::harness::relay::SmtpRelay;
-use crate::harness::{ClientBuilder, Duel, Http, Server, TestPlayer, eventually, guest, team};
+use crate::harness::{
+    ClientBuilder, Http, Server, TestBattle, TestPlayer, eventually, guest, team,
+};
 use crate::redis::erased::keys_mentioning;
 use crate::reports::surrender;
 use crate::tokens::request_with_token;
@@ -92,7 +94,7 @@ async fn rejection(server: &Server, player: &str) -> Option<String> {
 }
 
 /// Creates a registered player who has a battle with Bob, whom Bob has blocked and kicked, and who is in another battle.
-async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (Duel, TestPlayer) {
+async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (TestBattle, TestPlayer) {
     let (id, bound) = register(&nodes[0], relay, EMAIL).await;
     let token = access_token(&bound);
     let rename =
@@ -102,10 +104,10 @@ async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (Duel, TestPlayer) {
     let session = "session-of-ann".to_owned();
     let client = ClientBuilder::player(&nodes[0], &id).session(&session).token(token).open().await;
     let ann = TestPlayer { team: team::schema(0, &id), id, session, client };
-    let first = Duel::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
+    let first = TestBattle::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
     first.ready().await;
     surrender(&first.a, &first.b).await;
-    let Duel { a: mut ann, b: bob, .. } = first;
+    let TestBattle { a: mut ann, b: bob, .. } = first;
 
     let path = format!("/api/v1/players/{}/blocks/{}", bob.id, ann.id);
     assert_eq!(Http::put(&nodes[1], &path).send().await.status, 200);
@@ -115,7 +117,7 @@ async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (Duel, TestPlayer) {
 
     let dial = ClientBuilder::player(&nodes[0], &ann.id).session(&ann.session);
     ann.client = dial.token(token).open().await;
-    let second = Duel::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
+    let second = TestBattle::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
     second.ready().await;
     (second, bob)
 }
@@ -126,8 +128,8 @@ async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
         store.configure(relay.configure(options)).env("REDIS_URL", redis.url())
     })
     .await;
-    let (duel, bob) = plant(&cluster.nodes, &relay).await;
-    let planted = [NAME, EMAIL, duel.a.id.as_str()];
+    let (battle, bob) = plant(&cluster.nodes, &relay).await;
+    let planted = [NAME, EMAIL, battle.a.id.as_str()];
     let backups = tempfile::tempdir().expect("create a temporary directory");
     for (at, node) in cluster.nodes.iter().enumerate() {
         // A backup takes a snapshot, which writes the records to disk.
@@ -135,7 +137,7 @@ async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
         cli(node, &["backup", "--to", text_of(&file)]).await;
         let failed = node.dir().join("failed-battles");
         std::fs::create_dir_all(&failed).expect("create a directory");
-        for (file, id, name) in [("ann.json", &duel.a.id, NAME), ("bob.json", &bob.id, "Bob")] {
+        for (file, id, name) in [("ann.json", &battle.a.id, NAME), ("bob.json", &bob.id, "Bob")] {
             let record = json!({"players": [{"id": id, "name": name}]}).to_string();
             std::fs::write(failed.join(file), record).expect("write a failed battle");
         }
@@ -145,7 +147,7 @@ async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
     }
     // This node misses the erasure, and the entries that the others then purge.
     cluster.nodes[2].kill9();
-    let erase = ["player", "erase", duel.a.id.as_str(), "--yes"];
+    let erase = ["player", "erase", battle.a.id.as_str(), "--yes"];
     eventually(
         "a leader",
         || run_cli(&cluster.nodes[0], &["erasure", "status"]),
@@ -196,8 +198,8 @@ async fn erasure_finishes_by_itself_after_a_database_outage_and_a_restart() {
     let database = Database::fresh().await;
     let proxy = FaultProxy::to(database.port).await;
     let mut server = database.through(proxy.port).configure(Options::default()).start().await;
-    let duel = Duel::started(&server).await;
-    let ann = duel.a.id.as_str();
+    let battle = TestBattle::started(&server).await;
+    let ann = battle.a.id.as_str();
     proxy.reject_with(Some(Vec::new()));
     proxy.close_all();
     let error = failure_output(&run_cli(&server, &["player", "erase", ann, "--yes"]).await);
@@ -217,8 +219,8 @@ async fn erasure_finishes_by_itself_after_a_database_outage_and_a_restart() {
 async fn restored_cluster_does_not_write_an_erased_player_back() {
     let database = Database::fresh().await;
     let server = database.configure(Options::default()).start().await;
-    let duel = Duel::started(&server).await;
-    let ann = duel.a.id.as_str();
+    let battle = TestBattle::started(&server).await;
+    let ann = battle.a.id.as_str();
     let dir = tempfile::tempdir().expect("create a temporary directory");
     let backup = dir.path().join("backup");
     cli(&server, &["backup", "--to", text_of(&backup)]).await;

@@ -62,21 +62,21 @@ pub(super) struct Acknowledged {
 
 /// A player who joins the queue.
 struct Joiner {
-    fighter: TestPlayer,
+    player: TestPlayer,
     is_queued: bool,
 }
 
 impl Joiner {
     async fn new(node: &Server) -> Self {
-        let mut fighter = TestPlayer::new(node, 0).await;
-        fighter.team = team(&fighter.id);
-        Self { fighter, is_queued: false }
+        let mut player = TestPlayer::new(node, 0).await;
+        player.team = team(&player.id);
+        Self { player, is_queued: false }
     }
 
     /// Joins the queue, possibly again. Returns `false` if the connection is closed.
     async fn join(&mut self) -> bool {
-        let team = std::slice::from_ref(&self.fighter.team);
-        let ack = self.fighter.client.request_or_close("joinMatchmaking", team).await;
+        let team = std::slice::from_ref(&self.player.team);
+        let ack = self.player.client.request_or_close("joinMatchmaking", team).await;
         self.is_queued |=
             ack.as_ref().is_some_and(|ack| ack["data"] == json!({"status": "QUEUED"}));
         ack.is_some()
@@ -155,7 +155,7 @@ impl Workload {
         self.late.send_replace(true);
         let guests = self.guest_creators.stop().await;
         let joiners = self.joining.join_all().await.into_iter().flatten();
-        let queued = joiners.filter(|joiner| joiner.is_queued).map(|joiner| joiner.fighter);
+        let queued = joiners.filter(|joiner| joiner.is_queued).map(|joiner| joiner.player);
         Acknowledged { guests, queued: queued.collect() }
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::harness::process::{Options, run_to_exit};
 use crate::harness::redis::{PASSWORD, Redis};
-use crate::harness::{Duel, Http, Server, eventually};
+use crate::harness::{Http, Server, TestBattle, eventually};
 
 async fn health(server: &Server) -> Value {
     let response = Http::get(server, "/health").send().await;
@@ -45,7 +45,7 @@ async fn node_is_degraded_but_serves_while_redis_hangs_or_is_down() {
     let details = &degraded["details"]["redis"];
     assert!(details["reachable"] == false && details["uptime"].is_null(), "{details}");
     assert_eq!(Http::get(&server, "/ready").send().await.status, 200, "the node stays ready");
-    Duel::started(&server).await.play(1, -1, false).await;
+    TestBattle::started(&server).await.play(1, -1, false).await;
     redis.unpause();
     wait_for_status(&server, "healthy").await;
 

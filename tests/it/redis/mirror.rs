@@ -10,7 +10,7 @@ use super::snapshot::{Fields, MirrorSnapshot, wait_for_mirror};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::redis::{Redis, RedisCluster};
-use crate::harness::{ClientBuilder, Duel, Http, Server, TestPlayer, eventually};
+use crate::harness::{ClientBuilder, Http, Server, TestBattle, TestPlayer, eventually};
 use crate::tokens::{GuestTokens, request_with_token, require_tokens};
 
 async fn start_cluster(redis: &Redis) -> TestCluster {
@@ -35,7 +35,7 @@ async fn mirror_tracks_rooms_queue_and_connections() {
     // Keys are read one at a time, so those read first may have changed since.
     let is_mirrored = |seen: &MirrorSnapshot| {
         let is_queued = seen.queue.contains(&a.id) && seen.queued.contains_key(&a.id);
-        is_queued && [&a, &b].iter().all(|fighter| seen.connections.contains_key(&fighter.id))
+        is_queued && [&a, &b].iter().all(|player| seen.connections.contains_key(&player.id))
     };
     let seen = eventually("the ticket in the queue", waiting, is_mirrored).await;
     let ticket = &seen.queued[&a.id];
@@ -49,29 +49,29 @@ async fn mirror_tracks_rooms_queue_and_connections() {
     let seen = || async { MirrorSnapshot::read(&redis) };
     eventually("an empty queue", seen, |seen| seen.queue.is_empty() && seen.queued.is_empty())
         .await;
-    let duel = Duel::pair(a, b).await;
-    let seen = wait_for_mirror(&redis, &[], &[(&duel, "waiting")]).await;
-    let room = &seen.rooms[&duel.room];
+    let battle = TestBattle::pair(a, b).await;
+    let seen = wait_for_mirror(&redis, &[], &[(&battle, "waiting")]).await;
+    let room = &seen.rooms[&battle.room];
     let players: Vec<String> = serde_json::from_str(&room["players"]).expect("a list");
-    assert_eq!(players, [duel.a.id.clone(), duel.b.id.clone()]);
-    assert_eq!((&room["id"], room["instanceId"].as_str()), (&duel.room, "node-1"));
+    assert_eq!(players, [battle.a.id.clone(), battle.b.id.clone()]);
+    assert_eq!((&room["id"], room["instanceId"].as_str()), (&battle.room, "node-1"));
 
-    duel.ready().await;
-    wait_for_mirror(&redis, &[], &[(&duel, "active")]).await;
+    battle.ready().await;
+    wait_for_mirror(&redis, &[], &[(&battle, "active")]).await;
     let turn = |seen: &MirrorSnapshot| -> Option<Value> {
         let state: Value =
-            serde_json::from_str(seen.rooms.get(&duel.room)?.get("battleState")?).ok()?;
+            serde_json::from_str(seen.rooms.get(&battle.room)?.get("battleState")?).ok()?;
         Some(state["currentTurn"].clone())
     };
     let seen = || async { MirrorSnapshot::read(&redis) };
-    let next = duel.attack_once(-1).await;
+    let next = battle.attack_once(-1).await;
     eventually("the first turn's end", seen, |seen| turn(seen) == Some(1.into())).await;
-    duel.play(3, next, true).await;
-    let seen = wait_for_mirror(&redis, &[], &[(&duel, "ended")]).await;
-    assert!(seen.rooms[&duel.room]["metadata"].contains("AllPetFainted"), "{seen:?}");
+    battle.play(3, next, true).await;
+    let seen = wait_for_mirror(&redis, &[], &[(&battle, "ended")]).await;
+    assert!(seen.rooms[&battle.room]["metadata"].contains("AllPetFainted"), "{seen:?}");
 
-    let player = format!("arcadia:player:connections:{}", duel.a.id);
-    let Duel { a, .. } = duel;
+    let player = format!("arcadia:player:connections:{}", battle.a.id);
+    let TestBattle { a, .. } = battle;
     drop(a);
     let gone = || async { redis.query::<Fields>(redis::cmd("HGETALL").arg(&player)) };
     let left = eventually("the connection to be removed", gone, |left| left.len() == 1).await;
@@ -106,38 +106,38 @@ async fn mirror_recovers_from_flush_restart_pause_and_leader_crash() {
     let mut cluster = start_cluster(&redis).await;
     let leader = cluster.leader(0).await;
     let (here, there) = ((leader + 1) % 3, (leader + 2) % 3);
-    let duel = Duel::started(&cluster.nodes[here]).await;
+    let battle = TestBattle::started(&cluster.nodes[here]).await;
     let waiting = TestPlayer::new(&cluster.nodes[there], 2).await;
     waiting.join().await;
-    wait_for_mirror(&redis, &[&waiting], &[(&duel, "active")]).await;
+    wait_for_mirror(&redis, &[&waiting], &[(&battle, "active")]).await;
 
     let () = redis.query(&redis::cmd("FLUSHALL"));
     let seen = || async { MirrorSnapshot::read(&redis) };
     let state = |seen: &MirrorSnapshot| {
-        seen.shows(&[&waiting], &[(&duel, "active")])
-            && seen.rooms[&duel.room].contains_key("battleState")
+        seen.shows(&[&waiting], &[(&battle, "active")])
+            && seen.rooms[&battle.room].contains_key("battleState")
     };
     eventually("the restored mirror with its battle", seen, state).await;
 
     redis.kill();
     waiting.client.ok("cancelMatchmaking", &[]).await;
     redis.start_again().await;
-    wait_for_mirror(&redis, &[], &[(&duel, "active")]).await;
+    wait_for_mirror(&redis, &[], &[(&battle, "active")]).await;
 
     redis.pause();
     waiting.join().await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     redis.unpause();
-    wait_for_mirror(&redis, &[&waiting], &[(&duel, "active")]).await;
+    wait_for_mirror(&redis, &[&waiting], &[(&battle, "active")]).await;
 
     let before = term(&redis);
     cluster.nodes[leader].kill9();
     waiting.client.ok("cancelMatchmaking", &[]).await;
-    wait_for_mirror(&redis, &[], &[(&duel, "active")]).await;
+    wait_for_mirror(&redis, &[], &[(&battle, "active")]).await;
     let now = || async { term(&redis) };
     eventually("another writer", now, |now| *now > before).await;
-    duel.play(5, -1, false).await;
-    wait_for_mirror(&redis, &[], &[(&duel, "ended")]).await;
+    battle.play(5, -1, false).await;
+    wait_for_mirror(&redis, &[], &[(&battle, "ended")]).await;
 }
 
 #[tokio::test]
@@ -153,10 +153,10 @@ async fn stale_leader_neither_overwrites_nor_restores_keys() {
     // Pause the leader while a change is in flight.
     let pausing = async { cluster.nodes[leader].pause() };
     let (_, ()) = tokio::join!(waiting.client.ok("cancelMatchmaking", &[]), pausing);
-    let duel = Duel::started(&cluster.nodes[other]).await;
+    let battle = TestBattle::started(&cluster.nodes[other]).await;
     let now = || async { term(&redis) };
     eventually("another writer", now, |now| *now > before).await;
-    wait_for_mirror(&redis, &[], &[(&duel, "active")]).await;
+    wait_for_mirror(&redis, &[], &[(&battle, "active")]).await;
 
     cluster.nodes[leader].unpause();
     let follows = || async {
@@ -167,24 +167,24 @@ async fn stale_leader_neither_overwrites_nor_restores_keys() {
         it["reachable"] == true && it["mirror"].is_null()
     });
     stopped_writing.await;
-    let seen = wait_for_mirror(&redis, &[], &[(&duel, "active")]).await;
+    let seen = wait_for_mirror(&redis, &[], &[(&battle, "active")]).await;
     assert_eq!(seen.queue.len(), 0);
-    duel.play(7, -1, false).await;
-    wait_for_mirror(&redis, &[], &[(&duel, "ended")]).await;
+    battle.play(7, -1, false).await;
+    wait_for_mirror(&redis, &[], &[(&battle, "ended")]).await;
 }
 
 #[tokio::test]
 async fn fences_reject_older_writes() {
     let redis = Redis::start().await;
     let server = Options::default().env("REDIS_URL", redis.url()).start().await;
-    let duel = Duel::paired(&server).await;
-    wait_for_mirror(&redis, &[], &[(&duel, "waiting")]).await;
-    let key = format!("arcadia:room:{}", duel.room);
+    let battle = TestBattle::paired(&server).await;
+    wait_for_mirror(&redis, &[], &[(&battle, "waiting")]).await;
+    let key = format!("arcadia:room:{}", battle.room);
     let cluster = mirror_status(&redis)["cluster"].clone();
     let newer = format!("{cluster}:999999999");
     let () =
         redis.query(redis::cmd("HSET").arg(&key).arg("fence").arg(&newer).arg("status").arg("x"));
-    duel.ready().await;
+    battle.ready().await;
     let metrics_page = || async {
         let page = Http::get(&server, "/metrics").send().await;
         String::from_utf8(page.body.to_vec()).expect("the page is UTF-8")
@@ -241,16 +241,16 @@ async fn until_text_is_gone(redis: &Redis) {
 async fn other_clusters_mirror_prevents_startup_without_takeover() {
     let redis = Redis::start().await;
     let first = Options::default().env("REDIS_URL", redis.url()).start().await;
-    let fighter = TestPlayer::new(&first, 0).await;
-    fighter.join().await;
-    wait_for_mirror(&redis, &[&fighter], &[]).await;
+    let player = TestPlayer::new(&first, 0).await;
+    player.join().await;
+    wait_for_mirror(&redis, &[&player], &[]).await;
 
     let output = Options::default().env("REDIS_URL", redis.url()).run_to_exit().await;
     assert!(!output.status.success());
     let text = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&text).into_owned();
     assert!(text.contains("--mirror-takeover") && text.contains("REDIS_KEY_PREFIX"), "{text}");
-    wait_for_mirror(&redis, &[&fighter], &[]).await;
+    wait_for_mirror(&redis, &[&player], &[]).await;
 
     let apart = Options::default().env("REDIS_URL", redis.url()).env("REDIS_KEY_PREFIX", "b:");
     drop(apart.start().await);
@@ -258,9 +258,9 @@ async fn other_clusters_mirror_prevents_startup_without_takeover() {
     let second: Server =
         Options::default().env("REDIS_URL", redis.url()).arg("--mirror-takeover").start().await;
     wait_for_mirror(&redis, &[], &[]).await;
-    let fighter = TestPlayer::new(&second, 1).await;
-    fighter.join().await;
-    wait_for_mirror(&redis, &[&fighter], &[]).await;
+    let player = TestPlayer::new(&second, 1).await;
+    player.join().await;
+    wait_for_mirror(&redis, &[&player], &[]).await;
 }
 
 #[tokio::test]
@@ -269,10 +269,10 @@ async fn battles_do_not_wait_for_the_mirror() {
     // With this timeout, any request that waited for the mirror would itself time out.
     let options = Options::default().env("REDIS_URL", redis.url()).env("REDIS_TIMEOUT_MS", "10000");
     let server = options.start().await;
-    let first = Duel::started(&server).await;
+    let first = TestBattle::started(&server).await;
     wait_for_mirror(&redis, &[], &[(&first, "active")]).await;
     redis.pause();
-    let second = Duel::started(&server).await;
+    let second = TestBattle::started(&server).await;
     second.play(1, -1, false).await;
     redis.unpause();
     wait_for_mirror(&redis, &[], &[(&first, "active"), (&second, "ended")]).await;
@@ -284,18 +284,21 @@ pub(super) async fn check_mirror_and_registry(redis: &RedisCluster) {
         TestCluster::start_with(|_, options| options.env("REDIS_URL", &redis.url())).await;
     let instances = || async { redis.keys("arcadia:service:instance:*").len() };
     eventually("three instances", instances, |instances| *instances == 3).await;
-    let duels = [Duel::started(&cluster.nodes[0]).await, Duel::started(&cluster.nodes[1]).await];
+    let battles = [
+        TestBattle::started(&cluster.nodes[0]).await,
+        TestBattle::started(&cluster.nodes[1]).await,
+    ];
     let waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
-    let both = [(&duels[0], "active"), (&duels[1], "active")];
+    let both = [(&battles[0], "active"), (&battles[1], "active")];
     wait_for_mirror(redis, &[&waiting], &both).await;
     for master in &redis.masters {
         let () = master.query(&redis::cmd("FLUSHALL"));
     }
     wait_for_mirror(redis, &[&waiting], &both).await;
-    duels[0].play(9, -1, false).await;
+    battles[0].play(9, -1, false).await;
     waiting.client.ok("cancelMatchmaking", &[]).await;
-    wait_for_mirror(redis, &[], &[(&duels[0], "ended"), (&duels[1], "active")]).await;
+    wait_for_mirror(redis, &[], &[(&battles[0], "ended"), (&battles[1], "active")]).await;
     eventually("three instances", instances, |instances| *instances == 3).await;
 }
 

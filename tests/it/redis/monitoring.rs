@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::redis::Redis;
-use crate::harness::{Duel, Http, Server, connected_guest, eventually};
+use crate::harness::{Http, Server, TestBattle, connected_guest, eventually};
 use crate::metrics::exposition::MetricsPage;
 use crate::metrics::scrape;
 
@@ -76,13 +76,13 @@ async fn metrics_count_mirror_writes_projections_and_lag() {
         assert_eq!(before.kind(name), Some("gauge"), "{name}");
     }
 
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let written = |page: &MetricsPage| writes(page, "written") >= writes(&before, "written") + 3.0;
     eventually("two connections and a room", page, written).await;
     let orphan = "arcadia:room:V1StGXR8_Z5jdHi6B-myT";
     let () = redis.query(redis::cmd("HSET").arg(orphan).arg("status").arg("active"));
     eventually("an orphaned key", page, |page| writes(page, "orphaned") >= 1.0).await;
-    let room = format!("arcadia:room:{}", duel.room);
+    let room = format!("arcadia:room:{}", battle.room);
     let cluster: String =
         redis.query(redis::cmd("HGET").arg("arcadia:mirror:applied").arg("cluster"));
     let newer = format!("{cluster}:999999999");

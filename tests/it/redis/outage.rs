@@ -13,13 +13,13 @@ use serde_json::json;
 use tokio::time::{Instant, sleep_until};
 
 use self::expected::ExpectedState;
-use self::load::{BattleLoad, LoadProgress, PausedBattle, connect_with_retry, fighter};
+use self::load::{BattleLoad, LoadProgress, PausedBattle, connect_with_retry, player};
 use super::connection;
 use super::snapshot::CONVERGENCE_TIMEOUT;
 use crate::harness::cluster::TestCluster;
 use crate::harness::links::Links;
 use crate::harness::redis::Redis;
-use crate::harness::{Duel, Http, HttpResponse, Server, cpu_permit, eventually, within};
+use crate::harness::{Http, HttpResponse, Server, TestBattle, cpu_permit, eventually, within};
 use crate::tokens::{
     GuestTokens, assert_disconnected_by_server, request_with_token, require_tokens,
 };
@@ -123,21 +123,21 @@ async fn run_outage(fault: Fault) {
     let arena = BattleLoad::new();
     let scenario = async {
         let before = log_in_and_out(nodes, 0).await;
-        let duel = {
+        let battle = {
             let _quiet = arena.lock_queue().await;
-            let (a, b) = (fighter(&nodes[leader], 2), fighter(&nodes[(leader + 1) % 3], 3));
+            let (a, b) = (player(&nodes[leader], 2), player(&nodes[(leader + 1) % 3], 3));
             let (a, b) = tokio::join!(a, b);
-            Duel::pair(a, b).await
+            TestBattle::pair(a, b).await
         };
-        duel.ready().await;
-        let turn = duel.attack_once(-1).await;
-        let waiting = fighter(&nodes[(leader + 2) % 3], 4).await;
+        battle.ready().await;
+        let turn = battle.attack_once(-1).await;
+        let waiting = player(&nodes[(leader + 2) % 3], 4).await;
         arena.more(LoadProgress { ended: 1, ..LoadProgress::default() }).await;
 
         fault.inject(&mut redis, &links, leader);
         let started = Instant::now();
         wait_for_statuses(nodes, |at| fault.degrades(at == leader)).await;
-        let turn = duel.attack_once(turn).await;
+        let turn = battle.attack_once(turn).await;
         let mut revoked = vec![before];
         for at in 0..3 {
             revoked.push(log_in_and_out(nodes, at).await);
@@ -152,7 +152,7 @@ async fn run_outage(fault: Fault) {
         fault.end(&mut redis, &links).await;
         let (back, back_ms) = (Instant::now(), wall_ms());
         let mut paused = arena.pause_all(&quiet).await;
-        paused.push(PausedBattle::of(&duel).await);
+        paused.push(PausedBattle::of(&battle).await);
         let players = paused.iter().flat_map(|it| it.players.iter().map(|(id, _)| id.clone()));
         let logged_in = players.chain([stays.id, waiting.id.clone()]).collect();
         let expected = ExpectedState {
@@ -168,7 +168,7 @@ async fn run_outage(fault: Fault) {
         wait_for_statuses(nodes, |_| false).await;
 
         waiting.client.ok("cancelMatchmaking", &[]).await;
-        duel.play(11, turn, true).await;
+        battle.play(11, turn, true).await;
         arena.end();
     };
     tokio::join!(arena.run(nodes), scenario);

@@ -12,7 +12,7 @@ use super::connection::wait_for_status;
 use super::snapshot::wait_for_mirror;
 use crate::harness::process::Options;
 use crate::harness::redis::{Redis, RedisCluster};
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
 
 const QUEUE: &str = "arcadia:matchmaking:queue";
 
@@ -128,9 +128,9 @@ async fn new_server_receives_writes_during_its_first_migration() {
 async fn mirror_is_complete_after_slots_move_to_new_server() {
     let mut cluster = RedisCluster::start().await;
     let server = start_node(&cluster).await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let players = futures::future::join_all((0..8).map(|_| TestPlayer::new(&server, 2))).await;
-    wait_for_mirror(&cluster, &[], &[(&duel, "active")]).await;
+    wait_for_mirror(&cluster, &[], &[(&battle, "active")]).await;
     cluster.grow().await;
 
     let cluster = Arc::new(cluster);
@@ -151,7 +151,7 @@ async fn mirror_is_complete_after_slots_move_to_new_server() {
         }
         count
     });
-    duel.attack_once(-1).await;
+    battle.attack_once(-1).await;
     while !moving.is_finished() {
         // Two queued players would be matched immediately, so they queue one at a time.
         for player in &players {
@@ -162,7 +162,7 @@ async fn mirror_is_complete_after_slots_move_to_new_server() {
     let moved = moving.await.expect("all slots have moved");
     assert!(moved > 10, "{moved}");
     players[0].join().await;
-    let seen = wait_for_mirror(&*cluster, &[&players[0]], &[(&duel, "active")]).await;
+    let seen = wait_for_mirror(&*cluster, &[&players[0]], &[(&battle, "active")]).await;
     assert_eq!(seen.connections.len(), players.len() + 2);
     assert_no_outage(&server).await;
     wait_for_status(&server, "healthy").await;

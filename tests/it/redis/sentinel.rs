@@ -8,7 +8,7 @@ use super::snapshot::wait_for_mirror;
 use crate::harness::process::Options;
 use crate::harness::redis::{PASSWORD, Redis};
 use crate::harness::sentinels::{NAME, Sentinels};
-use crate::harness::{Duel, TestPlayer, eventually};
+use crate::harness::{TestBattle, TestPlayer, eventually};
 
 const SENTINELS_PASSWORD: &str = "another-one-that-nobody-reads";
 
@@ -23,20 +23,20 @@ async fn writes_and_subscription_follow_sentinel_failover() {
     follow(&other, &one).await;
     let mut sentinels = Sentinels::watch(&one, 3, 1, "", "").await;
     let server = sentinel_options(&sentinels).start().await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let waiting = TestPlayer::new(&server, 2).await;
     waiting.join().await;
-    wait_for_mirror(&one, &[&waiting], &[(&duel, "active")]).await;
+    wait_for_mirror(&one, &[&waiting], &[(&battle, "active")]).await;
     subscribers(&one).await;
 
     // Two of three Sentinels are enough for a failover and for discovery.
     sentinels.kill(0);
     one.kill();
     waiting.client.ok("cancelMatchmaking", &[]).await;
-    duel.play(3, -1, false).await;
+    battle.play(3, -1, false).await;
     let role = || async { other.query::<String>(cmd("INFO").arg("replication")) };
     eventually("another primary", role, |role| role.contains("role:master")).await;
-    wait_for_mirror(&other, &[], &[(&duel, "ended")]).await;
+    wait_for_mirror(&other, &[], &[(&battle, "ended")]).await;
     subscribers(&other).await;
     wait_for_status(&server, "healthy").await;
 }

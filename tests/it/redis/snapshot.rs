@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::redis_cluster::RedisDeployment;
-use crate::harness::{Duel, TestPlayer, within};
+use crate::harness::{TestBattle, TestPlayer, within};
 
 /// Timeout for the mirror to converge after a change, or after Redis recovers. The target is 5 s on an idle host, which
 /// the chaos tests check (I9). These tests allow four times that.
@@ -49,17 +49,19 @@ impl MirrorSnapshot {
 
     /// Whether the mirror shows exactly these queued players and these rooms with their statuses, with all their
     /// players connected.
-    pub(super) fn shows(&self, waiting: &[&TestPlayer], duels: &[(&Duel, &str)]) -> bool {
-        let ids = |fighters: &[&TestPlayer]| -> BTreeSet<String> {
-            fighters.iter().map(|fighter| fighter.id.clone()).collect()
+    pub(super) fn shows(&self, waiting: &[&TestPlayer], battles: &[(&TestBattle, &str)]) -> bool {
+        let ids = |players: &[&TestPlayer]| -> BTreeSet<String> {
+            players.iter().map(|player| player.id.clone()).collect()
         };
         let queued: BTreeSet<String> = self.queued.keys().cloned().collect();
         let rooms: BTreeMap<String, &str> =
-            duels.iter().map(|(duel, status)| (duel.room.clone(), *status)).collect();
+            battles.iter().map(|(battle, status)| (battle.room.clone(), *status)).collect();
         let mirrored: BTreeMap<String, &str> =
             self.rooms.iter().map(|(id, room)| (id.clone(), room["status"].as_str())).collect();
         let mut players = ids(waiting);
-        players.extend(duels.iter().flat_map(|(duel, _)| [duel.a.id.clone(), duel.b.id.clone()]));
+        players.extend(
+            battles.iter().flat_map(|(battle, _)| [battle.a.id.clone(), battle.b.id.clone()]),
+        );
         let connected =
             self.connections.iter().filter(|(_, mirrored)| mirrored["status"] == "connected");
         queued == ids(waiting)
@@ -73,9 +75,9 @@ impl MirrorSnapshot {
 pub(super) async fn wait_for_mirror(
     redis: &impl RedisDeployment,
     waiting: &[&TestPlayer],
-    duels: &[(&Duel, &str)],
+    battles: &[(&TestBattle, &str)],
 ) -> MirrorSnapshot {
     let seen = || async { MirrorSnapshot::read(redis) };
-    let shows = |seen: &MirrorSnapshot| seen.shows(waiting, duels);
+    let shows = |seen: &MirrorSnapshot| seen.shows(waiting, battles);
     within(CONVERGENCE_TIMEOUT, Instant::now(), "the expected mirror state", seen, shows).await
 }

@@ -8,7 +8,7 @@ use super::{assert_complete_report, counts, get, last_report, reports_of, stats,
 use crate::account_storage::{AccountStorage, for_each_account_storage};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::{Duel, Server, TestPlayer, eventually, guest};
+use crate::harness::{Server, TestBattle, TestPlayer, eventually, guest};
 use crate::metrics::scrape;
 
 for_each_account_storage! {
@@ -40,10 +40,10 @@ pub(super) async fn assert_reported_once(nodes: &[Server], a: &str, b: &str) {
 async fn single_node_killed_at_the_end_renders_the_report_on_restart(store: AccountStorage) {
     let mut server =
         store.configure(Server::with(BLOCK_RENDERING.0, BLOCK_RENDERING.1)).start().await;
-    let duel = Duel::started(&server).await;
-    surrender(&duel.a, &duel.b).await;
+    let battle = TestBattle::started(&server).await;
+    surrender(&battle.a, &battle.b).await;
     if let AccountStorage::Embedded = store {
-        let seen = reports_of(&server, &duel.a.id).await.remove(0);
+        let seen = reports_of(&server, &battle.a.id).await.remove(0);
         assert_eq!(
             seen["battle_result"], "player_b_wins",
             "the result is in the Raft log immediately"
@@ -52,7 +52,7 @@ async fn single_node_killed_at_the_end_renders_the_report_on_restart(store: Acco
     server.kill9();
     server.set_env(BLOCK_RENDERING.0, "");
     server.restart().await;
-    assert_reported_once(&[server], &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&[server], &battle.a.id, &battle.b.id).await;
 }
 
 async fn another_node_renders_the_report_if_the_coordinator_is_killed(store: AccountStorage) {
@@ -64,13 +64,13 @@ async fn another_node_renders_the_report_if_the_coordinator_is_killed(store: Acc
     // The coordinator is the node of A's socket.
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    surrender(&duel.a, &duel.b).await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    surrender(&battle.a, &battle.b).await;
     cluster.nodes[0].kill9();
-    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&cluster.nodes, &battle.a.id, &battle.b.id).await;
     cluster.nodes[0].restart().await;
-    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&cluster.nodes, &battle.a.id, &battle.b.id).await;
 }
 
 async fn killing_the_leader_at_the_end_loses_no_report(store: AccountStorage) {
@@ -82,15 +82,15 @@ async fn killing_the_leader_at_the_end_loses_no_report(store: AccountStorage) {
     // The leader is also the coordinator.
     let a = TestPlayer::new(&cluster.nodes[leader], 0).await;
     let b = TestPlayer::new(&cluster.nodes[(leader + 1) % 3], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    duel.b.attack().await;
-    duel.a.submit(&duel.a.surrender()).await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    battle.b.attack().await;
+    battle.a.submit(&battle.a.surrender()).await;
     cluster.nodes[leader].kill9();
-    duel.b.message("BATTLE_END").await;
-    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    battle.b.message("BATTLE_END").await;
+    assert_reported_once(&cluster.nodes, &battle.a.id, &battle.b.id).await;
     cluster.nodes[leader].restart().await;
-    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&cluster.nodes, &battle.a.id, &battle.b.id).await;
 }
 
 async fn log_replay_after_killing_all_nodes_counts_the_battle_once(store: AccountStorage) {
@@ -100,15 +100,15 @@ async fn log_replay_after_killing_all_nodes_counts_the_battle_once(store: Accoun
     .await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    surrender(&duel.a, &duel.b).await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    surrender(&battle.a, &battle.b).await;
     for node in &mut cluster.nodes {
         node.kill9();
         node.set_env(BLOCK_RENDERING.0, "");
     }
     cluster.restart_dead().await;
-    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&cluster.nodes, &battle.a.id, &battle.b.id).await;
 }
 
 #[tokio::test]
@@ -120,9 +120,9 @@ async fn snapshot_includes_the_reports() {
     let leader = cluster.leader(0).await;
     let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.nodes[lagging].kill9();
-    let duel = Duel::started(&cluster.nodes[third]).await;
-    surrender(&duel.a, &duel.b).await;
-    let report = last_report(&cluster.nodes[leader], &duel.a.id).await;
+    let battle = TestBattle::started(&cluster.nodes[third]).await;
+    surrender(&battle.a, &battle.b).await;
+    let report = last_report(&cluster.nodes[leader], &battle.a.id).await;
     let upto = async |node: &Server, what: &str| {
         scrape(node).await.sum("serverv2_raft_index", &[("upto", what)]) as u64
     };
@@ -140,7 +140,7 @@ async fn snapshot_includes_the_reports() {
     let installed =
         || async { cluster.nodes[lagging].has_logged("installed a snapshot from a peer") };
     eventually("a snapshot", installed, |installed| *installed).await;
-    let same: Value = last_report(&cluster.nodes[lagging], &duel.a.id).await;
+    let same: Value = last_report(&cluster.nodes[lagging], &battle.a.id).await;
     assert_eq!(same, report);
-    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&cluster.nodes, &battle.a.id, &battle.b.id).await;
 }

@@ -8,7 +8,7 @@ use super::{assert_complete_report, counts, get, last_report, only_report, stats
 use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::{Database, Postgres};
 use crate::harness::process::Options;
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually};
 use crate::metrics::scrape;
 
 /// Failpoint that pauses after a report is written to the database, before that is recorded in the Raft log.
@@ -48,14 +48,14 @@ async fn battles_ended_during_an_outage_are_written_afterwards() {
     let mut postgres = Postgres::start().await;
     let database = postgres.database();
     let server = database.configure(Options::default()).start().await;
-    let running = Duel::started(&server).await;
+    let running = TestBattle::started(&server).await;
     let id = only_report(&server, &running.a.id).await["id"].as_str().expect("an id").to_owned();
     // This pair's battle starts and ends during the outage.
     let (a, b) = (TestPlayer::new(&server, 0).await, TestPlayer::new(&server, 1).await);
 
     postgres.kill();
     surrender(&running.a, &running.b).await;
-    let during_outage = Duel::pair(a, b).await;
+    let during_outage = TestBattle::pair(a, b).await;
     during_outage.ready().await;
     surrender(&during_outage.a, &during_outage.b).await;
     for path in [
@@ -86,20 +86,20 @@ async fn battles_ended_during_an_outage_are_written_afterwards() {
     eventually("the database", reachable, |reachable| *reachable == json!(true)).await;
     until_written(&server).await;
     assert_eq!(gauge(&server, "serverv2_database_away").await, 0);
-    for duel in [&running, &during_outage] {
-        assert_reported(&server, duel).await;
+    for battle in [&running, &during_outage] {
+        assert_reported(&server, battle).await;
     }
     assert_rows(&database, 2);
 }
 
-async fn assert_reported(server: &Server, duel: &Duel) {
-    let report = last_report(server, &duel.a.id).await;
+async fn assert_reported(server: &Server, battle: &TestBattle) {
+    let report = last_report(server, &battle.a.id).await;
     assert_complete_report(&report);
-    assert_eq!(report["winner_id"], json!(duel.b.id));
-    assert_eq!(report["metadata"], json!({"battleId": duel.room}));
-    only_report(server, &duel.a.id).await;
-    assert_eq!(counts(&stats(server, &duel.a.id).await), [1, 0, 1, 0].map(Some));
-    assert_eq!(counts(&stats(server, &duel.b.id).await), [1, 1, 0, 0].map(Some));
+    assert_eq!(report["winner_id"], json!(battle.b.id));
+    assert_eq!(report["metadata"], json!({"battleId": battle.room}));
+    only_report(server, &battle.a.id).await;
+    assert_eq!(counts(&stats(server, &battle.a.id).await), [1, 0, 1, 0].map(Some));
+    assert_eq!(counts(&stats(server, &battle.b.id).await), [1, 1, 0, 0].map(Some));
 }
 
 #[tokio::test]
@@ -107,15 +107,15 @@ async fn pending_reports_survive_a_restart() {
     let mut postgres = Postgres::start().await;
     let database = postgres.database();
     let mut server = database.configure(Options::default()).start().await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     postgres.kill();
-    surrender(&duel.a, &duel.b).await;
+    surrender(&battle.a, &battle.b).await;
     server.kill9();
     server.restart().await;
     assert_eq!(count_pending_reports(&server).await, 1);
     postgres.start_again().await;
     until_written(&server).await;
-    assert_reported(&server, &duel).await;
+    assert_reported(&server, &battle).await;
     assert_rows(&database, 1);
 }
 
@@ -135,8 +135,8 @@ async fn crash_after_database_write_does_not_duplicate_the_report() {
         .env(PAUSE_AFTER_WRITE.0, PAUSE_AFTER_WRITE.1)
         .start()
         .await;
-    let duel = Duel::started(&server).await;
-    surrender(&duel.a, &duel.b).await;
+    let battle = TestBattle::started(&server).await;
+    surrender(&battle.a, &battle.b).await;
     until_in_database(&database, "1").await;
     let row = database.sql("select * from battle_records");
     assert_eq!(count_pending_reports(&server).await, 1);
@@ -146,7 +146,7 @@ async fn crash_after_database_write_does_not_duplicate_the_report() {
     until_written(&server).await;
     assert_eq!(database.sql("select * from battle_records"), row, "the row is not written again");
     assert_rows(&database, 1);
-    assert_reported_once(&[server], &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&[server], &battle.a.id, &battle.b.id).await;
 }
 
 #[tokio::test]
@@ -159,16 +159,16 @@ async fn another_node_finishes_a_report_after_the_coordinator_dies() {
     let mut cluster = start.await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[1], 1).await;
-    let duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    surrender(&duel.a, &duel.b).await;
+    let battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    surrender(&battle.a, &battle.b).await;
     until_in_database(&database, "1").await;
     cluster.nodes[0].kill9();
     for node in &cluster.nodes[1..] {
         until_written(node).await;
     }
     assert_rows(&database, 1);
-    assert_reported_once(&cluster.nodes, &duel.a.id, &duel.b.id).await;
+    assert_reported_once(&cluster.nodes, &battle.a.id, &battle.b.id).await;
     cluster.nodes[0].set_env(PAUSE_AFTER_WRITE.0, "");
     cluster.nodes[0].restart().await;
     until_written(&cluster.nodes[0]).await;
@@ -179,13 +179,13 @@ async fn another_node_finishes_a_report_after_the_coordinator_dies() {
 async fn rejected_report_blocks_no_others_and_is_retried() {
     let database = Database::fresh().await;
     let mut server = database.configure(Options::default()).start().await;
-    let rejected = Duel::started(&server).await;
+    let rejected = TestBattle::started(&server).await;
     database.sql(&format!(
         "alter table battle_records add constraint whim check (winner_id <> '{}')",
         rejected.b.id
     ));
     surrender(&rejected.a, &rejected.b).await;
-    let other = Duel::started(&server).await;
+    let other = TestBattle::started(&server).await;
     surrender(&other.a, &other.b).await;
     assert_reported(&server, &other).await;
     let logged = || async { server.has_logged("constraint whim") };
@@ -254,7 +254,7 @@ async fn stale_open_rows_are_abandoned_but_running_battles_are_not() {
     database.sql("update battle_records set started_at = now() - interval '1 hour'");
     let options = Server::with("BATTLE_ABANDONED_AFTER", "2s");
     let server = database.configure(options).start().await;
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let older = "select count(*) from battle_records \
         where ended_at is null and started_at < now() - interval '3 s'";
     let runs = || async { database.sql(older) };
@@ -273,8 +273,8 @@ async fn stale_open_rows_are_abandoned_but_running_battles_are_not() {
         || async { database.sql("select count(*) from battle_records where ended_at is not null") };
     eventually("another closed row", closed, |rows| rows == "2").await;
     assert_eq!(database.sql(older), "1");
-    surrender(&duel.a, &duel.b).await;
-    assert_reported(&server, &duel).await;
+    surrender(&battle.a, &battle.b).await;
+    assert_reported(&server, &battle).await;
     assert_eq!(
         stats(&server, BOB).await,
         Value::Null,

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{counts, get, only_report, reports_of, stats, surrender};
 use crate::account_storage::{AccountStorage, for_each_account_storage};
-use crate::harness::{Duel, Server, TestPlayer, eventually};
+use crate::harness::{Server, TestBattle, TestPlayer, eventually};
 
 for_each_account_storage! {
     lists_are_paged_newest_first
@@ -16,8 +16,8 @@ async fn play_rematch(a: TestPlayer, b: TestPlayer) -> (TestPlayer, TestPlayer) 
     let last = a.client.events("matchSuccess").len();
     a.join().await;
     b.join().await;
-    for fighter in [&a, &b] {
-        let matched = || async { fighter.client.events("matchSuccess").len() };
+    for player in [&a, &b] {
+        let matched = || async { player.client.events("matchSuccess").len() };
         eventually("another match", matched, |matches| *matches > last).await;
     }
     a.client.ok("ready", &[]).await;
@@ -68,16 +68,16 @@ async fn lists_are_paged_newest_first(store: AccountStorage) {
 
 async fn old_reports_are_deleted_and_statistics_are_kept(store: AccountStorage) {
     let server = store.configure(Server::with("BATTLE_REPORT_RETENTION", "4s")).start().await;
-    let duel = Duel::started(&server).await;
-    surrender(&duel.a, &duel.b).await;
-    let id = only_report(&server, &duel.a.id).await["id"].clone();
+    let battle = TestBattle::started(&server).await;
+    surrender(&battle.a, &battle.b).await;
+    let id = only_report(&server, &battle.a.id).await["id"].clone();
     // The report of a running battle is kept beyond the retention period.
-    let running = Duel::started(&server).await;
-    let none = || async { reports_of(&server, &duel.a.id).await.len() };
+    let running = TestBattle::started(&server).await;
+    let none = || async { reports_of(&server, &battle.a.id).await.len() };
     eventually("the report to be deleted", none, |reports| *reports == 0).await;
     let path = format!("/api/v1/battles/{}", id.as_str().expect("an id"));
     assert_eq!(crate::harness::Http::get(&server, &path).send().await.status, 404);
-    assert_eq!(counts(&stats(&server, &duel.b.id).await), [1, 1, 0, 0].map(Some));
+    assert_eq!(counts(&stats(&server, &battle.b.id).await), [1, 1, 0, 0].map(Some));
     assert_eq!(get(&server, "/battles").await["total"], 1);
     surrender(&running.a, &running.b).await;
     let total = || async { get(&server, "/battles").await["total"].clone() };

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{assert_complete_report, last_report};
 use crate::account_storage::{AccountStorage, for_each_account_storage};
-use crate::harness::Duel;
+use crate::harness::TestBattle;
 use crate::harness::process::Options;
 
 for_each_account_storage! {
@@ -28,9 +28,9 @@ async fn custom_end_reason_from_the_rules_is_reported(store: AccountStorage) {
     let options =
         Options::default().env("PACKS_DIR", pack.path().to_str().expect("the path is valid UTF-8"));
     let server = store.configure(options).start().await;
-    let duel = Duel::started(&server).await;
-    duel.a.submit(&json!("go")).await;
-    let report = last_report(&server, &duel.a.id).await;
+    let battle = TestBattle::started(&server).await;
+    battle.a.submit(&json!("go")).await;
+    let report = last_report(&server, &battle.a.id).await;
     let reason = "l'égalité \u{fffd}";
     assert_eq!([&report["end_reason"], &report["metadata"]["endReason"]], [reason, reason]);
     if let AccountStorage::Postgres(database) = &store {
@@ -41,7 +41,7 @@ async fn custom_end_reason_from_the_rules_is_reported(store: AccountStorage) {
 async fn disconnect_is_reported_as_the_end_reason(store: AccountStorage) {
     let server =
         store.configure(Options::default().env("DISCONNECT_GRACE_PERIOD_TTL", "0")).start().await;
-    let Duel { a, b, .. } = Duel::started(&server).await;
+    let TestBattle { a, b, .. } = TestBattle::started(&server).await;
     b.client.leave().await;
     let report = last_report(&server, &a.id).await;
     assert_eq!([&report["end_reason"], &report["battle_result"]], ["disconnect", "player_a_wins"]);

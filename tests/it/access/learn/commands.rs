@@ -34,7 +34,7 @@ impl Command {
         args.extend(self.arguments.iter().map(|name| match name.as_str() {
             "<NETWORK>" => BANNED_NETWORK,
             "<FILE>" => file,
-            _ if is_about_battle => scene.duel.room.as_str(),
+            _ if is_about_battle => scene.battle.room.as_str(),
             _ => player,
         }));
         if self.writes_file {
@@ -78,8 +78,8 @@ pub(super) async fn discover() -> Vec<Command> {
 /// Runs the commands that change nothing, with both kinds of output.
 pub(super) async fn read(scene: &Scene, commands: &[Command], findings: &mut Findings) {
     for command in commands.iter().filter(|command| command.only_reads()) {
-        command.run(scene, &scene.duel.a.id, &[], findings).await;
-        command.run(scene, &scene.duel.a.id, &["--json"], findings).await;
+        command.run(scene, &scene.battle.a.id, &[], findings).await;
+        command.run(scene, &scene.battle.a.id, &["--json"], findings).await;
         if !command.arguments.is_empty() {
             command.run(scene, &scene.guest.id, &["--json"], findings).await;
         }

@@ -28,7 +28,7 @@ fn path(scene: &Scene, route: &str, id: &str) -> String {
     let parts = route.split('/').map(|part| match part {
         "{ruleSetId}" => CASUAL,
         "{eloDifference}" => "100",
-        "{playerB}" | "{otherId}" => scene.duel.b.id.as_str(),
+        "{playerB}" | "{otherId}" => scene.battle.b.id.as_str(),
         _ if part.starts_with('{') => id,
         _ => part,
     });
@@ -49,8 +49,8 @@ async fn send(
 
 /// Calls each `GET` route. With all callers of the scene, a route that none of them can read fails the test.
 pub(super) async fn read(scene: &Scene, callers: &[Caller], findings: &mut Findings) {
-    let players = [scene.duel.a.id.as_str(), scene.guest.id.as_str()];
-    let mut others = vec![scene.duel.room.as_str(), CASUAL];
+    let players = [scene.battle.a.id.as_str(), scene.guest.id.as_str()];
+    let mut others = vec![scene.battle.room.as_str(), CASUAL];
     others.extend(scene.reports.iter().map(String::as_str));
     let mut unread = Vec::new();
     for (route, method) in routes(scene).await {
@@ -97,7 +97,7 @@ pub(super) async fn change(scene: &Scene, findings: &mut Findings) {
         let erases = route.ends_with("/data") || route.ends_with("/erase");
         (erases, route.ends_with("/unbind"), OPERATORS.contains(&caller.name))
     });
-    let ann = scene.duel.a.id.as_str();
+    let ann = scene.battle.a.id.as_str();
     for (number, (route, method, caller)) in calls.into_iter().enumerate() {
         let refresh_token = match &caller.credential {
             Credential::Token(player) => Some(jwt::refresh(player, &format!("{number:r<21}"))),

@@ -12,7 +12,7 @@ use crate::access::{ANN, AccessFixture, Caller, Credential};
 use crate::control::{run_cli, success_output};
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{
-    Client, ClientBuilder, Duel, Http, Server, TestPlayer, eventually, jwt, team,
+    Client, ClientBuilder, Http, Server, TestBattle, TestPlayer, eventually, jwt, team,
 };
 use crate::reports::surrender;
 
@@ -31,7 +31,7 @@ pub(super) struct Scene {
     /// The callers of the access matrix, and `opponent`, `spectator` and `room member`.
     pub(super) callers: Vec<Caller>,
     /// The running battle. Ann is `a`.
-    pub(super) duel: Duel,
+    pub(super) battle: TestBattle,
     /// The guest whose id is enough to act as them.
     pub(super) guest: TestPlayer,
     /// The ids of the battle reports.
@@ -69,17 +69,17 @@ impl Scene {
 
         // A report shows both teams, so the hidden pet is only in the running battle.
         let first = connect_ann(&server, &ann, 1).await;
-        let finished = Duel::pair(first, TestPlayer::new(&server, 1).await).await;
+        let finished = TestBattle::pair(first, TestPlayer::new(&server, 1).await).await;
         finished.ready().await;
         surrender(&finished.a, &finished.b).await;
         findings.read_socket("opponent", &finished.b.client).await;
 
         let mut second = connect_ann(&server, &ann, 2).await;
         second.team["team"][1]["name"] = json!(ANN_PET);
-        let duel = Duel::pair(second, TestPlayer::new(&server, 1).await).await;
-        duel.ready().await;
+        let battle = TestBattle::pair(second, TestPlayer::new(&server, 1).await).await;
+        battle.ready().await;
         let spectator = TestPlayer::new(&server, 2).await;
-        spectator.client.ok("joinSpectateBattle", &[json!({"battleRoomId": duel.room})]).await;
+        spectator.client.ok("joinSpectateBattle", &[json!({"battleRoomId": battle.room})]).await;
         spectator.state().await;
 
         let (host, player) =
@@ -89,7 +89,7 @@ impl Scene {
         let join = |password: &str| [json!({"roomCode": code["roomCode"], "password": password})];
         player.client.rejected("joinPrivateRoom", &join("a guess")).await;
         player.client.ok("joinPrivateRoom", &join(PASSWORD)).await;
-        let room = RoomFixture { host, player, spectator, code, battle: json!(duel.room) };
+        let room = RoomFixture { host, player, spectator, code, battle: json!(battle.room) };
 
         let builder = ClientBuilder::player(&server, &guest).forwarded_for(GUEST_ADDRESS);
         let guest = connect(builder, &guest, GUEST_SESSION.to_owned()).await;
@@ -98,13 +98,13 @@ impl Scene {
         let outsiders = connect_outsiders(&server, &callers, findings).await;
         let mut callers = Vec::from(callers);
         for (name, it) in
-            [("opponent", &duel.b), ("spectator", &room.spectator), ("room member", &room.player)]
+            [("opponent", &battle.b), ("spectator", &room.spectator), ("room member", &room.player)]
         {
             let credential = Credential::Token(it.id.clone());
             callers.push(Caller { name, subject: ann.clone(), credential });
         }
         let reports = report_ids(&server).await;
-        Self { server, callers, duel, guest, reports, room, outsiders, _relay }
+        Self { server, callers, battle, guest, reports, room, outsiders, _relay }
     }
 
     /// Returns the role, player id and client of each socket.
@@ -116,9 +116,9 @@ impl Scene {
         for (role, it) in [
             ("spectator", &self.room.spectator),
             ("room member", &self.room.player),
-            ("opponent", &self.duel.b),
+            ("opponent", &self.battle.b),
             ("registered", &self.room.host),
-            ("registered", &self.duel.a),
+            ("registered", &self.battle.a),
         ] {
             sockets.push((role, it.id.as_str(), &it.client));
         }

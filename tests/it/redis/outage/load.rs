@@ -13,7 +13,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::harness::battle::{Message, messages};
 use crate::harness::visibility::assert_same_messages;
-use crate::harness::{Client, ClientBuilder, DEADLINE, Duel, Server, TestPlayer, eventually, team};
+use crate::harness::{
+    Client, ClientBuilder, DEADLINE, Server, TestBattle, TestPlayer, eventually, team,
+};
 use crate::tokens::GuestTokens;
 
 /// Number of concurrent battles.
@@ -39,12 +41,12 @@ pub(super) struct PausedBattle {
 }
 
 impl PausedBattle {
-    pub(super) async fn of(duel: &Duel) -> Self {
-        let (a, b) = tokio::join!(duel.a.state(), duel.b.state());
+    pub(super) async fn of(battle: &TestBattle) -> Self {
+        let (a, b) = tokio::join!(battle.a.state(), battle.b.state());
         assert_eq!(a["currentTurn"], b["currentTurn"], "both players are on the same turn");
         Self {
-            room: duel.room.clone(),
-            players: [&duel.a, &duel.b].map(|it| (it.id.clone(), it.client.socket_id())),
+            room: battle.room.clone(),
+            players: [&battle.a, &battle.b].map(|it| (it.id.clone(), it.client.socket_id())),
             turn: a["currentTurn"].as_u64().expect("a turn has a number"),
         }
     }
@@ -120,7 +122,7 @@ impl BattleLoad {
     }
 
     async fn battle(&self, nodes: &[Server], slot: usize, seed: u64) {
-        let duel = {
+        let battle = {
             self.idle_slots.fetch_add(1, Ordering::Relaxed);
             let _turn = self.queue.lock().await;
             self.idle_slots.fetch_sub(1, Ordering::Relaxed);
@@ -128,26 +130,26 @@ impl BattleLoad {
                 return;
             }
             let at = (seed as usize) % nodes.len();
-            let (a, b) = (fighter(&nodes[at], 0), fighter(&nodes[(at + 1) % nodes.len()], 1));
+            let (a, b) = (player(&nodes[at], 0), player(&nodes[(at + 1) % nodes.len()], 1));
             let (a, b) = tokio::join!(a, b);
-            Duel::pair(a, b).await
+            TestBattle::pair(a, b).await
         };
         self.progress.lock().matches += 1;
-        self.play(&duel, slot, seed).await;
+        self.play(&battle, slot, seed).await;
         self.progress.lock().ended += 1;
-        let (a, b) = (messages(&duel.a.client), messages(&duel.b.client));
+        let (a, b) = (messages(&battle.a.client), messages(&battle.b.client));
         assert_same_messages(&a, &b);
         assert_eq!(a.last().expect("the battle has messages").data["reason"], "all_pet_fainted");
     }
 
     /// Plays a battle to its end.
-    async fn play(&self, duel: &Duel, slot: usize, seed: u64) {
-        duel.ready().await;
+    async fn play(&self, battle: &TestBattle, slot: usize, seed: u64) {
+        battle.ready().await;
         let mut rng = StdRng::seed_from_u64(seed);
-        let both = [&duel.a, &duel.b];
+        let both = [&battle.a, &battle.b];
         let mut seen = -1;
         loop {
-            let (a, b) = tokio::join!(next(duel, both[0], seen), next(duel, both[1], seen));
+            let (a, b) = tokio::join!(next(battle, both[0], seen), next(battle, both[1], seen));
             assert_eq!(
                 (a.sequence, &a.kind),
                 (b.sequence, &b.kind),
@@ -157,22 +159,22 @@ impl BattleLoad {
             if a.kind == "BATTLE_END" {
                 return;
             }
-            self.pause(duel, slot).await;
-            for fighter in both.iter().filter(|fighter| a.prompts(&fighter.id)) {
-                fighter.assert_state_in_sync().await;
-                fighter.choose(&mut rng).await;
+            self.pause(battle, slot).await;
+            for player in both.iter().filter(|player| a.prompts(&player.id)) {
+                player.assert_state_in_sync().await;
+                player.choose(&mut rng).await;
             }
             self.progress.lock().turns += 1;
         }
     }
 
     /// Waits while the load is paused.
-    async fn pause(&self, duel: &Duel, slot: usize) {
+    async fn pause(&self, battle: &TestBattle, slot: usize) {
         let mut running = self.running.subscribe();
         if *running.borrow_and_update() {
             return;
         }
-        let paused = PausedBattle::of(duel).await;
+        let paused = PausedBattle::of(battle).await;
         self.paused.lock()[slot] = Some(paused);
         self.idle_slots.fetch_add(1, Ordering::Relaxed);
         // The sender is owned by `self`, so this cannot fail.
@@ -183,14 +185,14 @@ impl BattleLoad {
 }
 
 /// Waits for the next message after `seen` that prompts a player or ends the battle.
-async fn next(duel: &Duel, viewer: &TestPlayer, seen: i64) -> Message {
-    let prompts = |it: &Message| it.prompts(&duel.a.id) || it.prompts(&duel.b.id);
+async fn next(battle: &TestBattle, viewer: &TestPlayer, seen: i64) -> Message {
+    let prompts = |it: &Message| it.prompts(&battle.a.id) || it.prompts(&battle.b.id);
     let wanted = |it: &Message| it.sequence > seen && (it.kind == "BATTLE_END" || prompts(it));
     viewer.wait_message("that prompts a player or ends the battle", wanted).await
 }
 
 /// Logs a new player in on this node and connects their socket.
-pub(super) async fn fighter(node: &Server, team: usize) -> TestPlayer {
+pub(super) async fn player(node: &Server, team: usize) -> TestPlayer {
     let holder = GuestTokens::create(node).await;
     let session = format!("session-of-{}", &holder.id[..8]);
     let client = connect_with_retry(holder.dial(node).session(&session)).await;
