@@ -80,14 +80,14 @@ fn write(
     stats: &RunStats,
     judgement: &Judgement,
 ) -> Result<PathBuf, HarnessError> {
-    let head = &evidence.header;
+    let header = &evidence.header;
     let data = ReportData {
-        seed: head.seed,
-        nodes: head.nodes,
-        seconds: head.seconds,
-        version: &head.version,
-        official_clients: head.official_clients,
-        again: &head.rerun_command,
+        seed: header.seed,
+        nodes: header.nodes,
+        seconds: header.seconds,
+        version: &header.version,
+        official_clients: header.official_clients,
+        again: &header.rerun_command,
         judgement,
         results,
         measures: stats,

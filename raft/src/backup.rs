@@ -98,7 +98,7 @@ pub enum BackupError {
 pub struct Backup {
     /// The backup's metadata.
     pub metadata: BackupMetadata,
-    head: Option<Vec<u8>>,
+    header: Option<Vec<u8>>,
     parts: mpsc::Receiver<Result<SnapshotPart, StorageError>>,
     ended: bool,
 }
@@ -149,17 +149,17 @@ impl Backup {
             level: node.levels().active,
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
             build: env!("CARGO_PKG_VERSION").to_owned(),
-            machine_bytes: outgoing.head.machine_bytes,
+            machine_bytes: outgoing.header.machine_bytes,
         };
-        let head = Some(head(&metadata));
+        let header = Some(header(&metadata));
         tracing::info!(raft.index = metadata.index, "creating a backup");
-        Self { metadata, head, parts: outgoing.parts, ended: false }
+        Self { metadata, header, parts: outgoing.parts, ended: false }
     }
 
     /// Returns the next bytes of the file, or `None` at the end. After an error, the file is unusable.
     pub async fn next(&mut self) -> Option<Result<Vec<u8>, StorageError>> {
-        if let Some(head) = self.head.take() {
-            return Some(Ok(head));
+        if let Some(header) = self.header.take() {
+            return Some(Ok(header));
         }
         if self.ended {
             return None;
@@ -194,7 +194,7 @@ fn open_snapshot(
 }
 
 /// Encodes the file header.
-fn head(metadata: &BackupMetadata) -> Vec<u8> {
+fn header(metadata: &BackupMetadata) -> Vec<u8> {
     let mut bytes = [&MAGIC[..], &FORMAT.to_be_bytes()].concat();
     bytes.extend_from_slice(&encode_chunk(&codec::encode(metadata)));
     bytes

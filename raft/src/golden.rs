@@ -72,7 +72,7 @@ fn entries() -> Vec<LogEntry> {
     (70_000..).zip(payloads).map(|(index, payload)| LogEntry::new(id(index), payload)).collect()
 }
 
-fn head() -> CheckpointHeader {
+fn header() -> CheckpointHeader {
     CheckpointHeader { generation: 2, from: 69_000, machine_bytes: 1_000_000, changes: 3 }
 }
 
@@ -94,7 +94,7 @@ fn requests() -> Vec<(&'static str, PeerRequest)> {
         ("request-read-index", PeerRequest::ReadIndex),
         (
             "request-snapshot",
-            PeerRequest::Snapshot { vote: vote(), meta: vec![1, 2], head: head() },
+            PeerRequest::Snapshot { vote: vote(), meta: vec![1, 2], header: header() },
         ),
         ("request-await-applied", PeerRequest::AwaitApplied(70_000)),
         (
@@ -147,7 +147,7 @@ fn all() -> Vec<(String, Vec<u8>)> {
     all.push(("vote".to_owned(), codec::encode_vote(&vote())));
     all.push(("position".to_owned(), codec::encode_log_id(id(70_000))));
     all.push(("snapshot-meta".to_owned(), codec::encode_snapshot_meta(&meta())));
-    all.push(("checkpoint-head".to_owned(), head().encode()));
+    all.push(("checkpoint-head".to_owned(), header().encode()));
     all.push(("card".to_owned(), handshake::golden_hello()));
     all.extend(requests().into_iter().map(|(name, it)| (name.to_owned(), it.encode().unwrap())));
     all.extend(responses().into_iter().map(|(name, it)| (name.to_owned(), it.encode())));

@@ -127,5 +127,5 @@ impl RaftNode {
 fn is_received_before(file: &SnapshotFile, current: u64) -> bool {
     let Ok(meta) = codec::decode_snapshot_meta(file.meta()) else { return false };
     let at = position(&meta);
-    at < current && CheckpointReader::open(file).is_ok_and(|opened| opened.head.from == at)
+    at < current && CheckpointReader::open(file).is_ok_and(|opened| opened.header.from == at)
 }

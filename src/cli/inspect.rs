@@ -261,8 +261,8 @@ fn format_count(shown: usize, total: u64, what: &str) -> String {
 }
 
 fn rooms(all: &RoomList) -> String {
-    let head = format_count(all.rooms.len(), all.total as u64, "rooms");
-    if all.rooms.is_empty() { head } else { format!("{head}\n{}", rooms_table(&all.rooms)) }
+    let heading = format_count(all.rooms.len(), all.total as u64, "rooms");
+    if all.rooms.is_empty() { heading } else { format!("{heading}\n{}", rooms_table(&all.rooms)) }
 }
 
 fn rooms_table(rooms: &[RoomRow]) -> String {
@@ -297,9 +297,9 @@ fn rooms_table(rooms: &[RoomRow]) -> String {
 }
 
 fn players(all: &PlayerList) -> String {
-    let head = format_count(all.players.len(), all.total as u64, "players");
+    let heading = format_count(all.players.len(), all.total as u64, "players");
     if all.players.is_empty() {
-        return head;
+        return heading;
     }
     let rows = all.players.iter().map(|player| {
         let state = if player.is_online { "online" } else { "offline" };
@@ -311,11 +311,11 @@ fn players(all: &PlayerList) -> String {
             or_dash(player.wins),
         ]
     });
-    format!("{head}\n{}", table(["player", "name", "state", "battles", "wins"], rows.collect()))
+    format!("{heading}\n{}", table(["player", "name", "state", "battles", "wins"], rows.collect()))
 }
 
 fn queue(all: &QueueList) -> String {
-    let head = match all.total {
+    let heading = match all.total {
         0 => return "no players waiting".to_owned(),
         1 => "1 player waiting".to_owned(),
         total => format_count(all.tickets.len(), total as u64, "players waiting"),
@@ -331,14 +331,18 @@ fn queue(all: &QueueList) -> String {
         ]
     });
     format!(
-        "{head}\n{}",
+        "{heading}\n{}",
         table(["name", "player", "rule set", "waiting", "node", "reason"], rows.collect())
     )
 }
 
 fn battles(all: &BattleList) -> String {
-    let head = format_count(all.battles.len(), all.total, "battles");
-    if all.battles.is_empty() { head } else { format!("{head}\n{}", battles_table(&all.battles)) }
+    let heading = format_count(all.battles.len(), all.total, "battles");
+    if all.battles.is_empty() {
+        heading
+    } else {
+        format!("{heading}\n{}", battles_table(&all.battles))
+    }
 }
 
 fn battles_table(battles: &[BattleRow]) -> String {
@@ -362,7 +366,7 @@ fn battles_table(battles: &[BattleRow]) -> String {
 }
 
 /// Formats a battle's messages, one per line, with ids replaced by names.
-fn format_messages(head: &str, battle: &Json, state: &str) -> String {
+fn format_messages(heading: &str, battle: &Json, state: &str) -> String {
     let mut names = HashMap::new();
     let parts = |value: &Json| value.as_array().cloned().unwrap_or_default();
     for player in parts(&battle[state]["players"]) {
@@ -393,10 +397,10 @@ fn format_messages(head: &str, battle: &Json, state: &str) -> String {
     if messages.is_empty() {
         let why =
             battle["withoutMessages"].as_str().unwrap_or("no messages are stored, or none yet");
-        return format!("{head}\n\n{why}");
+        return format!("{heading}\n\n{why}");
     }
     let lines = lines.map(|[number, kind, data]| format!("{number:<5} {kind:<20} {data}"));
-    format!("{head}\n\n{}", lines.collect::<Vec<_>>().join("\n"))
+    format!("{heading}\n\n{}", lines.collect::<Vec<_>>().join("\n"))
 }
 
 /// Formats a value with ids replaced by names.

@@ -60,10 +60,10 @@ pub(crate) fn join<'a>(
 ) -> JoinResult {
     let mut pieces = pieces.into_iter();
     let Some(first) = pieces.next() else { return JoinResult::Incomplete };
-    let Some((head, start)) = first.split_at_checked(HEADER_BYTES) else {
+    let Some((header, start)) = first.split_at_checked(HEADER_BYTES) else {
         return JoinResult::Corrupt;
     };
-    let (length, crc) = head.split_at(4);
+    let (length, crc) = header.split_at(4);
     let length = u32::from_be_bytes(length.try_into().expect("split at 4")) as usize;
     let crc = u32::from_be_bytes(crc.try_into().expect("4 of the 8 bytes remain"));
     if length > VALUE_BYTES_MAX {

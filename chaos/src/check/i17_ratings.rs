@@ -242,8 +242,8 @@ mod tests {
         let joins = [join(1, "ann", rule_sets[0]), join(2, "bob", rule_sets[1])].concat();
         let found = json!({"ev": "found", "t": 900 * SECOND, "about": "ratings final-reads", "node": 0, "item": "ann",
                            "answer": json!(ann).to_string()});
-        let head = json!({"ev": "run", "seed": 1, "nodes": 1, "seconds": 1.0, "version": "", "plan": [], "redis": false});
-        let lines = [&[head][..], &joins, &[found]].concat();
+        let header = json!({"ev": "run", "seed": 1, "nodes": 1, "seconds": 1.0, "version": "", "plan": [], "redis": false});
+        let lines = [&[header][..], &joins, &[found]].concat();
         let lines = lines
             .into_iter()
             .map(|line| serde_json::from_value(line).expect("a valid history line"));

@@ -22,7 +22,7 @@ fn file(edit_metadata: impl FnOnce(&mut BackupMetadata), chunk_bytes: usize) -> 
         machine_bytes: machine.len() as u64,
     };
     edit_metadata(&mut metadata);
-    let mut bytes = head(&metadata);
+    let mut bytes = header(&metadata);
     let mut hash = crc32fast::Hasher::new();
     let mut add = |content: &[u8]| {
         hash.update(content);

@@ -227,7 +227,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             return Ok(SnapshotResponse::new(vote));
         }
         let meta = codec::encode_snapshot_meta(&snapshot.meta);
-        let OutgoingSnapshot { head, parts } = match self.outgoing(&snapshot.snapshot, position) {
+        let OutgoingSnapshot { header, parts } = match self.outgoing(&snapshot.snapshot, position) {
             Ok(outgoing) => outgoing,
             Err(error) => {
                 tracing::debug!(peer = self.link.peer(), %error, "cannot send a snapshot now");
@@ -235,7 +235,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             }
         };
         let started = Instant::now();
-        let request = PeerRequest::Snapshot { vote, meta, head };
+        let request = PeerRequest::Snapshot { vote, meta, header };
         let node = self.link.peer();
         self.receivers.on_started(node);
         let mut receiving =

@@ -51,9 +51,9 @@ pub(crate) struct CheckpointHeader {
 impl CheckpointHeader {
     /// Encodes the magic and the header.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let head = codec::encode(self);
-        let length = u32::try_from(head.len()).expect("the header is only a few numbers");
-        [&MAGIC[..], &length.to_be_bytes(), &head].concat()
+        let header = codec::encode(self);
+        let length = u32::try_from(header.len()).expect("the header is only a few numbers");
+        [&MAGIC[..], &length.to_be_bytes(), &header].concat()
     }
 }
 
@@ -64,13 +64,13 @@ pub(crate) fn encode(
     machine: &[u8],
     changes: &[RecordWrite],
 ) -> Vec<u8> {
-    let head = CheckpointHeader {
+    let header = CheckpointHeader {
         generation,
         from,
         machine_bytes: machine.len() as u64,
         changes: changes.len() as u64,
     };
-    let mut body = head.encode();
+    let mut body = header.encode();
     body.extend_from_slice(machine);
     for (key, value) in changes {
         match value {
@@ -138,7 +138,7 @@ fn unexpected_eof() -> io::Error {
 
 /// A checkpoint file whose header has been read.
 pub(crate) struct CheckpointReader {
-    pub(crate) head: CheckpointHeader,
+    pub(crate) header: CheckpointHeader,
     body: SnapshotReader,
 }
 
@@ -157,13 +157,13 @@ impl CheckpointReader {
         if length > HEADER_BYTES_MAX {
             return Err(io::Error::other("the header is too long"));
         }
-        let mut head = vec![0; length as usize];
-        body.read_exact(&mut head)?;
-        let head: CheckpointHeader = codec::decode(&head).map_err(io::Error::other)?;
-        if head.machine_bytes > MACHINE_BYTES_MAX {
+        let mut header = vec![0; length as usize];
+        body.read_exact(&mut header)?;
+        let header: CheckpointHeader = codec::decode(&header).map_err(io::Error::other)?;
+        if header.machine_bytes > MACHINE_BYTES_MAX {
             return Err(io::Error::other("the state machine snapshot is too large"));
         }
-        Ok(Self { head, body })
+        Ok(Self { header, body })
     }
 
     /// Verifies the whole file, then reads its header.
@@ -180,14 +180,14 @@ impl CheckpointReader {
 
     /// Returns a reader for the state machine's snapshot.
     pub(crate) fn machine(&mut self) -> impl Read + '_ {
-        (&mut self.body).take(self.head.machine_bytes)
+        (&mut self.body).take(self.header.machine_bytes)
     }
 
     /// Reads and verifies the rest of the file.
     pub(crate) fn read(mut self) -> io::Result<(CheckpointHeader, Snapshot, Vec<RecordWrite>)> {
         let mut machine = Vec::new();
         self.machine().read_to_end(&mut machine)?;
-        if machine.len() as u64 != self.head.machine_bytes {
+        if machine.len() as u64 != self.header.machine_bytes {
             return Err(unexpected_eof());
         }
         let snapshot = Snapshot::decode(&machine).map_err(io::Error::other)?;
@@ -196,10 +196,10 @@ impl CheckpointReader {
         while let Some((key, value)) = read_change(&mut self.body)? {
             changes.push((key, value.map(Into::into)));
         }
-        if changes.len() as u64 != self.head.changes {
+        if changes.len() as u64 != self.header.changes {
             return Err(io::Error::other("the number of changes does not match the header"));
         }
-        Ok((self.head, snapshot, changes))
+        Ok((self.header, snapshot, changes))
     }
 }
 
@@ -214,13 +214,13 @@ pub(crate) fn catch_up(
     }
     let corrupt =
         |error: io::Error| StorageError::Corrupt(format!("cannot read the snapshot: {error}"));
-    let (head, _, changes) =
+    let (header, _, changes) =
         CheckpointReader::open(file).and_then(CheckpointReader::read).map_err(corrupt)?;
-    if base.position() != head.from {
+    if base.position() != header.from {
         return Err(StorageError::Corrupt(format!(
             "the records are at position {}, but the snapshot requires position {} or {position}",
             base.position(),
-            head.from
+            header.from
         )));
     }
     tracing::info!(

@@ -272,7 +272,7 @@ impl Disk {
     pub(crate) async fn receive(
         self,
         meta: Vec<u8>,
-        head: CheckpointHeader,
+        header: CheckpointHeader,
         mut parts: mpsc::Receiver<SnapshotPart>,
     ) -> Result<DiskSnapshot, String> {
         let meta = codec::decode_snapshot_meta(&meta)?;
@@ -282,7 +282,7 @@ impl Disk {
             match parts.recv().await {
                 Some(SnapshotPart::Chunk(bytes)) => {
                     hash.update(&bytes);
-                    if (machine.len() as u64) < head.machine_bytes {
+                    if (machine.len() as u64) < header.machine_bytes {
                         machine.extend_from_slice(&bytes);
                         continue;
                     }
@@ -315,7 +315,7 @@ impl Image {
     /// Starts streaming the snapshot for a peer.
     pub(crate) fn outgoing(&self) -> OutgoingSnapshot {
         let ImageData { meta, machine, records } = &*self.0;
-        let head = CheckpointHeader {
+        let header = CheckpointHeader {
             generation: 0,
             from: meta.last_log_id.map_or(0, |last| last.index),
             machine_bytes: machine.len() as u64,
@@ -335,7 +335,7 @@ impl Image {
                 }
             }
         });
-        OutgoingSnapshot { head, parts }
+        OutgoingSnapshot { header, parts }
     }
 }
 

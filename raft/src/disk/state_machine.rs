@@ -223,7 +223,7 @@ async fn load_snapshot(
 ) -> Result<(ReplicatedState, bool), io::Error> {
     let task_stores = Arc::clone(stores);
     blocking(stores, move || {
-        let (head, machine, changes) = CheckpointReader::open(&file)
+        let (header, machine, changes) = CheckpointReader::open(&file)
             .and_then(CheckpointReader::read)
             .map_err(|error| corrupt(&error))?;
         let (machine, _) = machine.restore();
@@ -234,7 +234,7 @@ async fn load_snapshot(
         let base = if is_own {
             task_stores.records.active()
         } else {
-            adopt(&task_stores, &meta, &file, &head, &changes)?
+            adopt(&task_stores, &meta, &file, &header, &changes)?
         };
         let records = OverlayRecords::with_base(base, read_failure);
         let members = meta.last_membership.clone();
@@ -248,19 +248,19 @@ fn adopt(
     stores: &Stores,
     meta: &SnapshotMeta,
     file: &SnapshotFile,
-    head: &CheckpointHeader,
+    header: &CheckpointHeader,
     changes: &[RecordWrite],
 ) -> Result<RecordBase, io::Error> {
     if stores.snapshots.is_prepared(file) {
         stores.snapshots.publish(file, position(meta))?;
-        return Ok(stores.records.switch_to(head.generation)?);
+        return Ok(stores.records.switch_to(header.generation)?);
     }
     // This file was not received from a peer, so it must contain all of its records.
     let mut generation_writer = stores
         .records
         .begin_generation()?
         .ok_or_else(|| corrupt(&"another snapshot is being received"))?;
-    if head.from != 0 {
+    if header.from != 0 {
         return Err(corrupt(&"its records are missing"));
     }
     for (key, value) in changes {

@@ -134,7 +134,7 @@ fn open_records(dir: &DataDir, snapshots: &SnapshotStore) -> Result<RecordStore,
         };
     };
     let opened = checkpoint::CheckpointReader::check(&file)?;
-    let records = RecordStore::open(dir, opened.head.generation)?;
+    let records = RecordStore::open(dir, opened.header.generation)?;
     checkpoint::catch_up(&records.active(), &file, snapshots.position())?;
     Ok(records)
 }

@@ -1,7 +1,7 @@
 //! Snapshot transfer: the sender streams a snapshot in chunks, and the receiver reassembles it.
 //!
 //! ```text
-//! PeerRequest::Snapshot { vote, meta, head }
+//! PeerRequest::Snapshot { vote, meta, header }
 //! Chunk  bytes of the state machine      (repeated until all are sent)
 //! Chunk  records                         (repeated)
 //! End    crc32 of all chunks u32, number of records u64
@@ -29,7 +29,7 @@ const CHUNKS_BUFFERED_MAX: usize = 4;
 /// A snapshot that is being read for sending.
 pub(crate) struct OutgoingSnapshot {
     /// The header, which is sent first.
-    pub(crate) head: CheckpointHeader,
+    pub(crate) header: CheckpointHeader,
     /// The snapshot's parts. The last is a [`SnapshotPart::End`].
     pub(crate) parts: mpsc::Receiver<Result<SnapshotPart, StorageError>>,
 }
@@ -52,7 +52,7 @@ impl OutgoingSnapshot {
         let unavailable = |reason: &str| StorageError::Stopped(reason.to_owned());
         let opened = CheckpointReader::open(file).map_err(|error| corrupt(&error))?;
         let base = stores.records.active();
-        if base.generation() != opened.head.generation {
+        if base.generation() != opened.header.generation {
             return Err(unavailable("the snapshot's records no longer exist"));
         }
         let records = base.stream(position);
@@ -60,14 +60,14 @@ impl OutgoingSnapshot {
             unavailable("the snapshot's records are already being sent, or have advanced past it")
         })?;
         let (to, parts) = mpsc::channel(CHUNKS_BUFFERED_MAX);
-        let head = opened.head.clone();
+        let header = opened.header.clone();
         tokio::task::spawn_blocking(move || {
             if let Err(error) = send(opened, records, &to) {
                 // The error is irrelevant if the receiver was dropped.
                 let _ = to.blocking_send(Err(error));
             }
         });
-        Ok(Self { head, parts })
+        Ok(Self { header, parts })
     }
 }
 
@@ -120,14 +120,19 @@ pub(crate) struct IncomingSnapshot {
 
 impl IncomingSnapshot {
     /// Starts the task that writes the incoming parts.
-    pub(crate) fn start(disk: Disk, meta: Vec<u8>, position: u64, head: CheckpointHeader) -> Self {
+    pub(crate) fn start(
+        disk: Disk,
+        meta: Vec<u8>,
+        position: u64,
+        header: CheckpointHeader,
+    ) -> Self {
         let (parts, from) = mpsc::channel(CHUNKS_BUFFERED_MAX);
         let writer = match disk {
             Disk::Dir(stores) => tokio::task::spawn_blocking(move || {
-                receive(&stores, &meta, position, &head, from).map(DiskSnapshot::File)
+                receive(&stores, &meta, position, &header, from).map(DiskSnapshot::File)
             }),
             #[cfg(feature = "simulation")]
-            Disk::Simulated(disk) => tokio::spawn(disk.receive(meta, head, from)),
+            Disk::Simulated(disk) => tokio::spawn(disk.receive(meta, header, from)),
         };
         Self { parts, writer }
     }
@@ -149,14 +154,14 @@ pub(crate) fn receive(
     stores: &Stores,
     meta: &[u8],
     position: u64,
-    head: &CheckpointHeader,
+    header: &CheckpointHeader,
     parts: mpsc::Receiver<SnapshotPart>,
 ) -> Result<SnapshotFile, String> {
     let started = stores.records.begin_generation().map_err(|error| error.to_string())?;
     let mut generation_writer = started.ok_or("another snapshot is still being received")?;
     let mut parts =
         ChunkReader { parts, hash: crc32fast::Hasher::new(), rest: Vec::new(), consumed: 0 };
-    let machine_bytes = head.machine_bytes;
+    let machine_bytes = header.machine_bytes;
     if machine_bytes > MACHINE_BYTES_MAX {
         return Err("the announced state machine snapshot is too large".to_owned());
     }
@@ -164,7 +169,7 @@ pub(crate) fn receive(
         generation: generation_writer.generation(),
         from: position,
         changes: 0,
-        ..head.clone()
+        ..header.clone()
     };
     let body = io::Cursor::new(own.encode()).chain((&mut parts).take(machine_bytes));
     let file = stores.snapshots.prepare(meta, body).map_err(|error| error.to_string())?;

@@ -111,8 +111,8 @@ fn checkpoint_with_truncated_state_machine_is_rejected() {
     let machine = Snapshot::without_records(&Machine::new()).encode();
     for (position, more) in [(1, 0), (2, 1), (3, 1_000_000)] {
         let machine_bytes = machine.len() as u64 + more;
-        let head = CheckpointHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
-        let body = [head.encode(), machine.clone()].concat();
+        let header = CheckpointHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
+        let body = [header.encode(), machine.clone()].concat();
         let file = store.save(position, b"", &body[..]).unwrap();
         let read = CheckpointReader::open(&file).and_then(CheckpointReader::read);
         assert_eq!(read.is_ok(), more == 0, "{more} bytes are missing");
@@ -135,15 +135,15 @@ proptest! {
             changes.into_iter().map(|(key, value)| (key, value.map(Into::into))).collect();
         let body = checkpoint::encode(1, 0, &machine, &changes);
         let file = store.save(1, b"", &body[..]).unwrap();
-        let (head, _, read) = CheckpointReader::open(&file).and_then(CheckpointReader::read).unwrap();
-        prop_assert_eq!((head.machine_bytes as usize, &read), (machine.len(), &changes));
+        let (header, _, read) = CheckpointReader::open(&file).and_then(CheckpointReader::read).unwrap();
+        prop_assert_eq!((header.machine_bytes as usize, &read), (machine.len(), &changes));
 
         // Write the corrupt body with a valid checksum, as a bug in the writer would.
         let body = damaged(body, &damages);
         let file = store.save(2, b"", &body[..]).unwrap();
-        if let Ok((head, machine, changes)) = CheckpointReader::open(&file).and_then(CheckpointReader::read) {
-            prop_assert_eq!(head.changes, changes.len() as u64);
-            prop_assert!(head.machine_bytes <= body.len() as u64);
+        if let Ok((header, machine, changes)) = CheckpointReader::open(&file).and_then(CheckpointReader::read) {
+            prop_assert_eq!(header.changes, changes.len() as u64);
+            prop_assert!(header.machine_bytes <= body.len() as u64);
             machine.restore();
         }
     }

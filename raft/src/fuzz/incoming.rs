@@ -39,9 +39,9 @@ impl SnapshotContents {
         machine_bytes: u64,
         chunks: &[&[u8]],
     ) -> Result<(), String> {
-        let head = CheckpointHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
+        let header = CheckpointHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
         let meta = codec::encode_snapshot_meta(&SnapshotMeta::default());
-        let incoming = IncomingSnapshot::start(Disk::Dir(Arc::clone(stores)), meta, 5, head);
+        let incoming = IncomingSnapshot::start(Disk::Dir(Arc::clone(stores)), meta, 5, header);
         let mut hash = crc32fast::Hasher::new();
         for chunk in chunks {
             hash.update(chunk);
@@ -52,10 +52,10 @@ impl SnapshotContents {
         let records = u64::from(chunks.iter().any(|chunk| chunk.ends_with(&self.records)));
         incoming.add(SnapshotPart::End { crc: hash.finalize(), records }).await;
         let file = incoming.finish().await?.into_file().unwrap();
-        let (head, machine, _) = CheckpointReader::open(&file)
+        let (header, machine, _) = CheckpointReader::open(&file)
             .and_then(CheckpointReader::read)
             .expect("an accepted snapshot can be installed");
-        assert_eq!(head.machine_bytes, self.machine.len() as u64);
+        assert_eq!(header.machine_bytes, self.machine.len() as u64);
         assert_eq!(machine.encode(), self.machine);
         Ok(())
     }

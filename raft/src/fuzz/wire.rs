@@ -41,8 +41,8 @@ fn request() -> impl Strategy<Value = PeerRequest> {
         1 => (change(), number())
             .prop_map(|(change, timeout_ms)| PeerRequest::Change { change, timeout_ms }),
         1 => vec(any::<u8>(), 0..200).prop_map(PeerRequest::Notice),
-        1 => (vote(), vec(any::<u8>(), 0..200), head())
-            .prop_map(|(vote, meta, head)| PeerRequest::Snapshot { vote, meta, head }),
+        1 => (vote(), vec(any::<u8>(), 0..200), header())
+            .prop_map(|(vote, meta, header)| PeerRequest::Snapshot { vote, meta, header }),
     ]
 }
 
@@ -96,7 +96,7 @@ fn view() -> impl Strategy<Value = MembersView> {
     })
 }
 
-fn head() -> impl Strategy<Value = CheckpointHeader> {
+fn header() -> impl Strategy<Value = CheckpointHeader> {
     (number(), number(), number(), number()).prop_map(
         |(generation, from, machine_bytes, changes)| CheckpointHeader {
             generation,

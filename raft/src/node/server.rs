@@ -222,9 +222,9 @@ impl PeerServer {
                     crate::log_limited!(warn, why; peer, why, "rejected a peer");
                     return Ok(());
                 }
-                Ok(PeerRequest::Snapshot { vote, meta, head }) => {
+                Ok(PeerRequest::Snapshot { vote, meta, header }) => {
                     tracing::info!(peer, "receiving a snapshot");
-                    let (to, what) = ((&self.raft, &self.disk), (vote, meta, head));
+                    let (to, what) = ((&self.raft, &self.disk), (vote, meta, header));
                     let receiving = self.snapshot_receiver.receive(&mut reader, to, what);
                     with_keep_alive(&mut writer, sends_keep_alives, receiving).await?
                 }

@@ -93,7 +93,7 @@ impl SnapshotReceiver {
         &self,
         stream: &mut ReadHalf<BufStream<Stream>>,
         (raft, disk): (&Raft, &Disk),
-        (vote, meta, head): (Vote, Vec<u8>, CheckpointHeader),
+        (vote, meta, header): (Vote, Vec<u8>, CheckpointHeader),
     ) -> io::Result<PeerResponse> {
         let snapshot_meta =
             codec::decode_snapshot_meta(&meta).map_err(|error| frame::invalid(&error))?;
@@ -101,7 +101,8 @@ impl SnapshotReceiver {
             || io::Error::other("superseded by a snapshot from a newer leader or connection");
         let transfer = self.start_transfer(vote.leader_id.term).ok_or_else(newer)?;
         let permit = self.permit().await;
-        let incoming = IncomingSnapshot::start(disk.clone(), meta, position(&snapshot_meta), head);
+        let incoming =
+            IncomingSnapshot::start(disk.clone(), meta, position(&snapshot_meta), header);
         let received = tokio::select! {
             received = receive_parts(stream, &incoming) => received,
             () = self.superseded(transfer) => Err(newer()),

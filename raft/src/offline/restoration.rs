@@ -85,7 +85,7 @@ pub fn restore(
     let ingested =
         ingest(&stores, file, &metadata, &codec::encode_snapshot_meta(&meta), on_progress);
     let ingested = ingested.map_err(|reason| OfflineError::Backup(file.into(), reason))?;
-    let generation = crate::disk::checkpoint::CheckpointReader::check(&ingested)?.head.generation;
+    let generation = crate::disk::checkpoint::CheckpointReader::check(&ingested)?.header.generation;
     stores.snapshots.publish(&ingested, last.index)?;
     stores.records.switch_to(generation)?;
     stores.records.drop_inactive()?;
@@ -129,7 +129,8 @@ fn ingest(
     let mut reader = open(file, 1, on_progress).map_err(|error| error.to_string())?;
     let (sender, parts) = mpsc::channel(QUEUED_CHUNKS_MAX);
     let machine_bytes = metadata.machine_bytes;
-    let head = CheckpointHeader { generation: 0, from: metadata.index, machine_bytes, changes: 0 };
+    let header =
+        CheckpointHeader { generation: 0, from: metadata.index, machine_bytes, changes: 0 };
     std::thread::scope(|scope| {
         let reading = scope.spawn(move || -> Result<(), String> {
             while let Some(part) = reader.next()? {
@@ -140,7 +141,7 @@ fn ingest(
             }
             Ok(())
         });
-        let ingested = receive(stores, meta, metadata.index, &head, parts);
+        let ingested = receive(stores, meta, metadata.index, &header, parts);
         let read = reading.join().map_err(|_| "the reader thread panicked".to_owned())?;
         read.and(ingested)
     })

@@ -58,10 +58,10 @@ pub(crate) async fn write(
     body: &[u8],
 ) -> io::Result<()> {
     let length = u32::try_from(body.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
-    let mut head = [0; 5];
-    head[..4].copy_from_slice(&length.to_be_bytes());
-    head[4] = kind as u8;
-    stream.write_all(&head).await?;
+    let mut header = [0; 5];
+    header[..4].copy_from_slice(&length.to_be_bytes());
+    header[4] = kind as u8;
+    stream.write_all(&header).await?;
     stream.write_all(body).await?;
     stream.flush().await
 }
@@ -71,12 +71,12 @@ pub(crate) async fn read(
     stream: &mut (impl AsyncRead + Unpin),
     max: usize,
 ) -> io::Result<(FrameKind, Vec<u8>)> {
-    let mut head = [0; 5];
-    stream.read_exact(&mut head).await?;
-    if let Some(other) = detect_other_protocol(head) {
+    let mut header = [0; 5];
+    stream.read_exact(&mut header).await?;
+    if let Some(other) = detect_other_protocol(header) {
         return Err(invalid(other));
     }
-    let [a, b, c, d, kind] = head;
+    let [a, b, c, d, kind] = header;
     let length = u32::from_be_bytes([a, b, c, d]) as usize;
     let kind = FrameKind::from_byte(kind).ok_or_else(|| invalid("unknown frame kind"))?;
     if length > max {
@@ -88,8 +88,8 @@ pub(crate) async fn read(
 }
 
 /// Recognises the first bytes of other protocols. None of them can start a frame, which would be too large.
-fn detect_other_protocol(head: [u8; 5]) -> Option<&'static str> {
-    match head {
+fn detect_other_protocol(header: [u8; 5]) -> Option<&'static str> {
+    match header {
         [b'H', b'T', b'T', b'P', b'/'] => Some("that port serves HTTP and is not a peer port"),
         [0x16, 3, 0..=4, ..] => Some("it uses TLS, but this node has no certificates (PEER_CERTS)"),
         // A TLS alert.

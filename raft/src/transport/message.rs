@@ -34,7 +34,7 @@ pub(crate) enum PeerRequest {
     Snapshot {
         vote: Vote,
         meta: Vec<u8>,
-        head: CheckpointHeader,
+        header: CheckpointHeader,
     },
     /// Checks whether the peer has applied this index. The peer may wait briefly for it.
     AwaitApplied(u64),
@@ -79,7 +79,7 @@ pub(crate) enum PeerResponse {
 }
 
 #[derive(Serialize, Deserialize)]
-enum RequestHead {
+enum RequestHeader {
     Append {
         vote: StoredVote,
         prev: Option<StoredLogId>,
@@ -97,7 +97,7 @@ enum RequestHead {
     Snapshot {
         vote: StoredVote,
         meta: Vec<u8>,
-        head: CheckpointHeader,
+        header: CheckpointHeader,
     },
     AwaitApplied(u64),
     Transfer {
@@ -115,7 +115,7 @@ enum RequestHead {
 }
 
 #[derive(Serialize, Deserialize)]
-enum ResponseHead {
+enum ResponseHeader {
     Appended,
     AppendedUpTo(Option<StoredLogId>),
     Conflict,
@@ -153,7 +153,7 @@ impl PeerRequest {
 
     pub(crate) fn encode(&self) -> Result<Vec<u8>, String> {
         let mut rest = Vec::new();
-        let head = match self {
+        let header = match self {
             Self::Append(request) => {
                 let mut lengths = Vec::with_capacity(request.entries.len());
                 for entry in &request.entries {
@@ -161,14 +161,14 @@ impl PeerRequest {
                     lengths.push(u32::try_from(bytes.len()).map_err(|error| error.to_string())?);
                     rest.extend_from_slice(&bytes);
                 }
-                RequestHead::Append {
+                RequestHeader::Append {
                     vote: (&request.vote).into(),
                     prev: request.prev_log_id.map(StoredLogId::from),
                     commit: request.leader_commit.map(StoredLogId::from),
                     lengths,
                 }
             }
-            Self::Vote { pre_vote, request } => RequestHead::Vote {
+            Self::Vote { pre_vote, request } => RequestHeader::Vote {
                 trial: *pre_vote,
                 vote: (&request.vote).into(),
                 last: request.last_log_id.map(StoredLogId::from),
@@ -176,26 +176,28 @@ impl PeerRequest {
             },
             Self::Forward(entry) => {
                 rest = encode_entry(entry).map_err(|error| error.to_string())?;
-                RequestHead::Forward
+                RequestHeader::Forward
             }
-            Self::ReadIndex => RequestHead::ReadIndex,
-            Self::AwaitApplied(index) => RequestHead::AwaitApplied(*index),
-            Self::Introduce(versions) => RequestHead::Introduce(versions.clone()),
-            Self::Transfer(request) => RequestHead::Transfer {
+            Self::ReadIndex => RequestHeader::ReadIndex,
+            Self::AwaitApplied(index) => RequestHeader::AwaitApplied(*index),
+            Self::Introduce(versions) => RequestHeader::Introduce(versions.clone()),
+            Self::Transfer(request) => RequestHeader::Transfer {
                 vote: request.from_leader().into(),
                 to: *request.to_node_id(),
                 last: request.last_log_id().copied().map(StoredLogId::from),
             },
-            Self::Notice(notice) => RequestHead::Notice(notice.clone()),
-            Self::Snapshot { vote, meta, head } => {
-                RequestHead::Snapshot { vote: vote.into(), meta: meta.clone(), head: head.clone() }
-            }
-            Self::Members => RequestHead::Members,
+            Self::Notice(notice) => RequestHeader::Notice(notice.clone()),
+            Self::Snapshot { vote, meta, header } => RequestHeader::Snapshot {
+                vote: vote.into(),
+                meta: meta.clone(),
+                header: header.clone(),
+            },
+            Self::Members => RequestHeader::Members,
             Self::Change { change, timeout_ms } => {
-                RequestHead::Change { change: change.clone(), timeout_ms: *timeout_ms }
+                RequestHeader::Change { change: change.clone(), timeout_ms: *timeout_ms }
             }
         };
-        let mut bytes = codec::encode(&head);
+        let mut bytes = codec::encode(&header);
         bytes.extend_from_slice(&rest);
         if bytes.len() > FRAME_BYTES_MAX {
             return Err(format!("a message of {} bytes is too large", bytes.len()));
@@ -204,9 +206,9 @@ impl PeerRequest {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let (head, mut rest) = codec::decode_header::<RequestHead>(bytes)?;
-        let request = match head {
-            RequestHead::Append { vote, prev, commit, lengths } => {
+        let (header, mut rest) = codec::decode_header::<RequestHeader>(bytes)?;
+        let request = match header {
+            RequestHeader::Append { vote, prev, commit, lengths } => {
                 let mut entries = Vec::with_capacity(lengths.len());
                 for length in lengths {
                     let split = rest.split_at_checked(length as usize);
@@ -221,29 +223,29 @@ impl PeerRequest {
                     leader_commit: commit.map(LogId::from),
                 })
             }
-            RequestHead::Vote { trial: pre_vote, vote, last, transfer } => {
+            RequestHeader::Vote { trial: pre_vote, vote, last, transfer } => {
                 let mut request = VoteRequest::new(vote.into(), last.map(LogId::from));
                 request.leadership_transfer = transfer;
                 Self::Vote { pre_vote, request }
             }
-            RequestHead::Forward => {
+            RequestHeader::Forward => {
                 let entry = decode_entry(rest).map_err(|error| error.to_string())?;
                 versions::check_supported(&entry)?;
                 rest = &[];
                 Self::Forward(entry)
             }
-            RequestHead::ReadIndex => Self::ReadIndex,
-            RequestHead::AwaitApplied(index) => Self::AwaitApplied(index),
-            RequestHead::Introduce(versions) => Self::Introduce(versions),
-            RequestHead::Transfer { vote, to, last } => {
+            RequestHeader::ReadIndex => Self::ReadIndex,
+            RequestHeader::AwaitApplied(index) => Self::AwaitApplied(index),
+            RequestHeader::Introduce(versions) => Self::Introduce(versions),
+            RequestHeader::Transfer { vote, to, last } => {
                 Self::Transfer(TransferLeaderRequest::new(vote.into(), to, last.map(LogId::from)))
             }
-            RequestHead::Notice(notice) => Self::Notice(notice),
-            RequestHead::Snapshot { vote, meta, head } => {
-                Self::Snapshot { vote: vote.into(), meta, head }
+            RequestHeader::Notice(notice) => Self::Notice(notice),
+            RequestHeader::Snapshot { vote, meta, header } => {
+                Self::Snapshot { vote: vote.into(), meta, header }
             }
-            RequestHead::Members => Self::Members,
-            RequestHead::Change { change, timeout_ms } => Self::Change { change, timeout_ms },
+            RequestHeader::Members => Self::Members,
+            RequestHeader::Change { change, timeout_ms } => Self::Change { change, timeout_ms },
         };
         if rest.is_empty() {
             Ok(request)
@@ -256,57 +258,57 @@ impl PeerRequest {
 impl PeerResponse {
     pub(crate) fn encode(&self) -> Vec<u8> {
         codec::encode(&match self {
-            Self::Append(AppendEntriesResponse::Success) => ResponseHead::Appended,
+            Self::Append(AppendEntriesResponse::Success) => ResponseHeader::Appended,
             Self::Append(AppendEntriesResponse::PartialSuccess(upto)) => {
-                ResponseHead::AppendedUpTo(upto.map(StoredLogId::from))
+                ResponseHeader::AppendedUpTo(upto.map(StoredLogId::from))
             }
-            Self::Append(AppendEntriesResponse::Conflict) => ResponseHead::Conflict,
+            Self::Append(AppendEntriesResponse::Conflict) => ResponseHeader::Conflict,
             Self::Append(AppendEntriesResponse::HigherVote(vote)) => {
-                ResponseHead::HigherVote(vote.into())
+                ResponseHeader::HigherVote(vote.into())
             }
-            Self::Vote(response) => ResponseHead::Vote {
+            Self::Vote(response) => ResponseHeader::Vote {
                 vote: (&response.vote).into(),
                 granted: response.vote_granted,
                 last: response.last_log_id.map(StoredLogId::from),
             },
-            Self::Forward(index) => ResponseHead::Forward(*index),
-            Self::ReadIndex(index) => ResponseHead::ReadIndex(*index),
-            Self::Snapshot(response) => ResponseHead::Snapshot { vote: (&response.vote).into() },
-            Self::Applied(applied) => ResponseHead::Applied(*applied),
-            Self::Transferred(done) => ResponseHead::Transferred(*done),
-            Self::Members(view) => ResponseHead::Members(view.clone()),
-            Self::Change(verdict) => ResponseHead::Change(verdict.clone()),
-            Self::Introduced(versions) => ResponseHead::Introduced(versions.clone()),
-            Self::Refused(why) => ResponseHead::Refused(why.clone()),
-            Self::NoticeReply(answer) => ResponseHead::Noticed(answer.clone()),
-            Self::Failed(why) => ResponseHead::Failed(why.clone()),
+            Self::Forward(index) => ResponseHeader::Forward(*index),
+            Self::ReadIndex(index) => ResponseHeader::ReadIndex(*index),
+            Self::Snapshot(response) => ResponseHeader::Snapshot { vote: (&response.vote).into() },
+            Self::Applied(applied) => ResponseHeader::Applied(*applied),
+            Self::Transferred(done) => ResponseHeader::Transferred(*done),
+            Self::Members(view) => ResponseHeader::Members(view.clone()),
+            Self::Change(verdict) => ResponseHeader::Change(verdict.clone()),
+            Self::Introduced(versions) => ResponseHeader::Introduced(versions.clone()),
+            Self::Refused(why) => ResponseHeader::Refused(why.clone()),
+            Self::NoticeReply(answer) => ResponseHeader::Noticed(answer.clone()),
+            Self::Failed(why) => ResponseHeader::Failed(why.clone()),
         })
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        Ok(match codec::decode::<ResponseHead>(bytes)? {
-            ResponseHead::Appended => Self::Append(AppendEntriesResponse::Success),
-            ResponseHead::AppendedUpTo(upto) => {
+        Ok(match codec::decode::<ResponseHeader>(bytes)? {
+            ResponseHeader::Appended => Self::Append(AppendEntriesResponse::Success),
+            ResponseHeader::AppendedUpTo(upto) => {
                 Self::Append(AppendEntriesResponse::PartialSuccess(upto.map(LogId::from)))
             }
-            ResponseHead::Conflict => Self::Append(AppendEntriesResponse::Conflict),
-            ResponseHead::HigherVote(vote) => {
+            ResponseHeader::Conflict => Self::Append(AppendEntriesResponse::Conflict),
+            ResponseHeader::HigherVote(vote) => {
                 Self::Append(AppendEntriesResponse::HigherVote(vote.into()))
             }
-            ResponseHead::Vote { vote, granted, last } => {
+            ResponseHeader::Vote { vote, granted, last } => {
                 Self::Vote(VoteResponse::new(Vote::from(vote), last.map(LogId::from), granted))
             }
-            ResponseHead::Forward(index) => Self::Forward(index),
-            ResponseHead::ReadIndex(index) => Self::ReadIndex(index),
-            ResponseHead::Snapshot { vote } => Self::Snapshot(SnapshotResponse::new(vote.into())),
-            ResponseHead::Applied(applied) => Self::Applied(applied),
-            ResponseHead::Transferred(done) => Self::Transferred(done),
-            ResponseHead::Members(view) => Self::Members(view),
-            ResponseHead::Change(verdict) => Self::Change(verdict),
-            ResponseHead::Introduced(versions) => Self::Introduced(versions),
-            ResponseHead::Refused(why) => Self::Refused(why),
-            ResponseHead::Noticed(answer) => Self::NoticeReply(answer),
-            ResponseHead::Failed(why) => Self::Failed(why),
+            ResponseHeader::Forward(index) => Self::Forward(index),
+            ResponseHeader::ReadIndex(index) => Self::ReadIndex(index),
+            ResponseHeader::Snapshot { vote } => Self::Snapshot(SnapshotResponse::new(vote.into())),
+            ResponseHeader::Applied(applied) => Self::Applied(applied),
+            ResponseHeader::Transferred(done) => Self::Transferred(done),
+            ResponseHeader::Members(view) => Self::Members(view),
+            ResponseHeader::Change(verdict) => Self::Change(verdict),
+            ResponseHeader::Introduced(versions) => Self::Introduced(versions),
+            ResponseHeader::Refused(why) => Self::Refused(why),
+            ResponseHeader::Noticed(answer) => Self::NoticeReply(answer),
+            ResponseHeader::Failed(why) => Self::Failed(why),
         })
     }
 }

@@ -89,8 +89,8 @@ impl Record for LogRecord {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let (head, rest) = decode_header::<StoredEntryHeader>(bytes)?;
-        let payload = match head.payload {
+        let (header, rest) = decode_header::<StoredEntryHeader>(bytes)?;
+        let payload = match header.payload {
             StoredPayload::Blank => EntryPayload::Blank,
             StoredPayload::Batch => {
                 let entry = decode_entry(rest).map_err(|error| error.to_string())?;
@@ -99,7 +99,7 @@ impl Record for LogRecord {
             }
             StoredPayload::Membership(members) => EntryPayload::Membership(members.try_into()?),
         };
-        Ok(Self(LogEntry::new(head.id.into(), payload)))
+        Ok(Self(LogEntry::new(header.id.into(), payload)))
     }
 }
 

@@ -43,8 +43,8 @@ impl RawClient {
 
     /// Reads the next frame, or returns `None` if the node closed the connection.
     fn next(&mut self) -> Option<(u8, Vec<u8>)> {
-        let mut head = [0; 5];
-        let read = self.0.read_exact(&mut head);
+        let mut header = [0; 5];
+        let read = self.0.read_exact(&mut header);
         if let Err(error) = &read {
             let gone = matches!(
                 error.kind(),
@@ -53,7 +53,7 @@ impl RawClient {
             assert!(gone, "the node did not close the connection: {error}");
             return None;
         }
-        let [a, b, c, d, kind] = head;
+        let [a, b, c, d, kind] = header;
         let mut body = vec![0; u32::from_be_bytes([a, b, c, d]) as usize];
         self.0.read_exact(&mut body).ok()?;
         Some((kind, body))

@@ -17,8 +17,8 @@ fn settings() -> String {
     sections.dedup();
     let table = |section: &str| {
         let rows = SETTINGS.iter().filter(|setting| setting.section == section).map(row);
-        let head = "| Setting | Default | Description |\n|---|---|---|\n";
-        format!("## {section}\n\n{head}{}\n", rows.collect::<String>())
+        let header = "| Setting | Default | Description |\n|---|---|---|\n";
+        format!("## {section}\n\n{header}{}\n", rows.collect::<String>())
     };
     sections.into_iter().map(table).collect()
 }
@@ -64,9 +64,9 @@ fn ignored() -> String {
     let names = |names: &[&str]| names.iter().map(|name| code(name)).collect::<Vec<_>>().join(", ");
     let rows =
         REPLACED.iter().map(|(old, hint)| format!("| {} | {} |\n", names(old), linkify(hint)));
-    let head = "| Variable | What to do instead |\n|---|---|\n";
+    let header = "| Variable | What to do instead |\n|---|---|\n";
     format!(
-        "{head}{}| {} | nothing: they have no equivalent |\n",
+        "{header}{}| {} | nothing: they have no equivalent |\n",
         rows.collect::<String>(),
         names(UNSUPPORTED)
     )

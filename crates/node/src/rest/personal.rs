@@ -263,11 +263,11 @@ pub enum Recipient {
 /// Streams all of a player's data as one JSON document, one battle at a time.
 pub async fn export(app: Arc<App>, player: Player, to: Recipient) -> Result<Body, RecordsError> {
     let data = all_but_battles(&app, &player, to).await?;
-    let mut head = serde_json::to_string(&data).map_err(|_| RecordsError::Failed)?;
+    let mut prefix = serde_json::to_string(&data).map_err(|_| RecordsError::Failed)?;
     // Remove the closing brace, so that the battles can be appended.
-    head.pop();
-    head += ",\"battles\":[";
-    let battles = BattleExport::new(app, player.id.to_string(), Bytes::from(head));
+    prefix.pop();
+    prefix += ",\"battles\":[";
+    let battles = BattleExport::new(app, player.id.to_string(), Bytes::from(prefix));
     let parts = stream::try_unfold(battles, async |mut battles| {
         let part = battles.next_chunk().await.map_err(io::Error::other)?;
         Ok::<_, io::Error>(part.map(|part| (part, battles)))

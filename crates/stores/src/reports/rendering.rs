@@ -143,8 +143,8 @@ fn pack(messages: &[u8], state: &[u8]) -> Option<Vec<u8>> {
 
 /// Decodes the output of [`render`]. Returns `None` unless this version or an earlier one produced it.
 pub(super) fn unpack(packed: &[u8]) -> Option<ReportBody> {
-    let (head, deflated) = packed.split_at_checked(HEADER_BYTES)?;
-    let (FORMAT, length) = (head[0], u32::from_be_bytes(head[1..].try_into().ok()?) as usize)
+    let (header, deflated) = packed.split_at_checked(HEADER_BYTES)?;
+    let (FORMAT, length) = (header[0], u32::from_be_bytes(header[1..].try_into().ok()?) as usize)
     else {
         return None;
     };

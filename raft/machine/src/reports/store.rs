@@ -330,11 +330,11 @@ impl ReportsWriter<'_> {
     }
 
     pub(crate) fn remove_pending(&mut self, report: u64) {
-        let head = key(KeyKind::PENDING_REPORT, report);
-        let Some(value) = self.0.get(&head) else { return };
+        let pending_key = key(KeyKind::PENDING_REPORT, report);
+        let Some(value) = self.0.get(&pending_key) else { return };
         let pending: PendingReport = self.records().decode_row(&value);
         self.remove_blob(KeyKind::PENDING_CHUNK, report, pending.bytes);
-        self.0.set(head, None);
+        self.0.set(pending_key, None);
         self.count(Counter::PendingReports, -1);
         self.count(Counter::PendingBytes, -i64::from(pending.bytes));
     }

@@ -126,9 +126,9 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     prop_assert!(waiting <= PENDING_REPORTS_MAX && bytes <= PENDING_BYTES_MAX);
     let awaited = rows.iter().rev().filter(|row| row.messages == ReportMessages::Pending);
     prop_assert!(awaited.map(|row| row.room).eq(pending.iter().map(|it| it.room)));
-    for head in &pending {
+    for report in &pending {
         prop_assert!(
-            view.pending_battle(head).is_some(),
+            view.pending_battle(report).is_some(),
             "a pending report has no set-up and inputs"
         );
     }

@@ -27,12 +27,12 @@ pub(super) struct BattleExport {
 }
 
 impl BattleExport {
-    /// Starts an export. `head` is the document up to the opening bracket of the list of battles.
-    pub(super) fn new(app: Arc<App>, player: String, head: Bytes) -> Self {
+    /// Starts an export. `prefix` is the document up to the opening bracket of the list of battles.
+    pub(super) fn new(app: Arc<App>, player: String, prefix: Bytes) -> Self {
         Self {
             app,
             player,
-            next: Some(head),
+            next: Some(prefix),
             page: VecDeque::new(),
             sent: HashSet::new(),
             offset: 0,
