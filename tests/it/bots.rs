@@ -48,7 +48,7 @@ async fn bot_plays_under_its_name_when_guests_need_tokens() {
         let session = "tab".to_owned();
         let dial = ClientBuilder::player(&server, &id).session(&session).token(token);
         let client = dial.open().await;
-        let ann = TestPlayer { team: team::schema(0, &id), id, session, client };
+        let ann = TestPlayer { team: team::player_schema(0, &id), id, session, client };
         ann.join().await;
         let found = ann.client.event("matchSuccess").await;
         assert_eq!(found.arg()["data"]["opponent"]["name"], "Mira (bot)");

@@ -174,7 +174,7 @@ async fn two_hundred_concurrent_joins_yield_a_hundred_rooms() {
         joining.push((id, client));
     }
     let joins = joining.iter().map(|(id, client)| {
-        let team = team::schema(0, id);
+        let team = team::player_schema(0, id);
         async move { client.ok("joinMatchmaking", &[team]).await }
     });
     futures::future::join_all(joins).await;
@@ -210,7 +210,7 @@ async fn ended_battle_is_readable_through_an_uninvolved_node() {
 async fn join_retried_on_another_node_is_idempotent() {
     let cluster = TestCluster::start().await;
     let id = guest(&cluster.nodes[0]).await;
-    let team = team::schema(0, &id);
+    let team = team::player_schema(0, &id);
     let key = json!({"requestId": "join-1"});
     let first = ClientBuilder::player(&cluster.nodes[0], &id).session("tab").open().await;
     let reply = first.ok("joinMatchmaking", &[team.clone(), key.clone()]).await;
@@ -246,7 +246,7 @@ async fn sessions_of_one_player_are_not_matched_and_cancel_is_global() {
         ClientBuilder::player(&cluster.nodes[1], &id).session("two").open().await,
     ];
     for client in [&one, &two] {
-        client.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
+        client.ok("joinMatchmaking", &[team::player_schema(0, &id)]).await;
     }
     let queued = || async { cluster.stats(2).await["matchmaking"]["queueSize"].as_u64() };
     eventually("two tickets on the third node", queued, |queued| *queued == Some(2)).await;

@@ -8,7 +8,7 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::{Database, PASSWORD};
 use crate::harness::process::Options;
 use crate::harness::relay::code_in;
-use crate::harness::team::schema;
+use crate::harness::team::player_schema;
 use crate::harness::{ClientBuilder, Http, HttpResponse, Server, TestPlayer, eventually, guest};
 
 mod adoption;
@@ -211,7 +211,12 @@ async fn matches_show_player_names_from_the_database() {
         let id = guest(&cluster.nodes[at]).await;
         database.sql(&format!("update players set name = '{name}' where id = '{id}'"));
         let client = ClientBuilder::player(&cluster.nodes[at], &id).session("tab").open().await;
-        players.push(TestPlayer { team: schema(2, &id), session: "tab".to_owned(), id, client });
+        players.push(TestPlayer {
+            team: player_schema(2, &id),
+            session: "tab".to_owned(),
+            id,
+            client,
+        });
     }
     for player in &players {
         player.join().await;

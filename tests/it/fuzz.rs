@@ -96,8 +96,8 @@ async fn assert_acked(client: &Client, event: &str, args: &[Value]) {
 fn payload(id: &str, rng: &mut StdRng) -> Value {
     let other = "V1StGXR8_Z5jdHi6B-myT";
     let mut value = match rng.random_range(0..6) {
-        0 => team::schema(rng.random_range(0..4), id),
-        1 => json!({"playerSchema": team::schema(0, id), "ruleSetId": "standard"}),
+        0 => team::player_schema(rng.random_range(0..4), id),
+        1 => json!({"playerSchema": team::player_schema(0, id), "ruleSetId": "standard"}),
         2 => json!({"type": "use-skill", "player": id, "skill": other, "target": "opponent"}),
         3 => json!({"type": "switch-pet", "player": id, "pet": other}),
         4 => json!({"source": other, "expectedDuration": 800, "ownerId": id}),

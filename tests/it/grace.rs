@@ -110,7 +110,7 @@ async fn battle_is_lost_after_grace_period() {
     let late = ClientBuilder::player(&server, &id).session(&session).open().await;
     assert_eq!(late.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
     assert_eq!(late.ok("getAvailableSelection", &[]).await, json!([]));
-    late.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
+    late.ok("joinMatchmaking", &[team::player_schema(0, &id)]).await;
 }
 
 #[tokio::test]
@@ -140,7 +140,7 @@ async fn guest_id_from_another_ip_cannot_take_seat_or_forfeit_battle() {
     for intruder in [&impostor, &anonymous] {
         assert_eq!(intruder.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
         assert_eq!(intruder.ok("getAvailableSelection", &[]).await, json!([]));
-        intruder.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
+        intruder.ok("joinMatchmaking", &[team::player_schema(0, &id)]).await;
     }
     assert!(messages(&b.client).iter().all(|m| m.kind != "BATTLE_END"), "the battle continues");
     let back = ClientBuilder::player(&server, &id).session(&session).open().await;
@@ -160,7 +160,7 @@ async fn already_connected_tab_does_not_affect_battle() {
     // The tab keeps the player online, so the online count does not show the disconnect. Only the tab's restrictions
     // can be checked.
     assert_eq!(tab.rejected("getState", &[]).await.1, "BATTLE_NOT_FOUND");
-    tab.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
+    tab.ok("joinMatchmaking", &[team::player_schema(0, &id)]).await;
     b.client.settle().await;
     assert!(messages(&b.client).iter().all(|m| m.kind != "BATTLE_END"));
     let back = ClientBuilder::player(&server, &id).session(&session).open().await;
@@ -176,7 +176,7 @@ async fn assert_queueing_again_ends_the_old_battle(server: &Server, returning: C
     a.client.disconnect();
     wait_for_online_count(&b.client, 1).await;
     let client = returning.with_player(&id).open().await;
-    client.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
+    client.ok("joinMatchmaking", &[team::player_schema(0, &id)]).await;
     assert_wins_by_surrender(&b, &room).await;
     // The ticket exists, so the previous opponent can be matched again.
     b.join().await;

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
-use crate::harness::team::{schema, secret_name};
+use crate::harness::team::{player_schema, secret_name};
 use crate::harness::{Server, TestBattle, TestPlayer, eventually, jwt};
 use crate::tokens::{GuestTokens, refresh, request_with_token, require_tokens};
 
@@ -65,7 +65,7 @@ async fn debug_logs_contain_no_tokens_or_teams() {
     let server = with_debug_logs(require_tokens(Options::default())).start().await;
     let ann = GuestTokens::create(&server).await;
     let client = ann.dial(&server).open().await;
-    client.ok("joinMatchmaking", &[schema(0, &ann.id)]).await;
+    client.ok("joinMatchmaking", &[player_schema(0, &ann.id)]).await;
     client.rejected("joinMatchmaking", &[json!({"name": secret_name(9, &ann.id)})]).await;
     let (status, pair) = refresh(&ann.refresh, &server).await;
     assert_eq!(status, 200);

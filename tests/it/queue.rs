@@ -68,7 +68,7 @@ async fn sessions_of_one_player_are_never_paired() {
     let id = guest(&server).await;
     let one = ClientBuilder::player(&server, &id).session("one").open().await;
     let two = ClientBuilder::player(&server, &id).session("two").open().await;
-    let team = team::schema(0, &id);
+    let team = team::player_schema(0, &id);
     for tab in [&one, &two] {
         assert_eq!(
             tab.ok("joinMatchmaking", std::slice::from_ref(&team)).await,
@@ -99,7 +99,7 @@ async fn rejoining_moves_ticket_to_end_without_duplicating_it() {
     let id = guest(&server).await;
     let one = ClientBuilder::player(&server, &id).session("one").open().await;
     let two = ClientBuilder::player(&server, &id).session("two").open().await;
-    let team = team::schema(0, &id);
+    let team = team::player_schema(0, &id);
     for tab in [&one, &two, &one] {
         tab.ok("joinMatchmaking", std::slice::from_ref(&team)).await;
     }
@@ -149,7 +149,7 @@ async fn disconnect_removes_ticket_of_client_without_session_id() {
     let server = Server::start().await;
     let id = guest(&server).await;
     let leaver = ClientBuilder::player(&server, &id).open().await;
-    leaver.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
+    leaver.ok("joinMatchmaking", &[team::player_schema(0, &id)]).await;
     let (_, watcher) = connected_guest(&server).await;
     assert_eq!(queue_length(&watcher).await, 1);
     leaver.leave().await;

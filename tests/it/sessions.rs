@@ -22,7 +22,7 @@ async fn one_player_can_play_two_battles_in_two_sessions() {
     let server = Server::start().await;
     let id = guest(&server).await;
     let tab = async |session: &str, number: usize| TestPlayer {
-        team: team::schema(number, &id),
+        team: team::player_schema(number, &id),
         client: ClientBuilder::player(&server, &id).session(session).open().await,
         id: id.clone(),
         session: session.to_owned(),

@@ -94,7 +94,7 @@ async fn connect(
     let players = side.players(count).await.into_iter().enumerate();
     let dial = |(at, id): (usize, String)| async move {
         let player = Player::connect(side.address(at), &id, None, book).await.ok()?;
-        Some((player, team::schema(at, &id)))
+        Some((player, team::player_schema(at, &id)))
     };
     let connected = futures::stream::iter(players).map(dial).buffer_unordered(CONCURRENT_CONNECTS);
     connected.filter_map(std::future::ready).collect().await

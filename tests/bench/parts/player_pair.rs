@@ -109,7 +109,7 @@ impl PlayerPair {
         tokio::time::sleep_until((*next).into()).await;
         *next = Instant::now().max(*next + queue.interval);
         let [a, b] = &mut self.both;
-        let teams = [team::schema(0, &a.id), team::schema(1, &b.id)];
+        let teams = [team::player_schema(0, &a.id), team::player_schema(1, &b.id)];
         a.request("joinMatchmaking", &teams[..1]).await?;
         let started_at = Instant::now();
         b.request("joinMatchmaking", &teams[1..]).await?;

@@ -113,7 +113,7 @@ impl RoomFixture {
         let Self { host, player, .. } = self;
         let other = if sender == player.id { &host.id } else { &player.id };
         Some(match event {
-            "joinMatchmaking" => team::schema(0, sender),
+            "joinMatchmaking" => team::player_schema(0, sender),
             "submitPlayerSelection" => host.surrender(),
             "getPlayerTimerState" => json!({"playerId": host.id}),
             "startAnimation" => {

@@ -67,7 +67,7 @@ impl TestPlayer {
         let id = guest(server).await;
         let session = format!("session-of-{}", &id[..8]);
         let client = ClientBuilder::player(server, &id).session(&session).open().await;
-        Self { team: team::schema(team, &id), id, session, client }
+        Self { team: team::player_schema(team, &id), id, session, client }
     }
 
     /// Reconnects with the same session id. Everything that the previous connection received is discarded.

@@ -156,7 +156,7 @@ impl LightPlayer {
         stats: &PlayStats,
     ) -> Result<(), Disconnected> {
         let mut rng = StdRng::seed_from_u64(team as u64);
-        let team = team::schema(team, &self.player);
+        let team = team::player_schema(team, &self.player);
         (self.matched, self.is_prompted, self.end, self.room_closed) = (false, false, None, false);
         self.emit_with_ack("joinMatchmaking", &[team], stats).await?;
         while !self.matched {
@@ -176,7 +176,7 @@ impl LightPlayer {
         stats: &PlayStats,
     ) -> Result<Infallible, Disconnected> {
         let mut rng = StdRng::seed_from_u64(team as u64);
-        let team = team::schema(team, &self.player);
+        let team = team::player_schema(team, &self.player);
         loop {
             let state = self.emit_with_ack("getState", &[], stats).await?;
             let status = state["data"]["status"].as_str().filter(|status| *status != "Ended");

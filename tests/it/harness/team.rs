@@ -13,7 +13,7 @@ pub(crate) fn count() -> usize {
 }
 
 /// Returns a `PlayerSchema` (contract 5.1) with team `number`, without pet ids.
-pub(crate) fn schema(number: usize, owner: &str) -> Value {
+pub(crate) fn player_schema(number: usize, owner: &str) -> Value {
     let teams = teams();
     let pets = teams[number % teams.len()].as_array().expect("a team is a list");
     let team: Vec<Value> =

@@ -117,7 +117,7 @@ async fn spectators(server: &Server, max: usize) {
 /// Pairs two sessions while no other is queued, and returns their room.
 async fn battle(one: &(String, Client), other: &(String, Client)) -> String {
     for (id, client) in [one, other] {
-        client.ok("joinMatchmaking", &[team::schema(0, id)]).await;
+        client.ok("joinMatchmaking", &[team::player_schema(0, id)]).await;
     }
     let found = one.1.event("matchSuccess").await;
     found.arg()["data"]["roomId"].as_str().expect("a match has a room").to_owned()

@@ -25,7 +25,7 @@ async fn server_with_high_rate_limits() -> Server {
 
 /// Returns the frame with which this player joins the queue.
 fn join(id: &str) -> String {
-    format!("420{}", json!(["joinMatchmaking", team::schema(1, id)]))
+    format!("420{}", json!(["joinMatchmaking", team::player_schema(1, id)]))
 }
 
 /// Asserts that the opponent of a disconnected player stays connected and wins by the ordinary rules.

@@ -103,7 +103,7 @@ async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (TestBattle, TestPlayer) 
     assert_eq!(rename.json(&json!({"playerId": id, "name": NAME})).send().await.status, 200);
     let session = "session-of-ann".to_owned();
     let client = ClientBuilder::player(&nodes[0], &id).session(&session).token(token).open().await;
-    let ann = TestPlayer { team: team::schema(0, &id), id, session, client };
+    let ann = TestPlayer { team: team::player_schema(0, &id), id, session, client };
     let first = TestBattle::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
     first.ready().await;
     surrender(&first.a, &first.b).await;

@@ -30,7 +30,7 @@ async fn erasure_removes_player_keys_even_if_redis_hangs() {
     for hangs in [false, true] {
         let ann = GuestTokens::create(&server).await;
         let client = ann.dial(&server).open().await;
-        client.ok("joinMatchmaking", &[team::schema(0, &ann.id)]).await;
+        client.ok("joinMatchmaking", &[team::player_schema(0, &ann.id)]).await;
         let anns_keys = async || keys_mentioning(&redis, &ann.id);
         // Two session keys, the connection, the ticket, and the queue.
         eventually("all of Ann's keys", anns_keys, |keys| keys.len() >= 5).await;

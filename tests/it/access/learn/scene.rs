@@ -163,7 +163,7 @@ impl Scene {
 
 async fn connect(builder: ClientBuilder, id: &str, session: String) -> TestPlayer {
     let client = builder.session(&session).open().await;
-    TestPlayer { id: id.to_owned(), session, team: team::schema(0, id), client }
+    TestPlayer { id: id.to_owned(), session, team: team::player_schema(0, id), client }
 }
 
 /// Opens one of Ann's sessions, through a trusted proxy.

@@ -196,7 +196,7 @@ pub(super) async fn player(node: &Server, team: usize) -> TestPlayer {
     let holder = GuestTokens::create(node).await;
     let session = format!("session-of-{}", &holder.id[..8]);
     let client = connect_with_retry(holder.dial(node).session(&session)).await;
-    let team = team::schema(team, &holder.id);
+    let team = team::player_schema(team, &holder.id);
     TestPlayer { id: holder.id, session, team, client }
 }
 
