@@ -126,7 +126,7 @@ fn find_waiting_player(
     let after = u64::try_from(app.settings.pages.bots_after.as_millis()).unwrap_or(u64::MAX);
     let (me, now) = (app.cluster.node(), WallTime(random::wall_ms()));
     let found = app.cluster.read(|machine, records| {
-        let queue = |ticket: &TicketView<'_>| ticket.line.map(|(queue, _)| queue.rule_set.clone());
+        let queue = |ticket: &TicketView<'_>| ticket.queue.map(|(queue, _)| queue.rule_set.clone());
         let is_alone = |session| {
             let reason = machine.wait_status(records, session).map(|wait| wait.reason);
             matches!(reason, None | Some(WaitReason::Alone | WaitReason::NoEligibleOpponent))
@@ -189,7 +189,7 @@ impl Bots {
         let is_queued = |app: Arc<App>| {
             let found = app.cluster.read(|machine, _| {
                 machine.ticket(&waiting.session).is_some_and(|ticket| {
-                    let queue = ticket.line.map(|(queue, _)| &queue.rule_set);
+                    let queue = ticket.queue.map(|(queue, _)| &queue.rule_set);
                     ticket.position == waiting.position
                         && !ticket.suspended
                         && queue == waiting.queue.as_ref()

@@ -101,7 +101,7 @@ table::commands! {
         ForgetNode => Done,
         StorePack => Done,
         FailBattle => Done,
-        JoinLine => Queued,
+        JoinRuleSetQueue => Queued,
         BlockPlayer => Done,
         KeepRatings => Done,
         OpenPrivateRoom => InPrivateRoom,

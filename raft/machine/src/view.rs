@@ -125,7 +125,7 @@ pub struct TicketView<'a> {
     /// Whether the ticket is suspended until its session returns.
     pub suspended: bool,
     /// The ticket's queue configuration and the player's rating in that rule set, from feature level 5 on.
-    pub line: Option<(&'a QueueConfig, u32)>,
+    pub queue: Option<(&'a QueueConfig, u32)>,
 }
 
 /// A node that has announced itself.
@@ -375,7 +375,7 @@ impl Machine {
             team: &ticket.team,
             clocks: ticket.clocks,
             suspended: ticket.suspended.is_some(),
-            line: entry.map(|entry| (&entry.config, entry.rating)),
+            queue: entry.map(|entry| (&entry.config, entry.rating)),
         }
     }
 

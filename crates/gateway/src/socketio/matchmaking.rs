@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use serverv2_base::events::Event;
 use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_machine::{
-    AbandonBattle, Abandoned, Command, Input, JoinChecked, JoinLine, JoinQueue, LeaveQueue,
+    AbandonBattle, Abandoned, Command, Input, JoinChecked, JoinQueue, JoinRuleSetQueue, LeaveQueue,
     Machine, PrivateRoomRejection, Rejection, RoomId,
 };
 use tokio::sync::oneshot;
@@ -44,9 +44,9 @@ impl Gateway {
         let (session, socket) = (socket.session.clone(), socket.id.clone());
         let known = self.reports.ratings.stored_rating(session.player, &queue_key.rule_set).await;
         let join = JoinQueue { session, socket, team: admitted.team, clocks };
-        let join_line = JoinLine { join: join.clone(), line: queue_key, known };
-        let checked = JoinChecked { join: join_line.clone(), pack: active.pack, choice };
-        let command = self.newest_supported([checked.into(), join_line.into()], join.into());
+        let join_queue = JoinRuleSetQueue { join: join.clone(), queue: queue_key, known };
+        let checked = JoinChecked { join: join_queue.clone(), pack: active.pack, choice };
+        let command = self.newest_supported([checked.into(), join_queue.into()], join.into());
         let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
             Ok(_) => responder.success(Status::QUEUED),
             Err(failure) => ack_failure(responder, &failure),

@@ -124,9 +124,10 @@ impl Gateway {
     ) -> Result<Readmission, String> {
         let admitted = active.admit(ticket.candidate, &ticket.choice, TeamPurpose::Battle).await;
         let admitted = admitted.map_err(|refused| refused.to_string())?;
-        let (line, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
-        let known = self.reports.ratings.stored_rating(ticket.session.player, &line.rule_set).await;
-        Ok(Readmission { team: admitted.team, clocks, line, known })
+        let (queue, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
+        let known =
+            self.reports.ratings.stored_rating(ticket.session.player, &queue.rule_set).await;
+        Ok(Readmission { team: admitted.team, clocks, queue, known })
     }
 
     /// Validates the players in waiting rooms who are connected to this node or to none.

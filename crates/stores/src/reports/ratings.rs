@@ -203,7 +203,7 @@ impl Ratings {
     }
 
     /// Returns the database's rating for a player who has none in the cluster, for
-    /// [`JoinLine::known`](serverv2_machine::JoinLine::known). Also returns `None` if the database does not respond in
+    /// [`JoinRuleSetQueue::known`](serverv2_machine::JoinRuleSetQueue::known). Also returns `None` if the database does not respond in
     /// time.
     pub async fn stored_rating(&self, player: PlayerId, rule_set: &RuleSetId) -> Option<Rating> {
         let database = self.database.as_ref().filter(|database| !database.is_unreachable())?;

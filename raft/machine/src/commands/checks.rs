@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{CommandHandler, JoinLine, StartPrivateRoom};
+use super::{CommandHandler, JoinRuleSetQueue, StartPrivateRoom};
 use crate::applied::{Done, InPrivateRoom, Queued, Rejection};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
@@ -24,7 +24,7 @@ use crate::state::{ApplyContext, Machine};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinChecked {
     /// The session, its team and the queue.
-    pub join: JoinLine,
+    pub join: JoinRuleSetQueue,
     /// The pack against which the team was validated, and which defines the queue.
     pub pack: PackRef,
     /// The rule set that the client requested.
@@ -81,8 +81,8 @@ pub struct Readmission {
     /// The clocks of its rule set in that pack.
     pub clocks: Clocks,
     /// The queue of that rule set.
-    pub line: QueueConfig,
-    /// See [`JoinLine::known`].
+    pub queue: QueueConfig,
+    /// See [`JoinRuleSetQueue::known`].
     pub known: Option<Rating>,
 }
 
@@ -121,14 +121,14 @@ impl CommandHandler for RecheckTicket {
             Ok(Readmission { team, .. }) if team.len() > TEAM_BYTES_MAX => {
                 return Err(Rejection::TeamTooLarge);
             }
-            Ok(Readmission { team, clocks, line, known }) => {
+            Ok(Readmission { team, clocks, queue, known }) => {
                 let choice = machine.rule_set_choice(session);
                 machine.queue.checks.put(session, *position, choice, false);
                 machine.queue.replace_team(session, Arc::clone(team), *clocks);
                 let known = known.as_ref().filter(|_| machine.uses_external_database());
-                super::queue::import_rating(ctx.records, session.player, line, known);
-                let rating = machine.rating_in(ctx.records, session.player, line);
-                machine.enqueue(session, line.clone(), rating);
+                super::queue::import_rating(ctx.records, session.player, queue, known);
+                let rating = machine.rating_in(ctx.records, session.player, queue);
+                machine.enqueue(session, queue.clone(), rating);
             }
             Err(_) => machine.lose_ticket(ctx, session),
         }
@@ -142,7 +142,7 @@ impl fmt::Display for RecheckTicket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "recheck-ticket {} for={} ", self.session, self.pack)?;
         match &self.verdict {
-            Ok(Readmission { line, .. }) => write!(f, "line={}", line.rule_set),
+            Ok(Readmission { queue, .. }) => write!(f, "line={}", queue.rule_set),
             Err(_) => f.write_str("refused"),
         }
     }

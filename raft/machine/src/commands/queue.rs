@@ -50,13 +50,13 @@ impl CommandHandler for JoinQueue {
 }
 
 impl JoinQueue {
-    /// Adds the ticket. If the feature level supports per-rule-set queues, `line` selects the queue; it is only called
+    /// Adds the ticket. If the feature level supports per-rule-set queues, `queue` selects the queue; it is only called
     /// once all checks have passed.
     fn join(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
-        line: impl FnOnce(&mut dyn Records) -> QueueConfig,
+        queue: impl FnOnce(&mut dyn Records) -> QueueConfig,
     ) -> Result<Queued, Rejection> {
         // Any socket of the session may join, because older ones stay connected alongside the newest (contract 3.8).
         let opened = machine.sessions.get(&self.session).ok_or(Rejection::SessionGone)?.opened;
@@ -88,9 +88,9 @@ impl JoinQueue {
         machine.queue.put(&self.session, ticket);
         machine.departures.remove(&self.session);
         if machine.has_rule_set_queues() {
-            let line = line(ctx.records);
-            let rating = machine.rating_in(ctx.records, self.session.player, &line);
-            machine.enqueue(&self.session, line, rating);
+            let queue = queue(ctx.records);
+            let rating = machine.rating_in(ctx.records, self.session.player, &queue);
+            machine.enqueue(&self.session, queue, rating);
         } else {
             machine.refresh_ticket(&self.session);
         }
@@ -131,16 +131,16 @@ impl fmt::Display for LeaveQueue {
 
 /// Adds a session to the queue of a rule set. A session in another queue moves to the end of this one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JoinLine {
+pub struct JoinRuleSetQueue {
     /// The session and its team.
     pub join: JoinQueue,
     /// The queue to join. If two tickets describe it differently, the older ticket's description applies.
-    pub line: QueueConfig,
+    pub queue: QueueConfig,
     /// The player's rating from the external database, used if the cluster has none for the player.
     pub known: Option<Rating>,
 }
 
-impl CommandHandler for JoinLine {
+impl CommandHandler for JoinRuleSetQueue {
     const POSITION: u32 = 38;
     const KIND: u8 = 39;
     const LEVEL: u32 = QUEUES_LEVEL;
@@ -152,8 +152,8 @@ impl CommandHandler for JoinLine {
     ) -> Result<Queued, Rejection> {
         let known = self.known.as_ref().filter(|_| machine.uses_external_database());
         self.join.join(machine, ctx, |records| {
-            import_rating(records, self.join.session.player, &self.line, known);
-            self.line.clone()
+            import_rating(records, self.join.session.player, &self.queue, known);
+            self.queue.clone()
         })
     }
 }
@@ -162,17 +162,17 @@ impl CommandHandler for JoinLine {
 pub(super) fn import_rating(
     records: &mut dyn Records,
     player: PlayerId,
-    line: &QueueConfig,
+    queue: &QueueConfig,
     known: Option<&Rating>,
 ) {
     if let Some(known) = known {
-        ratings::RatingsWriter(records).import(player, &line.rule_set, known);
+        ratings::RatingsWriter(records).import(player, &queue.rule_set, known);
     }
 }
 
-impl fmt::Display for JoinLine {
+impl fmt::Display for JoinRuleSetQueue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} line={}", self.join, self.line.rule_set)
+        write!(f, "{} line={}", self.join, self.queue.rule_set)
     }
 }
 

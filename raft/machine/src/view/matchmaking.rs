@@ -14,7 +14,7 @@ use crate::state::Machine;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WaitStatus<'a> {
     /// Configuration of the ticket's queue.
-    pub line: &'a QueueConfig,
+    pub queue: &'a QueueConfig,
     /// The player's rating in that rule set.
     pub rating: u32,
     /// Log time at which the ticket started waiting.
@@ -89,18 +89,18 @@ impl Machine {
     ) -> Option<WaitStatus<'_>> {
         let ticket = self.queue.get(session)?;
         let entry = self.queue.by_rule_set.get(session)?;
-        let line = &entry.config;
-        let waiting = self.queue.by_rule_set.candidates(&line.rule_set);
+        let queue = &entry.config;
+        let waiting = self.queue.by_rule_set.candidates(&queue.rule_set);
         let is_pairable = waiting.is_some_and(|waiting| waiting.contains(ticket.position));
         let waited_ms = self.now.ms_since(ticket.at);
-        let accepted_difference = match line.pairing {
+        let accepted_difference = match queue.pairing {
             Pairing::FirstCome => None,
             Pairing::ByRating(window) => window.width_after_ms(waited_ms),
         };
         let others = waiting.map_or(0, |waiting| waiting.len() - usize::from(is_pairable));
         let reason = if ticket.suspended.is_some() {
             WaitReason::Suspended
-        } else if let Some(room) = self.blocking_battle(session, line).filter(|_| !is_pairable) {
+        } else if let Some(room) = self.blocking_battle(session, queue).filter(|_| !is_pairable) {
             WaitReason::InBattle(room)
         } else if self.playable_pack(records).is_none()
             || self.queue.checks.is_held(ticket.position)
@@ -111,10 +111,10 @@ impl Machine {
         } else if others == 0 {
             WaitReason::Alone
         } else {
-            self.no_match_reason(records, session, ticket.position, line.pairing)
+            self.no_match_reason(records, session, ticket.position, queue.pairing)
         };
         Some(WaitStatus {
-            line,
+            queue,
             rating: entry.rating,
             since: ticket.at,
             others,
@@ -123,10 +123,10 @@ impl Machine {
         })
     }
 
-    fn blocking_battle(&self, session: &SessionKey, line: &QueueConfig) -> Option<RoomId> {
+    fn blocking_battle(&self, session: &SessionKey, queue: &QueueConfig) -> Option<RoomId> {
         let own = self.rooms.live_seat(session).map(|(room, _)| room);
         let any = || self.rooms.live_of_player(session.player).next().map(|(room, _)| room);
-        own.or_else(|| any().filter(|_| line.battles_at_once > 0))
+        own.or_else(|| any().filter(|_| queue.battles_at_once > 0))
     }
 
     fn no_match_reason(

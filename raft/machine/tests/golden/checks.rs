@@ -1,9 +1,10 @@
 //! Fixtures for feature level 7: commands that name the pack against which their teams were validated.
 
 use serverv2_machine::{
-    ActivatePack, CheckedTeam, Clocks, Command, CreatePlayer, Digest, Entry, JoinChecked, JoinLine,
-    JoinQueue, Machine, MemoryRecords, NodeUp, OpenSession, PackRef, QueueConfig, RaiseLevel,
-    Readmission, RecheckTicket, RuleSetChoice, StartCheckedPrivateRoom, StartPrivateRoom,
+    ActivatePack, CheckedTeam, Clocks, Command, CreatePlayer, Digest, Entry, JoinChecked,
+    JoinQueue, JoinRuleSetQueue, Machine, MemoryRecords, NodeUp, OpenSession, PackRef, QueueConfig,
+    RaiseLevel, Readmission, RecheckTicket, RuleSetChoice, StartCheckedPrivateRoom,
+    StartPrivateRoom,
 };
 
 use crate::{pack, player, proposal, session};
@@ -16,7 +17,7 @@ pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
     let readmission = Readmission {
         team: "[2]".into(),
         clocks: CLOCKS,
-        line: QueueConfig::casual(),
+        queue: QueueConfig::casual(),
         known: None,
     };
     let start = StartPrivateRoom {
@@ -77,6 +78,10 @@ fn cup() -> RuleSetChoice {
 fn join(name: &str, pack: PackRef, choice: RuleSetChoice) -> Command {
     let (session, socket) = (session(name, "1"), name.parse().unwrap());
     let join = JoinQueue { session, socket, team: "[1]".into(), clocks: CLOCKS };
-    JoinChecked { join: JoinLine { join, line: QueueConfig::casual(), known: None }, pack, choice }
-        .into()
+    JoinChecked {
+        join: JoinRuleSetQueue { join, queue: QueueConfig::casual(), known: None },
+        pack,
+        choice,
+    }
+    .into()
 }

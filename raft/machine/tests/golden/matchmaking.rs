@@ -3,7 +3,7 @@
 use serverv2_machine::{
     ActivatePack, Applied, BlockPlayer, ChangePrivateRoom, Clocks, CloseSession, Command,
     CreatePlayer, Digest, Effect, EndBattle, EndReason, Entry, GlickoState, HashedPassword,
-    JoinLine, JoinPrivateRoom, JoinQueue, KeepRatings, Machine, MemoryRecords, NodeUp,
+    JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, KeepRatings, Machine, MemoryRecords, NodeUp,
     OpenPrivateRoom, OpenSession, Outcome, Pairing, PrivateRoomChange, PrivateRoomCode,
     PrivateRoomConfig, QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow, Reply, RoomId,
     Seat, StartPrivateRoom, WallTime,
@@ -182,7 +182,7 @@ fn opened(applied: &Applied) -> Option<RoomId> {
     })
 }
 
-fn join(name: &str, rule_set: &str, known: Option<Rating>) -> JoinLine {
+fn join(name: &str, rule_set: &str, known: Option<Rating>) -> JoinRuleSetQueue {
     let window = RatingWindow { initial: 10, per_second: 1, max: 400, timeout_s: 180 };
     let (pairing, rating, battles_at_once) = match rule_set {
         "ranked" => (Pairing::ByRating(window), Some(RatingSystem::Elo), 1),
@@ -193,7 +193,11 @@ fn join(name: &str, rule_set: &str, known: Option<Rating>) -> JoinLine {
     let (session, socket) = (session(name, "1"), name.parse().unwrap());
     let join = JoinQueue { session, socket, team: "[1]".into(), clocks: CLOCKS };
     let rule_set = rule_set.parse().unwrap();
-    JoinLine { join, line: QueueConfig { rule_set, pairing, rating, battles_at_once }, known }
+    JoinRuleSetQueue {
+        join,
+        queue: QueueConfig { rule_set, pairing, rating, battles_at_once },
+        known,
+    }
 }
 
 const SPREAD: GlickoState = GlickoState { exact: 1_250_400, deviation: 80_000, volatility: 60_000 };

@@ -7,7 +7,7 @@ use serverv2_machine::limits::{
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, Blob, BlockPlayer, Clocks, CloseSession,
     Command, CreatePlayer, Digest, DrainNode, EndBattle, EndReason, FailBattle, ForgetNode,
-    GlickoState, Incarnation, Input, JoinLine, JoinQueue, KeepRatings, LeaveReason, NanoId,
+    GlickoState, Incarnation, Input, JoinQueue, JoinRuleSetQueue, KeepRatings, LeaveReason, NanoId,
     NodeGone, NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, PackRef, Pairing,
     PauseClocks, PlayerId, QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow,
     RecordsLocation, RenamePlayer, RoomId, SaveCheckpoint, Seat, SessionKey, SetRecords, SocketId,
@@ -92,14 +92,18 @@ pub(crate) fn command(
             let outcome = Outcome { winner: None, reason: EndReason::Rules };
             EndBattle { room, after: u32::MAX, outcome, digest: Digest([9; 32]) }.into()
         }
-        31 => {
-            JoinLine { join: join(2), line: extreme_queue_config(), known: Some(extreme_rating()) }
-                .into()
+        31 => JoinRuleSetQueue {
+            join: join(2),
+            queue: extreme_queue_config(),
+            known: Some(extreme_rating()),
         }
-        32 => {
-            JoinLine { join: join(TEAM_BYTES_MAX + 1), line: extreme_queue_config(), known: None }
-                .into()
+        .into(),
+        32 => JoinRuleSetQueue {
+            join: join(TEAM_BYTES_MAX + 1),
+            queue: extreme_queue_config(),
+            known: None,
         }
+        .into(),
         33 => BlockPlayer { by: session.player, target: session.player, blocked: true }.into(),
         34 => BlockPlayer { by: unknown_player, target: session.player, blocked: true }.into(),
         35 => {

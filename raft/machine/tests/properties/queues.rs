@@ -8,10 +8,10 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
-    Applied, BattleTerms, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinChecked, JoinLine,
-    JoinQueue, KeepRatings, Machine, MemoryRecords, Pairing, PlayerId, QueueConfig, RATING_START,
-    Rating, RatingSystem, RatingWindow, RatingsView, Readmission, RecheckTicket, Records, RoomId,
-    RuleSetChoice, RuleSetId, Seat, SessionKey, SocketId,
+    Applied, BattleTerms, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinChecked, JoinQueue,
+    JoinRuleSetQueue, KeepRatings, Machine, MemoryRecords, Pairing, PlayerId, QueueConfig,
+    RATING_START, Rating, RatingSystem, RatingWindow, RatingsView, Readmission, RecheckTicket,
+    Records, RoomId, RuleSetChoice, RuleSetId, Seat, SessionKey, SocketId,
 };
 
 use crate::steps::{Actor, actor};
@@ -26,18 +26,18 @@ pub(crate) struct QueueStep {
 
 #[derive(Clone, Copy, Debug)]
 enum QueueAction {
-    Join { line: u8 },
-    JoinChecked { line: u8, is_current: bool },
-    Recheck { line: Option<u8> },
+    Join { queue: u8 },
+    JoinChecked { queue: u8, is_current: bool },
+    Recheck { queue: Option<u8> },
     Block { blocked: bool },
     MarkSynced { games: u32 },
 }
 
 pub(crate) fn step() -> impl Strategy<Value = QueueStep> {
     let action = prop_oneof![
-        12 => (0..3u8).prop_map(|line| QueueAction::Join { line }),
-        4 => (0..3u8, any::<bool>()).prop_map(|(line, is_current)| QueueAction::JoinChecked { line, is_current }),
-        4 => proptest::option::of(0..3u8).prop_map(|line| QueueAction::Recheck { line }),
+        12 => (0..3u8).prop_map(|queue| QueueAction::Join { queue }),
+        4 => (0..3u8, any::<bool>()).prop_map(|(queue, is_current)| QueueAction::JoinChecked { queue, is_current }),
+        4 => proptest::option::of(0..3u8).prop_map(|queue| QueueAction::Recheck { queue }),
         4 => any::<bool>().prop_map(|blocked| QueueAction::Block { blocked }),
         1 => (0..3u32).prop_map(|games| QueueAction::MarkSynced { games }),
     ];
@@ -60,37 +60,42 @@ pub(crate) fn command(
     let join = |which| {
         let (session, socket) = (session.clone(), socket.clone());
         let join = JoinQueue { session, socket, team: "[]".into(), clocks };
-        JoinLine { join, line: line(which), known: None }
+        JoinRuleSetQueue { join, queue: queue_config(which), known: None }
     };
     // No step activates this pack.
     let other_pack = crate::packs::scripted_pack(u8::MAX);
     let active = machine.active_pack().unwrap_or(&other_pack).clone();
     match step.action {
-        QueueAction::Join { line } => join(line).into(),
-        QueueAction::JoinChecked { line, is_current } => {
+        QueueAction::Join { queue } => join(queue).into(),
+        QueueAction::JoinChecked { queue, is_current } => {
             let pack = if is_current { active } else { other_pack };
-            JoinChecked { join: join(line), pack, choice: RuleSetChoice::Default }.into()
+            JoinChecked { join: join(queue), pack, choice: RuleSetChoice::Default }.into()
         }
-        QueueAction::Recheck { line: which } => {
+        QueueAction::Recheck { queue: which } => {
             let held = machine.held_tickets().next().map(|it| (it.session.clone(), it.position));
             let (session, position) = held.unwrap_or((session, 1));
-            let keep =
-                |which| Readmission { team: "[]".into(), clocks, line: line(which), known: None };
+            let keep = |which| Readmission {
+                team: "[]".into(),
+                clocks,
+                queue: queue_config(which),
+                known: None,
+            };
             RecheckTicket::new(session, position, active, which.map(keep).ok_or_else(String::new))
                 .into()
         }
         QueueAction::Block { blocked } => {
             BlockPlayer { by: session.player, target, blocked }.into()
         }
-        QueueAction::MarkSynced { games } => {
-            KeepRatings { stored: vec![(target, line(1).rule_set, games)], found: Vec::new() }
-                .into()
+        QueueAction::MarkSynced { games } => KeepRatings {
+            stored: vec![(target, queue_config(1).rule_set, games)],
+            found: Vec::new(),
         }
+        .into(),
     }
 }
 
 /// Returns one of three queue configurations. The first is also the default for legacy clients.
-fn line(which: u8) -> QueueConfig {
+fn queue_config(which: u8) -> QueueConfig {
     // The window is narrow enough for one win to matter, and its timeout short enough for some pauses to exceed it.
     let window = RatingWindow { initial: 20, per_second: 5, max: 60, timeout_s: 30 };
     let pairing = Pairing::ByRating(window);
@@ -181,7 +186,7 @@ impl QueueModel {
         players: [PlayerId; 2],
         terms: &BattleTerms,
     ) -> Result<(), TestCaseError> {
-        if terms.rule_set == line(1).rule_set {
+        if terms.rule_set == queue_config(1).rule_set {
             let mut playing = self.live.values().flat_map(|(players, _)| players);
             prop_assert!(
                 !playing.any(|player| players.contains(player)),
@@ -198,8 +203,8 @@ impl QueueModel {
     ) -> Result<(), TestCaseError> {
         let view = RatingsView::new(records);
         for ticket in machine.queue() {
-            let Some((line, rating)) = ticket.line else { continue };
-            let known = view.rating(ticket.session.player, &line.rule_set);
+            let Some((queue, rating)) = ticket.queue else { continue };
+            let known = view.rating(ticket.session.player, &queue.rule_set);
             prop_assert_eq!(rating, known.map_or(RATING_START, |known| known.value));
         }
         let sets: BTreeSet<&RuleSetId> = self.scores.keys().map(|(set, _)| set).collect();

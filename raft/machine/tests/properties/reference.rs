@@ -36,7 +36,7 @@ pub(crate) struct Reference {
     codes: codes::CodeModel,
     reports: reports::ReportModel,
     packs: packs::PackModel,
-    lines: queues::QueueModel,
+    queue_model: queues::QueueModel,
     private_rooms: private_rooms::PrivateRoomModel,
 }
 
@@ -57,7 +57,7 @@ impl Reference {
             codes: codes::CodeModel::default(),
             reports: reports::ReportModel::default(),
             packs: packs::PackModel::default(),
-            lines: queues::QueueModel::default(),
+            queue_model: queues::QueueModel::default(),
             private_rooms: private_rooms::PrivateRoomModel::default(),
         };
         for node in 1..=NODES {
@@ -325,8 +325,8 @@ impl Reference {
         self.reports.observe(applied)?;
         self.reports.compare(&self.records)?;
         self.packs.compare(&self.machine, &self.records)?;
-        self.lines.observe(applied, &self.machine, &self.records)?;
-        self.lines.compare(&self.machine, &self.records)?;
+        self.queue_model.observe(applied, &self.machine, &self.records)?;
+        self.queue_model.compare(&self.machine, &self.records)?;
         self.private_rooms.observe(applied, &self.machine);
         self.private_rooms.compare(&self.machine)?;
         bans::check_no_banned_sessions(&self.machine, &self.records)?;

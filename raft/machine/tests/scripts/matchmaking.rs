@@ -9,10 +9,10 @@ use std::fmt::Write as _;
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
     BlockPlayer, ChangePrivateRoom, CheckedTeam, Clocks, CodeHash, Command, HashedPassword,
-    JoinChecked, JoinLine, JoinPrivateRoom, JoinQueue, KeepRatings, Machine, OpenPrivateRoom,
-    Pairing, PrivateRoomChange, PrivateRoomCode, PrivateRoomConfig, QueueConfig, Rating,
-    RatingSystem, RatingWindow, RatingsView, Readmission, RecheckTicket, RuleSetChoice, RuleSetId,
-    SessionKey, StartCheckedPrivateRoom, StartPrivateRoom, WallTime,
+    JoinChecked, JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, KeepRatings, Machine,
+    OpenPrivateRoom, Pairing, PrivateRoomChange, PrivateRoomCode, PrivateRoomConfig, QueueConfig,
+    Rating, RatingSystem, RatingWindow, RatingsView, Readmission, RecheckTicket, RuleSetChoice,
+    RuleSetId, SessionKey, StartCheckedPrivateRoom, StartPrivateRoom, WallTime,
 };
 
 use crate::packs::pack;
@@ -20,7 +20,7 @@ use crate::world::{ScriptError, World, number, positional};
 
 const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
 
-fn line(name: &str) -> Result<QueueConfig, ScriptError> {
+fn queue_config(name: &str) -> Result<QueueConfig, ScriptError> {
     let window = RatingWindow { initial: 100, per_second: 15, max: 400, timeout_s: 180 };
     let (pairing, battles_at_once) = match name {
         "casual" => (Pairing::FirstCome, 0),
@@ -98,8 +98,8 @@ impl World {
                 let verdict = match positional(args)? {
                     "refused" => Err("no".to_owned()),
                     name => {
-                        let (team, line) = ("[2]".into(), line(name)?);
-                        Ok(Readmission { team, clocks: CLOCKS, line, known: None })
+                        let (team, queue) = ("[2]".into(), queue_config(name)?);
+                        Ok(Readmission { team, clocks: CLOCKS, queue, known: None })
                     }
                 };
                 RecheckTicket::new(session, position, pack, verdict).into()
@@ -116,13 +116,13 @@ impl World {
         session: SessionKey,
         args: &mut ArgumentConsumer<'_>,
     ) -> Result<Command, ScriptError> {
-        let line = line(positional(args)?)?;
+        let queue = queue_config(positional(args)?)?;
         let socket = session.to_string().replace(':', "-").parse()?;
         let join = JoinQueue { session, socket, team: "[]".into(), clocks: CLOCKS };
         let known = args.take_key("known").map(number::<u32>).transpose()?;
         let known = known.map(|value| Rating { value, wins: 40, ..Rating::new(WallTime(1)) });
-        let choice = RuleSetChoice::Named(line.rule_set.clone());
-        let join = JoinLine { join, line, known };
+        let choice = RuleSetChoice::Named(queue.rule_set.clone());
+        let join = JoinRuleSetQueue { join, queue, known };
         Ok(match args.take_key("for").map(pack) {
             Some(pack) => JoinChecked { join, pack, choice }.into(),
             None => join.into(),
@@ -174,7 +174,8 @@ impl World {
                         let accepts = wait
                             .accepted_difference
                             .map_or_else(|| "any".into(), |width| width.to_string());
-                        let (set, rating, others) = (&wait.line.rule_set, wait.rating, wait.others);
+                        let (set, rating, others) =
+                            (&wait.queue.rule_set, wait.rating, wait.others);
                         let reason = wait.reason;
                         writeln!(out, "{set} {rating}±{accepts} others={others}: {reason:?}")?;
                     }

@@ -105,13 +105,13 @@ impl Waiting {
         };
         let reason = has_majority.then_some(reason);
         let waited_ms = now.ms_since(ticket.at);
-        let window = wait.as_ref().and_then(|wait| match wait.line.pairing {
+        let window = wait.as_ref().and_then(|wait| match wait.queue.pairing {
             Pairing::FirstCome => None,
             Pairing::ByRating(window) => Some(window),
         });
         let mut waiting = Self {
             session_id: ticket.session.session.to_string(),
-            rule_set_id: wait.as_ref().map(|wait| wait.line.rule_set.to_string()),
+            rule_set_id: wait.as_ref().map(|wait| wait.queue.rule_set.to_string()),
             rating: wait.map(|wait| wait.rating),
             waited_ms,
             others,

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use serverv2_battle::team::normalize;
 use serverv2_machine::limits::BLOCKS_MAX;
 use serverv2_machine::{
-    BlockPlayer, Clocks, Digest, EndBattle, EndReason, JoinLine, JoinQueue, LeaveQueue, NanoId,
-    OpenSession, Outcome, Pairing, PlayerId, QueueConfig, RatingWindow, Seat, SessionKey,
+    BlockPlayer, Clocks, Digest, EndBattle, EndReason, JoinQueue, JoinRuleSetQueue, LeaveQueue,
+    NanoId, OpenSession, Outcome, Pairing, PlayerId, QueueConfig, RatingWindow, Seat, SessionKey,
 };
 
 use super::{RestTestNode, TestResponse, UNKNOWN_PLAYER};
@@ -58,7 +58,10 @@ impl RestTestNode {
         }
         let clocks = Clocks { turn_s: 60, total_s: 600, animation_max_ms: 1_000 };
         let join = JoinQueue { session, socket, team: team(id.parse().unwrap()), clocks };
-        cluster.propose(JoinLine { join, line: slow_queue(), known: None }, None).await.unwrap();
+        cluster
+            .propose(JoinRuleSetQueue { join, queue: slow_queue(), known: None }, None)
+            .await
+            .unwrap();
     }
 
     /// Ends the only running battle with this winner.
