@@ -282,7 +282,7 @@ async fn record_backend(
         match cluster.propose(SetRecords { coordinator: backend }, None).await {
             Ok(_) => {}
             // Another node recorded a different backend first, or players already exist.
-            Err(ProposeError::Rejected(Rejection::RecordsElsewhere)) => {
+            Err(ProposeError::Rejected(Rejection::WrongAccountStore)) => {
                 let decided = cluster.read(|machine, _| machine.records_location()).value;
                 if decided.is_none() {
                     return Err(OpenRecordsError::BackendMismatch(HAS_RECORDS));

@@ -198,7 +198,7 @@ pub enum Rejection {
     NameInvalid,
     /// The session is not connected, or is now connected through another socket.
     #[error("the session is not connected through this socket")]
-    SessionGone,
+    SessionNotConnected,
     /// The session limit has been reached.
     #[error("too many sessions")]
     SessionsFull,
@@ -213,7 +213,7 @@ pub enum Rejection {
     NoPack,
     /// A live node lacks the pack or the feature level.
     #[error("not available on every live node")]
-    NotEverywhere,
+    UnsupportedByNode,
     /// The room does not exist, or has been removed.
     #[error("no such room")]
     RoomUnknown,
@@ -231,7 +231,7 @@ pub enum Rejection {
     InputInvalid,
     /// Another input was appended in the meantime. The caller must recompute.
     #[error("computed from an outdated input")]
-    Overtaken,
+    StaleInput,
     /// The requesting process has been superseded or marked dead. It must start a new incarnation.
     #[error("this node process has been superseded or marked dead")]
     StaleIncarnation,
@@ -285,7 +285,7 @@ pub enum Rejection {
     /// The command does not match where this cluster stores its accounts: in its own records, or in an external
     /// database.
     #[error("the cluster stores its accounts elsewhere")]
-    RecordsElsewhere,
+    WrongAccountStore,
     /// This room has no report, or it has expired.
     #[error("no such report")]
     ReportUnknown,
@@ -320,18 +320,18 @@ impl Rejection {
             Self::PlayerExists => "PLAYER_EXISTS",
             Self::PlayersFull => "PLAYERS_FULL",
             Self::NameInvalid => "NAME_INVALID",
-            Self::SessionGone => "SESSION_GONE",
+            Self::SessionNotConnected => "SESSION_GONE",
             Self::SessionsFull => "SESSIONS_FULL",
             Self::QueueFull => "QUEUE_FULL",
             Self::TeamTooLarge => "TEAM_TOO_LARGE",
             Self::NoPack => "NO_PACK",
-            Self::NotEverywhere => "NOT_EVERYWHERE",
+            Self::UnsupportedByNode => "NOT_EVERYWHERE",
             Self::RoomUnknown => "ROOM_NOT_FOUND",
             Self::NotSeated => "NOT_IN_ROOM",
             Self::BattleOver => "BATTLE_ALREADY_ENDED",
             Self::InputsFull => "INPUTS_FULL",
             Self::InputInvalid => "INPUT_INVALID",
-            Self::Overtaken => "OVERTAKEN",
+            Self::StaleInput => "OVERTAKEN",
             Self::StaleIncarnation => "STALE_INCARNATION",
             Self::StaleRequest => "STALE_REQUEST",
             Self::WindowFull => "WINDOW_FULL",
@@ -348,7 +348,7 @@ impl Rejection {
             Self::CodesLimited => "CODES_LIMITED",
             Self::TokenRequired => "TOKEN_REQUIRED_FOR_REGISTERED_USER",
             Self::CodesFull => "CODES_FULL",
-            Self::RecordsElsewhere => "RECORDS_ELSEWHERE",
+            Self::WrongAccountStore => "RECORDS_ELSEWHERE",
             Self::ReportUnknown => "REPORT_NOT_FOUND",
             Self::PacksFull => "PACKS_FULL",
             Self::PrivateRoom(rejection) => rejection.code(),

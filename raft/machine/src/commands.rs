@@ -180,7 +180,7 @@ impl Command {
     ) -> Result<Reply, Rejection> {
         // Proposers check the feature level first. Checking it again here keeps the result the same on every node.
         if self.since_level() > machine.level {
-            return Err(Rejection::NotEverywhere);
+            return Err(Rejection::UnsupportedByNode);
         }
         let is_wrong_storage = match self.accounts() {
             AccountRequirement::Any => false,
@@ -188,7 +188,7 @@ impl Command {
             AccountRequirement::External => !machine.uses_external_database(),
         };
         if is_wrong_storage {
-            return Err(Rejection::RecordsElsewhere);
+            return Err(Rejection::WrongAccountStore);
         }
         self.dispatch(machine, ctx)
     }

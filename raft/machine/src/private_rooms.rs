@@ -275,28 +275,28 @@ pub enum PrivateRoomRejection {
     Unknown,
     /// The session is not in a private room.
     #[error("the session is not in a private room")]
-    NotIn,
+    NotAMember,
     /// The session is in another private room.
     #[error("the session is in another private room")]
-    Elsewhere,
+    InAnotherRoom,
     /// The player is already in this private room.
     #[error("the player is already in this private room")]
-    Inside,
+    AlreadyAMember,
     /// The session is queued for matchmaking.
     #[error("the session is in the queue")]
     Queued,
     /// The session is in a battle.
     #[error("the session is in a battle")]
-    Fighting,
+    InBattle,
     /// The command is not allowed during a battle.
     #[error("the private room is in a battle")]
     NotWaiting,
     /// The client's packs do not match the room's pack lock.
     #[error("the private room requires different packs")]
-    OtherPacks,
+    PackMismatch,
     /// The client's assets do not match the room's asset lock.
     #[error("the private room requires different assets")]
-    OtherAssets,
+    AssetMismatch,
     /// The password is wrong.
     #[error("wrong password")]
     WrongPassword,
@@ -311,25 +311,25 @@ pub enum PrivateRoomRejection {
     TargetUnknown,
     /// The sender cannot be the target.
     #[error("a player cannot target themselves")]
-    Oneself,
+    TargetIsSelf,
     /// The session is not one of the players.
     #[error("the session is not a player")]
-    NotPlaying,
+    NotAPlayer,
     /// The session is not a spectator.
     #[error("the session is not a spectator")]
-    NotWatching,
+    NotASpectator,
     /// Two players are required.
     #[error("two players are needed")]
-    TooFew,
+    TooFewPlayers,
     /// A player is not ready, is disconnected or has no team.
     #[error("not all players are ready")]
     NotReady,
     /// The teams were validated against rules that are no longer active.
     #[error("the rules have changed since the teams were validated")]
-    OtherRules,
+    RulesChanged,
     /// The limit on private rooms is reached.
     #[error("too many private rooms")]
-    TooMany,
+    TooManyRooms,
     /// The player was recently kicked from this private room.
     #[error("the player was kicked from this private room")]
     Kicked,
@@ -340,25 +340,25 @@ impl PrivateRoomRejection {
     pub fn code(self) -> &'static str {
         match self {
             Self::Unknown => "PARTY_NOT_FOUND",
-            Self::NotIn => "NOT_IN_PARTY",
-            Self::Elsewhere => "IN_OTHER_PARTY",
-            Self::Inside => "IN_PARTY",
+            Self::NotAMember => "NOT_IN_PARTY",
+            Self::InAnotherRoom => "IN_OTHER_PARTY",
+            Self::AlreadyAMember => "IN_PARTY",
             Self::Queued => "IN_QUEUE",
-            Self::Fighting => "IN_BATTLE",
+            Self::InBattle => "IN_BATTLE",
             Self::NotWaiting => "PARTY_FIGHTS",
-            Self::OtherPacks => "OTHER_PACKS",
-            Self::OtherAssets => "OTHER_ASSETS",
+            Self::PackMismatch => "OTHER_PACKS",
+            Self::AssetMismatch => "OTHER_ASSETS",
             Self::WrongPassword => "WRONG_PASSWORD",
             Self::Full => "PARTY_FULL",
             Self::NotHost => "NOT_HOST",
             Self::TargetUnknown => "NOT_IN_THIS_PARTY",
-            Self::Oneself => "ONESELF",
-            Self::NotPlaying => "NOT_PLAYING",
-            Self::NotWatching => "NOT_WATCHING",
-            Self::TooFew => "TOO_FEW_PLAYERS",
+            Self::TargetIsSelf => "ONESELF",
+            Self::NotAPlayer => "NOT_PLAYING",
+            Self::NotASpectator => "NOT_WATCHING",
+            Self::TooFewPlayers => "TOO_FEW_PLAYERS",
             Self::NotReady => "NOT_READY",
-            Self::OtherRules => "OTHER_RULES",
-            Self::TooMany => "PARTIES_FULL",
+            Self::RulesChanged => "OTHER_RULES",
+            Self::TooManyRooms => "PARTIES_FULL",
             Self::Kicked => "KICKED",
         }
     }

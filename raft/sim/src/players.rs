@@ -249,7 +249,7 @@ impl SimPlayer {
             let answer = self.submit_as(connection, append.into()).await;
             match answer.map(|answer| answer.outcome) {
                 Some(Ok(_)) => {}
-                Some(Err(Rejection::SessionGone)) if !self.shared.is_over() => {
+                Some(Err(Rejection::SessionNotConnected)) if !self.shared.is_over() => {
                     if !self.reconnect(connection).await {
                         return;
                     }

@@ -108,7 +108,7 @@ impl RaftNode {
 
     /// Replaces a rejection with a more specific error, if the replicated state shows what this node lacks.
     fn explain_rejection(&self, error: StartError, config: &NodeConfig) -> StartError {
-        let StartError::Rejected(Rejection::NotEverywhere) = error else { return error };
+        let StartError::Rejected(Rejection::UnsupportedByNode) = error else { return error };
         let (level, active) =
             self.read(|machine, _| (machine.level(), machine.active_pack().cloned())).value;
         let own = config.packs.clone();

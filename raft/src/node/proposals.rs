@@ -66,7 +66,7 @@ impl RaftNode {
         let hold = self.requests.claim(request);
         // A node that still runs an older build could not decode this command.
         if command.since_level() > self.replica.level().max(FIRST_LEVEL) {
-            return Err(Rejection::NotEverywhere.into());
+            return Err(Rejection::UnsupportedByNode.into());
         }
         if self.requests.open_count() > REPLIES_PER_NODE_MAX {
             return Err(ProposeError::Busy);

@@ -197,7 +197,7 @@ async fn command_above_the_active_level_is_rejected_until_upgrade() {
     let forget = ForgetNode { node: NodeId(9) };
     let before = cluster.status().last_log;
     let refused = cluster.propose(forget, None).await.unwrap_err();
-    assert_eq!(refused, ProposeError::Rejected(Rejection::NotEverywhere));
+    assert_eq!(refused, ProposeError::Rejected(Rejection::UnsupportedByNode));
     assert_eq!(cluster.status().last_log, before, "the command is not in the Raft log");
     assert_eq!(cluster.upgrade().await, Ok(LATEST_LEVEL));
     cluster.propose(forget, None).await.unwrap();

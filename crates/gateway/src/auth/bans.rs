@@ -98,7 +98,7 @@ impl BanError {
 
     /// Whether the ban was rejected because the cluster's feature level is too low.
     pub fn needs_feature_level(&self) -> bool {
-        matches!(self, Self::Proposal(ProposeError::Rejected(Rejection::NotEverywhere)))
+        matches!(self, Self::Proposal(ProposeError::Rejected(Rejection::UnsupportedByNode)))
     }
 }
 

@@ -146,7 +146,7 @@ fn ack_failure(responder: Responder, failure: &ProposalFailure) {
 fn refusal(event: Event, rejection: &Rejection) -> AckError {
     debug!(event = event.name(), %rejection, "refused");
     match event {
-        Event::JoinMatchmaking if *rejection == PrivateRoomRejection::Elsewhere.into() => {
+        Event::JoinMatchmaking if *rejection == PrivateRoomRejection::InAnotherRoom.into() => {
             AckError::new("STATE_CONFLICT", "当前在私人房间中，请先离开房间")
         }
         Event::JoinMatchmaking => unavailable_error(event),
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn all_enqueue_failures_use_the_contract_error_text() {
-        for rejection in [Rejection::QueueFull, Rejection::SessionGone, Rejection::NoPack] {
+        for rejection in [Rejection::QueueFull, Rejection::SessionNotConnected, Rejection::NoPack] {
             let text = serde_json::to_value(refusal(Event::JoinMatchmaking, &rejection)).unwrap();
             assert_eq!(text["code"], "VALIDATION_ERROR");
             assert_eq!(text["details"], "Failed to add to matchmaking queue");

@@ -82,7 +82,7 @@ impl Gateway {
                 }
                 // The change was validated against rules that have since changed, so retry.
                 Err(ProposeError::Rejected(Rejection::PrivateRoom(
-                    PrivateRoomRejection::OtherRules,
+                    PrivateRoomRejection::RulesChanged,
                 ))) => {}
                 Err(ProposeError::Rejected(rejection)) => {
                     return req.responder.reject(from_rejection(event, &rejection));
@@ -91,7 +91,7 @@ impl Gateway {
             }
         }
         let event = req.responder.event();
-        req.responder.reject(from_rejection(event, &PrivateRoomRejection::OtherRules.into()));
+        req.responder.reject(from_rejection(event, &PrivateRoomRejection::RulesChanged.into()));
     }
 
     /// Validates an event and builds the command to propose.
@@ -212,7 +212,7 @@ impl Gateway {
     ) -> Result<Arc<PrivateRoom>, AckError> {
         let private_room =
             self.cluster.read(|machine, _| machine.private_room_of(session).cloned()).value;
-        private_room.ok_or_else(|| from_rejection(event, &PrivateRoomRejection::NotIn.into()))
+        private_room.ok_or_else(|| from_rejection(event, &PrivateRoomRejection::NotAMember.into()))
     }
 
     /// Proposes a command and waits until its effects have been delivered to the local sockets.

@@ -149,7 +149,7 @@ fn upgrade_rejection(error: &UpgradeError) -> OperatorError {
         UpgradeError::MemberDown(_) => OperatorError::retryable("NODE_AWAY", text),
         UpgradeError::OlderBuild { .. } => OperatorError::new("NODE_OLDER", text),
         UpgradeError::PackMissing(_) => OperatorError::new("NODE_LACKS_PACK", text),
-        UpgradeError::Propose(ProposeError::Rejected(Rejection::NotEverywhere)) => {
+        UpgradeError::Propose(ProposeError::Rejected(Rejection::UnsupportedByNode)) => {
             OperatorError::retryable("NOT_EVERYWHERE", text)
         }
         UpgradeError::Propose(ProposeError::Rejected(_) | ProposeError::TooLarge) => {

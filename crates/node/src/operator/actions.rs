@@ -161,7 +161,7 @@ pub(super) async fn block(
             let text = format!("{} has blocked {BLOCKS_MAX} players: unblock one first", player.id);
             OperatorError::new(full.code(), text)
         }
-        ProposeError::Rejected(older @ Rejection::NotEverywhere) => {
+        ProposeError::Rejected(older @ Rejection::UnsupportedByNode) => {
             let text = "blocks require a higher feature level: run `serverv2 cluster upgrade`";
             OperatorError::new(older.code(), text)
         }
@@ -264,7 +264,7 @@ pub(super) async fn close(
                     .record_action(by, format!("room {id} was closed; its battle has no winner")));
             }
             // A player's input was committed first.
-            Err(ProposeError::Rejected(Rejection::Overtaken)) => {}
+            Err(ProposeError::Rejected(Rejection::StaleInput)) => {}
             Err(error) => return Err(OperatorError::proposal(&error)),
         }
     }

@@ -47,7 +47,9 @@ impl From<ErasePlayerError> for OperatorError {
         let text = error.to_string();
         match error {
             ErasePlayerError::BattleRunning => Self::retryable("BATTLE_RUNS", text),
-            ErasePlayerError::UpgradeIncomplete => Self::new(Rejection::NotEverywhere.code(), text),
+            ErasePlayerError::UpgradeIncomplete => {
+                Self::new(Rejection::UnsupportedByNode.code(), text)
+            }
             ErasePlayerError::Records(cause) | ErasePlayerError::Unfinished(cause) => {
                 let mut converted = Self::from(cause);
                 converted.message = text;

@@ -203,7 +203,7 @@ pub(super) async fn claim_guest(
     let claim = ClaimGuest { player, lifetimes: app.settings.auth.lifetimes() };
     let issued = app.cluster.propose(claim, key).await.map_err(|error| match error {
         ProposeError::Rejected(Rejection::TokenRequired) => guard::token_required(),
-        ProposeError::Rejected(rejection @ Rejection::NotEverywhere) => {
+        ProposeError::Rejected(rejection @ Rejection::UnsupportedByNode) => {
             ApiError::new(StatusCode::CONFLICT, "集群升级尚未完成，请稍后重试", rejection.code())
         }
         other => ApiError::from_proposal(other, CLAIM_FAILED),

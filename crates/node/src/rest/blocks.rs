@@ -211,7 +211,7 @@ async fn set_blocked(
             let text = format!("最多只能屏蔽{BLOCKS_MAX}名玩家");
             ApiError::new(StatusCode::CONFLICT, text, full.code())
         }
-        ProposeError::Rejected(upgrading @ Rejection::NotEverywhere) => ApiError::new(
+        ProposeError::Rejected(upgrading @ Rejection::UnsupportedByNode) => ApiError::new(
             StatusCode::CONFLICT,
             "集群升级尚未完成，暂时无法屏蔽玩家",
             upgrading.code(),

@@ -242,7 +242,7 @@ fn to_api_error(error: ErasePlayerError) -> ApiError {
         }
         ErasePlayerError::UpgradeIncomplete => {
             let text = "集群升级尚未完成，暂时无法删除玩家数据";
-            ApiError::new(StatusCode::CONFLICT, text, Rejection::NotEverywhere.code())
+            ApiError::new(StatusCode::CONFLICT, text, Rejection::UnsupportedByNode.code())
         }
         ErasePlayerError::Records(error) | ErasePlayerError::Unfinished(error) => {
             ApiError::from_proposal(error, FAILED)

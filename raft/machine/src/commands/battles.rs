@@ -1,7 +1,7 @@
 //! Commands that players and replicas send about a battle.
 //!
 //! Only the engines, which run outside the state machine, interpret inputs. A command computed from a battle's state
-//! therefore names the last input that it saw, and is rejected (`Overtaken`) if another has been appended since. The
+//! therefore names the last input that it saw, and is rejected (`StaleInput`) if another has been appended since. The
 //! first recorded end wins, whichever replica computed it.
 //!
 //! A `Leave` or a `Surrender` is always the last input. Rejecting later ones (`BattleOver`) stops an opponent from
@@ -46,7 +46,7 @@ impl CommandHandler for AbandonBattle {
     ) -> Result<Abandoned, Rejection> {
         let older = || machine.sessions.older.find(&self.session, &self.socket);
         let current = machine.sessions.by_socket(&self.session, &self.socket);
-        let session = current.or_else(older).ok_or(Rejection::SessionGone)?;
+        let session = current.or_else(older).ok_or(Rejection::SessionNotConnected)?;
         let found = machine.inherited_seat(&self.session, session);
         if let Some((id, seat)) = found {
             machine.leave_battle(ctx, id, seat, LeaveReason::QueuedAgain);
@@ -302,5 +302,5 @@ pub(super) fn live_battle(machine: &Machine, id: RoomId) -> Result<&Room, Reject
 /// Returns the battle, if `after` is still its last input.
 fn battle_after(machine: &Machine, id: RoomId, after: u32) -> Result<&Room, Rejection> {
     let room = live_battle(machine, id)?;
-    if room.last_number() == after { Ok(room) } else { Err(Rejection::Overtaken) }
+    if room.last_number() == after { Ok(room) } else { Err(Rejection::StaleInput) }
 }

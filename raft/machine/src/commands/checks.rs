@@ -194,7 +194,7 @@ impl CommandHandler for StartCheckedPrivateRoom {
             return Err(Rejection::TeamTooLarge);
         }
         if machine.active_pack() != Some(&self.pack) {
-            return Err(PrivateRoomRejection::OtherRules.into());
+            return Err(PrivateRoomRejection::RulesChanged.into());
         }
         self.start.start(machine, ctx, |member: &Member, stored| {
             let is_match = |it: &&CheckedTeam| {

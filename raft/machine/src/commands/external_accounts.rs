@@ -1,7 +1,7 @@
 //! Commands for accounts in an external database. Each command carries the account data that the state machine needs.
 //!
 //! A cluster's first [`SetRecords`] permanently decides where it stores accounts, so that all its nodes have the same
-//! players. After that, commands for the other kind of storage are rejected (`RecordsElsewhere`), as is a node with
+//! players. After that, commands for the other kind of storage are rejected (`WrongAccountStore`), as is a node with
 //! different settings. Until then, the cluster stores accounts itself. Once it has any, it cannot switch to an external
 //! database.
 
@@ -37,9 +37,9 @@ impl CommandHandler for SetRecords {
         let is_internal = self.coordinator == RecordsLocation::Cluster;
         match machine.records_location {
             Some(decided) if decided == self.coordinator => {}
-            Some(_) => return Err(Rejection::RecordsElsewhere),
+            Some(_) => return Err(Rejection::WrongAccountStore),
             None if !is_internal && ctx.records.player_count() > 0 => {
-                return Err(Rejection::RecordsElsewhere);
+                return Err(Rejection::WrongAccountStore);
             }
             None => machine.records_location = Some(self.coordinator),
         }

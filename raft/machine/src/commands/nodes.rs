@@ -1,6 +1,6 @@
 //! Commands for the lifecycle of node processes, and for the active pack and feature level that live nodes share.
 //!
-//! A process that lacks the active feature level or pack is rejected (`NotEverywhere`), because it could not apply the
+//! A process that lacks the active feature level or pack is rejected (`UnsupportedByNode`), because it could not apply the
 //! Raft log or serve a battle. If no other node is live, no node could serve that pack. The process's first pack then
 //! becomes the active one, so that a changed packs directory does not lock a single node out of its own data.
 //!
@@ -62,7 +62,7 @@ impl CommandHandler for NodeUp {
             active.is_some_and(|active| !self.packs.contains(active) && !is_stored(active));
         let is_only_live_node = machine.nodes.live().all(|(other, _)| other == id);
         if self.level < machine.level || (lacks_pack && !is_only_live_node) {
-            return Err(Rejection::NotEverywhere);
+            return Err(Rejection::UnsupportedByNode);
         }
         if lacks_pack && let Some(first_pack) = self.packs.first() {
             machine.set_active_pack(first_pack);
@@ -194,7 +194,7 @@ impl CommandHandler for ActivatePack {
             machine.nodes.live().all(|(_, node)| node.packs.contains(&self.pack))
         };
         if !is_everywhere {
-            return Err(Rejection::NotEverywhere);
+            return Err(Rejection::UnsupportedByNode);
         }
         machine.set_active_pack(&self.pack);
         Ok(Done)
@@ -222,7 +222,7 @@ impl CommandHandler for RaiseLevel {
     /// Never lowers the level. A request for a lower one succeeds without effect.
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if machine.nodes.live().any(|(_, node)| node.level < self.level) {
-            return Err(Rejection::NotEverywhere);
+            return Err(Rejection::UnsupportedByNode);
         }
         let had_queues = machine.has_rule_set_queues();
         let had_absences = machine.level >= PRESENCE_LEVEL;

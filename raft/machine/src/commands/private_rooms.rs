@@ -91,7 +91,7 @@ impl CommandHandler for JoinPrivateRoom {
     ) -> Result<InPrivateRoom, Rejection> {
         let private_room = machine.private_rooms.get(&self.code);
         if private_room.is_some_and(|private_room| private_room.member(&self.session).is_some()) {
-            return Err(PrivateRoomRejection::Inside.into());
+            return Err(PrivateRoomRejection::AlreadyAMember.into());
         }
         machine.check_free(&self.session)?;
         self.check(private_room.ok_or(PrivateRoomRejection::Unknown)?)?;
@@ -116,13 +116,13 @@ impl JoinPrivateRoom {
         if !private_room.is_waiting() {
             Err(PrivateRoomRejection::NotWaiting)
         } else if mismatches(&config.pack_lock, &self.packs) {
-            Err(PrivateRoomRejection::OtherPacks)
+            Err(PrivateRoomRejection::PackMismatch)
         } else if mismatches(&config.asset_lock, &self.assets) {
-            Err(PrivateRoomRejection::OtherAssets)
+            Err(PrivateRoomRejection::AssetMismatch)
         } else if !config.password.as_ref().is_none_or(matches_password) {
             Err(PrivateRoomRejection::WrongPassword)
         } else if private_room.member_of(self.session.player).is_some() {
-            Err(PrivateRoomRejection::Inside)
+            Err(PrivateRoomRejection::AlreadyAMember)
         } else {
             Ok(())
         }
@@ -203,7 +203,8 @@ impl CommandHandler for ChangePrivateRoom {
                 return machine.leave_private_room(ctx, session, None).map(|()| Done);
             }
             PrivateRoomChange::Return if machine.private_rooms.of_session(session).is_none() => {
-                let opened = machine.sessions.get(session).ok_or(Rejection::SessionGone)?.clone();
+                let opened =
+                    machine.sessions.get(session).ok_or(Rejection::SessionNotConnected)?.clone();
                 return machine.rejoin_private_room(ctx, session, &opened).map(|()| Done);
             }
             PrivateRoomChange::GetReady { team: Some(team), .. }
@@ -216,12 +217,12 @@ impl CommandHandler for ChangePrivateRoom {
             _ => {}
         }
         let private_room =
-            machine.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotIn)?;
+            machine.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotAMember)?;
         let code = private_room.code.clone();
         if let PrivateRoomChange::Kick { player: kicked } = change {
             check_host(private_room, player)?;
             if *kicked == player {
-                return Err(PrivateRoomRejection::Oneself.into());
+                return Err(PrivateRoomRejection::TargetIsSelf.into());
             }
             let target =
                 private_room.member_of(*kicked).ok_or(PrivateRoomRejection::TargetUnknown)?;
@@ -241,14 +242,14 @@ impl ChangePrivateRoom {
         let event = match &self.change {
             PrivateRoomChange::GetReady { team, rule_set } => {
                 let at =
-                    position_in(&private_room.players).ok_or(PrivateRoomRejection::NotPlaying)?;
+                    position_in(&private_room.players).ok_or(PrivateRoomRejection::NotAPlayer)?;
                 // Ignore instead of rejecting: clients cancel their ready state whenever they leave the room's page,
                 // and so at the start of every battle.
                 if player == private_room.host || !private_room.is_waiting() {
                     return Ok(EditResult::Unchanged);
                 }
                 if team.is_some() && *rule_set != private_room.config.rule_set {
-                    return Err(PrivateRoomRejection::OtherRules);
+                    return Err(PrivateRoomRejection::RulesChanged);
                 }
                 let is_ready = team.is_some();
                 let member = &mut private_room.players[at];
@@ -258,7 +259,7 @@ impl ChangePrivateRoom {
             PrivateRoomChange::Watch => {
                 check_waiting(private_room)?;
                 let at =
-                    position_in(&private_room.players).ok_or(PrivateRoomRejection::NotPlaying)?;
+                    position_in(&private_room.players).ok_or(PrivateRoomRejection::NotAPlayer)?;
                 if private_room.spectators.len() >= PRIVATE_ROOM_SPECTATORS_MAX {
                     return Err(PrivateRoomRejection::Full);
                 }
@@ -270,7 +271,7 @@ impl ChangePrivateRoom {
             PrivateRoomChange::Play { team } => {
                 check_waiting(private_room)?;
                 let at = position_in(&private_room.spectators)
-                    .ok_or(PrivateRoomRejection::NotWatching)?;
+                    .ok_or(PrivateRoomRejection::NotASpectator)?;
                 if private_room.players.len() >= PRIVATE_ROOM_PLAYERS {
                     return Err(PrivateRoomRejection::Full);
                 }
@@ -298,7 +299,7 @@ impl ChangePrivateRoom {
             PrivateRoomChange::TransferHost { to } => {
                 check_host(private_room, player)?;
                 if *to == player {
-                    return Err(PrivateRoomRejection::Oneself);
+                    return Err(PrivateRoomRejection::TargetIsSelf);
                 }
                 private_room.member_of(*to).ok_or(PrivateRoomRejection::TargetUnknown)?;
                 private_room.host = *to;
@@ -379,16 +380,18 @@ impl StartPrivateRoom {
         if self.team.as_ref().is_some_and(|team| team.len() > TEAM_BYTES_MAX) {
             return Err(Rejection::TeamTooLarge);
         }
-        let private_room =
-            machine.private_rooms.of_session(&self.session).ok_or(PrivateRoomRejection::NotIn)?;
+        let private_room = machine
+            .private_rooms
+            .of_session(&self.session)
+            .ok_or(PrivateRoomRejection::NotAMember)?;
         let (code, host) = (private_room.code.clone(), self.session.player);
         check_host(private_room, host)?;
         check_waiting(private_room)?;
         if private_room.players.len() < PRIVATE_ROOM_PLAYERS {
-            return Err(PrivateRoomRejection::TooFew.into());
+            return Err(PrivateRoomRejection::TooFewPlayers.into());
         }
         if private_room.config.rule_set != self.rule_set {
-            return Err(PrivateRoomRejection::OtherRules.into());
+            return Err(PrivateRoomRejection::RulesChanged.into());
         }
         let side = |member: &Member| {
             let own = self.team.as_ref().filter(|_| member.session.player == host);
@@ -399,7 +402,7 @@ impl StartPrivateRoom {
             let team = own.cloned().or_else(|| checked(member, team));
             Ok(RoomSide {
                 session: member.session.clone(),
-                team: team.ok_or(PrivateRoomRejection::OtherRules)?,
+                team: team.ok_or(PrivateRoomRejection::RulesChanged)?,
             })
         };
         let sides = private_room
@@ -432,10 +435,10 @@ impl StartPrivateRoom {
     ) -> Result<RoomId, Rejection> {
         let pack = machine.playable_pack(ctx.records).cloned().ok_or(Rejection::NoPack)?;
         if machine.rooms.len() >= ROOMS_MAX {
-            return Err(PrivateRoomRejection::TooMany.into());
+            return Err(PrivateRoomRejection::TooManyRooms.into());
         }
         if sides.iter().any(|side| machine.rooms.live_seat(&side.session).is_some()) {
-            return Err(PrivateRoomRejection::Fighting.into());
+            return Err(PrivateRoomRejection::InBattle.into());
         }
         let rule_set = self.rule_set.clone();
         let terms = BattleTerms { rule_set, rating: None, private_room: Some(code.clone()) };

@@ -59,7 +59,8 @@ impl JoinQueue {
         queue: impl FnOnce(&mut dyn Records) -> QueueConfig,
     ) -> Result<Queued, Rejection> {
         // Any socket of the session may join, because older ones stay connected alongside the newest (contract 3.8).
-        let opened = machine.sessions.get(&self.session).ok_or(Rejection::SessionGone)?.opened;
+        let opened =
+            machine.sessions.get(&self.session).ok_or(Rejection::SessionNotConnected)?.opened;
         if machine.playable_pack(ctx.records).is_none() {
             return Err(Rejection::NoPack);
         }
@@ -67,7 +68,7 @@ impl JoinQueue {
             return Err(Rejection::TeamTooLarge);
         }
         if machine.private_rooms.of_session(&self.session).is_some() {
-            return Err(PrivateRoomRejection::Elsewhere.into());
+            return Err(PrivateRoomRejection::InAnotherRoom.into());
         }
         let before = machine.take_ticket(&self.session);
         if before.is_none() && machine.queue.len() >= TICKETS_MAX {

@@ -67,7 +67,7 @@ impl CommandHandler for StoreReport {
         let row = ctx.records.report(report).ok_or(Rejection::ReportUnknown)?;
         let is_external = self.rendered == Rendered::Elsewhere;
         if is_external != machine.uses_external_database() {
-            return Err(Rejection::RecordsElsewhere);
+            return Err(Rejection::WrongAccountStore);
         }
         if is_external {
             if row.end.is_some() {

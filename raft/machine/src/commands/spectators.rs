@@ -31,10 +31,10 @@ impl CommandHandler for Spectate {
             machine.spectators.remove(&self.session);
             return Ok(Done);
         };
-        machine.sessions.get(&self.session).ok_or(Rejection::SessionGone)?;
+        machine.sessions.get(&self.session).ok_or(Rejection::SessionNotConnected)?;
         live_battle(machine, room)?;
         if machine.rooms.live_seat(&self.session).is_some() {
-            return Err(PrivateRoomRejection::Fighting.into());
+            return Err(PrivateRoomRejection::InBattle.into());
         }
         machine.spectators.insert(&self.session, room)?;
         Ok(Done)

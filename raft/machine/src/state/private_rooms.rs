@@ -118,7 +118,7 @@ impl Machine {
     ) -> Result<PrivateRoomCode, Rejection> {
         self.check_free(session)?;
         if self.private_rooms.by_code.len() >= PRIVATE_ROOMS_MAX {
-            return Err(PrivateRoomRejection::TooMany.into());
+            return Err(PrivateRoomRejection::TooManyRooms.into());
         }
         let code = loop {
             let code = PrivateRoomCode::from_entropy(&ctx.derive_bytes(b"party"));
@@ -149,18 +149,18 @@ impl Machine {
     /// Checks that a session may join a private room.
     pub(crate) fn check_free(&self, session: &SessionKey) -> Result<(), Rejection> {
         if self.sessions.get(session).is_none() {
-            return Err(Rejection::SessionGone);
+            return Err(Rejection::SessionNotConnected);
         }
         let rejection = if self.private_rooms.of_session(session).is_some() {
-            PrivateRoomRejection::Elsewhere
+            PrivateRoomRejection::InAnotherRoom
         } else if self.queue.get(session).is_some() {
             PrivateRoomRejection::Queued
         } else if self.rooms.live_seat(session).is_some() {
-            PrivateRoomRejection::Fighting
+            PrivateRoomRejection::InBattle
         } else if self.private_rooms.of_player(session.player).count()
             >= PRIVATE_ROOMS_PER_PLAYER_MAX
         {
-            PrivateRoomRejection::TooMany
+            PrivateRoomRejection::TooManyRooms
         } else {
             return Ok(());
         };
@@ -256,8 +256,12 @@ impl Machine {
         session: &SessionKey,
         kicked_by: Option<PlayerId>,
     ) -> Result<(), Rejection> {
-        let code =
-            self.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotIn)?.code.clone();
+        let code = self
+            .private_rooms
+            .of_session(session)
+            .ok_or(PrivateRoomRejection::NotAMember)?
+            .code
+            .clone();
         let player = session.player;
         let former_member = Some(session.clone());
         let mut is_closed = false;
@@ -336,7 +340,8 @@ impl Machine {
         let Some(private_room) = self.private_rooms.of_session(session) else { return };
         let code = private_room.code.clone();
         let result = self.change_private_room(ctx, &code, None, |private_room| {
-            let member = private_room.member_mut(session).ok_or(PrivateRoomRejection::NotIn)?;
+            let member =
+                private_room.member_mut(session).ok_or(PrivateRoomRejection::NotAMember)?;
             if member.away == disconnected_from {
                 return Ok(EditResult::Unchanged);
             }
@@ -364,18 +369,18 @@ impl Machine {
             let member = private_room.members().find(|member| can_replace(member))?;
             Some((private_room.code.clone(), member.session.clone()))
         });
-        let (code, former_member) = lost.ok_or(PrivateRoomRejection::NotIn)?;
+        let (code, former_member) = lost.ok_or(PrivateRoomRejection::NotAMember)?;
         if self.queue.get(key).is_some() {
             return Err(PrivateRoomRejection::Queued.into());
         }
         let stage = self.private_rooms.get(&code).map(|private_room| private_room.stage);
         let own_battle = self.rooms.live_seat(key).map(|(room, _)| PrivateRoomStage::Fights(room));
         if own_battle.is_some() && own_battle != stage {
-            return Err(PrivateRoomRejection::Fighting.into());
+            return Err(PrivateRoomRejection::InBattle.into());
         }
         self.change_private_room(ctx, &code, None, |private_room| {
             let member =
-                private_room.member_mut(&former_member).ok_or(PrivateRoomRejection::NotIn)?;
+                private_room.member_mut(&former_member).ok_or(PrivateRoomRejection::NotAMember)?;
             (member.session, member.away) = (key.clone(), None);
             Ok(EditResult::Changed(Vec::new()))
         })?;

@@ -17,7 +17,7 @@ use serverv2_machine::{
 use super::{Fixture, join, opened, session};
 
 const FULL: Rejection = Rejection::PrivateRoom(PrivateRoomRejection::Full);
-const TOO_MANY: Rejection = Rejection::PrivateRoom(PrivateRoomRejection::TooMany);
+const TOO_MANY: Rejection = Rejection::PrivateRoom(PrivateRoomRejection::TooManyRooms);
 
 /// Creates a state machine at the latest feature level, and returns it with one connected session per player.
 fn world_with_players(players: usize) -> (Fixture, Vec<SessionKey>) {

@@ -10,14 +10,14 @@ pub(super) fn from_rejection(event: Event, rejection: &Rejection) -> AckError {
     let Rejection::PrivateRoom(reason) = rejection else { return other(event, rejection) };
     let (code, details) = match reason {
         PrivateRoomRejection::Unknown => ("ROOM_NOT_FOUND", "房间不存在"),
-        PrivateRoomRejection::NotIn => ("NOT_IN_ROOM", "该会话不在任何房间中"),
-        PrivateRoomRejection::Elsewhere => ("ALREADY_IN_ROOM", "该会话已在其他房间中"),
-        PrivateRoomRejection::Inside => ("ALREADY_IN_ROOM", "该会话已在房间中"),
+        PrivateRoomRejection::NotAMember => ("NOT_IN_ROOM", "该会话不在任何房间中"),
+        PrivateRoomRejection::InAnotherRoom => ("ALREADY_IN_ROOM", "该会话已在其他房间中"),
+        PrivateRoomRejection::AlreadyAMember => ("ALREADY_IN_ROOM", "该会话已在房间中"),
         PrivateRoomRejection::Queued => ("INVALID_STATE", "当前在匹配队列中，请先取消匹配"),
-        PrivateRoomRejection::Fighting => ("INVALID_STATE", "当前在战斗中"),
+        PrivateRoomRejection::InBattle => ("INVALID_STATE", "当前在战斗中"),
         PrivateRoomRejection::NotWaiting => ("INVALID_STATE", not_waiting(event)),
-        PrivateRoomRejection::OtherPacks => ("PACK_LOCK_MISMATCH", "资源包与房间要求不一致"),
-        PrivateRoomRejection::OtherAssets => ("ASSET_LOCK_MISMATCH", "资源文件与房间要求不一致"),
+        PrivateRoomRejection::PackMismatch => ("PACK_LOCK_MISMATCH", "资源包与房间要求不一致"),
+        PrivateRoomRejection::AssetMismatch => ("ASSET_LOCK_MISMATCH", "资源文件与房间要求不一致"),
         PrivateRoomRejection::WrongPassword => ("INVALID_PASSWORD", "房间密码错误"),
         PrivateRoomRejection::Full if event == Event::SwitchToPlayer => {
             ("PLAYER_LIMIT_REACHED", "玩家数量已达上限")
@@ -26,22 +26,22 @@ pub(super) fn from_rejection(event: Event, rejection: &Rejection) -> AckError {
         PrivateRoomRejection::Kicked => ("KICKED_FROM_ROOM", "你已被房主移出该房间，请稍后再试"),
         PrivateRoomRejection::NotHost => return not_host(event),
         PrivateRoomRejection::TargetUnknown => ("PLAYER_NOT_FOUND", "目标用户不在房间中"),
-        PrivateRoomRejection::Oneself if event == Event::KickPlayerFromPrivateRoom => {
+        PrivateRoomRejection::TargetIsSelf if event == Event::KickPlayerFromPrivateRoom => {
             ("CANNOT_KICK_SELF", "不能踢出自己")
         }
-        PrivateRoomRejection::Oneself => ("CANNOT_TRANSFER_TO_SELF", "不能转移房主权限给自己"),
-        PrivateRoomRejection::NotPlaying if event == Event::TogglePrivateRoomReady => {
+        PrivateRoomRejection::TargetIsSelf => ("CANNOT_TRANSFER_TO_SELF", "不能转移房主权限给自己"),
+        PrivateRoomRejection::NotAPlayer if event == Event::TogglePrivateRoomReady => {
             ("ROOM_NOT_FOUND", "玩家不在房间中")
         }
-        PrivateRoomRejection::NotPlaying => ("PLAYER_NOT_FOUND", "玩家不在房间中"),
-        PrivateRoomRejection::NotWatching => ("SPECTATOR_NOT_FOUND", "观战者不在房间中"),
-        PrivateRoomRejection::TooFew => ("INVALID_STATE", "玩家数量不足"),
+        PrivateRoomRejection::NotAPlayer => ("PLAYER_NOT_FOUND", "玩家不在房间中"),
+        PrivateRoomRejection::NotASpectator => ("SPECTATOR_NOT_FOUND", "观战者不在房间中"),
+        PrivateRoomRejection::TooFewPlayers => ("INVALID_STATE", "玩家数量不足"),
         PrivateRoomRejection::NotReady => ("INVALID_STATE", "还有玩家未设置队伍"),
-        PrivateRoomRejection::OtherRules => ("INVALID_STATE", "规则集已更改，请重试"),
-        PrivateRoomRejection::TooMany if event == Event::StartPrivateRoomBattle => {
+        PrivateRoomRejection::RulesChanged => ("INVALID_STATE", "规则集已更改，请重试"),
+        PrivateRoomRejection::TooManyRooms if event == Event::StartPrivateRoomBattle => {
             ("INVALID_STATE", "创建战斗房间失败")
         }
-        PrivateRoomRejection::TooMany => ("INTERNAL_ERROR", "创建房间失败"),
+        PrivateRoomRejection::TooManyRooms => ("INTERNAL_ERROR", "创建房间失败"),
     };
     AckError::new(code, details)
 }
@@ -69,11 +69,13 @@ fn not_host(event: Event) -> AckError {
 
 fn other(event: Event, rejection: &Rejection) -> AckError {
     match rejection {
-        Rejection::SessionGone => AckError::new("AUTHENTICATION_REQUIRED", "需要认证"),
+        Rejection::SessionNotConnected => AckError::new("AUTHENTICATION_REQUIRED", "需要认证"),
         Rejection::NoPack => no_engine(),
         Rejection::TeamTooLarge => AckError::new("INVALID_TEAM", "队伍数据过大"),
         // A node in the cluster runs an older build.
-        Rejection::NotEverywhere => AckError::new("INTERNAL_ERROR", "服务器正在升级，请稍后再试"),
+        Rejection::UnsupportedByNode => {
+            AckError::new("INTERNAL_ERROR", "服务器正在升级，请稍后再试")
+        }
         other => AckError::new(event.error_code(), other.code()),
     }
 }

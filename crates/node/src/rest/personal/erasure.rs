@@ -51,7 +51,7 @@ pub enum ErasePlayerError {
 impl From<ProposeError> for ErasePlayerError {
     fn from(error: ProposeError) -> Self {
         match error {
-            ProposeError::Rejected(Rejection::NotEverywhere) => Self::UpgradeIncomplete,
+            ProposeError::Rejected(Rejection::UnsupportedByNode) => Self::UpgradeIncomplete,
             other => Self::Records(other.into()),
         }
     }
