@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use hyper::Method;
 use serverv2_base::system::output::print_error;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::{NodeId, WallTime};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::control::{ActivatePackRequest, ActivePack, LevelsState};
@@ -195,7 +195,7 @@ impl Drop for TempFile {
 
 fn describe_backup(about: &BackupMetadata) -> String {
     let BackupMetadata { cluster_name, node, index, level, wall_ms, .. } = about;
-    let when = zulu(WallTime(*wall_ms));
+    let when = iso_timestamp(WallTime(*wall_ms));
     format!(
         "cluster {cluster_name:?} as of {when} (node {node}, index {index}, feature level {level})"
     )

@@ -74,7 +74,7 @@ async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
         let stored = PacksView::new(records).list();
         let newest =
             stored.into_iter().rev().find(|stored| stored.complete).map(|stored| stored.pack);
-        let active = machine.active_pack().filter(|pack| pack.is_stored()).cloned();
+        let active = machine.active_pack().filter(|pack| pack.is_scripted()).cloned();
         [active, newest]
     });
     let wanted = wanted.value.into_iter().flatten();
@@ -96,7 +96,7 @@ pub(crate) async fn run(cluster: Cluster, engines: Engines) {
     let (mut polls, mut tried) = (0, Vec::new());
     loop {
         let active = cluster.read(|machine, _| machine.active_pack().cloned()).value;
-        if let Some(pack) = active.filter(PackRef::is_stored)
+        if let Some(pack) = active.filter(PackRef::is_scripted)
             && engines.bundle(&pack).is_some()
             && let Err(error) = store(&cluster, &engines, &pack).await
             && polls == FAST_POLLS

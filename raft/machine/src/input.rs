@@ -188,7 +188,7 @@ pub struct PackRef {
 impl PackRef {
     /// Returns whether this is a pack of scripted rules. Such a pack is stored in the cluster's records, so a node that
     /// lacks it can load it from there.
-    pub fn is_stored(&self) -> bool {
+    pub fn is_scripted(&self) -> bool {
         !self.engine.starts_with("builtin/")
     }
 }

@@ -119,7 +119,7 @@ pub use private_rooms::{
     PrivateRoomStage,
 };
 pub use queues::{
-    BattleTerms, Candidate, CandidatePool, Eligibility, Pairing, QueueConfig, RatingSystem,
+    BattleMode, Candidate, CandidatePool, Eligibility, Pairing, QueueConfig, RatingSystem,
     RatingWindow, RuleSetChoice, SearchResult,
 };
 pub use ratings::{

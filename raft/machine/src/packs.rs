@@ -1,4 +1,4 @@
-//! Storage of scripted rule packs in the records ([`PackRef::is_stored`]).
+//! Storage of scripted rule packs in the records ([`PackRef::is_scripted`]).
 //!
 //! A pack is uploaded in parts, one [`StorePack`](crate::StorePack) each, and becomes usable once the last part is
 //! stored. It is therefore on a majority of nodes before any battle refers to it, and a node that lacks it can load it

@@ -66,7 +66,7 @@ pub enum RuleSetChoice {
 
 /// The rule set, rating system and origin of a battle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BattleTerms {
+pub struct BattleMode {
     /// The rule set under which the battle was created.
     pub rule_set: RuleSetId,
     /// The rating system, if the battle is rated.

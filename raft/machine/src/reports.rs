@@ -14,7 +14,7 @@
 //!
 //! If an external database stores the players, it also stores their reports and statistics. A report then exists here
 //! only from its opening until a node has written it to the database
-//! ([`Rendered::Elsewhere`](crate::Rendered::Elsewhere)). It appears in no list or statistic, and its number is only an
+//! ([`Rendered::InDatabase`](crate::Rendered::InDatabase)). It appears in no list or statistic, and its number is only an
 //! internal key. It becomes pending however the battle ended, even if there is nothing to render.
 
 mod rows;

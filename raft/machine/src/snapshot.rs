@@ -18,7 +18,7 @@ use crate::codec::{self, CodecError};
 use crate::ids::RoomId;
 use crate::input::Digest;
 use crate::levels::LATEST_LEVEL;
-use crate::queues::BattleTerms;
+use crate::queues::BattleMode;
 use crate::records::{KeyValue, Records};
 use crate::state::Machine;
 use crate::state::absences::Absences;
@@ -45,7 +45,7 @@ pub enum Snapshot {
     /// Adds sessions with several sockets. Written only if there are any, which requires a feature level at which all
     /// nodes can read this version.
     V2(SnapshotV2),
-    /// Adds per-rule-set queues, battle terms and private rooms. Likewise written only if there are any.
+    /// Adds per-rule-set queues, battle modes and private rooms. Likewise written only if there are any.
     V3(SnapshotV3),
     /// Adds held tickets and rule set choices. Likewise written only if there are any.
     V4(SnapshotV4),
@@ -120,7 +120,7 @@ impl PresenceState {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct MatchmakingState {
     by_rule_set: RuleSetQueues,
-    terms: BTreeMap<RoomId, BattleTerms>,
+    modes: BTreeMap<RoomId, BattleMode>,
     last_opponents: LastOpponents,
     private_rooms: PrivateRooms,
 }
@@ -129,16 +129,16 @@ impl MatchmakingState {
     fn from_machine(machine: &Machine) -> Self {
         Self {
             by_rule_set: machine.queue.by_rule_set.clone(),
-            terms: machine.rooms.terms.clone(),
+            modes: machine.rooms.modes.clone(),
             last_opponents: machine.last_opponents.clone(),
             private_rooms: machine.private_rooms.clone(),
         }
     }
 
     fn is_empty(&self) -> bool {
-        let Self { by_rule_set, terms, last_opponents, private_rooms } = self;
+        let Self { by_rule_set, modes, last_opponents, private_rooms } = self;
         by_rule_set.is_empty()
-            && terms.is_empty()
+            && modes.is_empty()
             && last_opponents.is_empty()
             && private_rooms.is_empty()
     }
@@ -238,8 +238,8 @@ impl Snapshot {
         };
         let SnapshotV1 { mut machine, records } = first;
         machine.sessions.older = older_sockets;
-        let MatchmakingState { by_rule_set, terms, last_opponents, private_rooms } = matchmaking;
-        (machine.queue.by_rule_set, machine.rooms.terms) = (by_rule_set, terms);
+        let MatchmakingState { by_rule_set, modes, last_opponents, private_rooms } = matchmaking;
+        (machine.queue.by_rule_set, machine.rooms.modes) = (by_rule_set, modes);
         (machine.last_opponents, machine.private_rooms) = (last_opponents, private_rooms);
         let PresenceState { absences, spectators, kicks, departures } = presence;
         (machine.absences, machine.spectators, machine.kicks) = (absences, spectators, kicks);

@@ -12,7 +12,7 @@ use crate::ids::{
     Incarnation, NodeId, PlayerId, RequestId, RoomId, Seat, SessionKey, SocketId, TokenId,
 };
 use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef};
-use crate::queues::{BattleTerms, QueueConfig};
+use crate::queues::{BattleMode, QueueConfig};
 use crate::state::Machine;
 use crate::state::dedup::ScopedKey;
 use crate::state::nodes::{Node, ProcessStatus};
@@ -56,8 +56,8 @@ pub struct RoomView<'a> {
     pub seats: [SeatView<'a>; 2],
     /// `None` while the room is live.
     pub end: Option<EndView>,
-    /// The battle's terms; `None` if it started below feature level 5.
-    pub terms: Option<&'a BattleTerms>,
+    /// The battle's mode; `None` if it started below feature level 5.
+    pub mode: Option<&'a BattleMode>,
 }
 
 impl<'a> RoomView<'a> {
@@ -74,7 +74,7 @@ impl<'a> RoomView<'a> {
 
     /// Returns whether the battle belongs to a private room.
     pub fn is_private(&self) -> bool {
-        self.terms.is_some_and(|terms| terms.private_room.is_some())
+        self.mode.is_some_and(|mode| mode.private_room.is_some())
     }
 
     /// Returns one seat.
@@ -358,7 +358,7 @@ impl Machine {
                 at: end.at,
                 remove_at: end.remove_at,
             }),
-            terms: self.rooms.terms.get(&id),
+            mode: self.rooms.modes.get(&id),
         }
     }
 

@@ -17,7 +17,7 @@ pub(super) const PERIOD: Duration = Duration::from_millis(100);
 pub(super) fn can_wait(command: &Command) -> bool {
     matches!(
         command,
-        Command::OpenSession(_) | Command::OpenSessionOutside(_) | Command::CloseSession(_)
+        Command::OpenSession(_) | Command::OpenExternalSession(_) | Command::CloseSession(_)
     )
 }
 

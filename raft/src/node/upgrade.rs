@@ -118,7 +118,7 @@ impl RaftNode {
     /// Makes this pack the one used for new battles.
     pub(crate) async fn activate_pack(&self, pack: PackRef) -> Result<(), UpgradeError> {
         // A pack stored in the Raft log needs no check: nodes load it from there.
-        let error = if pack.is_stored() {
+        let error = if pack.is_scripted() {
             None
         } else {
             let state = self.replica.read();

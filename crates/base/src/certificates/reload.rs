@@ -16,7 +16,7 @@ use x509_cert::der::Decode as _;
 
 use super::CertificateError;
 use crate::text;
-use crate::text::time::zulu;
+use crate::text::time::iso_timestamp;
 
 /// Maximum size of one file.
 pub const FILE_BYTES_MAX: u64 = 1024 * 1024;
@@ -79,7 +79,8 @@ impl<T: Clone> Reloading<T> {
         drop(current);
         let now = Duration::from_secs(UnixTime::now().as_secs());
         if expires < now + EXPIRY_WARNING {
-            let expires = zulu(WallTime(u64::try_from(expires.as_millis()).unwrap_or(u64::MAX)));
+            let expires =
+                iso_timestamp(WallTime(u64::try_from(expires.as_millis()).unwrap_or(u64::MAX)));
             log_limited!(warn, expires; until = expires, folder = %dir,
                 "a certificate expires soon; connections will fail unless it is renewed");
         }

@@ -7,7 +7,7 @@ use serverv2_machine::WallTime;
 const MS_PER_DAY: u64 = 86_400_000;
 
 /// Formats a time for `timestamp` fields: `2025-06-20T08:00:00.000Z`.
-pub fn zulu(time: WallTime) -> String {
+pub fn iso_timestamp(time: WallTime) -> String {
     format!("{}Z", date_and_time(time))
 }
 
@@ -66,7 +66,7 @@ mod tests {
             (4_107_542_400_000, "2100-03-01T00:00:00.000"),
             (253_402_300_799_999, "9999-12-31T23:59:59.999"),
         ] {
-            assert_eq!(zulu(WallTime(ms)), format!("{text}Z"));
+            assert_eq!(iso_timestamp(WallTime(ms)), format!("{text}Z"));
             assert_eq!(with_offset(WallTime(ms)), format!("{text}+00:00"));
         }
         for (ms, text) in [
@@ -77,6 +77,6 @@ mod tests {
             assert_eq!(as_stored(WallTime(ms)), text);
         }
         // The largest value does not panic.
-        assert!(zulu(WallTime(u64::MAX)).ends_with('Z'));
+        assert!(iso_timestamp(WallTime(u64::MAX)).ends_with('Z'));
     }
 }

@@ -37,7 +37,7 @@ impl Worker {
             room.replica.resend_state(now);
             room.update_recorder(me, &self.recordings);
             if room.coordinator == me
-                && room.replica.setup().pack.is_stored()
+                && room.replica.setup().pack.is_scripted()
                 && *level >= SCRIPTED_LEVEL
             {
                 due.extend(room.checkpoint(id));

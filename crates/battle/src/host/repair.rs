@@ -78,7 +78,7 @@ pub(super) fn build(
 impl Worker {
     /// Returns the id of a room's rule set.
     pub(super) fn rule_set(&self, id: RoomId) -> Option<RuleSetId> {
-        self.cluster.read(|machine, _| Some(machine.room(id)?.terms?.rule_set.clone())).value
+        self.cluster.read(|machine, _| Some(machine.room(id)?.mode?.rule_set.clone())).value
     }
 
     /// Feeds inputs to a replica. An engine panic affects only that battle, not the worker.

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
-    AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleBecause, FailBattle,
+    AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleWithReason, FailBattle,
     LogTime, NodeId, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
 };
 use serverv2_raft::log_limited;
@@ -125,7 +125,7 @@ impl HostedRoom {
                     Some(reason) => {
                         let reason =
                             reason[..reason.floor_char_boundary(END_REASON_BYTES_MAX)].into();
-                        EndBattleBecause { end, reason }.into()
+                        EndBattleWithReason { end, reason }.into()
                     }
                     None => end.into(),
                 }

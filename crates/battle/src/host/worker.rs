@@ -115,7 +115,7 @@ impl Worker {
         {
             // A battle starts with its second input at the earliest. The built-in engine replays in microseconds.
             let is_slow = work.history().len() > 1 || !self.engines.is_loaded(&setup.pack);
-            if setup.pack.is_stored() && is_slow {
+            if setup.pack.is_scripted() && is_slow {
                 return self.open_in_background(id, (setup, coordinator), work);
             }
             self.open(id, &setup, coordinator, &work.inputs);
@@ -183,7 +183,7 @@ impl Worker {
         match build(&self.engines, id, setup, self.rule_set(id).as_ref(), None) {
             Ok(replica) => {
                 let mut room = HostedRoom::new(replica, coordinator);
-                if setup.pack.is_stored()
+                if setup.pack.is_scripted()
                     && coordinator == self.cluster.node()
                     && self.cluster.read(|machine, _| machine.reports_enabled()).value
                 {

@@ -10,7 +10,7 @@
 //! | an extension unknown to notepack, such as other encoders use for sets | its type and its bytes |
 
 use rmpv::Value;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::WallTime;
 
 /// `MessagePack`'s timestamp extension type.
@@ -91,7 +91,7 @@ fn date(ms: i64) -> Option<String> {
     if !(-DATE_MS_MAX..=DATE_MS_MAX).contains(&ms) {
         return None;
     }
-    let shifted = zulu(WallTime(u64::try_from(ms + ERAS * ERA_MS).ok()?));
+    let shifted = iso_timestamp(WallTime(u64::try_from(ms + ERAS * ERA_MS).ok()?));
     let (year, rest) = shifted.split_once('-')?;
     let year = year.parse::<i64>().ok()? - ERAS * 400;
     Some(match year {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::limits::BAN_TEXT_BYTES_MAX;
 use serverv2_machine::{
     Ban, BanTarget, BansView, LiftBan, Network, PlayerId, PutBan, Rejection, WallTime,
@@ -187,8 +187,8 @@ impl BanRow {
             network,
             reason: ban.reason.to_string(),
             by: ban.by.to_string(),
-            since: zulu(ban.since),
-            until: ban.until.map(zulu),
+            since: iso_timestamp(ban.since),
+            until: ban.until.map(iso_timestamp),
         }
     }
 

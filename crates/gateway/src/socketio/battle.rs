@@ -134,7 +134,7 @@ impl Gateway {
     /// Returns whether the battle uses scripted rules, in which case only the rules define the format of a choice.
     fn has_scripted_rules(&self, room: RoomId) -> bool {
         let has =
-            |machine: &Machine| machine.room(room).is_some_and(|it| it.setup.pack.is_stored());
+            |machine: &Machine| machine.room(room).is_some_and(|it| it.setup.pack.is_scripted());
         self.cluster.read(|machine, _| has(machine)).value
     }
 

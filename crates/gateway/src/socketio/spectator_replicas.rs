@@ -274,11 +274,11 @@ impl SpectatorReplica {
                 let last = state.inputs.iter().find(|input| input.number == checkpoint.after);
                 last.is_some_and(|input| now.ms_since(input.at) >= view.delay_ms)
             };
-            let rule_set = state.terms.map(|terms| terms.rule_set.clone());
+            let rule_set = state.mode.map(|mode| mode.rule_set.clone());
             Some((state.setup.clone(), rule_set, Checkpoint::load(records, room).filter(is_due)))
         });
         let (setup, rule_set, checkpoint) = found.value?;
-        if setup.pack.is_stored() {
+        if setup.pack.is_scripted() {
             view.viewer = Viewer::Spectator;
         }
         let engine = engines.get(&setup.pack)?;

@@ -152,7 +152,7 @@ impl Spectators {
         if plays || !room.is_live() || machine.live_seat_of(session).is_some() {
             return None;
         }
-        match room.terms.and_then(|terms| terms.private_room.as_ref()) {
+        match room.mode.and_then(|mode| mode.private_room.as_ref()) {
             Some(code) => machine.private_room(code)?.member(session).map(|_| PRIVATE_VIEW),
             None => self.public,
         }

@@ -36,7 +36,7 @@ impl ActivePack {
         let (engine, choice) = (self.engine.clone(), choice.clone());
         let admit =
             move || admission::admit(&*engine, &candidate, &choice, purpose, &mut random::nano_id);
-        if !self.pack.is_stored() {
+        if !self.pack.is_scripted() {
             return admit();
         }
         let failed = |_| Err(TeamRejection::Rules("The rules can't read this team".to_owned()));
@@ -48,7 +48,7 @@ impl Gateway {
     /// Returns the pack for new battles, or `None` if there is none or this node cannot load it.
     pub(super) async fn active_pack(&self) -> Option<ActivePack> {
         let pack = self.cluster.read(|machine, _| machine.active_pack().cloned()).value?;
-        if pack.is_stored() {
+        if pack.is_scripted() {
             self.wait_until_stored(&pack).await;
         }
         let engine = if self.engines.is_loaded(&pack) {

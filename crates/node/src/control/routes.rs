@@ -13,7 +13,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_config::addresses::reachable;
 use serverv2_gateway::health;
 use serverv2_machine::WallTime;
@@ -179,7 +179,7 @@ pub fn issue_console_login(
         reachable(address.unwrap_or_else(|| SocketAddr::new(settings.bind_host, settings.port)));
     ConsoleLogin {
         url: format!("http://{address}/console/#token={token}"),
-        until: zulu(WallTime(expires_at_s.saturating_mul(1_000))),
+        until: iso_timestamp(WallTime(expires_at_s.saturating_mul(1_000))),
     }
 }
 

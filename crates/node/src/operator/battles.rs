@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::ReportId;
 use serverv2_stores::reports::{Report, ReportMetadata};
 
@@ -105,8 +105,8 @@ fn row(report: &Report) -> BattleRow {
             ReportMetadata::Stored(_) => None,
         },
         players: [side(0), side(1)],
-        started_at: zulu(report.started),
-        ended_at: report.end.as_ref().map(|end| zulu(end.at)),
+        started_at: iso_timestamp(report.started),
+        ended_at: report.end.as_ref().map(|end| iso_timestamp(end.at)),
         seconds: report.end.as_ref().map(|end| end.seconds),
         winner: report.winner.map(|winner| report.sides[winner].player.clone()),
         reason: match &report.end {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::WallTime;
 use serverv2_raft::{ConsensusMetrics, HistogramCounts};
 use tokio::time::{MissedTickBehavior, interval};
@@ -103,7 +103,8 @@ impl History {
     /// Records an event.
     pub(super) fn add(&self, kind: &str, is_bad: bool, text: String) {
         let at = random::wall_ms();
-        let event = HistoryEvent { at: zulu(WallTime(at)), kind: kind.to_owned(), is_bad, text };
+        let event =
+            HistoryEvent { at: iso_timestamp(WallTime(at)), kind: kind.to_owned(), is_bad, text };
         let mut buffer = self.0.lock();
         if buffer.events.len() == EVENTS_MAX {
             buffer.events.pop_front();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::health::condition::NodeReport;
 use serverv2_machine::NodeId;
 use serverv2_raft::{MemberView, MembersView};
@@ -118,7 +118,7 @@ pub(super) async fn build(app: &App) -> Overview {
     };
     let nodes = view.members.iter().map(row).collect();
     Overview {
-        at: zulu(serverv2_machine::WallTime(random::wall_ms())),
+        at: iso_timestamp(serverv2_machine::WallTime(random::wall_ms())),
         seen_by: view.seen_by,
         leader: view.leader,
         term: view.term,

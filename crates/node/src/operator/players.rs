@@ -4,7 +4,7 @@ pub(super) mod resolve;
 
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::auth::bans::BanRow;
 use serverv2_machine::{BanTarget, BansView, BlocksView, PlayerId, WallTime};
 use serverv2_stores::reports::{PlayerReport, RankedRating};
@@ -179,7 +179,7 @@ pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails
                 session_id: key.session.as_str().to_owned(),
                 node: session.node.0,
                 address: session.address.to_owned(),
-                since: zulu(session.opened),
+                since: iso_timestamp(session.opened),
                 is_proven: session.authenticated,
             });
             let room = machine.live_rooms_of(id).next().map(|room| room.id.as_str().to_owned());
@@ -198,7 +198,7 @@ pub(super) async fn details(app: &App, id_or_name: &str) -> Result<PlayerDetails
         player_id: id.as_str().to_owned(),
         player_name: player.name.to_string(),
         is_registered: player.is_registered(),
-        created_at: zulu(player.created),
+        created_at: iso_timestamp(player.created),
         sessions,
         room_id,
         ticket,
@@ -243,6 +243,6 @@ fn battle_row(PlayerReport { report, own_side }: &PlayerReport) -> PlayerBattleR
         battle_id: report.id.clone(),
         opponent_name: report.sides[1 - own_side].name.clone(),
         result: result.to_owned(),
-        started_at: zulu(report.started),
+        started_at: iso_timestamp(report.started),
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::health::has_started;
 use serverv2_machine::{
     LogTime, Machine, Records, ReportId, ReportsView, RoomId, RoomView, Seat, SeatView,
@@ -112,7 +112,7 @@ pub(super) async fn details(app: &App, id: &str, from: u64) -> Result<RoomDetail
     let found = app.cluster.read(|machine, records| {
         let room = machine.room(id)?;
         let (setup, inputs) = (Arc::clone(room.setup), room.inputs.to_vec());
-        let rule_set = room.terms.map(|terms| terms.rule_set.clone());
+        let rule_set = room.mode.map(|mode| mode.rule_set.clone());
         Some((row(machine, records, &room), ReplaySource { room: id, setup, rule_set, inputs }))
     });
     let (row, battle) = found.value.ok_or_else(unknown)?;
@@ -148,7 +148,7 @@ pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>)
         coordinator: room.coordinator.0,
         pack: room.setup.pack.to_string(),
         inputs: room.inputs.len(),
-        started_at: zulu(room.setup.wall),
+        started_at: iso_timestamp(room.setup.wall),
         players: Seat::BOTH.map(|seat| seat_row(machine, room, seat)),
         end,
     }

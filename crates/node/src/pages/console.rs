@@ -16,7 +16,7 @@ use axum::routing::{any, get};
 use axum::{Extension, Json, Router};
 use serde::Serialize;
 use serverv2_base::system::random;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::net::LocalConnections;
 use serverv2_machine::WallTime;
 use serverv2_stores::credentials::Role;
@@ -146,7 +146,7 @@ async fn me(
     let me = Me {
         role: user.role,
         name: &user.name,
-        until: user.expires_at_s.map(|until| zulu(WallTime(until.saturating_mul(1_000)))),
+        until: user.expires_at_s.map(|until| iso_timestamp(WallTime(until.saturating_mul(1_000)))),
         node: settings.node_id,
         version: env!("CARGO_PKG_VERSION"),
         cluster: &settings.cluster_name,

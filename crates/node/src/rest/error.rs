@@ -5,7 +5,7 @@ use axum::http::header::{CONTENT_TYPE, HeaderName, RETRY_AFTER};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::{Ban, Rejection};
 use serverv2_raft::log_limited;
 use serverv2_stores::records::RecordsError;
@@ -107,7 +107,8 @@ impl ApiError {
 
     /// The error for a banned player or network.
     pub(super) fn banned(ban: &Ban) -> Self {
-        let until = ban.until.map_or_else(String::new, |until| format!("至 {}", zulu(until)));
+        let until =
+            ban.until.map_or_else(String::new, |until| format!("至 {}", iso_timestamp(until)));
         let reason = if ban.reason.is_empty() { "" } else { "：" };
         Self::new(StatusCode::FORBIDDEN, format!("已被封禁{until}{reason}{}", ban.reason), "BANNED")
     }

@@ -143,7 +143,7 @@ struct InstanceAddress<'a> {
 
 impl<'a> Health<'a> {
     fn response(readiness: &LocalReadiness, cluster: Option<ClusterHealth<'a>>) -> Response {
-        let timestamp = time::zulu(time::wall(SystemTime::now()));
+        let timestamp = time::iso_timestamp(time::wall(SystemTime::now()));
         let health = Self { status: "ok", timestamp, uptime: uptime(readiness), cluster };
         json(StatusCode::OK, &health)
     }
@@ -248,9 +248,9 @@ pub(super) async fn ready(State(readiness): State<Arc<LocalReadiness>>) -> Respo
     let ready = Ready {
         status,
         state: state.name(),
-        timestamp: time::zulu(time::wall(SystemTime::now())),
+        timestamp: time::iso_timestamp(time::wall(SystemTime::now())),
         uptime: uptime(&readiness),
-        state_changed_at: time::zulu(time::wall(since)),
+        state_changed_at: time::iso_timestamp(time::wall(since)),
         waits_for: readiness.waits_for(),
     };
     let mut response = json(code, &ready);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use serde::Serialize;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{RoomId, RoomView, SetupSeat};
 use utoipa::ToSchema;
@@ -67,8 +67,8 @@ pub(super) async fn live(State(app): State<Arc<App>>) -> Response {
 }
 
 fn is_public(room: &RoomView<'_>) -> bool {
-    let is_private = room.terms.is_some_and(|terms| terms.private_room.is_some());
-    room.is_live() && !is_private && !room.setup.pack.is_stored()
+    let is_private = room.mode.is_some_and(|mode| mode.private_room.is_some());
+    room.is_live() && !is_private && !room.setup.pack.is_scripted()
 }
 
 fn live_battle(room: &RoomView<'_>) -> LiveBattle {
@@ -78,8 +78,8 @@ fn live_battle(room: &RoomView<'_>) -> LiveBattle {
     };
     LiveBattle {
         battle_room_id: room.id,
-        rule_set_id: room.terms.map(|terms| terms.rule_set.as_str().to_owned()),
+        rule_set_id: room.mode.map(|mode| mode.rule_set.as_str().to_owned()),
         players: room.setup.players.each_ref().map(fighter),
-        started_at: zulu(room.setup.wall),
+        started_at: iso_timestamp(room.setup.wall),
     }
 }

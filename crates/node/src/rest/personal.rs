@@ -18,7 +18,7 @@ use futures::stream;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_base::system::random;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_gateway::auth::bans::BanRow;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
@@ -136,7 +136,7 @@ impl OwnRatedGame {
             result: result.to_owned(),
             rating_before: game.before,
             rating_after: game.after,
-            ended_at: zulu(game.at),
+            ended_at: iso_timestamp(game.at),
         }
     }
 }
@@ -293,9 +293,9 @@ async fn all_but_battles(
             let connections = sessions.map(|(key, session)| OpenConnection {
                 session_id: key.session.as_str().to_owned(),
                 address: session.address.to_owned(),
-                since: zulu(session.opened),
+                since: iso_timestamp(session.opened),
             });
-            let at = |seconds: u64| zulu(WallTime(seconds.saturating_mul(1_000)));
+            let at = |seconds: u64| iso_timestamp(WallTime(seconds.saturating_mul(1_000)));
             let logins = machine.logins_of(id).map(|login| OpenLogin {
                 refreshed_at: at(login.pair.issued_s),
                 expires_at: at(login.pair.refresh_expires_s),
@@ -312,13 +312,13 @@ async fn all_but_battles(
         games.value.iter().map(OwnRatedGame::new).collect()
     };
     Ok(PersonalData {
-        exported_at: zulu(now),
+        exported_at: iso_timestamp(now),
         player_id: id.to_string(),
         player_name: player.name.clone(),
         is_registered: player.is_registered(),
         email: player.email.clone(),
-        created_at: zulu(player.created),
-        last_login_at: zulu(player.last_login),
+        created_at: iso_timestamp(player.created),
+        last_login_at: iso_timestamp(player.last_login),
         metadata,
         ban: ban.map(|ban| BanRow::new(BanTarget::Player(id), &ban, Some(player.name.to_string()))),
         connections,
@@ -360,6 +360,6 @@ pub struct Receipt {
 /// Erases a player from the state machine and the database. Idempotent.
 pub async fn erase(app: &App, player: PlayerId) -> Result<Receipt, ErasePlayerError> {
     let battles = Box::pin(erasure::erase(app, player)).await?;
-    let erased_at = zulu(WallTime(random::wall_ms()));
+    let erased_at = iso_timestamp(WallTime(random::wall_ms()));
     Ok(Receipt { player_id: player.to_string(), erased_at, battles })
 }

@@ -21,9 +21,9 @@ use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 use serverv2_config::addresses::postgres::PostgresTarget;
 use serverv2_machine::{
-    Command, CreatePlayer, Email, ErasuresView, IssueTokens, Issued, OpenSession,
-    OpenSessionOutside, Player, PlayerId, RefreshTokens, RefreshTokensOutside, Rejection,
-    RenamePlayer, ScopedKey, TokenLifetimes,
+    Command, CreatePlayer, Email, ErasuresView, IssueTokens, Issued, OpenExternalSession,
+    OpenSession, Player, PlayerId, RefreshExternalTokens, RefreshTokens, Rejection, RenamePlayer,
+    ScopedKey, TokenLifetimes,
 };
 use serverv2_raft::{Cluster, log_limited};
 use tokio::sync::Semaphore;
@@ -330,7 +330,7 @@ impl Records for PostgresRecords {
         Box::pin(async move {
             let player = self.player(refresh.player).await?;
             let player = player.ok_or(RecordsError::Rejected(Rejection::PlayerUnknown))?;
-            let refresh = RefreshTokensOutside { refresh, player };
+            let refresh = RefreshExternalTokens { refresh, player };
             Ok(self.cluster.propose(refresh, key).await?.reply)
         })
     }
@@ -399,7 +399,7 @@ impl Records for PostgresRecords {
     }
 
     fn open_session_command(&self, open: OpenSession, player: &Player) -> Command {
-        OpenSessionOutside { open, name: player.name.clone() }.into()
+        OpenExternalSession { open, name: player.name.clone() }.into()
     }
 
     fn invalidate(&self, player: PlayerId) {

@@ -14,7 +14,8 @@ use std::time::Duration;
 
 use serverv2_machine::limits::RATINGS_SYNCED_MAX;
 use serverv2_machine::{
-    Command, KeepRatings, Machine, PlayerId, RatedGame, Rating, RatingsView, Records, RuleSetId,
+    Command, Machine, MarkRatingsStored, PlayerId, RatedGame, Rating, RatingsView, Records,
+    RuleSetId,
 };
 use serverv2_raft::Cluster;
 use tokio::time::timeout;
@@ -279,7 +280,7 @@ fn unwritten(
 /// Returns whether the cluster rates battles. Ratings start at the same feature level as the command that records their
 /// write to the database.
 fn is_rated(machine: &Machine) -> bool {
-    let keep = Command::from(KeepRatings { stored: Vec::new(), found: Vec::new() });
+    let keep = Command::from(MarkRatingsStored { stored: Vec::new(), found: Vec::new() });
     machine.level() >= keep.since_level()
 }
 

@@ -269,7 +269,7 @@ impl Renderer {
                 Ok(None) | Err(_) => {}
             }
         }
-        self.proposer.store_blocking(room, Rendered::Elsewhere)?;
+        self.proposer.store_blocking(room, Rendered::InDatabase)?;
         Ok(())
     }
 }

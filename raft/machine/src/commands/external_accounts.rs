@@ -55,14 +55,14 @@ impl fmt::Display for SetRecords {
 
 /// [`OpenSession`] for a player who was found in the external database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OpenSessionOutside {
+pub struct OpenExternalSession {
     /// The session.
     pub open: OpenSession,
     /// The player's display name, for their opponents.
     pub name: Arc<str>,
 }
 
-impl CommandHandler for OpenSessionOutside {
+impl CommandHandler for OpenExternalSession {
     const POSITION: u32 = 26;
     const KIND: u8 = 31;
     const LEVEL: u32 = 1;
@@ -77,7 +77,7 @@ impl CommandHandler for OpenSessionOutside {
     }
 }
 
-impl fmt::Display for OpenSessionOutside {
+impl fmt::Display for OpenExternalSession {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of an outside player", self.open)
     }
@@ -118,14 +118,14 @@ impl fmt::Display for IssueTokens {
 
 /// [`RefreshTokens`] for a player who was found in the external database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RefreshTokensOutside {
+pub struct RefreshExternalTokens {
     /// The refresh request.
     pub refresh: RefreshTokens,
     /// The account, as stored in the database.
     pub player: Player,
 }
 
-impl CommandHandler for RefreshTokensOutside {
+impl CommandHandler for RefreshExternalTokens {
     const POSITION: u32 = 28;
     const KIND: u8 = 33;
     const LEVEL: u32 = 1;
@@ -145,7 +145,7 @@ impl CommandHandler for RefreshTokensOutside {
     }
 }
 
-impl fmt::Display for RefreshTokensOutside {
+impl fmt::Display for RefreshExternalTokens {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, an outside player", self.refresh)
     }

@@ -21,7 +21,7 @@ use crate::state::{ApplyContext, Machine};
 /// has stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorePack {
-    /// The pack, for which [`is_stored`](PackRef::is_stored) must be true.
+    /// The pack, for which [`is_scripted`](PackRef::is_scripted) must be true.
     pub pack: PackRef,
     /// The part's index, starting at 0.
     pub part: u16,
@@ -38,7 +38,7 @@ impl CommandHandler for StorePack {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let bytes = &*self.bytes.0;
-        let is_valid = self.pack.is_stored()
+        let is_valid = self.pack.is_scripted()
             && self.pack.engine.len() <= PACK_ENGINE_LEN_MAX
             && (1..=PACK_PARTS_MAX).contains(&self.parts)
             && (1..=PACK_PART_BYTES_MAX).contains(&bytes.len());

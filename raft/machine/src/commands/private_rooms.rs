@@ -19,7 +19,7 @@ use crate::private_rooms::{
     HashedPassword, Member, PRIVATE_ROOM_PLAYERS, PrivateRoom, PrivateRoomConfig,
     PrivateRoomNotice, PrivateRoomRejection, PrivateRoomStage,
 };
-use crate::queues::BattleTerms;
+use crate::queues::BattleMode;
 use crate::state::private_rooms::EditResult;
 use crate::state::rooms::RoomSide;
 use crate::state::{ApplyContext, Machine};
@@ -441,8 +441,8 @@ impl StartPrivateRoom {
             return Err(PrivateRoomRejection::InBattle.into());
         }
         let rule_set = self.rule_set.clone();
-        let terms = BattleTerms { rule_set, rating: None, private_room: Some(code.clone()) };
-        Ok(machine.open_room(ctx, pack, sides, self.clocks, Some(terms)))
+        let mode = BattleMode { rule_set, rating: None, private_room: Some(code.clone()) };
+        Ok(machine.open_room(ctx, pack, sides, self.clocks, Some(mode)))
     }
 }
 

@@ -14,7 +14,7 @@ use crate::state::{ApplyContext, Machine};
 
 /// Records that the external database has stored these ratings. A rating that has changed since then stays pending.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeepRatings {
+pub struct MarkRatingsStored {
     /// The stored ratings, as player, rule set and number of games. At most [`RATINGS_SYNCED_MAX`].
     #[serde(rename = "kept")]
     pub stored: Vec<(PlayerId, RuleSetId, u32)>,
@@ -23,7 +23,7 @@ pub struct KeepRatings {
     pub found: Vec<(PlayerId, RuleSetId, Rating)>,
 }
 
-impl CommandHandler for KeepRatings {
+impl CommandHandler for MarkRatingsStored {
     const POSITION: u32 = 40;
     const KIND: u8 = 41;
     const LEVEL: u32 = QUEUES_LEVEL;
@@ -42,7 +42,7 @@ impl CommandHandler for KeepRatings {
     }
 }
 
-impl fmt::Display for KeepRatings {
+impl fmt::Display for MarkRatingsStored {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "keep-ratings {}", self.stored.len())?;
         if self.found.is_empty() { Ok(()) } else { write!(f, " found={}", self.found.len()) }

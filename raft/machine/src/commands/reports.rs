@@ -65,7 +65,7 @@ impl CommandHandler for StoreReport {
         let report = ctx.records.report_number(ReportId::for_room(self.room));
         let report = report.ok_or(Rejection::ReportUnknown)?;
         let row = ctx.records.report(report).ok_or(Rejection::ReportUnknown)?;
-        let is_external = self.rendered == Rendered::Elsewhere;
+        let is_external = self.rendered == Rendered::InDatabase;
         if is_external != machine.uses_external_database() {
             return Err(Rejection::WrongAccountStore);
         }
@@ -88,7 +88,7 @@ impl CommandHandler for StoreReport {
             Rendered::Messages(_) => ReportMessages::Missing(MissingReason::TooLarge),
             Rendered::Nothing(reason) => ReportMessages::Missing(*reason),
             // Handled above.
-            Rendered::Elsewhere => return Ok(Done),
+            Rendered::InDatabase => return Ok(Done),
         };
         writer.put(report, &ReportRow { messages, ..row });
         Ok(Done)
@@ -102,7 +102,7 @@ impl fmt::Display for StoreReport {
                 write!(f, "store-report {} bytes={}", self.room, blob.0.len())
             }
             Rendered::Nothing(reason) => write!(f, "store-report {} nothing: {reason}", self.room),
-            Rendered::Elsewhere => write!(f, "store-report {} elsewhere", self.room),
+            Rendered::InDatabase => write!(f, "store-report {} elsewhere", self.room),
         }
     }
 }
@@ -117,7 +117,7 @@ pub enum Rendered {
     Nothing(MissingReason),
     /// The whole report is in the external database, so the local copy can be deleted. This is the only valid variant
     /// if an external database is used, and is rejected otherwise.
-    Elsewhere,
+    InDatabase,
 }
 
 /// Opaque bytes, serialised as a byte string.

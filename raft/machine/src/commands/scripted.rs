@@ -20,14 +20,14 @@ use crate::state::{ApplyContext, Machine};
 
 /// [`EndBattle`] with the reason that the rules gave. The battle's report keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EndBattleBecause {
+pub struct EndBattleWithReason {
     /// The underlying command.
     pub end: EndBattle,
     /// The reason, truncated to [`END_REASON_BYTES_MAX`].
     pub reason: Arc<str>,
 }
 
-impl CommandHandler for EndBattleBecause {
+impl CommandHandler for EndBattleWithReason {
     const POSITION: u32 = 48;
     const KIND: u8 = 49;
     const LEVEL: u32 = SCRIPTED_LEVEL;
@@ -43,7 +43,7 @@ impl CommandHandler for EndBattleBecause {
     }
 }
 
-impl fmt::Display for EndBattleBecause {
+impl fmt::Display for EndBattleWithReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} because {:?}", self.end, truncated(&self.reason, END_REASON_BYTES_MAX))
     }
@@ -68,7 +68,7 @@ impl CommandHandler for SaveCheckpoint {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let room = live_battle(machine, self.room)?;
-        let is_valid = room.setup.pack.is_stored()
+        let is_valid = room.setup.pack.is_scripted()
             && self.after <= room.last_number()
             && (1..=CHECKPOINT_BYTES_MAX).contains(&self.bytes.0.len());
         if !is_valid {
@@ -119,7 +119,7 @@ impl CommandHandler for PauseClocks {
             0 => earlier.last().is_some_and(|last| *last > 0),
             _ => earlier.len() < PAUSES_MAX,
         };
-        if !is_allowed || !room.setup.pack.is_stored() {
+        if !is_allowed || !room.setup.pack.is_scripted() {
             return Err(Rejection::InputInvalid);
         }
         machine.append(ctx, id, Input::Pause { seat, ms })?;

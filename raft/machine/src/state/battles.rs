@@ -13,7 +13,7 @@ use crate::input::{Digest, Input, LeaveReason, NumberedInput, Outcome};
 use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{ENDED_ROOM_LINGER_MS, INPUTS_MAX, LEFT_ROOM_LINGER_MS, ROOM_AGE_MAX_MS};
 use crate::private_rooms::PrivateRoomChanged;
-use crate::queues::BattleTerms;
+use crate::queues::BattleMode;
 use crate::ratings::{self, EndedBattle};
 
 impl Room {
@@ -140,7 +140,7 @@ impl Machine {
         id: RoomId,
         outcome: Option<Outcome>,
     ) -> Option<PrivateRoomChanged> {
-        let BattleTerms { rule_set, rating, private_room } = self.rooms.terms.get(&id).cloned()?;
+        let BattleMode { rule_set, rating, private_room } = self.rooms.modes.get(&id).cloned()?;
         if let Some(code) = private_room {
             return self.end_private_battle(ctx, &code, id, outcome);
         }

@@ -15,7 +15,7 @@ use crate::reports::ReportsView;
 impl Machine {
     /// Returns whether this pack's availability is determined by the records rather than by the nodes' announcements.
     pub(crate) fn stores_pack(&self, pack: &PackRef) -> bool {
-        self.level >= PACKS_LEVEL && pack.is_stored()
+        self.level >= PACKS_LEVEL && pack.is_scripted()
     }
 
     /// Returns the pack for new battles, if one is available.

@@ -88,9 +88,9 @@ impl Machine {
             if let Some(room) = self.rooms.get(id) {
                 coordinator = room.coordinator;
                 if self.level >= SCRIPTED_LEVEL {
-                    let terms = self.rooms.terms.get(&id).filter(|_| room.setup.pack.is_stored());
+                    let mode = self.rooms.modes.get(&id).filter(|_| room.setup.pack.is_scripted());
                     let details = ReportDetails {
-                        rule_set: terms.map(|terms| terms.rule_set.clone()),
+                        rule_set: mode.map(|mode| mode.rule_set.clone()),
                         disconnected: outcome.is_disconnect(&room.inputs),
                         reason: None,
                     };

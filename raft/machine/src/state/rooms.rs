@@ -20,7 +20,7 @@ use crate::effect::Effect;
 use crate::ids::{NanoId, NodeId, PlayerId, RoomId, Seat, SessionId, SessionKey};
 use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef, SetupSeat};
 use crate::limits::ROOM_AGE_MAX_MS;
-use crate::queues::BattleTerms;
+use crate::queues::BattleMode;
 
 /// All rooms.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub(crate) struct Rooms {
     /// Terms of each room, from feature level 5 on. Serialized separately because snapshot version 1 has no field for
     /// them.
     #[serde(skip)]
-    pub(crate) terms: BTreeMap<RoomId, BattleTerms>,
+    pub(crate) modes: BTreeMap<RoomId, BattleMode>,
 }
 
 /// The session and team for one seat of a new room.
@@ -179,7 +179,7 @@ impl Rooms {
 
     fn remove(&mut self, id: RoomId) -> Option<Arc<Room>> {
         let room = self.by_id.remove(&id)?;
-        self.terms.remove(&id);
+        self.modes.remove(&id);
         for seat in &room.seats {
             self.unindex_seat(id, &seat.session);
         }
@@ -257,7 +257,7 @@ impl Machine {
         pack: PackRef,
         sides: [RoomSide; 2],
         clocks: Clocks,
-        terms: Option<BattleTerms>,
+        mode: Option<BattleMode>,
     ) -> RoomId {
         let id = self.new_room_id(ctx);
         let players = sides.each_ref().map(|RoomSide { session, team }| SetupSeat {
@@ -275,7 +275,7 @@ impl Machine {
             wall: ctx.wall,
         });
         let keys = sides.map(|side| side.session);
-        let is_matched = terms.as_ref().is_none_or(|terms| terms.private_room.is_none());
+        let is_matched = mode.as_ref().is_none_or(|mode| mode.private_room.is_none());
         let coordinator = self.choose_coordinator(&keys).unwrap_or(ctx.request.node);
         ctx.rooms_opened += 1;
         self.rooms.opened = self.rooms.opened.saturating_add(1);
@@ -288,7 +288,7 @@ impl Machine {
             end: None,
         };
         self.rooms.insert(id, room);
-        self.rooms.terms.extend(terms.map(|terms| (id, terms)));
+        self.rooms.modes.extend(mode.map(|mode| (id, mode)));
         for key in &keys {
             self.refresh_tickets_of(key.player);
             self.spectators.remove(key);
@@ -311,7 +311,7 @@ impl Machine {
 
     pub(crate) fn remove_room(&mut self, ctx: &mut ApplyContext<'_>, id: RoomId) {
         if let Some(room) = self.rooms.remove(id) {
-            if room.setup.pack.is_stored() {
+            if room.setup.pack.is_scripted() {
                 checkpoints::remove(ctx.records, id);
             }
             ctx.emit(Effect::RoomRemoved { room: id });

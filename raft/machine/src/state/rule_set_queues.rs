@@ -16,9 +16,7 @@ use crate::ids::{PlayerId, RuleSetId, SessionKey};
 use crate::input::PackRef;
 use crate::levels::QUEUES_LEVEL;
 use crate::limits::{REMATCH_MS, ROOMS_MAX};
-use crate::queues::{
-    BattleTerms, Candidate, CandidatePool, Eligibility, QueueConfig, SearchResult,
-};
+use crate::queues::{BattleMode, Candidate, CandidatePool, Eligibility, QueueConfig, SearchResult};
 use crate::ratings::{RATING_START, RatingsView};
 use crate::records::Records;
 
@@ -244,8 +242,8 @@ impl Machine {
         let keys = if position(&one) <= position(&other) { [one, other] } else { [other, one] };
         let config = self.queue.by_rule_set.get(&keys[0]).map(|entry| entry.config.clone());
         let config = config.unwrap_or_else(QueueConfig::casual);
-        let terms =
-            BattleTerms { rule_set: config.rule_set, rating: config.rating, private_room: None };
+        let mode =
+            BattleMode { rule_set: config.rule_set, rating: config.rating, private_room: None };
         let [a, b] = keys;
         if let (Some(first), Some(second)) = (self.take_ticket(&a), self.take_ticket(&b)) {
             let clocks = first.clocks;
@@ -253,7 +251,7 @@ impl Machine {
                 RoomSide { session: a, team: first.team },
                 RoomSide { session: b, team: second.team },
             ];
-            self.open_room(ctx, pack, sides, clocks, Some(terms));
+            self.open_room(ctx, pack, sides, clocks, Some(mode));
         }
     }
 

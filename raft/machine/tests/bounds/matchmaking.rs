@@ -8,10 +8,10 @@ use serverv2_machine::limits::{
 };
 use serverv2_machine::{
     BlockPlayer, BlocksView, ChangePrivateRoom, Clocks, CloseSession, CreatePlayer, Digest,
-    EndBattle, EndReason, JoinPrivateRoom, KeepRatings, LATEST_LEVEL, OpenPrivateRoom, OpenSession,
-    Outcome, PrivateRoomChange, PrivateRoomCode, PrivateRoomConfig, PrivateRoomRejection,
-    QueueConfig, RaiseLevel, Rating, RatingsView, Rejection, Reply, RuleSetId, Seat, SessionKey,
-    StartPrivateRoom, Tick, WallTime,
+    EndBattle, EndReason, JoinPrivateRoom, LATEST_LEVEL, MarkRatingsStored, OpenPrivateRoom,
+    OpenSession, Outcome, PrivateRoomChange, PrivateRoomCode, PrivateRoomConfig,
+    PrivateRoomRejection, QueueConfig, RaiseLevel, Rating, RatingsView, Rejection, Reply,
+    RuleSetId, Seat, SessionKey, StartPrivateRoom, Tick, WallTime,
 };
 
 use super::{Fixture, join, opened, session};
@@ -113,9 +113,11 @@ fn synced_ratings_per_command_are_limited() {
     let (player, rule_set) = (keys[0].player, QueueConfig::casual().rule_set);
     let stored = vec![(player, rule_set.clone(), 1); RATINGS_SYNCED_MAX + 1];
     let found = vec![(player, rule_set, Rating::new(WallTime(0))); RATINGS_SYNCED_MAX + 1];
-    world.ok(KeepRatings { stored: stored[1..].to_vec(), found: found[1..].to_vec() });
-    let too_many =
-        [KeepRatings { stored, found: Vec::new() }, KeepRatings { stored: Vec::new(), found }];
+    world.ok(MarkRatingsStored { stored: stored[1..].to_vec(), found: found[1..].to_vec() });
+    let too_many = [
+        MarkRatingsStored { stored, found: Vec::new() },
+        MarkRatingsStored { stored: Vec::new(), found },
+    ];
     for command in too_many {
         world.assert_rejected(command, &Rejection::InputInvalid);
     }

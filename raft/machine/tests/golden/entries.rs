@@ -5,8 +5,8 @@ use serverv2_machine::{
     CloseSession, CloseStaleReports, Command, CreateGuestWithTokens, CreatePlayer, DedupFloor,
     Digest, DrainNode, EndBattle, EndReason, EndSessions, Entry, ExpireReports, FailBattle,
     ForgetNode, Incarnation, Input, IssueTokens, JoinQueue, KeyScope, LeaveQueue, MissingReason,
-    NanoId, NodeGone, NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, Purpose,
-    RaiseLevel, RecordsLocation, RecoverPlayer, RefreshTokens, RefreshTokensOutside, RenamePlayer,
+    NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession, OpenSession, Outcome, Purpose,
+    RaiseLevel, RecordsLocation, RecoverPlayer, RefreshExternalTokens, RefreshTokens, RenamePlayer,
     Rendered, RevokeToken, RoomId, ScopedKey, Seat, SetRecords, SetReports, StateDigest,
     StoreReport, Tick, TickBattle, TokenId, UnbindEmail, WallTime,
 };
@@ -124,7 +124,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         ),
         (
             "open-session-outside",
-            OpenSessionOutside {
+            OpenExternalSession {
                 open: OpenSession {
                     session: session("ann", "tab-1"),
                     socket: socket(),
@@ -139,7 +139,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         ("issue-tokens", IssueTokens { player: registered(), lifetimes: LIFETIMES }.into()),
         (
             "refresh-tokens-outside",
-            RefreshTokensOutside {
+            RefreshExternalTokens {
                 refresh: RefreshTokens {
                     player: owner,
                     token,
@@ -183,7 +183,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         proposal(300, Some(key), Tick.into())
     });
     entries.push(("client-keys", Entry { floors: Vec::new(), proposals: keyed.to_vec() }));
-    let elsewhere = StoreReport { room, rendered: Rendered::Elsewhere }.into();
+    let elsewhere = StoreReport { room, rendered: Rendered::InDatabase }.into();
     let proposals = vec![proposal(301, None, elsewhere)];
     entries.push(("store-report-elsewhere", Entry { floors: Vec::new(), proposals }));
     let drain = DrainNode { node: NodeId(3), incarnation: Incarnation(7) }.into();

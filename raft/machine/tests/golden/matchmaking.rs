@@ -3,8 +3,8 @@
 use serverv2_machine::{
     ActivatePack, Applied, BlockPlayer, ChangePrivateRoom, Clocks, CloseSession, Command,
     CreatePlayer, Digest, Effect, EndBattle, EndReason, Entry, GlickoState, HashedPassword,
-    JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, KeepRatings, Machine, MemoryRecords, NodeUp,
-    OpenPrivateRoom, OpenSession, Outcome, Pairing, PrivateRoomChange, PrivateRoomCode,
+    JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored, MemoryRecords,
+    NodeUp, OpenPrivateRoom, OpenSession, Outcome, Pairing, PrivateRoomChange, PrivateRoomCode,
     PrivateRoomConfig, QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow, Reply, RoomId,
     Seat, StartPrivateRoom, WallTime,
 };
@@ -30,7 +30,7 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
         ("unblock-player", block(false).into()),
         (
             "keep-ratings",
-            KeepRatings {
+            MarkRatingsStored {
                 stored: vec![(player("ann"), "ranked".parse().unwrap(), 300)],
                 found: vec![(player("bob"), "ranked".parse().unwrap(), known(None))],
             }

@@ -1,8 +1,8 @@
 //! Fixtures for feature level 7: checkpoints, clock pauses and end reasons of scripted battles.
 
 use serverv2_machine::{
-    Blob, Command, Digest, EndBattle, EndBattleBecause, EndReason, Entry, Machine, MemoryRecords,
-    NodeUp, Outcome, PauseClocks, RaiseLevel, RoomId, SaveCheckpoint, Seat,
+    Blob, Command, Digest, EndBattle, EndBattleWithReason, EndReason, Entry, Machine,
+    MemoryRecords, NodeUp, Outcome, PauseClocks, RaiseLevel, RoomId, SaveCheckpoint, Seat,
 };
 
 use crate::{proposal, scripted_state_with};
@@ -13,7 +13,7 @@ fn commands(room: RoomId) -> [(&'static str, Command); 3] {
     [
         ("pause-clocks", PauseClocks { room, seat: Seat::B, ms: 30_000 }.into()),
         ("save-checkpoint", SaveCheckpoint { room, after: 1, bytes: Blob([7; 9].into()) }.into()),
-        ("end-battle-because", EndBattleBecause { end, reason: "équal".into() }.into()),
+        ("end-battle-because", EndBattleWithReason { end, reason: "équal".into() }.into()),
     ]
 }
 

@@ -7,8 +7,8 @@ use serverv2_machine::limits::{
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, Blob, BlockPlayer, Clocks, CloseSession,
     Command, CreatePlayer, Digest, DrainNode, EndBattle, EndReason, FailBattle, ForgetNode,
-    GlickoState, Incarnation, Input, JoinQueue, JoinRuleSetQueue, KeepRatings, LeaveReason, NanoId,
-    NodeGone, NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, PackRef, Pairing,
+    GlickoState, Incarnation, Input, JoinQueue, JoinRuleSetQueue, LeaveReason, MarkRatingsStored,
+    NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession, OpenSession, Outcome, PackRef, Pairing,
     PauseClocks, PlayerId, QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow,
     RecordsLocation, RenamePlayer, RoomId, SaveCheckpoint, Seat, SessionKey, SetRecords, SocketId,
     StartPrivateRoom, StateDigest, StorePack, TickBattle, WallTime,
@@ -62,7 +62,7 @@ pub(crate) fn command(
         // These test clusters store their players in the records.
         23 => {
             let open = open(SessionKey { player: unknown_player, ..session }, socket, 1);
-            OpenSessionOutside { open, name: "x".into() }.into()
+            OpenExternalSession { open, name: "x".into() }.into()
         }
         24 => SetRecords { coordinator: RecordsLocation::Database([selector; 16]) }.into(),
         25 => {
@@ -110,7 +110,7 @@ pub(crate) fn command(
             let stored = (session.player, extreme_queue_config().rule_set, u32::MAX);
             let stored = vec![stored; RATINGS_SYNCED_MAX + usize::from(selector / 40 % 2)];
             let found = vec![(session.player, extreme_queue_config().rule_set, extreme_rating())];
-            KeepRatings { stored, found }.into()
+            MarkRatingsStored { stored, found }.into()
         }
         36 => {
             let rule_set = extreme_queue_config().rule_set;

@@ -143,7 +143,7 @@ fn no_pairable_tickets_remain(
     if machine.level() >= 5 {
         return no_ticket_has_available_opponent(machine, records, handling);
     }
-    let active = machine.active_pack().filter(|pack| machine.level() >= 4 && pack.is_stored());
+    let active = machine.active_pack().filter(|pack| machine.level() >= 4 && pack.is_scripted());
     if active.is_some_and(|pack| !PacksView::new(records).is_complete(pack)) {
         return Ok(());
     }

@@ -283,12 +283,12 @@ fn stage_matches_live_rooms(machine: &Machine) -> CheckResult {
     for private_room in machine.private_rooms() {
         let PrivateRoomStage::Fights(id) = private_room.stage else { continue };
         let room = machine.room(id).filter(|room| room.is_live());
-        let named = room.and_then(|room| room.terms?.private_room.as_ref());
+        let named = room.and_then(|room| room.mode?.private_room.as_ref());
         prop_assert_eq!(named, Some(&private_room.code));
     }
     for room in machine.rooms().filter(|room| room.is_live()) {
         let private_room =
-            room.terms.and_then(|terms| machine.private_room(terms.private_room.as_ref()?));
+            room.mode.and_then(|mode| machine.private_room(mode.private_room.as_ref()?));
         prop_assert!(
             private_room
                 .is_none_or(|private_room| private_room.stage == PrivateRoomStage::Fights(room.id))

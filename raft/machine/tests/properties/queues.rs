@@ -8,8 +8,8 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::RATING_HISTORY_MAX;
 use serverv2_machine::{
-    Applied, BattleTerms, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinChecked, JoinQueue,
-    JoinRuleSetQueue, KeepRatings, Machine, MemoryRecords, Pairing, PlayerId, QueueConfig,
+    Applied, BattleMode, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinChecked, JoinQueue,
+    JoinRuleSetQueue, Machine, MarkRatingsStored, MemoryRecords, Pairing, PlayerId, QueueConfig,
     RATING_START, Rating, RatingSystem, RatingWindow, RatingsView, Readmission, RecheckTicket,
     Records, RoomId, RuleSetChoice, RuleSetId, Seat, SessionKey, SocketId,
 };
@@ -86,7 +86,7 @@ pub(crate) fn command(
         QueueAction::Block { blocked } => {
             BlockPlayer { by: session.player, target, blocked }.into()
         }
-        QueueAction::MarkSynced { games } => KeepRatings {
+        QueueAction::MarkSynced { games } => MarkRatingsStored {
             stored: vec![(target, queue_config(1).rule_set, games)],
             found: Vec::new(),
         }
@@ -108,10 +108,10 @@ fn queue_config(which: u8) -> QueueConfig {
     QueueConfig { rule_set, pairing, rating: Some(rating), battles_at_once }
 }
 
-/// Model built from the effects, plus one lookup of each battle's terms.
+/// Model built from the effects, plus one lookup of each battle's mode.
 #[derive(Default)]
 pub(crate) struct QueueModel {
-    live: BTreeMap<RoomId, ([PlayerId; 2], Option<BattleTerms>)>,
+    live: BTreeMap<RoomId, ([PlayerId; 2], Option<BattleMode>)>,
     /// Wins, losses and draws.
     scores: BTreeMap<(RuleSetId, PlayerId), [u32; 3]>,
     /// Blocks before the proposal.
@@ -131,22 +131,21 @@ impl QueueModel {
             match effect {
                 Effect::RoomOpened { room, setup, .. } => {
                     let players = setup.players.each_ref().map(|seat| seat.player);
-                    let terms = machine.room(*room).and_then(|view| view.terms).cloned();
-                    if let Some(terms) = terms.as_ref().filter(|terms| terms.private_room.is_none())
-                    {
+                    let mode = machine.room(*room).and_then(|view| view.mode).cloned();
+                    if let Some(mode) = mode.as_ref().filter(|mode| mode.private_room.is_none()) {
                         self.blocked_players_are_never_paired(players, records)?;
-                        self.concurrent_battle_limit_holds(players, terms)?;
+                        self.concurrent_battle_limit_holds(players, mode)?;
                     }
-                    self.live.insert(*room, (players, terms));
+                    self.live.insert(*room, (players, mode));
                 }
                 Effect::BattleEnded { room, outcome, .. } => {
-                    let Some((players, Some(terms))) = self.live.remove(room) else { continue };
-                    let Some(outcome) = outcome.filter(|_| terms.rating.is_some()) else {
+                    let Some((players, Some(mode))) = self.live.remove(room) else { continue };
+                    let Some(outcome) = outcome.filter(|_| mode.rating.is_some()) else {
                         continue;
                     };
                     for (seat, player) in Seat::BOTH.into_iter().zip(players) {
                         let which = outcome.winner.map_or(2, |winner| usize::from(winner != seat));
-                        let key = (terms.rule_set.clone(), player);
+                        let key = (mode.rule_set.clone(), player);
                         self.scores.entry(key).or_default()[which] += 1;
                     }
                 }
@@ -184,9 +183,9 @@ impl QueueModel {
     fn concurrent_battle_limit_holds(
         &self,
         players: [PlayerId; 2],
-        terms: &BattleTerms,
+        mode: &BattleMode,
     ) -> Result<(), TestCaseError> {
-        if terms.rule_set == queue_config(1).rule_set {
+        if mode.rule_set == queue_config(1).rule_set {
             let mut playing = self.live.values().flat_map(|(players, _)| players);
             prop_assert!(
                 !playing.any(|player| players.contains(player)),

@@ -6,7 +6,7 @@ use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, BanTarget, Blob, ClaimGuest, Clocks,
     CloseSession, Command, CreateGuestWithTokens, CreatePlayer, Digest, DrainNode, EndBattle,
-    EndBattleBecause, EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode,
+    EndBattleWithReason, EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode,
     Incarnation, Input, JoinQueue, LeaveQueue, LeaveReason, LiftBan, NanoId, NodeGone, NodeUp,
     OpenSession, Outcome, PauseClocks, ProtectGuest, PutBan, RaiseLevel, RefreshTokens,
     RenamePlayer, RevokeToken, SaveCheckpoint, Seat, SocketId, Spectate, StateDigest, Tick,
@@ -274,7 +274,7 @@ impl World {
                 let outcome = Outcome { winner, reason };
                 let end = EndBattle { room, after, outcome, digest: Digest([9; 32]) };
                 match args.take_key("because") {
-                    Some(reason) => EndBattleBecause { end, reason: reason.into() }.into(),
+                    Some(reason) => EndBattleWithReason { end, reason: reason.into() }.into(),
                     None => end.into(),
                 }
             }

@@ -2,8 +2,8 @@
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    Command, IssueTokens, OpenSession, OpenSessionOutside, Player, RecordsLocation, RefreshTokens,
-    RefreshTokensOutside, SetRecords, TokenLifetimes, WallTime,
+    Command, IssueTokens, OpenExternalSession, OpenSession, Player, RecordsLocation,
+    RefreshExternalTokens, RefreshTokens, SetRecords, TokenLifetimes, WallTime,
 };
 
 use crate::world::{ScriptError, World, positional};
@@ -35,7 +35,7 @@ impl World {
                     chosen: true,
                     authenticated: false,
                 };
-                OpenSessionOutside { open, name: positional(args)?.into() }.into()
+                OpenExternalSession { open, name: positional(args)?.into() }.into()
             }
             "issue" => {
                 let name = "é".repeat(args.take_key("length").map_or(Ok(1), str::parse)?);
@@ -49,7 +49,7 @@ impl World {
                 let refresh =
                     RefreshTokens { player, token, remaining_ms: 10_000, lifetimes: LIFETIMES };
                 let player = self.external_player(found, found);
-                RefreshTokensOutside { refresh, player }.into()
+                RefreshExternalTokens { refresh, player }.into()
             }
         })
     }

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
     BlockPlayer, ChangePrivateRoom, CheckedTeam, Clocks, CodeHash, Command, HashedPassword,
-    JoinChecked, JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, KeepRatings, Machine,
+    JoinChecked, JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored,
     OpenPrivateRoom, Pairing, PrivateRoomChange, PrivateRoomCode, PrivateRoomConfig, QueueConfig,
     Rating, RatingSystem, RatingWindow, RatingsView, Readmission, RecheckTicket, RuleSetChoice,
     RuleSetId, SessionKey, StartCheckedPrivateRoom, StartPrivateRoom, WallTime,
@@ -55,7 +55,7 @@ impl World {
             let rule_set: RuleSetId = positional(args)?.parse()?;
             let games = number(positional(args)?)?;
             let stored = vec![(self.player(first), rule_set, games)];
-            return Ok(KeepRatings { stored, found: Vec::new() }.into());
+            return Ok(MarkRatingsStored { stored, found: Vec::new() }.into());
         }
         if name == "found-rating" {
             let rule_set: RuleSetId = positional(args)?.parse()?;
@@ -64,7 +64,7 @@ impl World {
             // The creation time is earlier than that of any rating created here.
             let rating = Rating { value, highest: value, wins, ..Rating::new(WallTime(0)) };
             let found = vec![(self.player(first), rule_set, rating)];
-            return Ok(KeepRatings { stored: Vec::new(), found }.into());
+            return Ok(MarkRatingsStored { stored: Vec::new(), found }.into());
         }
         let session = self.session(first)?;
         Ok(match name {

@@ -26,7 +26,7 @@ impl World {
                     Some(bytes) => Rendered::Messages(Blob(vec![b'm'; number(bytes)?].into())),
                     None => match positional(args)? {
                         "failed" => Rendered::Nothing(MissingReason::ReplayFailed),
-                        "elsewhere" => Rendered::Elsewhere,
+                        "elsewhere" => Rendered::InDatabase,
                         _ => return Err("expected bytes=, failed or elsewhere".into()),
                     },
                 };

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::{Player, PlayerId};
 use tokio::time::timeout;
 
@@ -116,7 +116,7 @@ fn ambiguous(app: &App, text: &str, found: &[Resolved]) -> OperatorError {
             return format!("{}, which has no account", candidate.id);
         };
         let state = if is_connected(app, account.id) { "online" } else { "offline" };
-        format!("{}, created {}, {state}", label(account), zulu(account.created))
+        format!("{}, created {}, {state}", label(account), iso_timestamp(account.created))
     };
     let listed: Vec<String> = found.iter().take(CANDIDATES_SHOWN).map(describe).collect();
     let more = if found.len() > CANDIDATES_SHOWN { "; and more" } else { "" };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::body::Bytes;
 use serde_json::value::RawValue;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_stores::records::RecordsError;
 use serverv2_stores::reports::Report;
 
@@ -79,8 +79,8 @@ fn own_battle(report: Report, messages: Option<Box<RawValue>>) -> OwnBattle {
     let has_ended = end.is_some();
     OwnBattle {
         battle_id: id,
-        started_at: zulu(started),
-        ended_at: end.map(|end| zulu(end.at)),
+        started_at: iso_timestamp(started),
+        ended_at: end.map(|end| iso_timestamp(end.at)),
         player_ids: [a.player, b.player],
         player_names: [a.name, b.name],
         result: if has_ended { result.into_owned() } else { "running".to_owned() },

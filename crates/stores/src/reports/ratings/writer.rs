@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serverv2_machine::limits::RATINGS_SYNCED_MAX;
-use serverv2_machine::{KeepRatings, PlayerId, RatingsView, RuleSetId};
+use serverv2_machine::{MarkRatingsStored, PlayerId, RatingsView, RuleSetId};
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::time::sleep;
 use tracing::debug;
@@ -77,7 +77,7 @@ async fn write_batch(
         unwritten.into_iter().filter(|(player, rule_set, _)| is_written(*player, rule_set));
     let stored =
         stored.map(|(player, rule_set, rating)| (player, rule_set, rating.games())).collect();
-    match cluster.propose(KeepRatings { stored, found }, None).await {
+    match cluster.propose(MarkRatingsStored { stored, found }, None).await {
         Ok(_) => Ok(has_more),
         Err(ProposeError::Stopped) => Err(RatingWriteError::Stopped),
         Err(error) => {

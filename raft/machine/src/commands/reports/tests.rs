@@ -164,7 +164,7 @@ fn abandoned_report_stays_pending_until_database_stores_it() {
     assert!(view.pending_battle(&pending).is_none(), "there is nothing to render");
     assert!(view.pending_from(number + 1, 9).is_empty());
 
-    let stored = StoreReport { room, rendered: Rendered::Elsewhere };
+    let stored = StoreReport { room, rendered: Rendered::InDatabase };
     stored.apply(&mut machine, &mut ctx(&mut records, DAY_MS)).unwrap();
     let left: Vec<_> = records.all().map(|(key, _)| key[0]).collect();
     assert_eq!(left, [b'c', b'c'], "only the two report counters remain");
