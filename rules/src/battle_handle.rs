@@ -200,7 +200,7 @@ impl BattleHandle {
             let is_retry = tries > 0;
             let result = match self.slot(is_retry) {
                 Ok(Ok(slot)) => work(self, &slot),
-                Ok(Err(fault)) => Ok(Err(fault)),
+                Ok(Err(error)) => Ok(Err(error)),
                 Err(lost) => Err(lost),
             };
             let lost = match result {
@@ -215,12 +215,12 @@ impl BattleHandle {
             self.release_slot();
             match lost {
                 RunnerLoss::BeforeCall => {}
-                RunnerLoss::DuringCall(fault @ RulesError::TimedOut(_)) => return Err(fault),
-                RunnerLoss::OutOfMemory(fault) if is_retry => return Err(fault),
-                RunnerLoss::OutOfMemory(fault) | RunnerLoss::DuringCall(fault) => {
+                RunnerLoss::DuringCall(error @ RulesError::TimedOut(_)) => return Err(error),
+                RunnerLoss::OutOfMemory(error) if is_retry => return Err(error),
+                RunnerLoss::OutOfMemory(error) | RunnerLoss::DuringCall(error) => {
                     tries += 1;
                     if tries == ATTEMPTS_MAX {
-                        return Err(fault);
+                        return Err(error);
                     }
                 }
             }
@@ -239,10 +239,10 @@ impl BattleHandle {
             match if is_exclusive { self.pool.acquire_exclusive() } else { self.pool.acquire() } {
                 Ok(slot) => slot,
                 // The runner may have been killed while it was loading the rules.
-                Err(fault @ RulesError::RunnerLost(_)) => {
-                    return Err(RunnerLoss::DuringCall(fault));
+                Err(error @ RulesError::RunnerLost(_)) => {
+                    return Err(RunnerLoss::DuringCall(error));
                 }
-                Err(fault) => return Ok(Err(fault)),
+                Err(error) => return Ok(Err(error)),
             };
         (self.slot, self.heap) = (Some(slot.clone()), 0);
         let history = std::mem::take(&mut self.history);

@@ -170,7 +170,8 @@ pub struct BattleResult {
 #[derive(Debug, Deserialize)]
 pub struct StateChecks {
     /// The invariant violation, if any.
-    pub wrong: Option<String>,
+    #[serde(rename = "wrong")]
+    pub violation: Option<String>,
     /// For each player, the values that must not appear in anything they see.
     pub hidden: [Vec<Json>; 2],
 }

@@ -41,7 +41,7 @@ pub enum StepRejection {
     },
     /// The rules failed. The battle cannot continue, but can be rewound.
     #[error(transparent)]
-    Fault(#[from] RulesError),
+    RulesFailed(#[from] RulesError),
 }
 
 /// The reason why a recorded battle could not be replayed to its last step.
@@ -69,7 +69,7 @@ impl LocalBattle {
             rule_set: pool.rule_sets().first().cloned(),
             start: StepTime { draw: 1, at },
             steps: Vec::new(),
-            fault: None,
+            error: None,
         };
         Self::open(pool, record, true)
     }
@@ -107,7 +107,7 @@ impl LocalBattle {
         let opening = Record {
             rules: RulesVersion::from(&**pool.bundle()),
             steps: Vec::new(),
-            fault: None,
+            error: None,
             ..record.clone()
         };
         let mut battle = Self::open(pool, opening, true)?;

@@ -29,8 +29,8 @@ pub struct Record {
     /// The steps, in order.
     pub steps: Vec<Step>,
     /// Description of the failure, if the battle failed at its last step.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fault: Option<String>,
+    #[serde(rename = "fault", default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
 }
 
 /// Identifies a version of the rules.

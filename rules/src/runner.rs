@@ -250,10 +250,10 @@ impl Runner {
             .exchange(&CallHeader { ms, dropped: dropped.to_vec() }, request)
             .map_err(|error| RunnerLoss::DuringCall(self.terminate(&error, ms)))?;
         usage::count_call(reply.cost.cpu);
-        if let Some(fault) = reply.out_of_memory() {
+        if let Some(error) = reply.out_of_memory() {
             // The failed allocation may have left any data inconsistent, including data shared between battles.
             self.process.discard();
-            return Err(RunnerLoss::OutOfMemory(fault));
+            return Err(RunnerLoss::OutOfMemory(error));
         }
         Ok(reply)
     }

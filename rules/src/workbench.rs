@@ -101,9 +101,9 @@ impl Workbench {
     /// Returns the current state, for the page.
     pub fn scene(&self) -> Scene {
         let Self { revision, replayed, .. } = *self;
-        let fault = self.load_error.clone();
+        let error = self.load_error.clone();
         let Some(battle) = &self.battle else {
-            return Scene { number: revision, fault, replayed, ..Scene::default() };
+            return Scene { number: revision, error, replayed, ..Scene::default() };
         };
         let RulesVersion { id, version, digest, .. } = RulesVersion::from(&**battle.pool.bundle());
         Scene {
@@ -114,7 +114,7 @@ impl Workbench {
             seed: battle.setup.seed.iter().map(|byte| format!("{byte:02x}")).collect(),
             steps: battle.steps().to_vec(),
             views: battle.views(),
-            fault: fault.or_else(|| battle.fault.clone()),
+            error: error.or_else(|| battle.error.clone()),
             stopped: battle.stopped.clone(),
             replayed,
         }
@@ -140,8 +140,8 @@ impl Workbench {
         let (launch, rule_sets) = (self.launch.clone(), (self.rule_sets_of)(&bundle));
         let pool = match Pool::with_rule_sets(launch, bundle.clone(), self.limits, rule_sets) {
             Ok(pool) => pool,
-            Err(fault) => {
-                return self.fail_load(SceneError::from_rules_error(fault, &bundle, None));
+            Err(error) => {
+                return self.fail_load(SceneError::from_rules_error(error, &bundle, None));
             }
         };
         self.load_error = None;

@@ -110,7 +110,7 @@ fn recorded_battle(pool: &Arc<Pool>) -> BattleFile {
         rule_set: None,
         start: moment(1),
         steps: (0..4).map(step).collect(),
-        fault: None,
+        error: None,
     };
     BattleFile::with_outcome(pool, record).unwrap()
 }
@@ -127,15 +127,15 @@ fn assert_found(
 ) -> usize {
     let dir = tempfile::tempdir().unwrap();
     let (tested, out) = tested(pool, dir.path(), 200);
-    let wrong = tested.problem.unwrap_or_else(|| panic!("{name} was not found: {out}"));
-    assert!(is_expected(&wrong), "{name}: {wrong:?}");
+    let problem = tested.problem.unwrap_or_else(|| panic!("{name} was not found: {out}"));
+    assert!(is_expected(&problem), "{name}: {problem:?}");
     let recorded = BattleFile::read(tested.file.as_deref().unwrap()).unwrap();
     assert_eq!(Some(&recorded.record), tested.record.as_ref(), "{name}");
-    assert_eq!(recorded.record.fault, Some(wrong.text(pool.bundle())), "{name}");
+    assert_eq!(recorded.record.error, Some(problem.text(pool.bundle())), "{name}");
     // Replaying the file shows the same problem. Compare titles only, because a loop is interrupted at a different
     // position each time.
     let (again, _) = run_replay(&pool.fresh_copy().unwrap(), &recorded, None);
-    assert_eq!(again.map(|wrong| wrong.title()), Some(wrong.title()), "{name}");
+    assert_eq!(again.map(|problem| problem.title()), Some(problem.title()), "{name}");
     recorded.record.steps.len()
 }
 
@@ -146,43 +146,43 @@ fn each_kind_of_problem_is_found_and_shrunk() {
         (
             "state.turn = 1",
             "if (state.coins === 5) state.gone.x = 1; state.turn = 1",
-            |wrong| matches!(wrong, BattleProblem::Fault(RulesError::Thrown { message, .. }) if message.starts_with("TypeError")),
+            |problem| matches!(problem, BattleProblem::RulesFailed(RulesError::Thrown { message, .. }) if message.starts_with("TypeError")),
             3,
         ),
         (
             "return state;",
             "return state.gone.x;",
-            |wrong| matches!(wrong, BattleProblem::Fault(RulesError::Thrown { .. })),
+            |problem| matches!(problem, BattleProblem::RulesFailed(RulesError::Thrown { .. })),
             0,
         ),
         (
             "n <= state.coins",
             "n <= state.coins + 1",
-            |wrong| matches!(wrong, BattleProblem::Invariant(violation) if violation == "there are -1 coins"),
+            |problem| matches!(problem, BattleProblem::Invariant(violation) if violation == "there are -1 coins"),
             5,
         ),
         (
             "words[viewer] ?? null",
             "coins < 6 ? words.join('-') : null",
-            |wrong| matches!(wrong, BattleProblem::LeakToPlayer { location, .. } if location == "their view at word"),
+            |problem| matches!(problem, BattleProblem::LeakToPlayer { location, .. } if location == "their view at word"),
             3,
         ),
         (
             "{ seat, take }",
             "{ seat, all: [{ [state.words[take - 1]]: 1 }] }",
-            |wrong| matches!(wrong, BattleProblem::LeakToPlayer { location, .. } if location.starts_with("the message 'took' at all[0].")),
+            |problem| matches!(problem, BattleProblem::LeakToPlayer { location, .. } if location.starts_with("the message 'took' at all[0].")),
             1,
         ),
         (
             "state.turn = 1 - seat",
             "state.turn = state.coins === 4 ? 2 : 1 - seat",
-            |wrong| *wrong == BattleProblem::Stuck,
+            |problem| *problem == BattleProblem::Stuck,
             3,
         ),
         (
             "({ take })",
             "({ take, why: 'x'.repeat(state.coins < 9 ? 2000 : 0) })",
-            |wrong| matches!(wrong, BattleProblem::LongChoice { bytes: 2_019, .. }),
+            |problem| matches!(problem, BattleProblem::LongChoice { bytes: 2_019, .. }),
             2,
         ),
     ];
@@ -194,7 +194,10 @@ fn each_kind_of_problem_is_found_and_shrunk() {
 #[test]
 fn endless_battle_is_found() {
     let endless = modified_game("state.coins -= take", "state.coins += 0");
-    assert_eq!(assert_found("no end", &endless, |wrong| *wrong == BattleProblem::Endless), 5_000);
+    assert_eq!(
+        assert_found("no end", &endless, |problem| *problem == BattleProblem::Endless),
+        5_000
+    );
 }
 
 #[test]
@@ -202,9 +205,9 @@ fn infinite_loop_is_found() {
     let hangs =
         modified_game("state.turn = 1", "while (state.coins === 9) state.turn = 1; state.turn = 1");
     assert_eq!(
-        assert_found("a loop", &hangs, |wrong| matches!(
-            wrong,
-            BattleProblem::Fault(RulesError::TimedOut(_))
+        assert_found("a loop", &hangs, |problem| matches!(
+            problem,
+            BattleProblem::RulesFailed(RulesError::TimedOut(_))
         )),
         1
     );
@@ -213,7 +216,7 @@ fn infinite_loop_is_found() {
 #[test]
 fn global_state_is_detected() {
     let is_not_isolated =
-        |wrong: &BattleProblem| matches!(wrong, BattleProblem::NotIsolated { .. });
+        |problem: &BattleProblem| matches!(problem, BattleProblem::NotIsolated { .. });
     let with_global =
         |from: &str, to: &str| pool(&format!("let kept = 0;\n{}", COINS.replace(from, to)));
     // Three globals: one that keeps counting, one that each battle resets, and one that only carries a value between
@@ -239,11 +242,11 @@ fn failure_caused_by_earlier_battles_is_reported_as_such() {
         COINS.replace("const state =", "if ((kept += 1) > 90) throw 'full'; const state =")
     ));
     let (tested, out) = tested(&pool, dir.path(), 200);
-    assert!(matches!(tested.problem, Some(BattleProblem::Fault(_))), "{out}");
+    assert!(matches!(tested.problem, Some(BattleProblem::RulesFailed(_))), "{out}");
     assert!(out.contains("not when the battle is played alone"), "{out}");
     let recorded = BattleFile::read(&dir.path().join(FAILED_BATTLE_FILE)).unwrap();
-    let (wrong, out) = run_replay(&pool.fresh_copy().unwrap(), &recorded, None);
-    assert_eq!(wrong, None);
+    let (problem, out) = run_replay(&pool.fresh_copy().unwrap(), &recorded, None);
+    assert_eq!(problem, None);
     assert!(
         out.contains("No problem found in this replay. The recorded problem was: The rules throw an exception"),
         "{out}"
@@ -292,9 +295,9 @@ fn load_error_shows_source_line() {
     let (id, version, file) = ("coins".into(), "1.0.0".into(), "rules.js".into());
     let bundle = Bundle { id, version, file, source: source.into(), ..Bundle::default() };
     let launched = Pool::new(Launch::Thread, Arc::new(bundle.clone()), Limits::default());
-    let fault = launched.err().unwrap();
+    let error = launched.err().unwrap();
     let mut out = Vec::new();
-    print_load_error(&bundle, &fault, false, &mut out).unwrap();
+    print_load_error(&bundle, &error, false, &mut out).unwrap();
     let out = String::from_utf8(out).unwrap();
     assert!(out.starts_with("✗ coins 1.0.0 failed to load\n\n  SyntaxError: "), "{out}");
     assert!(out.contains("▸     6 │     const state = {{ coins: 12"), "{out}");
@@ -304,8 +307,8 @@ fn load_error_shows_source_line() {
 fn replay_prints_every_step_with_view_changes() {
     let pool = pool(COINS);
     let recorded = recorded_battle(&pool);
-    let (wrong, out) = run_replay(&pool, &recorded, None);
-    assert_eq!(wrong, None);
+    let (problem, out) = run_replay(&pool, &recorded, None);
+    assert_eq!(problem, None);
     golden("replay.txt", &out);
 }
 
@@ -320,14 +323,17 @@ fn interactive_replay_shows_views_and_branches_at_any_step() {
         file.display(),
         other.display()
     );
-    let (wrong, out) = run_replay(&pool, &recorded_battle(&pool), Some(&typed));
-    assert_eq!(wrong, None, "the recorded battle has no problem");
+    let (problem, out) = run_replay(&pool, &recorded_battle(&pool), Some(&typed));
+    assert_eq!(problem, None, "the recorded battle has no problem");
     golden("steps.txt", &out.replace(&*dir.path().to_string_lossy(), "PACK"));
     assert_eq!(fs::read_to_string(&other).unwrap(), "somebody's");
     let recorded = BattleFile::read(&file).unwrap();
     assert_eq!(recorded.record.steps.len(), 3);
-    let (wrong, _) = run_replay(&pool, &recorded, Some(""));
-    assert!(matches!(wrong, Some(BattleProblem::Fault(RulesError::Thrown { .. }))), "{wrong:?}");
+    let (problem, _) = run_replay(&pool, &recorded, Some(""));
+    assert!(
+        matches!(problem, Some(BattleProblem::RulesFailed(RulesError::Thrown { .. }))),
+        "{problem:?}"
+    );
 }
 
 #[test]
@@ -346,7 +352,7 @@ fn check_replays_dir_of_battles_with_new_rules() {
     let mut known = whole;
     known.outcome = None;
     write("4 without outcome.json", known.text().unwrap().as_bytes());
-    known.record.fault = Some("It was wrong.".into());
+    known.record.error = Some("It was wrong.".into());
     write("5 with a fault.json", known.text().unwrap().as_bytes());
     write("6 newer.json", text.replace("\"format\": 1", "\"format\": 2").as_bytes());
     write("7 cut.json", &text.as_bytes()[..300]);

@@ -130,8 +130,8 @@ fn exception_has_source_position_and_other_battles_continue() {
     let (mut other, mut battle) = (Battle::new(&pool), Battle::new(&pool));
     other.start().unwrap();
     battle.start().unwrap();
-    let fault = battle.choose(0, &json!("throw")).unwrap_err();
-    let RulesError::Thrown { message, stack, .. } = fault else { panic!("{fault:?}") };
+    let error = battle.choose(0, &json!("throw")).unwrap_err();
+    let RulesError::Thrown { message, stack, .. } = error else { panic!("{error:?}") };
     assert!(message.starts_with("TypeError: cannot read property 'thing'"), "{message}");
     let frames = pool.bundle().trace().frames(&stack);
     assert_eq!((frames[0].line, frames[0].function.as_deref()), (8, Some("choose")), "{stack}");
@@ -147,8 +147,8 @@ fn rejected_and_unresolved_promises_are_errors() {
     ] {
         let mut battle = Battle::new(&pool);
         battle.start().unwrap();
-        let fault = battle.choose(0, &json!(choice)).unwrap_err().to_string();
-        assert!(fault.contains(expected), "{fault}");
+        let error = battle.choose(0, &json!(choice)).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }
 
@@ -159,8 +159,8 @@ fn timed_out_call_is_interrupted_and_other_battles_continue() {
     other.start().unwrap();
     battle.start().unwrap();
     battle.battle_handle.set_time_limit(Duration::from_millis(50));
-    let fault = battle.choose(0, &json!("hang")).unwrap_err();
-    let RulesError::TimedOut(hang) = fault else { panic!("{fault:?}") };
+    let error = battle.choose(0, &json!("hang")).unwrap_err();
+    let RulesError::TimedOut(hang) = error else { panic!("{error:?}") };
     let frames = pool.bundle().trace().frames(&hang.stack);
     assert_eq!((hang.ms, frames[0].line), (50, 7), "{}", hang.stack);
     other.choose(0, &json!("one")).unwrap();
@@ -184,8 +184,8 @@ fn exceeding_memory_limit_is_an_error() {
     let pool = Pool::new(Launch::Thread, bundle(COUNTING), limits).unwrap();
     let mut battle = Battle::new(&pool);
     battle.start().unwrap();
-    let fault = battle.choose(0, &json!("huge")).unwrap_err().to_string();
-    assert!(fault.contains("out of memory"), "{fault}");
+    let error = battle.choose(0, &json!("huge")).unwrap_err().to_string();
+    assert!(error.contains("out of memory"), "{error}");
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn invalid_bundle_is_rejected_with_reason() {
     let load_error =
         |source: &str| match Pool::new(Launch::Thread, bundle(source), Limits::default()) {
             Ok(_) => panic!("{source} was accepted"),
-            Err(fault) => fault.to_string(),
+            Err(error) => error.to_string(),
         };
     assert!(load_error("let x = ;").starts_with("SyntaxError: "));
     assert!(load_error("import x from 'y'; export default x;").contains("y"));
@@ -231,8 +231,8 @@ fn load_error_has_source_position() {
             "up (rules.js:2:10)",
         ),
     ] {
-        let fault = Pool::new(Launch::Thread, bundle(source), limits).err();
-        let Some(RulesError::Thrown { message, stack, .. }) = fault else { panic!("{fault:?}") };
+        let error = Pool::new(Launch::Thread, bundle(source), limits).err();
+        let Some(RulesError::Thrown { message, stack, .. }) = error else { panic!("{error:?}") };
         assert_eq!(message, expected);
         assert_eq!(bundle(source).trace().frames(&stack)[0].to_string(), location);
     }

@@ -139,9 +139,9 @@ fn every_function_may_be_async() {
         (None, Some("none".into()))
     );
 
-    let fault =
+    let error =
         Battle::new(&pool(&counting("end: () => new Promise(() => {})"))).start().unwrap_err();
-    assert!(fault.to_string().contains("end() returned a promise that never settles"), "{fault}");
+    assert!(error.to_string().contains("end() returned a promise that never settles"), "{error}");
 }
 
 #[test]

@@ -166,12 +166,12 @@ fn dropping_a_battle_does_not_wait_for_its_process() {
 fn only_the_battle_that_uses_up_the_memory_ends() {
     for choice in ["leak", "crumbs"] {
         let (_pool, [mut leaking, mut other], _) = battles_sharing_runner();
-        let fault = (2..20).find_map(|turn| {
-            let fault = leaking.choose(choice).err();
+        let error = (2..20).find_map(|turn| {
+            let error = leaking.choose(choice).err();
             assert_eq!(count(&mut other, "go"), turn);
-            fault
+            error
         });
-        assert_eq!(fault.unwrap().to_string(), "InternalError: out of memory");
+        assert_eq!(error.unwrap().to_string(), "InternalError: out of memory");
     }
 }
 

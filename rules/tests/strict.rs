@@ -80,13 +80,17 @@ fn mistakes_tolerated_by_cluster_are_reported_and_replayable() {
         let pool = pool(&counting(members));
         Battle::started(&pool).choose("go").unwrap();
         let (tested, recorded) = run(&pool, 3, &mut io::sink());
-        let wrong = tested.problem.unwrap_or_else(|| panic!("{members} passes"));
-        let text = wrong.text(pool.bundle());
+        let problem = tested.problem.unwrap_or_else(|| panic!("{members} passes"));
+        let text = problem.text(pool.bundle());
         assert!(text.contains(expected), "{members}: {text}");
         let Some(recorded) = recorded else { continue };
         let options = ReplayOptions { interactive: false, colours: false };
         let again = replay(&pool, &recorded, &options, &mut io::empty(), &mut io::sink()).unwrap();
-        assert_eq!(again.problem.map(|wrong| wrong.title()), Some(wrong.title()), "{members}");
+        assert_eq!(
+            again.problem.map(|problem| problem.title()),
+            Some(problem.title()),
+            "{members}"
+        );
     }
 }
 
@@ -103,7 +107,7 @@ fn workbench_stops_at_mistakes_tolerated_by_cluster() {
     for members in ["veiw: () => 1", "view: () => new Map()"] {
         let bench =
             Workbench::new(Launch::Thread, Ok(bundle(&counting(members))), Limits::default(), 0);
-        assert!(bench.scene().fault.is_some(), "{members}");
+        assert!(bench.scene().error.is_some(), "{members}");
     }
 }
 

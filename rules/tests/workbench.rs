@@ -153,9 +153,9 @@ fn error_is_reported_and_fixed_rules_resume_the_battle() {
     let broken = HARBOUR.replace("settle(state, tell);", "settle(state.nobody.there, tell);");
     assert_ne!(broken, HARBOUR);
     let scene = to_json(bench.reload(bundle(&broken), AT));
-    let fault = &scene["fault"];
-    assert_eq!(fault["message"], "TypeError: cannot read property 'there' of undefined");
-    assert_eq!(fault["step"], 2);
+    let error = &scene["fault"];
+    assert_eq!(error["message"], "TypeError: cannot read property 'there' of undefined");
+    assert_eq!(error["step"], 2);
     // The battle stays at the last successful step, and can be played.
     assert_eq!(chosen(&scene), chosen(&before)[..1]);
     assert!(!scene["seats"][1]["choices"].as_array().unwrap().is_empty());

@@ -373,7 +373,7 @@ pub trait Battle: Visible + Send {
     }
 
     /// Returns the error that stopped the battle, if its scripted rules have failed.
-    fn fault(&self) -> Option<&str> {
+    fn error(&self) -> Option<&str> {
         None
     }
 

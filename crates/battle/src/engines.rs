@@ -129,7 +129,7 @@ impl Engines {
                     let id = bundle.id.clone();
                     let bundle = Arc::new(bundle);
                     let loaded =
-                        engines.load_rules(&bundle).map_err(|fault| to_pack_error(&fault, &bundle));
+                        engines.load_rules(&bundle).map_err(|error| to_pack_error(&error, &bundle));
                     let reference = match loaded {
                         Ok(reference) => reference,
                         Err(error) if skip_broken_rules => {
@@ -218,8 +218,8 @@ impl Engines {
         }
         match self.load_rules(&bundle) {
             Ok(_) => self.scripted.lock().get(pack).cloned(),
-            Err(fault) => {
-                warn!(%pack, fault = scripted::describe_error(&fault, &bundle), "failed to load rules");
+            Err(error) => {
+                warn!(%pack, fault = scripted::describe_error(&error, &bundle), "failed to load rules");
                 None
             }
         }
@@ -288,7 +288,7 @@ impl Engines {
             };
             match self.load_rules(&bundle) {
                 Ok(reference) => found.push((bundle.id.clone(), reference)),
-                Err(fault) => broken.push(to_pack_error(&fault, &bundle)),
+                Err(error) => broken.push(to_pack_error(&error, &bundle)),
             }
         }
         Ok((found, broken))
@@ -323,9 +323,9 @@ impl Engines {
     }
 }
 
-fn to_pack_error(fault: &RulesError, bundle: &Bundle) -> PackError {
+fn to_pack_error(error: &RulesError, bundle: &Bundle) -> PackError {
     let (file, reason) =
-        (format!("{}/{}", bundle.id, bundle.file), scripted::describe_error(fault, bundle));
+        (format!("{}/{}", bundle.id, bundle.file), scripted::describe_error(error, bundle));
     PackError { file, line: None, reason }
 }
 

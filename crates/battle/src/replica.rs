@@ -314,8 +314,8 @@ impl Replica {
     }
 
     /// Returns the error that stopped the battle, if its scripted rules have failed.
-    pub fn fault(&self) -> Option<&str> {
-        self.battle.fault()
+    pub fn error(&self) -> Option<&str> {
+        self.battle.error()
     }
 
     /// Sets the multiplier for the compute limit of scripted rules.

@@ -97,15 +97,15 @@ pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
 }
 
 /// Formats a rules error with a stack trace that points into the author's source files.
-pub fn describe_error(fault: &RulesError, bundle: &Bundle) -> String {
-    let stack = match fault {
+pub fn describe_error(error: &RulesError, bundle: &Bundle) -> String {
+    let stack = match error {
         RulesError::Thrown { stack, .. } => stack.as_str(),
         RulesError::TimedOut(hang) => hang.stack.as_str(),
         RulesError::RunnerLost(_) => "",
     };
     let frames = bundle.trace().frames(stack);
     let frames = frames.iter().map(|frame| format!("\n    at {frame}"));
-    std::iter::once(fault.to_string()).chain(frames).collect()
+    std::iter::once(error.to_string()).chain(frames).collect()
 }
 
 impl BattleEngine for ScriptedEngine {
@@ -126,8 +126,8 @@ impl BattleEngine for ScriptedEngine {
             .execute(&RulesCommand::Team { team: &team, rule_set: &rule_set }, &context)
         {
             Ok(reply) => reply.refused.map_or(Ok(()), Err),
-            Err(fault) => {
-                tracing::warn!(fault = describe_error(&fault, self.bundle()), "checkTeam failed");
+            Err(error) => {
+                tracing::warn!(fault = describe_error(&error, self.bundle()), "checkTeam failed");
                 Err("The rules can't read this team".to_owned())
             }
         }

@@ -254,7 +254,7 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &BattleFile) -> Verdict {
         }
         different = different.or_else(|| differs(index + 1, &battle));
     }
-    if record.fault.is_some() {
+    if record.error.is_some() {
         return run_extra_checks(pool, record)
             .map_or(Verdict::Fixed, |failed| fails(failed.record.steps.len(), failed.problem));
     }

@@ -139,7 +139,7 @@ impl BattleFile {
     /// Serialises the battle with one line per step and one per step's messages, so that it is easy to read and to
     /// diff.
     pub fn text(&self) -> Result<String, serde_json::Error> {
-        let Record { format, rules, seed, players, rule_set, start, steps, fault } = &self.record;
+        let Record { format, rules, seed, players, rule_set, start, steps, error } = &self.record;
         let lines = |items: Result<Vec<String>, _>, indent: &str| {
             items.map(|items| match items.is_empty() {
                 true => "[]".to_owned(),
@@ -159,8 +159,8 @@ impl BattleFile {
         if let Some(rule_set) = rule_set {
             parts.insert(4, ("rule_set", serde_json::to_string(rule_set)?));
         }
-        if let Some(fault) = fault {
-            parts.push(("fault", serde_json::to_string(fault)?));
+        if let Some(error) = error {
+            parts.push(("fault", serde_json::to_string(error)?));
         }
         if let Some(Outcome { end, messages }) = &self.outcome {
             let end = serde_json::to_string(end)?;

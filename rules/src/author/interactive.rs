@@ -45,9 +45,9 @@ pub(super) fn step_through(
 ) -> io::Result<ReplayResult> {
     let (battle, stopped) = match LocalBattle::replay(pool.clone(), record) {
         Ok(started) => started,
-        Err(fault) => {
+        Err(error) => {
             printer.step(0, None, true)?;
-            let problem = BattleProblem::Fault(fault);
+            let problem = BattleProblem::RulesFailed(error);
             print_problem(&problem, pool, printer)?;
             return Ok(ReplayResult { problem: Some(problem), is_complete: true });
         }
@@ -108,8 +108,8 @@ impl InteractiveReplay<'_, '_> {
             return (record.steps.len() == at).then(|| problem.clone());
         }
         let Some(reply) = self.battle.replies().get(at) else {
-            let Some((_, StepRejection::Fault(fault))) = &self.stopped else { return None };
-            return Some(BattleProblem::Fault(fault.clone()));
+            let Some((_, StepRejection::RulesFailed(error))) = &self.stopped else { return None };
+            return Some(BattleProblem::RulesFailed(error.clone()));
         };
         let step = at.checked_sub(1).and_then(|index| self.battle.record().steps.get(index));
         let has_left = step.is_some_and(|step| matches!(step.action, StepAction::Leave(_)));
@@ -266,7 +266,7 @@ impl InteractiveReplay<'_, '_> {
         });
         let (battle, refused) = match played {
             Ok(played) => played,
-            Err(fault) => return self.print_notice(&format!("Cannot replay the battle: {fault}")),
+            Err(error) => return self.print_notice(&format!("Cannot replay the battle: {error}")),
         };
         let moment = crate::record::StepTime {
             draw: last.draw.wrapping_add(1),
@@ -291,10 +291,10 @@ impl InteractiveReplay<'_, '_> {
             );
         }
         let mut record = self.battle.record().clone();
-        if let Some((step, StepRejection::Fault(_))) = &self.stopped {
+        if let Some((step, StepRejection::RulesFailed(_))) = &self.stopped {
             record.steps.push(step.clone());
         }
-        record.fault = self.problem().map(|problem| problem.text(self.pool.bundle()));
+        record.error = self.problem().map(|problem| problem.text(self.pool.bundle()));
         let written = BattleFile::with_outcome(self.pool, record).map_err(io::Error::other);
         match written.and_then(|recorded| recorded.write(file)) {
             Ok(()) => self.print_notice(&format!("Saved to {}.", file.display())),

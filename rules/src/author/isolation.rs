@@ -70,7 +70,7 @@ pub(super) fn check_isolation(
 }
 
 fn compare_errors([alone, interleaved]: [Option<String>; 2]) -> Option<BattleProblem> {
-    let describe = |fault: Option<String>| fault.unwrap_or_else(|| "no error".into());
+    let describe = |error: Option<String>| error.unwrap_or_else(|| "no error".into());
     let is_different = alone != interleaved;
     is_different.then(|| BattleProblem::NotIsolated {
         location: "the result".into(),

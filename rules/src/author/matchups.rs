@@ -33,9 +33,9 @@ impl Matchups {
                     Ok(None) => accepted.push(team.clone()),
                     Ok(Some(rejection)) => _ = first_rejection.get_or_insert(rejection),
                     // The rules define no teams, so `checkTeam` is allowed to throw on the `null` placeholder.
-                    Err(BattleProblem::Fault(RulesError::Thrown { .. }))
+                    Err(BattleProblem::RulesFailed(RulesError::Thrown { .. }))
                         if teams == [Json::Null] => {}
-                    Err(wrong) => return Err(wrong),
+                    Err(problem) => return Err(problem),
                 }
             }
             match accepted.is_empty() {
@@ -52,7 +52,7 @@ impl Matchups {
         }
         if sets.is_empty() {
             let rejection = first_rejection.unwrap_or_default();
-            return Err(BattleProblem::Misuse(format!(
+            return Err(BattleProblem::ApiMisuse(format!(
                 "checkTeam() rejects every team in `teams`: {rejection}"
             )));
         }
@@ -123,15 +123,16 @@ fn rejection(
 ) -> Result<Option<String>, BattleProblem> {
     let raw = |value| {
         to_raw_value(value)
-            .map_err(|it| BattleProblem::Fault(RulesError::RunnerLost(it.to_string())))
+            .map_err(|it| BattleProblem::RulesFailed(RulesError::RunnerLost(it.to_string())))
     };
     let command = RulesCommand::Team { team: &raw(team)?, rule_set: &raw(rule_set)? };
     let seed = "0".repeat(32);
     let context =
         RulesContext { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: false };
-    let reply = pool.battle_handle().execute(&command, &context).map_err(BattleProblem::Fault)?;
+    let reply =
+        pool.battle_handle().execute(&command, &context).map_err(BattleProblem::RulesFailed)?;
     match reply.warnings.is_empty() {
         true => Ok(reply.refused),
-        false => Err(BattleProblem::Misuse(reply.warnings.join("\n"))),
+        false => Err(BattleProblem::ApiMisuse(reply.warnings.join("\n"))),
     }
 }

@@ -70,7 +70,7 @@ pub(super) fn opening(
         rule_set: Some(rule_set.clone()),
         start: StepTime { draw: 1, at: EARLIEST_START_MS + rng.below(FOUR_YEARS) },
         steps: Vec::new(),
-        fault: None,
+        error: None,
     }
 }
 
@@ -215,13 +215,13 @@ impl CheckedBattle {
             rule_set: record.rule_set.clone(),
             seed: record.seed.clone(),
             steps: Vec::new(),
-            fault: None,
+            error: None,
             ..*record
         };
         let started = Instant::now();
         let failed = |problem| Box::new(FailedBattle { record: opening.clone(), problem });
         let (local, _) = LocalBattle::replay(pool.clone(), &opening)
-            .map_err(|fault| failed(BattleProblem::Fault(fault)))?;
+            .map_err(|error| failed(BattleProblem::RulesFailed(error)))?;
         match check_reply(local.last(), &record.players, false) {
             Some(problem) => Err(failed(problem)),
             None => Ok(Self {
@@ -239,11 +239,11 @@ impl CheckedBattle {
         record: &Record,
     ) -> Result<Self, Box<FailedBattle>> {
         let failed = |problem| {
-            let record = Record { steps: Vec::new(), fault: None, ..record.clone() };
+            let record = Record { steps: Vec::new(), error: None, ..record.clone() };
             Box::new(FailedBattle { record, problem })
         };
         if !pool.info().warnings.is_empty() {
-            return Err(failed(BattleProblem::Misuse(pool.info().warnings.join("\n"))));
+            return Err(failed(BattleProblem::ApiMisuse(pool.info().warnings.join("\n"))));
         }
         let battle = Self::start(pool, record)?;
         match strict_check(battle.local.last(), BTreeMap::new(), &record.players) {
@@ -267,10 +267,10 @@ impl CheckedBattle {
         };
         match taken {
             Err(StepRejection::NotOffered { .. }) => return Err(StepError::NotOffered),
-            Err(StepRejection::Fault(fault)) => {
+            Err(StepRejection::RulesFailed(error)) => {
                 let mut record = record();
                 record.steps.push(step);
-                return failed(record, BattleProblem::Fault(fault));
+                return failed(record, BattleProblem::RulesFailed(error));
             }
             Ok(()) => {}
         }
@@ -280,7 +280,7 @@ impl CheckedBattle {
         let mistake = before.and_then(|before| strict_check(reply, before, players));
         // Report a misuse first, because it often causes the other problems.
         let problem = match mistake {
-            Some(BattleProblem::Misuse(_)) => mistake,
+            Some(BattleProblem::ApiMisuse(_)) => mistake,
             _ => check_reply(reply, players, leaves).or(mistake),
         };
         if let Some(problem) = problem {

@@ -200,7 +200,7 @@ impl BattlePrinter<'_> {
         }
         self.frames(problem.stack(), bundle)?;
         match problem {
-            BattleProblem::Fault(RulesError::Thrown { log, .. }) => self.console(log),
+            BattleProblem::RulesFailed(RulesError::Thrown { log, .. }) => self.console(log),
             BattleProblem::NotIsolated { .. } => self.global_state_hint(bundle),
             _ => Ok(()),
         }
@@ -279,7 +279,7 @@ impl BattlePrinter<'_> {
 /// Prints why rules failed to load, with an excerpt of the author's source.
 pub fn print_load_error(
     bundle: &Bundle,
-    fault: &RulesError,
+    error: &RulesError,
     colours: bool,
     out: &mut dyn Write,
 ) -> io::Result<()> {
@@ -287,7 +287,7 @@ pub fn print_load_error(
     let palette = Palette { colours };
     let title = palette.bold(&format!("{} {} failed to load", bundle.id, bundle.version));
     writeln!(out, "{} {title}\n", palette.error("✗"))?;
-    BattlePrinter { out, palette }.reason(&BattleProblem::Fault(fault.clone()), bundle)
+    BattlePrinter { out, palette }.reason(&BattleProblem::RulesFailed(error.clone()), bundle)
 }
 
 /// Describes a player's action. The choice is truncated to `width` columns.

@@ -12,7 +12,7 @@ use crate::record::Player;
 #[derive(Clone, Debug, PartialEq)]
 pub enum BattleProblem {
     /// The rules threw an exception, exceeded their time limit, or crashed their interpreter.
-    Fault(RulesError),
+    RulesFailed(RulesError),
     /// The author's `invariant` reported a violation.
     Invariant(String),
     /// A player can see a value that `hidden` lists for them.
@@ -32,7 +32,7 @@ pub enum BattleProblem {
         location: String,
     },
     /// An export or a return value does not conform to `rules.d.ts`. Contains one line per mistake.
-    Misuse(String),
+    ApiMisuse(String),
     /// The battle has a different result when no views are computed, or after `save` and `load`.
     Diverged {
         /// The path of the first difference.
@@ -72,15 +72,15 @@ impl BattleProblem {
     /// Returns a one-line summary for display.
     pub fn title(&self) -> String {
         match self {
-            Self::Fault(RulesError::Thrown { .. }) => "The rules throw an exception".into(),
-            Self::Fault(RulesError::TimedOut(_)) => "The rules run for too long".into(),
-            Self::Fault(RulesError::RunnerLost(_)) => "The rules' interpreter fails".into(),
+            Self::RulesFailed(RulesError::Thrown { .. }) => "The rules throw an exception".into(),
+            Self::RulesFailed(RulesError::TimedOut(_)) => "The rules run for too long".into(),
+            Self::RulesFailed(RulesError::RunnerLost(_)) => "The rules' interpreter fails".into(),
             Self::Invariant(_) => "The state violates an invariant".into(),
             Self::LeakToPlayer { seat, .. } => {
                 format!("Player {seat} sees what is hidden from them")
             }
             Self::LeakToSpectators { .. } => "Spectators see what is hidden from a player".into(),
-            Self::Misuse(_) => "The rules do not follow rules.d.ts".into(),
+            Self::ApiMisuse(_) => "The rules do not follow rules.d.ts".into(),
             Self::Diverged { is_restored: true, .. } => {
                 "The battle's result changes after save() and load()".into()
             }
@@ -102,8 +102,10 @@ impl BattleProblem {
     /// and the titles that are passed through, must not change.
     pub(super) fn stored_title(&self) -> String {
         match self {
-            Self::Fault(RulesError::TimedOut(_)) => "The rules compute for too long".into(),
-            Self::Fault(RulesError::RunnerLost(_)) => "The rules' interpreter breaks down".into(),
+            Self::RulesFailed(RulesError::TimedOut(_)) => "The rules compute for too long".into(),
+            Self::RulesFailed(RulesError::RunnerLost(_)) => {
+                "The rules' interpreter breaks down".into()
+            }
             Self::Invariant(_) => "The state is wrong".into(),
             Self::LeakToPlayer { seat, .. } => {
                 format!("Player {seat} sees what is hidden from him")
@@ -125,9 +127,9 @@ impl BattleProblem {
     /// Returns the details, one per line. Empty if the title is sufficient.
     pub fn details(&self) -> Vec<String> {
         match self {
-            Self::Fault(fault) => vec![fault.to_string()],
+            Self::RulesFailed(error) => vec![error.to_string()],
             Self::Invariant(violation) => vec![format!("invariant() returned: {violation}")],
-            Self::Misuse(mistakes) => mistakes.lines().map(str::to_owned).collect(),
+            Self::ApiMisuse(mistakes) => mistakes.lines().map(str::to_owned).collect(),
             Self::Diverged { location, usual, twin, is_restored } => {
                 let (label, advice) = match is_restored {
                     true => (
@@ -185,7 +187,7 @@ impl BattleProblem {
     /// Returns the interpreter's stack trace. Empty unless the rules threw or were interrupted.
     pub(super) fn stack(&self) -> &str {
         match self {
-            Self::Fault(
+            Self::RulesFailed(
                 RulesError::Thrown { stack, .. } | RulesError::TimedOut(TimedOutCall { stack, .. }),
             ) => stack,
             _ => "",
@@ -197,7 +199,7 @@ impl BattleProblem {
         let without_digits = |text: &str| text.replace(|it: char| it.is_ascii_digit(), "");
         match self {
             // Stack frames are more stable than the message, which may name a different value each time.
-            Self::Fault(RulesError::Thrown { message, stack, .. }) => {
+            Self::RulesFailed(RulesError::Thrown { message, stack, .. }) => {
                 let frames: Vec<&str> = stack.lines().take(3).collect();
                 if frames.is_empty() { without_digits(message) } else { frames.join("\n") }
             }
@@ -207,7 +209,9 @@ impl BattleProblem {
             Self::LeakToPlayer { location, .. } | Self::LeakToSpectators { location, .. } => {
                 without_digits(location)
             }
-            Self::Misuse(mistakes) => without_digits(mistakes.lines().next().unwrap_or_default()),
+            Self::ApiMisuse(mistakes) => {
+                without_digits(mistakes.lines().next().unwrap_or_default())
+            }
             _ => self.title(),
         }
     }
@@ -220,7 +224,7 @@ pub(super) fn check_reply(
     players: &[Player; 2],
     has_left: bool,
 ) -> Option<BattleProblem> {
-    if let Some(violation) = reply.broken.as_ref().and_then(|broken| broken.wrong.clone()) {
+    if let Some(violation) = reply.broken.as_ref().and_then(|broken| broken.violation.clone()) {
         return Some(BattleProblem::Invariant(violation));
     }
     if let Some(leak) =

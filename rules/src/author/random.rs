@@ -283,7 +283,7 @@ fn report_failure(
             "  data that the rules keep outside the state carries over from one battle to the next."
         )?;
     }
-    record.fault = Some(problem.text(bundle));
+    record.error = Some(problem.text(bundle));
     let length = record.steps.len() as u64;
     let which = if fails_alone { "The shortest failing battle found" } else { "This battle" };
     let last = if record.steps.len() > LAST_STEPS_SHOWN { ". It ends with" } else { "" };
@@ -329,7 +329,7 @@ fn print_last_steps(
     let length = record.steps.len();
     let first = length.saturating_sub(LAST_STEPS_SHOWN);
     // Skip a step that faults: it has no reply, and may take a long time.
-    let fails = matches!(problem, BattleProblem::Fault(_));
+    let fails = matches!(problem, BattleProblem::RulesFailed(_));
     let mut rendered = Vec::new();
     let outcome = (length > 0 || !fails).then(|| {
         Outcome::replay(pool, record, length - usize::from(fails), &mut |number, reply| {

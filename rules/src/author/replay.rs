@@ -122,7 +122,7 @@ fn print_all_steps(
         match taken {
             Ok(()) => print_reply(printer, &battle, Some(&before))?,
             Err(StepError::FailedBattle(failed)) => {
-                if !matches!(failed.problem, BattleProblem::Fault(_)) {
+                if !matches!(failed.problem, BattleProblem::RulesFailed(_)) {
                     print_reply(printer, &battle, Some(&before))?;
                 }
                 return report_failure(pool, *failed, printer);
@@ -142,8 +142,8 @@ fn print_all_steps(
         return report_failure(pool, failed, printer);
     }
     printer.end(battle.local().end(), battle.leaver())?;
-    if let Some(fault) = &record.fault {
-        let first = fault.lines().next().unwrap_or_default();
+    if let Some(error) = &record.error {
+        let first = error.lines().next().unwrap_or_default();
         writeln!(
             printer.out,
             "\n{}",
@@ -158,11 +158,11 @@ fn print_all_steps(
 /// For a battle that was recorded as failing, runs the extra checks of `rules test` and returns the failure that they
 /// find.
 pub(super) fn run_extra_checks(pool: &Arc<Pool>, record: &Record) -> Option<FailedBattle> {
-    let fault = record.fault.as_ref()?;
+    let error = record.error.as_ref()?;
     let fresh = pool.fresh_copy().ok()?;
     // Only the recorded problem counts. A battle that failed in a cluster may also contain mistakes that the cluster
     // tolerated.
-    let is_recorded = |failed: &FailedBattle| fault.starts_with(&failed.problem.stored_title());
+    let is_recorded = |failed: &FailedBattle| error.starts_with(&failed.problem.stored_title());
     check_isolation(&fresh, &pool.fresh_copy().ok()?, record)
         .or_else(|| first_failure(&fresh, record).filter(is_recorded))
         .or_else(|| check_restore(&fresh, record).filter(is_recorded))

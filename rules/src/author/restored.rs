@@ -62,12 +62,12 @@ fn compare(
     if let Some(difference) = difference_without("views", twin) {
         return Err(diverged(*is_restored, difference));
     }
-    if usual.end().is_some() || !twin.restore().map_err(BattleProblem::Fault)? {
+    if usual.end().is_some() || !twin.restore().map_err(BattleProblem::RulesFailed)? {
         return Ok(());
     }
     *is_restored = true;
     if !twin.last().warnings.is_empty() {
-        return Err(BattleProblem::Misuse(twin.last().warnings.join("\n")));
+        return Err(BattleProblem::ApiMisuse(twin.last().warnings.join("\n")));
     }
     difference_without("messages", twin)
         .map_or(Ok(()), |difference| Err(diverged(true, difference)))

@@ -16,7 +16,7 @@ pub(super) fn strict_check(
     players: &[Player; 2],
 ) -> Option<BattleProblem> {
     if !reply.warnings.is_empty() {
-        return Some(BattleProblem::Misuse(reply.warnings.join("\n")));
+        return Some(BattleProblem::ApiMisuse(reply.warnings.join("\n")));
     }
     check_spectator_leak(reply, players).or_else(|| check_change_paths(reply, before))
 }
@@ -41,7 +41,7 @@ fn check_change_paths(
             if let Some(change) = changes.iter().find(|change| !change.apply(view)) {
                 let path = abbreviate_value(&change.path.clone().into(), 60);
                 let kind = abbreviate(&Json::from(&*message.kind).to_string(), 40);
-                return Some(BattleProblem::Misuse(format!(
+                return Some(BattleProblem::ApiMisuse(format!(
                     "changes() returns the path {path} for the message {kind}, but the view of {viewer} has no \
                      such path"
                 )));

@@ -43,7 +43,7 @@ pub(super) struct WorkbenchBattle {
     /// `None` if the battle failed to start.
     live: Option<LiveBattle>,
     view_cache: ViewCache,
-    pub(super) fault: Option<SceneError>,
+    pub(super) error: Option<SceneError>,
     pub(super) stopped: Option<StoppedStep>,
 }
 
@@ -61,8 +61,8 @@ impl WorkbenchBattle {
 
     fn replay(pool: Arc<Pool>, setup: BattleSetup, all: Vec<Move>) -> Self {
         let (moves, pending, live) = (Vec::new(), Vec::new(), None);
-        let (view_cache, fault, stopped) = (ViewCache::default(), None, None);
-        let mut battle = Self { pool, setup, moves, pending, live, view_cache, fault, stopped };
+        let (view_cache, error, stopped) = (ViewCache::default(), None, None);
+        let mut battle = Self { pool, setup, moves, pending, live, view_cache, error, stopped };
         battle.play(all);
         battle.refresh_views();
         battle
@@ -70,7 +70,7 @@ impl WorkbenchBattle {
 
     /// Returns whether the battle uses these rules and has neither failed nor stopped.
     pub(super) fn is_healthy_with(&self, bundle: &Arc<Bundle>) -> bool {
-        self.fault.is_none() && self.stopped.is_none() && self.pool.bundle() == bundle
+        self.error.is_none() && self.stopped.is_none() && self.pool.bundle() == bundle
     }
 
     /// Returns the steps so far, including the start. Empty if the battle failed to start.
@@ -80,16 +80,16 @@ impl WorkbenchBattle {
 
     /// Advances the battle through `all`, of which the moves already played must be a prefix.
     fn play(&mut self, mut all: Vec<Move>) {
-        (self.fault, self.stopped) = (None, None);
+        (self.error, self.stopped) = (None, None);
         let mut possible = all.len();
         for _ in 0..ATTEMPTS_MAX {
             let live =
                 self.live.take().map_or_else(|| LiveBattle::start(&self.pool, &self.setup), Ok);
             let taken = match live {
                 Ok(live) => self.advance(live, &all[..possible]),
-                Err(fault) => {
-                    self.fault =
-                        Some(SceneError::from_rules_error(fault, self.pool.bundle(), Some(0)));
+                Err(error) => {
+                    self.error =
+                        Some(SceneError::from_rules_error(error, self.pool.bundle(), Some(0)));
                     break;
                 }
             };
@@ -121,9 +121,9 @@ impl WorkbenchBattle {
             let number = taken + 1;
             match allowed.map(|choice| live.apply(step, choice)) {
                 Ok(Ok(())) => taken = number,
-                Ok(Err(fault)) => {
-                    self.fault =
-                        Some(SceneError::from_rules_error(fault, self.pool.bundle(), Some(number)));
+                Ok(Err(error)) => {
+                    self.error =
+                        Some(SceneError::from_rules_error(error, self.pool.bundle(), Some(number)));
                     return taken;
                 }
                 Err(reason) => {
@@ -177,7 +177,7 @@ impl WorkbenchBattle {
             match chosen {
                 Err(reason) if taken == 0 => return Err(reason),
                 Err(_) => break,
-                Ok(()) if self.fault.is_some() || Instant::now() > deadline => break,
+                Ok(()) if self.error.is_some() || Instant::now() > deadline => break,
                 Ok(()) => {}
             }
         }
@@ -221,13 +221,14 @@ impl WorkbenchBattle {
         let is_stuck = live.end.is_none() && live.offers.iter().all(Vec::is_empty);
         match live.compute_views() {
             Ok(views) => self.view_cache.insert(last, Arc::new(views)),
-            Err(fault) => {
-                let error = || SceneError::from_rules_error(fault, self.pool.bundle(), Some(last));
-                self.fault.get_or_insert_with(error);
+            Err(error) => {
+                let to_scene_error =
+                    || SceneError::from_rules_error(error, self.pool.bundle(), Some(last));
+                self.error.get_or_insert_with(to_scene_error);
             }
         }
         if is_stuck {
-            self.fault.get_or_insert_with(|| SceneError::from_message(STUCK.into(), Some(last)));
+            self.error.get_or_insert_with(|| SceneError::from_message(STUCK.into(), Some(last)));
         }
     }
 
@@ -248,7 +249,7 @@ impl WorkbenchBattle {
         }
         let deadline = Instant::now() + REPLAY_TIME_LIMIT;
         let unavailable = |reason: &dyn Display| format!("Step {step} cannot be shown. {reason}");
-        let failed = |fault: RulesError| unavailable(&fault);
+        let failed = |error: RulesError| unavailable(&error);
         let mut other = LiveBattle::start(&self.pool, &self.setup).map_err(failed)?;
         let mut wanted = None;
         for number in 0..=self.moves.len().min(step + PREFETCH_STEPS) {

@@ -29,7 +29,8 @@ pub struct Scene {
     #[serde(flatten)]
     pub views: Arc<StepViews>,
     /// The error, if any.
-    pub fault: Option<SceneError>,
+    #[serde(rename = "fault")]
+    pub error: Option<SceneError>,
     /// The step at which the replay stopped, because the new rules do not allow it.
     pub stopped: Option<StoppedStep>,
     /// Set if the last change was a reload of the rules.
@@ -165,15 +166,15 @@ impl SceneError {
 
     /// Converts an error of the rules, resolving its stack trace to the author's sources.
     pub(super) fn from_rules_error(
-        fault: RulesError,
+        error: RulesError,
         bundle: &Bundle,
         step: Option<usize>,
     ) -> Self {
-        let mut sentence = fault.to_string();
+        let mut sentence = error.to_string();
         if let Some(first) = sentence.get_mut(..1) {
             first.make_ascii_uppercase();
         }
-        let (message, stack, log) = match fault {
+        let (message, stack, log) = match error {
             RulesError::Thrown { message, stack, log } => (message, stack, log),
             RulesError::TimedOut(hang) => (sentence, hang.stack, Vec::new()),
             RulesError::RunnerLost(_) => return Self::from_message(sentence, step),

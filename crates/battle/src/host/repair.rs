@@ -101,7 +101,7 @@ impl Worker {
         if room.coordinator != me
             && !room.rebuilt
             && room.replica.end().is_none()
-            && room.replica.fault().is_some()
+            && room.replica.error().is_some()
             && inputs.iter().any(is_new)
         {
             // The coordinator continued the battle, so the rules were merely too slow on this node.

@@ -83,7 +83,7 @@ impl HostedRoom {
     /// Returns the time until a proposal is due, or `None` if none is expected.
     pub(super) fn time_until_due(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
         let after = self.replica.last_input();
-        let has_failed = self.replica.end().is_none() && self.replica.fault().is_some();
+        let has_failed = self.replica.end().is_none() && self.replica.error().is_some();
         // Only the coordinator decides that scripted rules have failed. On this node they may merely have been too
         // slow.
         if self.ended || has_failed && rank > 0 {
@@ -130,7 +130,7 @@ impl HostedRoom {
                     None => end.into(),
                 }
             }
-            None => match self.replica.fault() {
+            None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
                 None if self.replica.ready_deadline().is_some() => abort(room, after),
                 None => TickBattle { room, after }.into(),

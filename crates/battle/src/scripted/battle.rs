@@ -4,7 +4,7 @@
 //! that clients of any game need: `BATTLE_START`, `TURN_ACTION` whenever a player is prompted, and `BATTLE_END`. Rules
 //! whose `wire` is `battle` emit the first two themselves.
 //!
-//! If the rules fail, the error is stored ([`Battle::fault`]) and the battle stops advancing. The host then ends it.
+//! If the rules fail, the error is stored ([`Battle::error`]) and the battle stops advancing. The host then ends it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,7 +64,7 @@ pub(super) struct ScriptedBattle {
     outcome: Option<Outcome>,
     /// The actual end reason, from the rules or from the server.
     end_reason: Option<String>,
-    fault: Option<String>,
+    error: Option<String>,
     next_sequence: u64,
     /// Number of messages so far that each player did not receive.
     hidden_counts: [u64; 2],
@@ -105,7 +105,7 @@ impl ScriptedBattle {
             chosen: [0; 2],
             outcome: None,
             end_reason: None,
-            fault: None,
+            error: None,
             next_sequence: 0,
             hidden_counts: [0; 2],
             last: (0, 0),
@@ -124,7 +124,7 @@ impl ScriptedBattle {
 
     /// Returns the seats that have to choose.
     fn pending(&self) -> impl Iterator<Item = Seat> {
-        let is_active = self.status == Lifecycle::On && self.fault.is_none();
+        let is_active = self.status == Lifecycle::On && self.error.is_none();
         Seat::BOTH
             .into_iter()
             .filter(move |seat| is_active && !self.offers[seat.index()].is_empty())
@@ -150,7 +150,7 @@ impl ScriptedBattle {
         });
         if !started {
             self.clear_previews();
-        } else if self.pool.info().leave && self.fault.is_none() {
+        } else if self.pool.info().leave && self.error.is_none() {
             self.play(
                 &RulesCommand::Leave { seat: seat.index(), reason: actual_reason },
                 call,
@@ -160,8 +160,8 @@ impl ScriptedBattle {
         }
         self.end_reason = Some(actual_reason.to_owned());
         // The player has lost, regardless of how the rules react and of any earlier failure.
-        if let Some(fault) = self.fault.take() {
-            tracing::warn!(fault, "the rules were in a failed state when a player lost");
+        if let Some(error) = self.error.take() {
+            tracing::warn!(fault = error, "the rules were in a failed state when a player lost");
         }
         self.status = Lifecycle::Ended;
         self.clocks.stop();
@@ -288,7 +288,7 @@ impl Battle for ScriptedBattle {
     }
 
     fn progress(&self) -> Progress {
-        let is_running = self.status == Lifecycle::On && self.fault.is_none();
+        let is_running = self.status == Lifecycle::On && self.error.is_none();
         let wake_at = self.clocks.wake_at().filter(|_| is_running);
         Progress { pending: self.pending().collect(), wake_at, result: self.outcome }
     }
@@ -313,13 +313,13 @@ impl Battle for ScriptedBattle {
         Some(Selection::Own(text.into()))
     }
 
-    fn fault(&self) -> Option<&str> {
-        self.fault.as_deref()
+    fn error(&self) -> Option<&str> {
+        self.error.as_deref()
     }
 
     fn record(&self) -> Option<String> {
         let mut record =
-            self.call_log.record(&self.pool, &self.seed, &self.setup, self.fault.as_deref())?;
+            self.call_log.record(&self.pool, &self.seed, &self.setup, self.error.as_deref())?;
         record.rule_set = serde_json::from_str(self.rule_set.get()).ok();
         let mut record = serde_json::to_value(record).ok()?;
         if let Some(Outcome { winner, .. }) = self.outcome {
@@ -363,13 +363,13 @@ impl Battle for ScriptedBattle {
     }
 
     fn is_cold(&self) -> bool {
-        self.fault.is_none() && self.battle_handle.lock().is_cold()
+        self.error.is_none() && self.battle_handle.lock().is_cold()
     }
 
     fn warm_up(&mut self) {
-        if let Err(fault) = self.battle_handle.get_mut().warm_up() {
-            let fault = describe_error(&fault, self.pool.bundle());
-            self.fault = Some(format!("{fault}\nwhen the battle was replayed in a new process"));
+        if let Err(error) = self.battle_handle.get_mut().warm_up() {
+            let error = describe_error(&error, self.pool.bundle());
+            self.error = Some(format!("{error}\nwhen the battle was replayed in a new process"));
             self.clocks.stop();
         }
     }

@@ -43,7 +43,7 @@ impl CallLog {
         pool: &Arc<Pool>,
         seed: &[u8; 16],
         players: &RawValue,
-        fault: Option<&str>,
+        error: Option<&str>,
     ) -> Option<Record> {
         Some(Record {
             format: RECORD_FORMAT,
@@ -53,7 +53,7 @@ impl CallLog {
             rule_set: None,
             start: self.start?,
             steps: self.steps.clone(),
-            fault: fault.map(str::to_owned),
+            error: error.map(str::to_owned),
         })
     }
 }

@@ -260,9 +260,9 @@ fn private_message_leaves_no_gap_for_the_other_player() {
 fn failing_rules_stop_the_battle_and_report_the_location() {
     let mut table = TestBattle::started(COUNTING);
     table.choose(Seat::A, &json!("throw"));
-    let fault = table.replica.fault().expect("the rules have failed").to_owned();
-    assert!(fault.starts_with("Error: thrown on purpose\n    at choose (rules.js:5:"), "{fault}");
-    assert!(fault.ends_with("when player 0 chose \"throw\" (input 3)"), "{fault}");
+    let error = table.replica.error().expect("the rules have failed").to_owned();
+    assert!(error.starts_with("Error: thrown on purpose\n    at choose (rules.js:5:"), "{error}");
+    assert!(error.ends_with("when player 0 chose \"throw\" (input 3)"), "{error}");
     assert!(table.replica.progress().pending.is_empty());
     assert_eq!(table.replica.end(), None);
 }

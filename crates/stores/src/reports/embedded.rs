@@ -94,12 +94,12 @@ impl Reports for EmbeddedReports {
     fn find<'a>(&'a self, id: &'a str) -> RecordsFuture<'a, Option<Report>> {
         Box::pin(async move {
             let Some(row) = self.row(id).await? else { return Ok(None) };
-            let fault = self.cluster.read(|_, records| ReportsView::new(records).failure(row.id()));
+            let error = self.cluster.read(|_, records| ReportsView::new(records).failure(row.id()));
             let mut report = self.report(&row);
-            if let (Some(fault), ReportMetadata::Embedded { without_messages, .. }) =
-                (fault.value, &mut report.metadata)
+            if let (Some(error), ReportMetadata::Embedded { without_messages, .. }) =
+                (error.value, &mut report.metadata)
             {
-                *without_messages = Some(rules_failed(&fault));
+                *without_messages = Some(rules_failed(&error));
             }
             Ok(Some(report))
         })

@@ -85,10 +85,10 @@ impl PostgresReports {
         &self,
         row: (&ReportRow, &ReportDetails),
         body: Result<Option<&ReportBody>, MissingReason>,
-        fault: Option<&str>,
+        error: Option<&str>,
     ) -> Result<ReportWrite, RecordsError> {
         // This timeout is longer than a request's, because no client is waiting.
-        let close = |_| Box::pin(write::close(&self.database.pool, row, body, fault));
+        let close = |_| Box::pin(write::close(&self.database.pool, row, body, error));
         self.database.query_with_timeout(CLOSE_TIMEOUT, close).await
     }
 

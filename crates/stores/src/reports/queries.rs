@@ -111,8 +111,8 @@ pub enum ReportMetadata {
 }
 
 /// Returns the text that a report has instead of messages if an error in the scripted rules ended the battle.
-pub fn rules_failed(fault: &str) -> String {
-    format!("the rules failed: {fault}")
+pub fn rules_failed(error: &str) -> String {
+    format!("the rules failed: {error}")
 }
 
 /// The values that the `end_reason` column of the Node server's database accepts.

@@ -241,9 +241,9 @@ impl Renderer {
             Err(_) => return Ok(()),
         }
         let borrowed = body.as_ref().map(Option::as_ref).map_err(|reason| *reason);
-        let fault =
+        let error =
             self.cluster.read(|_, records| ReportsView::new(records).failure(row.id())).value;
-        let closing = database.close((row, details), borrowed, fault.as_deref());
+        let closing = database.close((row, details), borrowed, error.as_deref());
         let written = match self.runtime.block_on(closing) {
             Ok(written) => written,
             Err(error) => {

@@ -50,7 +50,7 @@ impl ScriptedBattle {
         actor: Option<(Seat, bool)>,
         sink: &mut dyn Sink,
     ) {
-        if self.fault.is_some() || self.outcome.is_some() {
+        if self.error.is_some() || self.outcome.is_some() {
             return;
         }
         let draw = match self.last.0 {
@@ -73,7 +73,7 @@ impl ScriptedBattle {
                     sink,
                 );
             }
-            Err(fault) => self.fail(&fault, command, call),
+            Err(error) => self.fail(&error, command, call),
         }
     }
 
@@ -95,8 +95,8 @@ impl ScriptedBattle {
         battle_handle.execute(command, &call_context(&input_seed(&self.seed, draw), now, views))
     }
 
-    fn fail(&mut self, fault: &RulesError, command: &RulesCommand<'_>, call: CallContext) {
-        let mut text = describe_error(fault, self.pool.bundle());
+    fn fail(&mut self, error: &RulesError, command: &RulesCommand<'_>, call: CallContext) {
+        let mut text = describe_error(error, self.pool.bundle());
         _ = match command {
             RulesCommand::Start { .. } => write!(text, "\nwhen the battle started"),
             RulesCommand::Choose { seat, choice } => {
@@ -107,7 +107,7 @@ impl ScriptedBattle {
             }
             _ => write!(text, "\nat input {}", call.input),
         };
-        self.fault = Some(text);
+        self.error = Some(text);
         self.clocks.stop();
     }
 
@@ -131,7 +131,7 @@ impl ScriptedBattle {
         self.offers = choices.map(|offers| offers.iter().map(|offer| offer.get().into()).collect());
         if let Some(long) = self.offers.iter().flatten().find(|it| it.len() > SELECTION_BYTES_MAX) {
             let bytes = long.len();
-            self.fault = Some(format!(
+            self.error = Some(format!(
                 "a choice has {bytes} bytes of JSON, but the limit is {SELECTION_BYTES_MAX}: {:.100}…",
                 &**long
             ));
@@ -144,7 +144,7 @@ impl ScriptedBattle {
             self.outcome = Some(Outcome { winner, reason: parse_end_reason(&end.reason) });
             self.end_reason = Some(end.reason.clone());
         } else if self.offers.iter().all(Vec::is_empty) {
-            self.fault = Some("no player has a choice, but the battle has not ended".into());
+            self.error = Some("no player has a choice, but the battle has not ended".into());
             return;
         } else {
             self.update_clocks(was_prompted, actor);

@@ -38,7 +38,7 @@ struct SavedBattle {
 impl ScriptedBattle {
     /// See [`Battle::save_if_due`](super::Battle::save_if_due).
     pub(super) fn saved(&mut self) -> Option<Box<RawValue>> {
-        let is_running = self.status == Lifecycle::On && self.fault.is_none();
+        let is_running = self.status == Lifecycle::On && self.error.is_none();
         let battle_handle = self.battle_handle.get_mut();
         let before = battle_handle.cpu();
         if !is_running
@@ -56,9 +56,9 @@ impl ScriptedBattle {
         let saved = saved.transpose()?;
         self.saved_at = battle_handle.cpu();
         self.save_cost = self.saved_at.saturating_sub(before);
-        let rules = saved.inspect_err(|fault| {
-            let fault = describe_error(fault, self.pool.bundle());
-            log_limited!(warn, ""; fault, "the rules' save() failed");
+        let rules = saved.inspect_err(|error| {
+            let error = describe_error(error, self.pool.bundle());
+            log_limited!(warn, ""; fault = error, "the rules' save() failed");
         });
         let saved = SavedBattle {
             rules: rules.ok()?,
@@ -90,7 +90,7 @@ impl ScriptedBattle {
         battle_handle.set_time_limit(limit);
         let loaded =
             battle_handle.load(&rules, &call_context(&input_seed(&self.seed, last.0), last.1, &[]));
-        let reply = loaded.map_err(|fault| describe_error(&fault, self.pool.bundle()))?;
+        let reply = loaded.map_err(|error| describe_error(&error, self.pool.bundle()))?;
         let offered =
             reply.choices.iter().map(|seat_choices| seat_choices.iter().map(|it| it.get()));
         if !offered.zip(&offers).all(|(now, before)| now.eq(before.iter().map(|it| &**it))) {

@@ -22,7 +22,7 @@ impl ScriptedBattle {
         selection: &Selection,
     ) -> Result<Option<Arc<str>>, Verdict> {
         let Selection::Own(choice) = selection else { return Err(Verdict::NotLegal) };
-        if self.status != Lifecycle::On || self.fault.is_some() {
+        if self.status != Lifecycle::On || self.error.is_some() {
             return Err(Verdict::NotLegal);
         }
         if let Some(offer) = find(&self.offers[seat.index()], choice) {

@@ -217,7 +217,7 @@ impl Visible for ScriptedBattle {
         }
         let empty_view = || Arc::new(json!({}));
         let has_started = self.last != (0, 0);
-        if self.fault.is_some() || !(has_started || self.has_battle_wire()) {
+        if self.error.is_some() || !(has_started || self.has_battle_wire()) {
             return self.wrap_view(viewer, empty_view());
         }
         let state = match has_started {
@@ -226,9 +226,9 @@ impl Visible for ScriptedBattle {
                 .map(|mut it| it.views.remove(rules_viewer.name())),
             false => self.preview(rules_viewer),
         };
-        let state = state.unwrap_or_else(|fault| {
-            let fault = describe_error(&fault, self.pool.bundle());
-            log_limited!(warn, rules_viewer.name(); fault, viewer = rules_viewer.name(), "the rules' view() failed");
+        let state = state.unwrap_or_else(|error| {
+            let error = describe_error(&error, self.pool.bundle());
+            log_limited!(warn, rules_viewer.name(); fault = error, viewer = rules_viewer.name(), "the rules' view() failed");
             None
         });
         let state = state.map_or_else(empty_view, Arc::new);

@@ -92,7 +92,7 @@ pub(super) async fn close(
     pool: &Arc<PgPool>,
     (row, details): (&ReportRow, &ReportDetails),
     body: Result<Option<&ReportBody>, MissingReason>,
-    fault: Option<&str>,
+    error: Option<&str>,
 ) -> Result<ReportWrite, QueryError> {
     // The caller has checked that the battle has ended.
     let Some(end) = row.end else { return Ok(ReportWrite::AlreadyWritten) };
@@ -100,12 +100,12 @@ pub(super) async fn close(
     tx.run(SET_STATEMENT_TIMEOUT, &[]).await?;
     let row = &without_erased(&mut tx, row).await?;
     let mut details = details.clone();
-    let (body, fault) = if row.players.iter().any(|player| player.is_erased()) {
+    let (body, error) = if row.players.iter().any(|player| player.is_erased()) {
         // The messages and the texts from the rules may name the player.
         details.reason = details.reason.map(|_| "finished".into());
         (Err(MissingReason::PlayerErased), None)
     } else {
-        (body, fault)
+        (body, error)
     };
     let report = Report::from_row(row, &details);
     let [a, b] = &report.sides;
@@ -135,7 +135,7 @@ pub(super) async fn close(
         seconds(report.started.0).into(),
         (&*report.result).into(),
         report.reason_in_column().into(),
-        metadata(&report, why, fault).into(),
+        metadata(&report, why, error).into(),
         seconds(end.at.0).into(),
         i32::try_from(end.seconds).unwrap_or(i32::MAX).into(),
         winner.into(),
@@ -187,13 +187,13 @@ async fn update_stats(
 }
 
 /// Builds the metadata JSON in the form that the routes return for an embedded report.
-fn metadata(report: &Report, why: Option<MissingReason>, fault: Option<&str>) -> String {
+fn metadata(report: &Report, why: Option<MissingReason>, error: Option<&str>) -> String {
     let (room, true_reason) = match &report.metadata {
         ReportMetadata::Embedded { room, true_reason, .. } => (room, true_reason),
         ReportMetadata::Stored(stored) => return stored.get().to_owned(),
     };
     let mut metadata = json!({"battleId": room});
-    if let Some(why) = fault.map(rules_failed).or_else(|| why.map(|why| format!("missing: {why}")))
+    if let Some(why) = error.map(rules_failed).or_else(|| why.map(|why| format!("missing: {why}")))
     {
         // `jsonb` cannot store NUL, which an exception message may contain.
         metadata["battleMessages"] = why.replace('\0', "\u{fffd}").into();
