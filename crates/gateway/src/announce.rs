@@ -203,11 +203,11 @@ impl Announcer {
 
     async fn send(
         self: &Arc<Self>,
-        order: NoticeCommand,
+        command: NoticeCommand,
         for_node: Option<(String, Vec<u8>)>,
     ) -> Result<NoticeReach, AnnounceError> {
         let permit = self.sending.clone().try_acquire_owned().map_err(|_| AnnounceError::Busy)?;
-        let notice = Notice::new(order).encode().ok_or(AnnounceError::TooLarge)?;
+        let notice = Notice::new(command).encode().ok_or(AnnounceError::TooLarge)?;
         if !self.local.push(IncomingMessage::Notice(notice.clone())) {
             return Err(AnnounceError::Busy);
         }

@@ -325,9 +325,9 @@ impl Gateway {
 
     /// Rejects a request that is invalid in the current state. If that state was caused by an earlier attempt of the
     /// same request that was still in flight, sends that attempt's ack instead.
-    async fn reject(&self, req: EventRequest, refusal: AckError) {
+    async fn reject(&self, req: EventRequest, error: AckError) {
         if let Some(req) = self.replay_if_retry(req).await {
-            req.responder.reject(refusal);
+            req.responder.reject(error);
         }
     }
 

@@ -133,7 +133,7 @@ impl LocalDelivery {
     }
 
     async fn notice(&self, bytes: &[u8], recent: &mut RecentIds) {
-        let Some(Notice { id, order }) = Notice::decode(bytes) else {
+        let Some(Notice { id, command }) = Notice::decode(bytes) else {
             self.metrics.add(NoticeOutcome::Malformed, 1);
             return;
         };
@@ -142,7 +142,7 @@ impl LocalDelivery {
             return;
         }
         self.metrics.add(NoticeOutcome::Done, 1);
-        match order {
+        match command {
             NoticeCommand::Announce(Announcement { to, event, data }) => {
                 let mut sockets = match to {
                     To::All => self.sessions.all_current(),

@@ -62,7 +62,8 @@ pub(super) enum NoticeCommand {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Notice {
     pub(super) id: NanoId,
-    pub(super) order: NoticeCommand,
+    #[serde(rename = "order")]
+    pub(super) command: NoticeCommand,
 }
 
 /// Type of a request from a peer.
@@ -98,8 +99,8 @@ pub(super) fn request_kind(bytes: &[u8]) -> Option<PeerRequestKind> {
 
 impl Notice {
     /// Creates a notice with a random id.
-    pub(super) fn new(order: NoticeCommand) -> Self {
-        Self { id: random::nano_id(), order }
+    pub(super) fn new(command: NoticeCommand) -> Self {
+        Self { id: random::nano_id(), command }
     }
 
     /// Encodes the notice. Returns `None` if it is too large.
@@ -150,9 +151,9 @@ mod tests {
     fn oversized_notice_is_not_encoded() {
         let encode_with_size = |bytes: usize| {
             let data = json!("x".repeat(bytes));
-            let order =
+            let command =
                 NoticeCommand::Announce(Announcement { to: To::All, event: "e".repeat(64), data });
-            Notice::new(order).encode()
+            Notice::new(command).encode()
         };
         assert!(encode_with_size(DATA_BYTES_MAX - 2).is_some(), "the largest data fits");
         assert!(encode_with_size(NOTICE_BYTES_MAX).is_none());

@@ -103,8 +103,8 @@ impl BanError {
 }
 
 /// Bans a player or network. Returns the number of sessions closed.
-pub async fn put(cluster: &Cluster, order: BanRequest) -> Result<u32, BanError> {
-    let BanRequest { target, duration, reason, by } = order;
+pub async fn put(cluster: &Cluster, ban_request: BanRequest) -> Result<u32, BanError> {
+    let BanRequest { target, duration, reason, by } = ban_request;
     if let BanTarget::Network(network) = target {
         let (is_ipv4, bits) = network.family_and_prefix();
         if bits < if is_ipv4 { PREFIX_BITS_MIN.0 } else { PREFIX_BITS_MIN.1 } {

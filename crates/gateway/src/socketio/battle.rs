@@ -330,8 +330,8 @@ fn reject_too_late(responder: Responder) {
 }
 
 fn unavailable(responder: Responder) {
-    let refusal = unavailable_error(responder.event());
-    responder.reject(refusal);
+    let error = unavailable_error(responder.event());
+    responder.reject(error);
 }
 
 fn wall_time() -> WallTime {

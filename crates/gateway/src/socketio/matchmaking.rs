@@ -137,13 +137,13 @@ fn ack_failure(responder: Responder, failure: &ProposalFailure) {
     let event = responder.event();
     match failure {
         ProposalFailure::Unavailable => responder.reject(unavailable_error(event)),
-        ProposalFailure::Rejected(rejection) => responder.reject(refusal(event, rejection)),
+        ProposalFailure::Rejected(rejection) => responder.reject(rejection_ack(event, rejection)),
     }
 }
 
 /// Maps a rejection to an error ack. The contract has a single text for all failures to enqueue, so the actual cause is
 /// logged.
-fn refusal(event: Event, rejection: &Rejection) -> AckError {
+fn rejection_ack(event: Event, rejection: &Rejection) -> AckError {
     debug!(event = event.name(), %rejection, "refused");
     match event {
         Event::JoinMatchmaking if *rejection == PrivateRoomRejection::InAnotherRoom.into() => {
@@ -161,7 +161,8 @@ mod tests {
     #[test]
     fn all_enqueue_failures_use_the_contract_error_text() {
         for rejection in [Rejection::QueueFull, Rejection::SessionNotConnected, Rejection::NoPack] {
-            let text = serde_json::to_value(refusal(Event::JoinMatchmaking, &rejection)).unwrap();
+            let text =
+                serde_json::to_value(rejection_ack(Event::JoinMatchmaking, &rejection)).unwrap();
             assert_eq!(text["code"], "VALIDATION_ERROR");
             assert_eq!(text["details"], "Failed to add to matchmaking queue");
         }

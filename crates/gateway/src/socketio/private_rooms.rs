@@ -66,7 +66,7 @@ impl Gateway {
             let (event, pack) = (req.responder.event(), active_pack());
             let command = match self.private_room_command(event, &req).await {
                 Ok(command) => command,
-                Err(refusal) => return self.reject(req, refusal).await,
+                Err(error) => return self.reject(req, error).await,
             };
             if matches!(command, Command::OpenPrivateRoom(_) | Command::JoinPrivateRoom(_)) {
                 self.drop_inherited_ticket(&req).await;
@@ -369,14 +369,14 @@ impl Gateway {
         let event = req.responder.event();
         let private_room = match self.current_room_of(event, &req.socket.session) {
             Ok(private_room) => private_room,
-            Err(refusal) => return req.responder.reject(refusal),
+            Err(error) => return req.responder.reject(error),
         };
         if !private_room.config.is_among_peers {
             return req.responder.reject(errors::no_signals());
         }
         let target = match target(event, req.payload()) {
             Ok(target) => target,
-            Err(refusal) => return req.responder.reject(refusal),
+            Err(error) => return req.responder.reject(error),
         };
         let target_session = req.payload().get("targetSessionId").and_then(Json::as_str);
         let is_target = |session: &SessionKey| {

@@ -174,10 +174,10 @@ async fn ban(
         return Err(ApiError::new(StatusCode::BAD_REQUEST, text, "CANNOT_BAN_YOURSELF"));
     }
     let duration = seconds.map(Duration::from_secs);
-    let order = BanRequest { target, duration, reason, by: format!("admin {admin}") };
-    let longer = order.shortens(&app.cluster).await;
+    let ban_request = BanRequest { target, duration, reason, by: format!("admin {admin}") };
+    let longer = ban_request.shortens(&app.cluster).await;
     let shortened_ban = longer.map_err(|error| to_api_error(BanError::Proposal(error)))?;
-    let ended_sessions = bans::put(&app.cluster, order).await.map_err(to_api_error)?;
+    let ended_sessions = bans::put(&app.cluster, ban_request).await.map_err(to_api_error)?;
     let shortened = shortened_ban.is_some();
     tracing::info!(operator = %admin, sessions = ended_sessions, shortened, "{target} was banned");
     let message =

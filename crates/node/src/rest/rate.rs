@@ -156,13 +156,13 @@ impl RateLimits {
 
     fn reject(&self, retry_after: u64) -> Response {
         self.rejected.fetch_add(1, Ordering::Relaxed);
-        let refusal = TooMany {
+        let body = TooMany {
             success: false,
             message: "请求过于频繁，请稍后重试",
             code: "RATE_LIMIT_EXCEEDED",
             retry_after,
         };
-        json(StatusCode::TOO_MANY_REQUESTS, &refusal)
+        json(StatusCode::TOO_MANY_REQUESTS, &body)
     }
 }
 

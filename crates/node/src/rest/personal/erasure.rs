@@ -92,8 +92,8 @@ async fn erase_under_ban(app: &App, player: PlayerId) -> Result<u64, ErasePlayer
     let target = BanTarget::Player(player);
     if !is_banned {
         let (duration, by) = (Some(ERASURE_BAN), ERASURE_BAN_ISSUER.to_owned());
-        let order = BanRequest { target, duration, reason: String::new(), by };
-        bans::put(&app.cluster, order).await.map_err(|error| match error {
+        let ban_request = BanRequest { target, duration, reason: String::new(), by };
+        bans::put(&app.cluster, ban_request).await.map_err(|error| match error {
             BanError::Proposal(error) => error.into(),
             _ => ErasePlayerError::Records(RecordsError::Failed),
         })?;
