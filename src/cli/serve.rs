@@ -92,7 +92,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     settings.port = bound.port();
     let readiness = Arc::<LocalReadiness>::default();
     let connections = LocalConnections::new(connections_max, settings.http_idle_timeout);
-    connections.set_entrance(AcceptConfig {
+    connections.set_accept_config(AcceptConfig {
         tls,
         proxies: settings.auth.trusted_proxies.clone(),
         per_address: settings.connections_per_address,

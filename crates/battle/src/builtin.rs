@@ -3,7 +3,7 @@
 //!
 //! Each call that advances a battle carries its time and input number. A battle never reads a clock and only uses the
 //! call's own random stream, so equal inputs produce equal messages on every node. No choice, team or id from a client
-//! can cause a panic: invalid input yields a [`Verdict`] or a [`SetupError`]. Behaviour that the contract leaves open
+//! can cause a panic: invalid input yields a [`ChoiceResult`] or a [`SetupError`]. Behaviour that the contract leaves open
 //! is documented in the relevant file.
 //!
 //! A pack's effects and marks are ignored: abilities and emblems are displayed but have no effect.
@@ -29,8 +29,8 @@ use self::random::RandomStream;
 use self::state::Side;
 use super::clocks::Clocks;
 use super::engine::{
-    ActualEnd, AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ClockSnapshot,
-    DISCONNECT, Progress, Selection, SetupError, Sink, Verdict, Viewer, Visible,
+    ActualEnd, AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ChoiceResult,
+    ClockSnapshot, DISCONNECT, Progress, Selection, SetupError, Sink, Viewer, Visible,
 };
 use super::pack::Pack;
 use super::rulesets::RuleSets;
@@ -210,18 +210,18 @@ impl Battle for BuiltinBattle {
         selection: &Selection,
         call: CallContext,
         sink: &mut dyn Sink,
-    ) -> (Verdict, Progress) {
+    ) -> (ChoiceResult, Progress) {
         self.clocks.settle(call.now);
-        let verdict = match self.find_choice(seat, selection) {
+        let result = match self.find_choice(seat, selection) {
             Ok(choice) => {
                 let mut step = self.step(call, sink);
                 self.choose(seat, choice, false);
                 self.resolve(&mut step);
-                Verdict::Accepted
+                ChoiceResult::Accepted
             }
-            Err(verdict) => verdict,
+            Err(result) => result,
         };
-        (verdict, self.progress())
+        (result, self.progress())
     }
 
     fn tick(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
@@ -298,8 +298,8 @@ impl Battle for BuiltinBattle {
         choices.map(|choice| self.selection(seat, choice)).collect()
     }
 
-    fn check(&self, seat: Seat, selection: &Selection) -> Verdict {
-        self.find_choice(seat, selection).map_or_else(|verdict| verdict, |_| Verdict::Accepted)
+    fn check(&self, seat: Seat, selection: &Selection) -> ChoiceResult {
+        self.find_choice(seat, selection).map_or_else(|result| result, |_| ChoiceResult::Accepted)
     }
 
     fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2] {

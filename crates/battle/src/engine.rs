@@ -107,7 +107,7 @@ pub enum Target {
 
 /// Result of submitting a choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Verdict {
+pub enum ChoiceResult {
     /// The choice is stored. It may be replaced until the phase resolves.
     Accepted,
     /// The player is not being prompted, or the choice is not available.
@@ -315,7 +315,7 @@ pub trait Battle: Visible + Send {
         selection: &Selection,
         call: CallContext,
         sink: &mut dyn Sink,
-    ) -> (Verdict, Progress);
+    ) -> (ChoiceResult, Progress);
 
     /// Handles the deadline in `wake_at`. An earlier call has no effect.
     fn tick(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress;
@@ -352,8 +352,8 @@ pub trait Battle: Visible + Send {
     /// Returns the choices that this player may make now, in the order of contract 5.3.
     fn available(&self, seat: Seat) -> Vec<Selection>;
 
-    /// Returns the verdict that [`Battle::submit`] would return, without storing the choice.
-    fn check(&self, seat: Seat, selection: &Selection) -> Verdict;
+    /// Returns the result that [`Battle::submit`] would return, without storing the choice.
+    fn check(&self, seat: Seat, selection: &Selection) -> ChoiceResult;
 
     /// Returns both players' clocks at `now`, A first.
     fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2];
@@ -382,7 +382,7 @@ pub trait Battle: Visible + Send {
         None
     }
 
-    /// Sets a multiplier for the compute limit of scripted rules. Where another node's verdict is authoritative, this
+    /// Sets a multiplier for the compute limit of scripted rules. Where another node's result is authoritative, this
     /// node must not be stricter than that node.
     fn set_time_limit_factor(&mut self, _factor: u32) {}
 
@@ -390,9 +390,9 @@ pub trait Battle: Visible + Send {
     fn set_rule_set(&mut self, _rule_set: &RuleSet) {}
 
     /// Returns the choice to propose to the Raft log for a client's choice, or the reason for rejecting it.
-    fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, Verdict> {
+    fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, ChoiceResult> {
         match self.check(seat, &selection) {
-            Verdict::Accepted => Ok(selection),
+            ChoiceResult::Accepted => Ok(selection),
             rejected => Err(rejected),
         }
     }

@@ -36,7 +36,7 @@ use super::engines::Engines;
 use super::recording::Recordings;
 use super::replica::{OnInput, Replica};
 
-pub use self::mailbox::{CommittedEnd, InputCause, OpenReplica, Watcher};
+pub use self::mailbox::{CommittedEnd, InputCause, OpenReplica, SeatSocket};
 pub use self::repeat_close::is_busy;
 pub use self::room::PeerDigest;
 pub use super::replica::BattleSubscriber;
@@ -90,8 +90,8 @@ impl BattleHost {
     }
 
     /// Builds the room's replica unless it exists, then attaches the given sockets.
-    pub fn open(&self, room: RoomId, opening: OpenReplica) {
-        self.mailbox(room).write(room, |work| work.open(opening));
+    pub fn open(&self, room: RoomId, request: OpenReplica) {
+        self.mailbox(room).write(room, |work| work.open(request));
     }
 
     /// Delivers a committed input to the room's replica.
@@ -110,14 +110,14 @@ impl BattleHost {
     }
 
     /// Reports that the battle's end is committed. Its last messages are sent before the room is closed.
-    pub fn ended(&self, room: RoomId, ending: CommittedEnd) {
-        self.mailbox(room).write(room, |work| work.end(ending));
+    pub fn ended(&self, room: RoomId, end: CommittedEnd) {
+        self.mailbox(room).write(room, |work| work.end(end));
     }
 
     /// Sends the end of a battle to a socket that has connected since. Call this after [`Self::ended`].
     pub fn repeat_end(&self, room: RoomId, seat: Seat, client: Arc<dyn BattleSubscriber>) {
         let (cluster, runtime) = (self.cluster.clone(), self.runtime.clone());
-        self.visit(room, move |replica| {
+        self.with_replica(room, move |replica| {
             if replica.is_some_and(|replica| replica.resend_end(seat, client.as_ref())) {
                 repeat_close::close_again(&cluster, &runtime, (room, seat), &client, None);
             }
@@ -145,11 +145,15 @@ impl BattleHost {
         self.mailbox(room).write(room, |work| work.leave(seat, socket));
     }
 
-    /// Runs `visit` on the room's worker, after all earlier work. It receives `None` if there is no replica. The
+    /// Runs `query` on the room's worker, after all earlier work. It receives `None` if there is no replica. The
     /// closure is dropped if too many are pending.
-    pub fn visit(&self, room: RoomId, visit: impl FnOnce(Option<&mut Replica>) + Send + 'static) {
+    pub fn with_replica(
+        &self,
+        room: RoomId,
+        query: impl FnOnce(Option<&mut Replica>) + Send + 'static,
+    ) {
         // A rejected closure is dropped here, after the mailbox lock is released.
-        let _rejected = self.mailbox(room).write(room, |work| work.add_query(Box::new(visit)));
+        let _rejected = self.mailbox(room).write(room, |work| work.add_query(Box::new(query)));
     }
 
     /// Runs `callback` on the room's worker, after the messages from all earlier work have been sent to its sockets.

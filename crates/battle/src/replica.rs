@@ -22,8 +22,8 @@ use serverv2_machine::{
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
 use super::engine::{
-    AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ClockSnapshot, Progress,
-    Selection, SetupError, TimerState, Verdict, Viewer,
+    AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ChoiceResult,
+    ClockSnapshot, Progress, Selection, SetupError, TimerState, Viewer,
 };
 use super::message::WireMessage;
 use super::view::View;
@@ -62,8 +62,8 @@ pub trait BattleSubscriber: Send + Sync {
 pub enum InputResult {
     /// The player was marked as ready.
     Ready,
-    /// The engine's verdict on a choice.
-    Choice(Verdict),
+    /// The engine's result on a choice.
+    Choice(ChoiceResult),
     /// The engine's reply to the start of an animation.
     Animation(AnimationStart),
     /// The input has no result.
@@ -257,11 +257,11 @@ impl Replica {
                 if !self.progress.pending.contains(seat) {
                     self.optional[seat.index()] += 1;
                 }
-                let verdict = match self.battle.parse_selection(text) {
+                let result = match self.battle.parse_selection(text) {
                     Some(selection) => self.battle.submit(*seat, &selection, call, fanout).0,
-                    None => Verdict::NotLegal,
+                    None => ChoiceResult::NotLegal,
                 };
-                InputResult::Choice(verdict)
+                InputResult::Choice(result)
             }
             Input::StartAnimation { by, source, expected_ms, owner } => {
                 self.optional[by.index()] += 1;
@@ -281,7 +281,7 @@ impl Replica {
             }
             Input::Surrender(seat) => {
                 self.battle.surrender(*seat, call, fanout);
-                InputResult::Choice(Verdict::Accepted)
+                InputResult::Choice(ChoiceResult::Accepted)
             }
             Input::Pause { seat, ms } => {
                 self.battle.pause(*seat, *ms, call);

@@ -145,7 +145,7 @@ pub struct LocalConnections {
     write_timeout: Duration,
     refused: AtomicU64,
     stalled: AtomicU64,
-    entrance: OnceLock<AcceptConfig>,
+    accept_config: OnceLock<AcceptConfig>,
 }
 
 #[derive(Default)]
@@ -180,18 +180,18 @@ impl LocalConnections {
             write_timeout,
             refused: AtomicU64::new(0),
             stalled: AtomicU64::new(0),
-            entrance: OnceLock::new(),
+            accept_config: OnceLock::new(),
         })
     }
 
     /// Sets how connections are accepted. Call it once, before the first connection.
-    pub fn set_entrance(&self, entrance: AcceptConfig) {
-        let _ = self.entrance.set(entrance);
+    pub fn set_accept_config(&self, accept_config: AcceptConfig) {
+        let _ = self.accept_config.set(accept_config);
     }
 
     /// Returns the TLS and proxy configuration, or `None` for plain HTTP.
-    pub fn entrance(&self) -> Option<&AcceptConfig> {
-        self.entrance.get().filter(|it| it.tls.is_some() || !it.proxies.networks.is_empty())
+    pub fn accept_config(&self) -> Option<&AcceptConfig> {
+        self.accept_config.get().filter(|it| it.tls.is_some() || !it.proxies.networks.is_empty())
     }
 
     /// Wraps an accepted stream, or drops and thereby closes it if the limit is reached.
@@ -213,8 +213,10 @@ impl LocalConnections {
     /// Counts a connection towards its IP address's limit. Returns `false` if the limit is reached. Call it once, when
     /// the client's address is known.
     pub fn try_count_address(&self, connection: &Connection) -> bool {
-        let max = self.entrance.get().map_or(0, |entrance| entrance.per_address);
-        if max == 0 || self.entrance().is_some_and(|entrance| entrance.is_proxy(connection)) {
+        let max = self.accept_config.get().map_or(0, |accept_config| accept_config.per_address);
+        if max == 0
+            || self.accept_config().is_some_and(|accept_config| accept_config.is_proxy(connection))
+        {
             return true;
         }
         let address = client::limit_key(connection.address());

@@ -56,7 +56,7 @@ fn change() -> impl Strategy<Value = MembershipChange> {
     ]
 }
 
-fn verdict() -> impl Strategy<Value = ChangeResponse> {
+fn change_response() -> impl Strategy<Value = ChangeResponse> {
     prop_oneof![
         (any::<bool>(), ".{0,40}").prop_map(|(already, message)| ChangeResponse::Done(
             ChangeApplied { already, message }
@@ -121,7 +121,7 @@ fn response() -> impl Strategy<Value = PeerResponse> {
         prop::option::of(number()).prop_map(PeerResponse::ReadIndex),
         any::<bool>().prop_map(PeerResponse::Applied),
         view().prop_map(PeerResponse::Members),
-        verdict().prop_map(PeerResponse::Change),
+        change_response().prop_map(PeerResponse::Change),
         vote().prop_map(|vote| PeerResponse::Snapshot(SnapshotResponse::new(vote))),
         ".{0,200}".prop_map(PeerResponse::Failed),
     ]

@@ -6,7 +6,7 @@
 use serverv2_machine::{NanoId, Seat};
 
 use super::BuiltinBattle;
-use crate::engine::{Selection, Verdict};
+use crate::engine::{ChoiceResult, Selection};
 
 /// Kind of choice that a player is prompted for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,21 +76,25 @@ impl BuiltinBattle {
 
     /// Matches a client's selection against the legal choices. The submitted target is ignored in favour of the skill's
     /// own.
-    pub(super) fn find_choice(&self, seat: Seat, selection: &Selection) -> Result<Choice, Verdict> {
+    pub(super) fn find_choice(
+        &self,
+        seat: Seat,
+        selection: &Selection,
+    ) -> Result<Choice, ChoiceResult> {
         let side = &self.sides[seat.index()];
         let wanted = match selection {
             Selection::UseSkill { skill, .. } => {
-                let id: NanoId = skill.parse().map_err(|_| Verdict::UnknownSkill)?;
+                let id: NanoId = skill.parse().map_err(|_| ChoiceResult::UnknownSkill)?;
                 let mut pets = self.sides.iter().flat_map(|side| &side.team);
                 if !pets.any(|pet| pet.skills.iter().any(|skill| skill.id == id)) {
-                    return Err(Verdict::UnknownSkill);
+                    return Err(ChoiceResult::UnknownSkill);
                 }
                 side.active().skills.iter().position(|skill| skill.id == id).map(Choice::Skill)
             }
             Selection::SwitchPet { pet } => {
-                let id: NanoId = pet.parse().map_err(|_| Verdict::UnknownPet)?;
+                let id: NanoId = pet.parse().map_err(|_| ChoiceResult::UnknownPet)?;
                 if !self.sides.iter().flat_map(|side| &side.team).any(|pet| pet.id == id) {
-                    return Err(Verdict::UnknownPet);
+                    return Err(ChoiceResult::UnknownPet);
                 }
                 side.team.iter().position(|pet| pet.id == id).map(Choice::Switch)
             }
@@ -98,6 +102,6 @@ impl BuiltinBattle {
             Selection::Surrender => Some(Choice::Surrender),
             Selection::Own(_) => None,
         };
-        wanted.filter(|choice| self.choices(seat).contains(choice)).ok_or(Verdict::NotLegal)
+        wanted.filter(|choice| self.choices(seat).contains(choice)).ok_or(ChoiceResult::NotLegal)
     }
 }

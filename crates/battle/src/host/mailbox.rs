@@ -48,12 +48,12 @@ pub struct OpenReplica {
     /// The room's coordinator.
     pub coordinator: NodeId,
     /// Local sockets to attach to seats A and B.
-    pub audience: [Option<Watcher>; 2],
+    pub audience: [Option<SeatSocket>; 2],
 }
 
 /// A socket to attach to a seat.
 #[derive(Clone)]
-pub struct Watcher {
+pub struct SeatSocket {
     /// The socket.
     pub subscriber: Arc<dyn BattleSubscriber>,
     /// Whether the socket is rejoining an existing battle, and so must receive the current state first.
@@ -96,17 +96,17 @@ impl InputCause {
 }
 
 /// A socket that is waiting to be attached to a seat.
-pub(super) struct PendingWatcher {
+pub(super) struct PendingSeatSocket {
     /// Number of the last input whose messages the socket must not receive.
     pub(super) after: u32,
     /// Whether the socket left or replaced another since the worker last ran, so that it must be attached from scratch.
     pub(super) reattach: bool,
-    pub(super) watcher: Watcher,
+    pub(super) seat_socket: SeatSocket,
 }
 
-impl PendingWatcher {
+impl PendingSeatSocket {
     fn id(&self) -> &SocketId {
-        self.watcher.subscriber.id()
+        self.seat_socket.subscriber.id()
     }
 }
 
@@ -120,7 +120,7 @@ pub(super) struct RoomWork {
     /// Callbacks waiting for the result of an input. At most [`QUERIES_MAX`].
     pub(super) waiters: Vec<(u32, OnInput)>,
     /// The latest socket to join each seat.
-    pub(super) joining: [Option<PendingWatcher>; 2],
+    pub(super) joining: [Option<PendingSeatSocket>; 2],
     /// Sockets that left each seat and did not return. At most [`LEAVERS_MAX`].
     pub(super) left: [Vec<SocketId>; 2],
     /// Inputs, in ascending order of number.
@@ -142,27 +142,28 @@ pub(super) struct RoomWork {
 impl RoomWork {
     /// Merges in a request to open the replica. Pending work is kept, and a joining socket replaces the previous one in
     /// its seat.
-    pub(super) fn open(&mut self, opening: OpenReplica) {
-        let OpenReplica { setup, inputs, coordinator, audience } = opening;
+    pub(super) fn open(&mut self, request: OpenReplica) {
+        let OpenReplica { setup, inputs, coordinator, audience } = request;
         let after = inputs.last().map_or(0, |input| input.number);
         // `inputs` starts at the first input, and the pending inputs may extend beyond it.
         for later in std::mem::replace(&mut self.inputs, inputs) {
             self.input(later);
         }
-        for ((slot, left), watcher) in self.joining.iter_mut().zip(&mut self.left).zip(audience) {
-            let Some(watcher) = watcher else { continue };
-            let socket = watcher.subscriber.id();
+        for ((slot, left), seat_socket) in self.joining.iter_mut().zip(&mut self.left).zip(audience)
+        {
+            let Some(seat_socket) = seat_socket else { continue };
+            let socket = seat_socket.subscriber.id();
             let has_left = left.contains(socket);
             left.retain(|other| other != socket);
             match slot {
                 // The socket has received nothing yet, so keep its earlier starting point.
                 Some(seated) if seated.id() == socket => {
                     seated.reattach |= has_left;
-                    seated.watcher.returned |= has_left && watcher.returned;
+                    seated.seat_socket.returned |= has_left && seat_socket.returned;
                 }
                 _ => {
                     let reattach = has_left || slot.is_some();
-                    *slot = Some(PendingWatcher { after, reattach, watcher });
+                    *slot = Some(PendingSeatSocket { after, reattach, seat_socket });
                 }
             }
         }
@@ -172,7 +173,7 @@ impl RoomWork {
 
     /// Returns the number of the first input whose messages a joining socket must receive.
     pub(super) fn first_watched_input(&self) -> Option<u32> {
-        self.joining.iter().flatten().map(|watcher| watcher.after + 1).min()
+        self.joining.iter().flatten().map(|seat_socket| seat_socket.after + 1).min()
     }
 
     /// Returns the past inputs: those that no joining socket needs and that did not just arrive from the Raft log.

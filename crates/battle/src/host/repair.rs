@@ -91,7 +91,7 @@ impl Worker {
         let me = self.cluster.node();
         let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.needs_replay) else { return };
         // The coordinator uses the normal limit. Other nodes allow more, but not so much that their other battles
-        // stall: the verdict reaches them through the Raft log anyway.
+        // stall: the decision reaches them through the Raft log anyway.
         let cpu_factor = match (room.coordinator == me, room.rebuilt) {
             (true, _) => 1,
             (false, false) => NON_COORDINATOR_CPU_FACTOR,

@@ -16,10 +16,10 @@ use tokio::time::timeout;
 
 use super::mailbox::{Mailbox, QUERIES_MAX, RoomWork};
 use super::{
-    BattleHost, BattleSubscriber, CommittedEnd, EmitBatcher, InputCause, OpenReplica, Watcher,
+    BattleHost, BattleSubscriber, CommittedEnd, EmitBatcher, InputCause, OpenReplica, SeatSocket,
 };
 use crate::builtin::testing::sample_setup;
-use crate::engine::{ClockSnapshot, Verdict};
+use crate::engine::{ChoiceResult, ClockSnapshot};
 use crate::engines::Engines;
 use crate::message::WireMessage;
 use crate::replica::InputResult;
@@ -109,8 +109,8 @@ impl BattleSubscriber for Socket {
     }
 }
 
-fn watcher(socket: Arc<Socket>) -> Watcher {
-    Watcher { subscriber: socket, returned: false }
+fn seat_socket(socket: Arc<Socket>) -> SeatSocket {
+    SeatSocket { subscriber: socket, returned: false }
 }
 
 /// Collects all messages up to the marker.
@@ -151,7 +151,7 @@ impl HostFixture {
     }
 
     fn open(&self, inputs: &[NumberedInput], audience: [Option<&Arc<Socket>>; 2]) {
-        let audience = audience.map(|socket| Some(watcher(socket?.clone())));
+        let audience = audience.map(|socket| Some(seat_socket(socket?.clone())));
         let (setup, inputs) = (Arc::new(sample_setup()), inputs.to_vec());
         self.host
             .open(room('r'), OpenReplica { setup, inputs, coordinator: COORDINATOR, audience });
@@ -177,7 +177,7 @@ impl HostFixture {
     /// Blocks the room's worker until the returned sender is dropped.
     fn block_worker(&self) -> Sender<()> {
         let ((release, released), (entered, hanging)) = (channel::<()>(), channel());
-        self.host.visit(room('r'), move |_| {
+        self.host.with_replica(room('r'), move |_| {
             entered.send(()).unwrap();
             // Returns an error when the sender is dropped.
             let _ = released.recv();
@@ -214,7 +214,7 @@ async fn work_sent_to_blocked_worker_is_processed_once_in_order() {
     assert_complete_sequence(&receive_until_marker(&a_rx), 0);
     assert_complete_sequence(&receive_until_marker(&b_rx), 0);
     let answers: Vec<_> = answers.try_iter().flatten().collect();
-    let accepted = InputResult::Choice(Verdict::Accepted);
+    let accepted = InputResult::Choice(ChoiceResult::Accepted);
     assert_eq!(answers, [InputResult::Ready, InputResult::Ready, accepted.clone(), accepted]);
 }
 
@@ -226,7 +226,9 @@ async fn only_queries_beyond_the_limit_are_rejected_immediately() {
     let release = fixture.block_worker();
     let query = |_| {
         let (answer, answered) = oneshot::channel();
-        fixture.host.visit(room('r'), move |replica| answer.send(replica.is_some()).unwrap());
+        fixture
+            .host
+            .with_replica(room('r'), move |replica| answer.send(replica.is_some()).unwrap());
         answered
     };
     let wait = |_| {
@@ -264,7 +266,7 @@ async fn sockets_of_unplayable_battle_get_room_closed_once() {
     let setup = sample_setup();
     let pack = PackRef { engine: "unheard/1".into(), ..setup.pack };
     let setup = Arc::new(BattleSetup { pack, ..setup });
-    let audience = [Some(watcher(a.clone())), None];
+    let audience = [Some(seat_socket(a.clone())), None];
     fixture.host.open(
         room('r'),
         OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience },
@@ -329,7 +331,7 @@ async fn replica_fetches_missed_inputs_from_state_machine() {
     let inputs = &battle()[..2];
     let (room, setup) = replicated(&fixture, inputs).await;
     let (a, a_rx) = Socket::new("a");
-    let audience = [Some(watcher(a)), None];
+    let audience = [Some(seat_socket(a)), None];
     fixture
         .host
         .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });
@@ -345,7 +347,7 @@ async fn end_after_feed_gap_follows_the_missed_messages() {
     let (room, setup) = replicated(&fixture, &inputs).await;
     let (a, a_rx) = Socket::new("a");
     let release = fixture.block_worker();
-    let audience = [Some(watcher(a.clone())), None];
+    let audience = [Some(seat_socket(a.clone())), None];
     fixture
         .host
         .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });
@@ -364,7 +366,7 @@ async fn callback_after_feed_gap_follows_the_missed_messages() {
     let (room, setup) = replicated(&fixture, &inputs).await;
     let (a, a_rx) = Socket::new("a");
     let release = fixture.block_worker();
-    let audience = [Some(watcher(a.clone())), None];
+    let audience = [Some(seat_socket(a.clone())), None];
     fixture
         .host
         .open(room, OpenReplica { setup, inputs: Vec::new(), coordinator: COORDINATOR, audience });

@@ -13,7 +13,7 @@ use serverv2_raft::Cluster;
 use tracing::{debug, error, info, warn};
 
 use super::background::{Job, ReplayInProgress};
-use super::mailbox::{CommittedEnd, Mailbox, PendingWatcher, RoomWork, Watcher};
+use super::mailbox::{CommittedEnd, Mailbox, PendingSeatSocket, RoomWork, SeatSocket};
 use super::repair::{ReplicaErrorCounts, build, count};
 use super::room::{HostedRoom, abort};
 use super::{EmitBatcher, repeat_close};
@@ -204,20 +204,21 @@ impl Worker {
         let mut seats = Seat::BOTH;
         seats.sort_by_key(|seat| joining[seat.index()].as_ref().map(|it| it.after));
         for seat in seats {
-            let Some(PendingWatcher { after, reattach, watcher }) = joining[seat.index()].take()
+            let Some(PendingSeatSocket { after, reattach, seat_socket }) =
+                joining[seat.index()].take()
             else {
                 continue;
             };
             if let Some(room) = self.rooms.get_mut(&id).filter(|_| reattach) {
-                room.replica.detach(seat, watcher.subscriber.id());
+                room.replica.detach(seat, seat_socket.subscriber.id());
             }
             let before = inputs.partition_point(|input| input.number <= after);
             self.consume(id, &inputs[..before], causes);
             if self.needs_replay(id) {
-                joining[seat.index()] = Some(PendingWatcher { after, reattach, watcher });
+                joining[seat.index()] = Some(PendingSeatSocket { after, reattach, seat_socket });
                 return;
             }
-            let Watcher { subscriber, returned } = watcher;
+            let SeatSocket { subscriber, returned } = seat_socket;
             let now =
                 || (self.cluster.log_time(), WallTime(serverv2_base::system::random::wall_ms()));
             match self.rooms.get_mut(&id) {

@@ -114,9 +114,9 @@ fn assert_loads_or_names_file(files: &Files, corrupted: &str) -> Result<(), Test
     Ok(())
 }
 
-fn corrupted(mut files: Files, name: &'static str, slips: &[TextMutation]) -> Files {
+fn corrupted(mut files: Files, name: &'static str, mutations: &[TextMutation]) -> Files {
     let text = files.get_mut(name).unwrap();
-    *text = mutate_text(text, slips);
+    *text = mutate_text(text, mutations);
     files
 }
 
@@ -124,9 +124,9 @@ proptest! {
     #[test]
     fn mutated_starter_pack_loads_or_error_names_file(
         name in prop::sample::select(NAMES),
-        slips in text_mutations(FRAGMENTS),
+        mutations in text_mutations(FRAGMENTS),
     ) {
-        assert_loads_or_names_file(&corrupted(starter(), name, &slips), name)?;
+        assert_loads_or_names_file(&corrupted(starter(), name, &mutations), name)?;
     }
 
     #[test]
@@ -134,9 +134,9 @@ proptest! {
         species in 1..5usize,
         skills in 1..5usize,
         name in prop::sample::select(NAMES),
-        slips in text_mutations(FRAGMENTS),
+        mutations in text_mutations(FRAGMENTS),
     ) {
-        assert_loads_or_names_file(&corrupted(generated(species, skills), name, &slips), name)?;
+        assert_loads_or_names_file(&corrupted(generated(species, skills), name, &mutations), name)?;
     }
 
     #[test]

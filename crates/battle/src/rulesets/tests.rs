@@ -176,9 +176,9 @@ fn files_in_any_encoding_are_read_and_other_files_ignored() {
 proptest! {
     #[test]
     fn mutated_file_loads_or_error_names_file(
-        slips in text_mutations(&["[", "]", "=", "\"", "\n", "[team]\n", "99999999999999999999", "-1", "1e9", "`", "\u{0}"]),
+        mutations in text_mutations(&["[", "]", "=", "\"", "\n", "[team]\n", "99999999999999999999", "-1", "1e9", "`", "\u{0}"]),
     ) {
-        let text = mutate_text(include_str!("competitive.toml"), &slips);
+        let text = mutate_text(include_str!("competitive.toml"), &mutations);
         match RuleSets::from_files(&files(&[("a.toml", &text)])) {
             Ok(rule_sets) => prop_assert!(rule_sets.iter().count() >= 2),
             Err(error) => prop_assert!(error.file == "rulesets/a.toml" && !error.reason.is_empty()),

@@ -29,8 +29,8 @@ use super::call_log::CallLog;
 use super::describe_error;
 use crate::clocks::Clocks;
 use crate::engine::{
-    ActualEnd, AnimationRequest, AnimationStart, Battle, CallContext, ClockSnapshot, DISCONNECT,
-    Progress, Selection, SetupError, Sink, Verdict, reason_on_wire,
+    ActualEnd, AnimationRequest, AnimationStart, Battle, CallContext, ChoiceResult, ClockSnapshot,
+    DISCONNECT, Progress, Selection, SetupError, Sink, reason_on_wire,
 };
 use crate::rulesets::RuleSet;
 
@@ -195,24 +195,24 @@ impl Battle for ScriptedBattle {
         selection: &Selection,
         call: CallContext,
         sink: &mut dyn Sink,
-    ) -> (Verdict, Progress) {
+    ) -> (ChoiceResult, Progress) {
         self.clocks.settle(call.now);
-        let verdict = match self.validate_choice(seat, selection) {
+        let result = match self.validate_choice(seat, selection) {
             Ok(Some(offer)) => {
                 self.chosen[seat.index()] += 1;
                 if let Ok(choice) = RawValue::from_string(offer.to_string()) {
                     let command = RulesCommand::Choose { seat: seat.index(), choice: &choice };
                     self.play(&command, call, Some((seat, false)), sink);
                 }
-                Verdict::Accepted
+                ChoiceResult::Accepted
             }
             Ok(None) => {
                 self.lose(seat, (EndReason::Surrender, SURRENDER), call, sink);
-                Verdict::Accepted
+                ChoiceResult::Accepted
             }
-            Err(verdict) => verdict,
+            Err(result) => result,
         };
-        (verdict, self.progress())
+        (result, self.progress())
     }
 
     fn tick(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
@@ -297,8 +297,9 @@ impl Battle for ScriptedBattle {
         self.offers[seat.index()].iter().cloned().map(Selection::Own).collect()
     }
 
-    fn check(&self, seat: Seat, selection: &Selection) -> Verdict {
-        self.validate_choice(seat, selection).map_or_else(|verdict| verdict, |_| Verdict::Accepted)
+    fn check(&self, seat: Seat, selection: &Selection) -> ChoiceResult {
+        self.validate_choice(seat, selection)
+            .map_or_else(|result| result, |_| ChoiceResult::Accepted)
     }
 
     fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2] {
@@ -336,7 +337,7 @@ impl Battle for ScriptedBattle {
         self.rule_set = to_raw_value(&rule_set.for_rules()).unwrap_or_default();
     }
 
-    fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, Verdict> {
+    fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, ChoiceResult> {
         self.resolve_choice(seat, selection)
     }
 

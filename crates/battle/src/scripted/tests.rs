@@ -11,7 +11,7 @@ use serverv2_machine::{
 use serverv2_rules::Bundle;
 
 use super::{ScriptedEngine, pack, reference};
-use crate::engine::{ClockSnapshot, Verdict, Viewer};
+use crate::engine::{ChoiceResult, ClockSnapshot, Viewer};
 use crate::message::WireMessage;
 use crate::patch::patch;
 use crate::replica::{BattleSubscriber, InputResult, Replica};
@@ -147,9 +147,9 @@ impl TestBattle {
         outcome.expect("the input was consumed")
     }
 
-    fn choose(&mut self, seat: Seat, choice: &Value) -> Verdict {
+    fn choose(&mut self, seat: Seat, choice: &Value) -> ChoiceResult {
         match self.input(Input::Select(seat, choice.to_string().into())) {
-            InputResult::Choice(verdict) => verdict,
+            InputResult::Choice(result) => result,
             other => panic!("{other:?}"),
         }
     }
@@ -210,7 +210,7 @@ fn complete_battle_reaches_clients_like_a_builtin_one() {
                 table.replica.available(pending[0]).pop().expect("the player has a choice");
             let text = choice.to_log().into();
             let outcome = table.input(Input::Select(pending[0], text));
-            assert_eq!(outcome, InputResult::Choice(Verdict::Accepted));
+            assert_eq!(outcome, InputResult::Choice(ChoiceResult::Accepted));
             table.check_copies();
         }
         table
@@ -226,13 +226,13 @@ fn complete_battle_reaches_clients_like_a_builtin_one() {
 #[test]
 fn only_offered_choices_are_accepted_in_any_key_order() {
     let mut table = TestBattle::started(COUNTING);
-    assert_eq!(table.choose(Seat::B, &json!({"add": 1, "of": "a"})), Verdict::NotLegal);
-    assert_eq!(table.choose(Seat::A, &json!({"add": 2, "of": "a"})), Verdict::NotLegal);
+    assert_eq!(table.choose(Seat::B, &json!({"add": 1, "of": "a"})), ChoiceResult::NotLegal);
+    assert_eq!(table.choose(Seat::A, &json!({"add": 2, "of": "a"})), ChoiceResult::NotLegal);
     assert_eq!(
         table.input(Input::Select(Seat::A, r#"{"of":"a","add":1}"#.into())),
-        InputResult::Choice(Verdict::Accepted)
+        InputResult::Choice(ChoiceResult::Accepted)
     );
-    assert_eq!(table.choose(Seat::B, &json!({"add": 1, "of": "a"})), Verdict::Accepted);
+    assert_eq!(table.choose(Seat::B, &json!({"add": 1, "of": "a"})), ChoiceResult::Accepted);
 }
 
 #[test]
@@ -284,7 +284,7 @@ fn turn_timeout_picks_first_choice_and_total_timeout_loses() {
 #[test]
 fn player_loses_by_surrendering_or_leaving_in_any_game() {
     let mut table = TestBattle::started(COUNTING);
-    assert_eq!(table.choose(Seat::B, &json!({"type": "surrender"})), Verdict::Accepted);
+    assert_eq!(table.choose(Seat::B, &json!({"type": "surrender"})), ChoiceResult::Accepted);
     let (outcome, _) = table.replica.end().unwrap();
     assert_eq!((outcome.winner, outcome.reason), (Some(Seat::A), EndReason::Surrender));
     let mut table = TestBattle::started(COUNTING);

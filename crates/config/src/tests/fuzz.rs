@@ -65,8 +65,8 @@ proptest! {
     }
 
     #[test]
-    fn mutated_config_file_is_rejected_or_accepted_without_panic(slips in text_mutations(FRAGMENTS)) {
-        let text = mutate_text(FILE, &slips);
+    fn mutated_config_file_is_rejected_or_accepted_without_panic(mutations in text_mutations(FRAGMENTS)) {
+        let text = mutate_text(FILE, &mutations);
         if let Err(bad) = load_with(Mode::Dev, &[], &[], Some(&text)) {
             prop_assert!(!bad.to_string().is_empty());
         }

@@ -45,7 +45,7 @@ pub fn rejection(connection: &Connection, headers: &HeaderMap) -> Option<Respons
     static REJECTING: OngoingCondition = OngoingCondition::new();
     let connections = connection.0.registry.upgrade()?;
     let proxy = connection.address();
-    let why = resolve_client(proxy, headers, &connections.entrance()?.proxies).err()?;
+    let why = resolve_client(proxy, headers, &connections.accept_config()?.proxies).err()?;
     if let Some(times) = REJECTING.occurred(&"unknown client") {
         warn!(%proxy, %why, times, "rejected a request whose client address is unclear");
     }

@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
 use serverv2_battle::engine::{
-    AnimationStart, Selection, TimerConfig, TimerState, Verdict, Viewer,
+    AnimationStart, ChoiceResult, Selection, TimerConfig, TimerState, Viewer,
 };
 use serverv2_battle::host::BattleHost;
 use serverv2_battle::replica::{AfterReady, InputResult, Replica};
@@ -85,7 +85,7 @@ impl Gateway {
             Ok(Some(true)) => {
                 // The page needs the ack before its clocks.
                 req.responder.success(Status::READY);
-                self.host.visit(room, move |replica| replica.into_iter().for_each(loaded));
+                self.host.with_replica(room, move |replica| replica.into_iter().for_each(loaded));
             }
             Ok(Some(false)) => self.propose_input(req, room, Input::Ready(seat)).await,
             Ok(None) => reject_too_late(req.responder),
@@ -117,7 +117,7 @@ impl Gateway {
             // Replacing an earlier choice is an optional input, which the replica may decline.
             let resolved = match progress.pending.contains(&seat) || replica.admits_optional(seat) {
                 true => battle.resolve(seat, selection),
-                false => Err(Verdict::NotLegal),
+                false => Err(ChoiceResult::NotLegal),
             };
             Some(resolved.map(|selection| Input::Select(seat, selection.to_log().into())))
         });
@@ -125,8 +125,8 @@ impl Gateway {
             Err(WorkerBusy) => self.reject(req, unavailable_error(event)).await,
             Ok(None) => self.reject(req, rejection_with(TOO_LATE)).await,
             Ok(Some(Ok(input))) => self.propose_input(req, room, input).await,
-            Ok(Some(Err(verdict))) => {
-                self.reject(req, rejection_with(verdict_details(verdict))).await;
+            Ok(Some(Err(result))) => {
+                self.reject(req, rejection_with(choice_error_details(result))).await;
             }
         }
     }
@@ -298,8 +298,10 @@ fn ack_input(responder: Responder, result: &InputResult) {
     match (responder.event(), result) {
         (Event::Ready, _) => responder.success(Status::READY),
         (Event::EndAnimation | Event::ReportAnimationEnd, _) => responder.no_ack(),
-        (_, InputResult::Choice(Verdict::Accepted)) => responder.success(Status::ACTION_ACCEPTED),
-        (_, InputResult::Choice(verdict)) => responder.error(verdict_details(*verdict)),
+        (_, InputResult::Choice(ChoiceResult::Accepted)) => {
+            responder.success(Status::ACTION_ACCEPTED)
+        }
+        (_, InputResult::Choice(choice)) => responder.error(choice_error_details(*choice)),
         (_, InputResult::Animation(AnimationStart::Started { id })) => responder.success(id),
         (_, InputResult::Animation(AnimationStart::Disabled)) => responder.success(NO_ANIMATION),
         // The request id was used for a different kind of input.
@@ -307,13 +309,13 @@ fn ack_input(responder: Responder, result: &InputResult) {
     }
 }
 
-fn verdict_details(verdict: Verdict) -> &'static str {
-    match verdict {
-        Verdict::Accepted => "ACTION_ACCEPTED",
-        Verdict::NotLegal => "INVALID_SELECTION",
-        Verdict::UnknownSkill => "Unknown skill",
-        Verdict::UnknownPet => "Unknown pet",
-        Verdict::Malformed => "INVALID_SELECTION_DATA",
+fn choice_error_details(result: ChoiceResult) -> &'static str {
+    match result {
+        ChoiceResult::Accepted => "ACTION_ACCEPTED",
+        ChoiceResult::NotLegal => "INVALID_SELECTION",
+        ChoiceResult::UnknownSkill => "Unknown skill",
+        ChoiceResult::UnknownPet => "Unknown pet",
+        ChoiceResult::Malformed => "INVALID_SELECTION_DATA",
     }
 }
 

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use serverv2_base::events::Push;
 use serverv2_base::traces::{self, TraceStage};
 use serverv2_battle::host::{
-    BattleHost, BattleSubscriber, CommittedEnd, InputCause, OpenReplica, PeerDigest, Watcher,
+    BattleHost, BattleSubscriber, CommittedEnd, InputCause, OpenReplica, PeerDigest, SeatSocket,
 };
 use serverv2_machine::{
     AppliedEntry, Digest, Effect, Input, LeaveReason, NodeId, PlayerId, PrivateRoomChanged, Reply,
@@ -45,13 +45,13 @@ use crate::sockets::wire::{
 pub const TRANSCRIPT: &str = "transcript";
 
 /// This node's sockets in a room, by seat.
-type SeatSockets = [Option<Watcher>; 2];
+type SeatSockets = [Option<SeatSocket>; 2];
 
 const NO_SOCKETS: SeatSockets = [None, None];
 
 fn single_seat(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> SeatSockets {
     let mut sockets = NO_SOCKETS;
-    sockets[seat.index()] = Some(Watcher { subscriber: socket, returned });
+    sockets[seat.index()] = Some(SeatSocket { subscriber: socket, returned });
     sockets
 }
 
@@ -280,7 +280,7 @@ impl Dispatcher {
         Span::current().record("room.id", display(room));
         if local.chosen && !local.has_queued() {
             let cluster = self.cluster.clone();
-            self.host.visit(room, move |replica| {
+            self.host.with_replica(room, move |replica| {
                 replica.into_iter().for_each(|replica| replica.remind(seat, cluster.log_time()));
             });
         }

@@ -153,7 +153,7 @@ fn started() -> Box<dyn Battle> {
     battle
 }
 
-/// Checks that a choice is either rejected or round-trips through the Raft log and gets a verdict from a battle.
+/// Checks that a choice is either rejected or round-trips through the Raft log and gets a result from a battle.
 fn check_choice(payload: &Value) -> Result<(), TestCaseError> {
     let Ok(choice) = selection::parse(payload, ann()) else { return Ok(()) };
     let text = choice.to_log();
@@ -163,8 +163,8 @@ fn check_choice(payload: &Value) -> Result<(), TestCaseError> {
     prop_assert_eq!(&serde_json::to_value(choice.on_wire(ann())).unwrap(), payload);
     let mut battle = started();
     let predicted = battle.check(Seat::A, &choice);
-    let (verdict, _) = battle.submit(Seat::A, &choice, call(2), &mut NullSink);
-    prop_assert_eq!(predicted, verdict);
+    let (result, _) = battle.submit(Seat::A, &choice, call(2), &mut NullSink);
+    prop_assert_eq!(predicted, result);
     Ok(())
 }
 
@@ -213,18 +213,18 @@ proptest! {
     fn event_text_is_parsed_or_rejected(
         event in event(),
         values in vec(any_json(), 0..4),
-        slips in prop::option::of(text_mutations(FRAGMENTS)),
+        mutations in prop::option::of(text_mutations(FRAGMENTS)),
     ) {
         let mut all = vec![json!(event.name())];
         all.extend(values);
         let whole = Value::Array(all.clone()).to_string();
-        let text = slips.as_ref().map_or_else(|| whole.clone(), |slips| mutate_text(&whole, slips));
+        let text = mutations.as_ref().map_or_else(|| whole.clone(), |mutations| mutate_text(&whole, mutations));
         match arguments(event, &text) {
             Ok(found) => {
                 let team = event == Event::JoinMatchmaking;
                 prop_assert!(team || text.len() <= EVENT_BYTES_MAX);
                 prop_assert!(event.has_payload() || found.payload.is_none());
-                if slips.is_none() && event.has_payload() {
+                if mutations.is_none() && event.has_payload() {
                     let sent: Vec<Value> = serde_json::from_str(&whole).unwrap();
                     let (found, sent) = (found.payload.as_ref(), sent.get(1));
                     if team {
@@ -235,7 +235,7 @@ proptest! {
                     }
                 }
             }
-            Err(_) if slips.is_some() => {}
+            Err(_) if mutations.is_some() => {}
             Err(BadArguments::TooLarge) => {
                 let counted = if event == Event::JoinMatchmaking { count_values(&all.into()) } else { 0 };
                 prop_assert!(whole.len() + counted * VALUE_BYTES > EVENT_BYTES_MAX);

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::COMMIT_TIMEOUT;
 use crate::sockets::rate_limiter::{
-    EventRate, RateLimiter, RateLimiters, RateSubject, RateVerdict, SharedRateLimiter,
+    EventRate, RateDecision, RateLimiter, RateLimiters, RateSubject, SharedRateLimiter,
 };
 use crate::sockets::socket::HeartbeatTracker;
 use crate::sockets::wire::RateLimitWarning;
@@ -203,32 +203,33 @@ impl InboxSender {
     }
 
     /// Charges each rate limiter in turn. An event that one limiter rejects is not charged to the later ones.
-    fn pass(
+    fn charge(
         &self,
         event: Option<Event>,
         tokens: f64,
         warn: impl Fn(RateLimitWarning),
-    ) -> RateVerdict {
+    ) -> RateDecision {
         let now = Instant::now();
         let event_limiter = event
             .and_then(|event| self.rate_limiter.shared(RateSubject::Event(self.player, event)));
         let shared_limiters =
             event_limiter.iter().chain(&self.shared_limiters).map(|limiter| &**limiter);
         for limiter in [&self.limiter].into_iter().chain(shared_limiters) {
-            let pass = limiter.lock().check(now, tokens);
-            match pass {
-                RateVerdict::Allowed => {}
-                RateVerdict::Warned(warning) => warn(warning),
-                RateVerdict::Rejected | RateVerdict::Flood => return pass,
+            let decision = limiter.lock().check(now, tokens);
+            match decision {
+                RateDecision::Allowed => {}
+                RateDecision::Warned(warning) => warn(warning),
+                RateDecision::Rejected | RateDecision::Flood => return decision,
             }
         }
-        RateVerdict::Allowed
+        RateDecision::Allowed
     }
 
     /// Charges the rate limiters for an event that is not handled. Returns `false` if the socket must be disconnected
     /// for flooding.
     pub(crate) fn charge_unhandled(&self, raw: &RawEvent, warn: impl Fn(RateLimitWarning)) -> bool {
-        self.pass(None, raw.tokens() / f64::from(UNHANDLED_PER_TOKEN), warn) != RateVerdict::Flood
+        self.charge(None, raw.tokens() / f64::from(UNHANDLED_PER_TOKEN), warn)
+            != RateDecision::Flood
     }
 
     /// Applies the rate limits to an event and queues it.
@@ -237,8 +238,8 @@ impl InboxSender {
         inbound: InboundEvent,
         warn: impl Fn(RateLimitWarning),
     ) -> Admission {
-        match self.pass(Some(inbound.event), inbound.raw.tokens(), warn) {
-            RateVerdict::Allowed | RateVerdict::Warned(_) => {
+        match self.charge(Some(inbound.event), inbound.raw.tokens(), warn) {
+            RateDecision::Allowed | RateDecision::Warned(_) => {
                 let mut waiting = self.queue.waiting.lock();
                 if waiting.is_closed {
                     return Admission::Rejected(inbound);
@@ -251,8 +252,8 @@ impl InboxSender {
                 self.queue.changed.notify_one();
                 Admission::Queued
             }
-            RateVerdict::Rejected => Admission::Rejected(inbound),
-            RateVerdict::Flood => Admission::Flood,
+            RateDecision::Rejected => Admission::Rejected(inbound),
+            RateDecision::Flood => Admission::Flood,
         }
     }
 }

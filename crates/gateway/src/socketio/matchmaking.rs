@@ -117,7 +117,7 @@ impl Gateway {
             }
         }
         let (done_tx, done_rx) = oneshot::channel();
-        self.host.visit(room, move |_| {
+        self.host.with_replica(room, move |_| {
             let _ = done_tx.send(());
         });
         let _ = done_rx.await;

@@ -1,8 +1,8 @@
 //! Validates waiting players' teams again after another pack has been activated.
 //!
 //! The state machine holds every ticket that was validated for another pack. The node that has the ticket's session
-//! validates it again and proposes the verdict. This depends only on replicated state, so it survives a leader change,
-//! and a lost verdict is proposed again.
+//! validates it again and proposes the result. This depends only on replicated state, so it survives a leader change,
+//! and a lost result is proposed again.
 //!
 //! A private room needs no hold, because starting its battle validates all teams against the pack in the command. This
 //! module only notifies its players early.
@@ -28,9 +28,9 @@ use crate::sockets::wire::{AckError, Envelope, unavailable_error};
 
 /// Minimum interval between checks of the state.
 const MIN_INTERVAL: Duration = Duration::from_millis(50);
-/// Maximum interval between checks, after which an uncommitted verdict is proposed again.
+/// Maximum interval between checks, after which an uncommitted result is proposed again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Number of verdicts proposed together. The remaining tickets wait for the next batch.
+/// Number of results proposed together. The remaining tickets wait for the next batch.
 const BATCH: usize = 64;
 
 /// Runs until the dispatcher exits. The dispatcher's progress wakes it.
@@ -57,7 +57,7 @@ pub(super) fn notify_rejected(socket: &LocalSocket, reason: &str) {
     socket.push(Push::MatchmakingError, &Envelope::<()>::Error(error));
 }
 
-/// A ticket that is waiting for its verdict.
+/// A ticket that is waiting for its result.
 struct HeldTicket {
     session: SessionKey,
     position: u64,
@@ -66,7 +66,7 @@ struct HeldTicket {
 }
 
 impl Gateway {
-    /// Validates this node's oldest held tickets. Returns whether any verdict was committed, in which case there may be
+    /// Validates this node's oldest held tickets. Returns whether any result was committed, in which case there may be
     /// more.
     async fn recheck_tickets(self: &Arc<Self>) -> bool {
         let found = self.cluster.read(|machine, records| {
@@ -82,11 +82,11 @@ impl Gateway {
         let mut commands = Vec::new();
         for ticket in tickets {
             let (session, position) = (ticket.session.clone(), ticket.position);
-            let verdict = match &active {
-                Some(active) => self.verdict(active, ticket).await,
+            let result = match &active {
+                Some(active) => self.readmit(active, ticket).await,
                 None => Err(unavailable_error(Event::JoinMatchmaking).details),
             };
-            commands.push(RecheckTicket::new(session, position, pack.clone(), verdict));
+            commands.push(RecheckTicket::new(session, position, pack.clone(), result));
         }
         let mut proposals = JoinSet::new();
         for command in commands {
@@ -117,7 +117,7 @@ impl Gateway {
         held.collect()
     }
 
-    async fn verdict(
+    async fn readmit(
         &self,
         active: &ActivePack,
         ticket: HeldTicket,

@@ -42,9 +42,9 @@ pub struct EventRate {
     pub overruns_max: u32,
 }
 
-/// A rate limiter's verdict on a request.
+/// A rate limiter's decision on a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RateVerdict {
+pub enum RateDecision {
     /// Serve the request.
     Allowed,
     /// Serve the request, with a warning that the limit is near.
@@ -55,7 +55,7 @@ pub enum RateVerdict {
     Flood,
 }
 
-impl RateVerdict {
+impl RateDecision {
     /// Returns whether the request is to be served.
     pub fn is_served(self) -> bool {
         matches!(self, Self::Allowed | Self::Warned(_))
@@ -93,9 +93,9 @@ impl RateLimiter {
     }
 
     /// Checks a request that costs `tokens`. One that costs more than the burst is allowed when the bucket is full.
-    pub(crate) fn check(&mut self, now: Instant, tokens: f64) -> RateVerdict {
+    pub(crate) fn check(&mut self, now: Instant, tokens: f64) -> RateDecision {
         if self.rate.per_second == 0 {
-            return RateVerdict::Allowed;
+            return RateDecision::Allowed;
         }
         let refill =
             now.saturating_duration_since(self.at).as_secs_f64() * f64::from(self.rate.per_second);
@@ -117,19 +117,19 @@ impl RateLimiter {
         }
         self.rejected += cost;
         if self.overruns >= self.rate.overruns_max {
-            RateVerdict::Flood
+            RateDecision::Flood
         } else {
-            RateVerdict::Rejected
+            RateDecision::Rejected
         }
     }
 
-    fn take(&mut self, cost: f64) -> RateVerdict {
+    fn take(&mut self, cost: f64) -> RateDecision {
         let EventRate { per_second, burst, .. } = self.rate;
         let warn_threshold = WARN_BELOW * f64::from(burst);
         self.has_warned &= self.tokens < 2.0 * warn_threshold;
         self.tokens -= cost;
         if self.tokens >= warn_threshold || std::mem::replace(&mut self.has_warned, true) {
-            return RateVerdict::Allowed;
+            return RateDecision::Allowed;
         }
         let (limit, client, event): (_, &dyn Display, _) = match &self.subject {
             RateSubject::Socket(player) => (Limited::Socket, player, None),
@@ -138,7 +138,7 @@ impl RateLimiter {
             RateSubject::Event(player, event) => (Limited::Event, player, Some(event.name())),
         };
         log_limited!(info, ""; %client, limit = limit.name(), event, "a client is close to a rate limit");
-        RateVerdict::Warned(RateLimitWarning { limit, event, per_second, burst })
+        RateDecision::Warned(RateLimitWarning { limit, event, per_second, burst })
     }
 }
 
@@ -217,9 +217,9 @@ impl RateLimiters {
     }
 
     /// Checks a request that costs as much as `tokens` events.
-    pub fn check(&self, subject: RateSubject, tokens: f64) -> RateVerdict {
+    pub fn check(&self, subject: RateSubject, tokens: f64) -> RateDecision {
         self.shared(subject)
-            .map_or(RateVerdict::Allowed, |limiter| limiter.lock().check(Instant::now(), tokens))
+            .map_or(RateDecision::Allowed, |limiter| limiter.lock().check(Instant::now(), tokens))
     }
 }
 
@@ -244,10 +244,10 @@ mod tests {
         move |times, tokens| {
             let symbol = |ms: &u64| match limiter.check(start + Duration::from_millis(*ms), tokens)
             {
-                RateVerdict::Allowed => '.',
-                RateVerdict::Warned(_) => '!',
-                RateVerdict::Rejected => 'x',
-                RateVerdict::Flood => '#',
+                RateDecision::Allowed => '.',
+                RateDecision::Warned(_) => '!',
+                RateDecision::Rejected => 'x',
+                RateDecision::Flood => '#',
             };
             times.iter().map(symbol).collect()
         }
@@ -310,9 +310,9 @@ mod tests {
         assert!(is_served("ann") && is_served("ann") && !is_served("ann") && is_served("bob"));
         let free = RateLimiters::default();
         assert!(
-            (0..99).all(
-                |_| free.check(RateSubject::Player(player("ann")), 1.0) == RateVerdict::Allowed
-            )
+            (0..99)
+                .all(|_| free.check(RateSubject::Player(player("ann")), 1.0)
+                    == RateDecision::Allowed)
         );
     }
 }

@@ -59,8 +59,8 @@ proptest! {
     }
 
     #[test]
-    fn mutated_body_is_accepted_only_if_valid_json(slips in text_mutations(FRAGMENTS)) {
-        let text = mutate_text(r#"{"playerId":"x","name":"Ann \u6e38","more":[{"name":1}]}"#, &slips);
+    fn mutated_body_is_accepted_only_if_valid_json(mutations in text_mutations(FRAGMENTS)) {
+        let text = mutate_text(r#"{"playerId":"x","name":"Ann \u6e38","more":[{"name":1}]}"#, &mutations);
         let read = parse_json(&text, NAMES);
         let is_json = serde_json::from_str::<Value>(&text)
             .is_ok_and(|value| value.is_object() || value.is_array());

@@ -197,7 +197,7 @@ fn serve(
     let (connections, service, draining) = (connections.clone(), service.clone(), draining.clone());
     Some(async move {
         let handle = stream.connection().clone();
-        let Some(entrance) = connections.entrance() else {
+        let Some(accept_config) = connections.accept_config() else {
             if connections.try_count_address(&handle) {
                 serve_http(stream, handle, service, draining).await;
             }
@@ -205,14 +205,14 @@ fn serve(
         };
         // Boxed, so that the handshake before HTTP uses memory only while it runs.
         let accepted = tokio::select! {
-            accepted = Box::pin(entrance.accept(stream, &handle)) => accepted,
+            accepted = Box::pin(accept_config.accept(stream, &handle)) => accepted,
             () = draining.cancelled() => return,
         };
         if !connections.try_count_address(&handle) {
             return debug!(address = %handle.address(), "an IP address has too many connections");
         }
         match accepted {
-            Ok(AcceptedStream::Plain(stream)) if entrance.wants_tls(&handle) => {
+            Ok(AcceptedStream::Plain(stream)) if accept_config.wants_tls(&handle) => {
                 serve_http(stream, handle, redirect_to_tls(service), draining).await;
             }
             Ok(AcceptedStream::Plain(stream)) => {

@@ -150,7 +150,7 @@ async fn start_battle(service: &Router) -> (PollingClient, PollingClient, RoomId
 
 async fn has_replica(host: &BattleHost, room: RoomId) -> bool {
     let (answer, answered) = oneshot::channel();
-    host.visit(room, move |replica| answer.send(replica.is_some()).unwrap());
+    host.with_replica(room, move |replica| answer.send(replica.is_some()).unwrap());
     timeout(TIMEOUT, answered).await.unwrap().unwrap()
 }
 

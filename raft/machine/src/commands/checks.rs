@@ -70,7 +70,7 @@ pub struct RecheckTicket {
     /// The pack against which it was validated.
     pub pack: PackRef,
     /// The ticket's new values, or the message for the player if it is dropped.
-    pub verdict: Result<Readmission, Arc<str>>,
+    pub result: Result<Readmission, Arc<str>>,
 }
 
 /// A ticket's values under a new pack.
@@ -92,7 +92,7 @@ impl RecheckTicket {
         session: SessionKey,
         position: u64,
         pack: PackRef,
-        verdict: Result<Readmission, String>,
+        result: Result<Readmission, String>,
     ) -> Self {
         let truncate = |mut text: String| {
             while text.len() > REJECTION_BYTES_MAX {
@@ -100,7 +100,7 @@ impl RecheckTicket {
             }
             text.into()
         };
-        Self { session, position, pack, verdict: verdict.map_err(truncate) }
+        Self { session, position, pack, result: result.map_err(truncate) }
     }
 }
 
@@ -110,14 +110,14 @@ impl CommandHandler for RecheckTicket {
     const LEVEL: u32 = CHECKS_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let Self { session, position, pack, verdict } = self;
+        let Self { session, position, pack, result } = self;
         let is_current = machine.queue.at_position(*position) == Some(session)
             && machine.queue.checks.is_held(*position)
             && machine.active_pack() == Some(pack);
         if !is_current {
             return Ok(Done);
         }
-        match verdict {
+        match result {
             Ok(Readmission { team, .. }) if team.len() > TEAM_BYTES_MAX => {
                 return Err(Rejection::TeamTooLarge);
             }
@@ -132,7 +132,7 @@ impl CommandHandler for RecheckTicket {
             }
             Err(_) => machine.lose_ticket(ctx, session),
         }
-        let rejection = verdict.as_ref().err().cloned();
+        let rejection = result.as_ref().err().cloned();
         ctx.emit(Effect::TicketRechecked { session: session.clone(), rejection });
         Ok(Done)
     }
@@ -141,7 +141,7 @@ impl CommandHandler for RecheckTicket {
 impl fmt::Display for RecheckTicket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "recheck-ticket {} for={} ", self.session, self.pack)?;
-        match &self.verdict {
+        match &self.result {
             Ok(Readmission { queue, .. }) => write!(f, "line={}", queue.rule_set),
             Err(_) => f.write_str("refused"),
         }

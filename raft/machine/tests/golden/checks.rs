@@ -13,7 +13,7 @@ const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_0
 
 /// Returns an entry for every command and every variant of its fields.
 pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
-    let recheck = |verdict| RecheckTicket::new(session("ann", "1"), 3, pack(), verdict).into();
+    let recheck = |result| RecheckTicket::new(session("ann", "1"), 3, pack(), result).into();
     let readmission = Readmission {
         team: "[2]".into(),
         clocks: CLOCKS,

@@ -95,14 +95,14 @@ impl World {
                 let pack = pack(args.take_key("for").ok_or("for=PACK is missing")?);
                 let current = self.machine.ticket(&session).map_or(0, |ticket| ticket.position);
                 let position = args.take_key("place").map_or(Ok(current), number)?;
-                let verdict = match positional(args)? {
+                let result = match positional(args)? {
                     "refused" => Err("no".to_owned()),
                     name => {
                         let (team, queue) = ("[2]".into(), queue_config(name)?);
                         Ok(Readmission { team, clocks: CLOCKS, queue, known: None })
                     }
                 };
-                RecheckTicket::new(session, position, pack, verdict).into()
+                RecheckTicket::new(session, position, pack, result).into()
             }
             _ => {
                 let change = self.private_room_change(args)?;

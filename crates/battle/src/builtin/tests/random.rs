@@ -10,7 +10,8 @@ use serverv2_machine::{Clocks, LeaveReason, LogTime, Outcome, Seat, WallTime};
 use super::client::{CheckLevel, Clients};
 use super::{CLOCKS, ENGINE, PACK, animation, call, player, setup};
 use crate::engine::{
-    AnimationStart, Battle, BattleEngine, Progress, Selection, Target, TimerPhase, Verdict, Viewer,
+    AnimationStart, Battle, BattleEngine, ChoiceResult, Progress, Selection, Target, TimerPhase,
+    Viewer,
 };
 use crate::starter::sample_team_from;
 use crate::view::Status;
@@ -136,9 +137,9 @@ fn play(seed: u64, check_level: CheckLevel) -> BattleSummary {
                 let selection = rng.selection(&*battle, seat);
                 let expected = battle.check(seat, &selection);
                 let listed = is_listed(&*battle, seat, &selection);
-                assert_eq!(expected == Verdict::Accepted, listed, "{selection:?}");
-                let (verdict, progress) = battle.submit(seat, &selection, call, &mut clients);
-                assert_eq!(verdict, expected);
+                assert_eq!(expected == ChoiceResult::Accepted, listed, "{selection:?}");
+                let (result, progress) = battle.submit(seat, &selection, call, &mut clients);
+                assert_eq!(result, expected);
                 progress
             }
             75..82 => {
@@ -199,7 +200,7 @@ fn check_between_calls(battle: &dyn Battle, progress: &Progress, now_ms: u64) {
         let available = battle.available(seat);
         assert!(!available.is_empty() || !progress.pending.contains(&seat));
         for selection in available {
-            assert_eq!(battle.check(seat, &selection), Verdict::Accepted, "{selection:?}");
+            assert_eq!(battle.check(seat, &selection), ChoiceResult::Accepted, "{selection:?}");
         }
     }
     for timer in battle.timers(LogTime(now_ms), WallTime(0)) {
@@ -215,8 +216,8 @@ fn check_after_the_end(battle: &mut dyn Battle, clients: &mut Clients, input: u3
     let call = call(now_ms + 100_000, input + 1);
     for seat in Seat::BOTH {
         assert_eq!(battle.available(seat), []);
-        let (verdict, _) = battle.submit(seat, &Selection::Surrender, call, clients);
-        assert_eq!(verdict, Verdict::NotLegal);
+        let (result, _) = battle.submit(seat, &Selection::Surrender, call, clients);
+        assert_eq!(result, ChoiceResult::NotLegal);
         battle.leave(seat, LeaveReason::QueuedAgain, call, clients);
     }
     battle.start(call, clients);

@@ -178,10 +178,10 @@ impl ScriptBattle {
                 let selection = self.selection(seat, choice)?;
                 let expected = self.battle.check(seat, &selection);
                 let call = self.next_call();
-                let (verdict, progress) =
+                let (result, progress) =
                     self.battle.submit(seat, &selection, call, &mut self.clients);
-                assert_eq!(verdict, expected);
-                _ = writeln!(output, "{verdict:?}");
+                assert_eq!(result, expected);
+                _ = writeln!(output, "{result:?}");
                 progress
             }
             ("animate", [by, expected_ms]) => {

@@ -12,7 +12,7 @@ use super::{
     session_of, socket_of,
 };
 use crate::builtin::testing::sample_setup;
-use crate::host::{CommittedEnd, OpenReplica, Watcher};
+use crate::host::{CommittedEnd, OpenReplica, SeatSocket};
 use crate::replica::AfterReady;
 
 /// Waits for the next `roomClosed` without blocking other tasks.
@@ -35,18 +35,18 @@ async fn closed(receiver: &Receiver<Received>) {
 async fn end_after_rejoin(fixture: &HostFixture, sockets: [&Arc<Socket>; 2]) {
     let inputs = battle();
     let (room, setup) = replicated(fixture, &inputs[..2]).await;
-    let returned = |socket: &Arc<Socket>| Watcher { subscriber: socket.clone(), returned: true };
+    let returned = |socket: &Arc<Socket>| SeatSocket { subscriber: socket.clone(), returned: true };
     let audience = sockets.map(|socket| Some(returned(socket)));
-    let opening = OpenReplica {
+    let request = OpenReplica {
         setup: setup.clone(),
         inputs: inputs[..2].to_vec(),
         coordinator: COORDINATOR,
         audience,
     };
-    fixture.host.open(room, opening);
+    fixture.host.open(room, request);
     let client = sockets[1].clone();
     let (loaded, is_loaded) = tokio::sync::oneshot::channel();
-    fixture.host.visit(room, move |replica| {
+    fixture.host.with_replica(room, move |replica| {
         replica.unwrap().loaded(
             Seat::B,
             client.as_ref(),

@@ -9,7 +9,7 @@ use super::{
     receive_until_marker, room,
 };
 use crate::builtin::testing::sample_setup;
-use crate::host::{OpenReplica, Watcher};
+use crate::host::{OpenReplica, SeatSocket};
 
 #[tokio::test]
 async fn socket_joining_blocked_worker_gets_messages_from_join_point() {
@@ -56,11 +56,16 @@ async fn socket_leaving_blocked_worker_gets_no_more_messages() {
 
 /// Attaches a socket that rejoins its battle.
 fn rejoin(fixture: &HostFixture, socket: &Arc<Socket>) {
-    let watcher = Watcher { subscriber: socket.clone(), returned: true };
+    let seat_socket = SeatSocket { subscriber: socket.clone(), returned: true };
     let (setup, inputs) = (Arc::new(sample_setup()), battle()[..2].to_vec());
     fixture.host.open(
         room('r'),
-        OpenReplica { setup, inputs, coordinator: COORDINATOR, audience: [Some(watcher), None] },
+        OpenReplica {
+            setup,
+            inputs,
+            coordinator: COORDINATOR,
+            audience: [Some(seat_socket), None],
+        },
     );
 }
 

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use serverv2_machine::Seat;
 
 use super::{Lifecycle, SURRENDER, ScriptedBattle};
-use crate::engine::{Selection, Verdict, Viewer, Visible};
+use crate::engine::{ChoiceResult, Selection, Viewer, Visible};
 use crate::selection;
 use crate::view::View;
 
@@ -20,16 +20,16 @@ impl ScriptedBattle {
         &self,
         seat: Seat,
         selection: &Selection,
-    ) -> Result<Option<Arc<str>>, Verdict> {
-        let Selection::Own(choice) = selection else { return Err(Verdict::NotLegal) };
+    ) -> Result<Option<Arc<str>>, ChoiceResult> {
+        let Selection::Own(choice) = selection else { return Err(ChoiceResult::NotLegal) };
         if self.status != Lifecycle::On || self.error.is_some() {
-            return Err(Verdict::NotLegal);
+            return Err(ChoiceResult::NotLegal);
         }
         if let Some(offer) = find(&self.offers[seat.index()], choice) {
             let is_within_limit = self.chosen[seat.index()] < CHOICES_MAX;
-            return if is_within_limit { Ok(Some(offer)) } else { Err(Verdict::NotLegal) };
+            return if is_within_limit { Ok(Some(offer)) } else { Err(ChoiceResult::NotLegal) };
         }
-        if has_surrender_type(choice) { Ok(None) } else { Err(Verdict::NotLegal) }
+        if has_surrender_type(choice) { Ok(None) } else { Err(ChoiceResult::NotLegal) }
     }
 
     /// Whether a choice gives up the battle. Rules with their own clients may offer a choice of that type with another
@@ -58,7 +58,7 @@ impl ScriptedBattle {
         &self,
         seat: Seat,
         selection: Selection,
-    ) -> Result<Selection, Verdict> {
+    ) -> Result<Selection, ChoiceResult> {
         let validated = self.validate_choice(seat, &selection);
         if let Ok(Some(offer)) = validated {
             return Ok(Selection::Own(offer));
@@ -67,20 +67,20 @@ impl ScriptedBattle {
         if !self.has_battle_wire() || payload == json!({"type": SURRENDER}) {
             return validated.map(|_| selection);
         }
-        // Legacy clients get the same verdicts as from the built-in engine.
+        // Legacy clients get the same results as from the built-in engine.
         let parsed = selection::parse(&payload, self.players[seat.index()]);
-        let parsed = parsed.map_err(|_| Verdict::Malformed)?;
+        let parsed = parsed.map_err(|_| ChoiceResult::Malformed)?;
         if let Some(offer) = with_other_target(&self.offers[seat.index()], &payload) {
             let selection = Selection::Own(offer);
             return self.validate_choice(seat, &selection).map(|_| selection);
         }
         validated
             .map(|_| selection)
-            .map_err(|verdict| self.unknown_id_verdict(seat, &parsed).unwrap_or(verdict))
+            .map_err(|result| self.unknown_id_result(seat, &parsed).unwrap_or(result))
     }
 
-    /// Returns the verdict for a choice that names a skill or pet missing from the player's view.
-    fn unknown_id_verdict(&self, seat: Seat, selection: &Selection) -> Option<Verdict> {
+    /// Returns the result for a choice that names a skill or pet missing from the player's view.
+    fn unknown_id_result(&self, seat: Seat, selection: &Selection) -> Option<ChoiceResult> {
         fn items<'a>(parent: &'a Json, key: &str) -> impl Iterator<Item = &'a Json> + use<'a> {
             parent[key].as_array().into_iter().flatten()
         }
@@ -91,10 +91,10 @@ impl ScriptedBattle {
         match selection {
             _ if pets.is_empty() => None,
             Selection::UseSkill { skill, .. } if !skills.any(|it| it["id"] == **skill) => {
-                Some(Verdict::UnknownSkill)
+                Some(ChoiceResult::UnknownSkill)
             }
             Selection::SwitchPet { pet } if !pets.iter().any(|it| it["id"] == **pet) => {
-                Some(Verdict::UnknownPet)
+                Some(ChoiceResult::UnknownPet)
             }
             _ => None,
         }

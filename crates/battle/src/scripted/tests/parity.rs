@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use serverv2_machine::{Checkpoint, EndReason, Input, LeaveReason, LogTime, Seat};
 
 use super::{COUNTING, TestBattle, bundle};
-use crate::engine::{Selection, Verdict, Viewer};
+use crate::engine::{ChoiceResult, Selection, Viewer};
 use crate::replica::Replica;
 use crate::scripted::ScriptedEngine;
 
@@ -133,7 +133,7 @@ fn choice_is_logged_as_offered_or_rejected_like_builtin() {
     };
     let plain = TestBattle::started(COUNTING);
     assert_eq!(resolve(&plain, r#"{"of":"a","add":1.0}"#), Ok(json!({"add": 1, "of": "a"})));
-    assert_eq!(resolve(&plain, r#"{"of":"a","add":1.5}"#), Err(Verdict::NotLegal));
+    assert_eq!(resolve(&plain, r#"{"of":"a","add":1.5}"#), Err(ChoiceResult::NotLegal));
     let table = TestBattle::started(HITTING);
     let with = |key: &str, value: &str| {
         let mut choice = hit(Seat::A);
@@ -141,8 +141,8 @@ fn choice_is_logged_as_offered_or_rejected_like_builtin() {
         resolve(&table, &choice.to_string())
     };
     assert_eq!(with("target", "self"), Ok(hit(Seat::A)));
-    assert_eq!(with("skill", "other"), Err(Verdict::UnknownSkill));
-    assert_eq!(with("player", &"B".repeat(21)), Err(Verdict::Malformed));
+    assert_eq!(with("skill", "other"), Err(ChoiceResult::UnknownSkill));
+    assert_eq!(with("player", &"B".repeat(21)), Err(ChoiceResult::Malformed));
     assert!(resolve(&table, r#"{"type":"surrender"}"#).is_ok());
 }
 

@@ -72,7 +72,7 @@ impl Gateway {
         loop {
             let (reply, mut replied) = oneshot::channel();
             let pending_query = ReplicaQuery { query: Some(query), reply: Some(reply) };
-            self.host.visit(room, move |replica| pending_query.run(replica));
+            self.host.with_replica(room, move |replica| pending_query.run(replica));
             let replied = loop {
                 let replied =
                     timeout_at(until.min(Instant::now() + REPLICA_POLL_INTERVAL), &mut replied)

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use serverv2_battle::host::{CommittedEnd, Watcher, is_busy};
+use serverv2_battle::host::{CommittedEnd, SeatSocket, is_busy};
 use serverv2_machine::{BattleSetup, Digest, Input, Machine, PlayerId, RoomId, Seat, SessionKey};
 
 use super::{Dispatcher, NO_SOCKETS, SeatSockets, single_seat};
@@ -109,7 +109,7 @@ impl Dispatcher {
             let local = self.sessions.current(&session)?;
             self.sessions.seated(&local, room, seat);
             local.record_match();
-            Some(Watcher { subscriber: local, returned: false })
+            Some(SeatSocket { subscriber: local, returned: false })
         })
     }
 

@@ -122,7 +122,7 @@ async fn fetch_state(
     before: Option<BattleVersion>,
 ) -> Option<MirroredBattleState> {
     let (sender, receiver) = oneshot::channel();
-    host.visit(room, move |replica| {
+    host.with_replica(room, move |replica| {
         let state = replica.and_then(|replica| {
             let view = replica.battle().view(Viewer::Observer);
             let (turn, has_started) = match &view {

@@ -32,14 +32,14 @@ fn number(line: &str) -> usize {
 #[test]
 fn stalled_reader_causes_drops_that_are_counted_and_reported() {
     install_loss_reporter();
-    let (reader, outlet) = pipe();
+    let (reader, stream) = pipe();
     for at in 0..2 * BYTES_MAX / 1_000 {
-        outlet.push(line(at));
+        stream.push(line(at));
     }
-    let lost = outlet.dropped();
+    let lost = stream.dropped();
     assert!(lost > 500, "{lost} were dropped");
-    outlet.wait(Some(Instant::now() + Duration::from_millis(20)));
-    assert!(!outlet.is_drained(), "the wait should time out");
+    stream.wait(Some(Instant::now() + Duration::from_millis(20)));
+    assert!(!stream.is_drained(), "the wait should time out");
 
     let mut lines = BufReader::new(reader).lines().map(Result::unwrap);
     for next in 0.. {
@@ -56,25 +56,25 @@ fn stalled_reader_causes_drops_that_are_counted_and_reported() {
 fn non_blocking_pipe_gets_complete_lines() {
     let (reader, writer) = io::pipe().unwrap();
     fcntl_setfl(&writer, OFlags::NONBLOCK).unwrap();
-    let outlet = OutputStream::new(Some(File::from(OwnedFd::from(writer))), "test");
+    let stream = OutputStream::new(Some(File::from(OwnedFd::from(writer))), "test");
     for at in 0..1_000 {
-        outlet.push(line(at));
+        stream.push(line(at));
     }
     let lines = BufReader::new(reader).lines().take(1_000).map(|line| number(&line.unwrap()));
     assert!(lines.eq(0..1_000));
-    outlet.wait(None);
-    assert_eq!(outlet.dropped(), 0);
+    stream.wait(None);
+    assert_eq!(stream.dropped(), 0);
 }
 
 #[test]
 fn full_disk_drops_lines_and_reports_failure() {
     let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
-    let outlet = OutputStream::new(Some(full), "test");
-    outlet.push(line(1));
-    outlet.push(line(2));
-    outlet.wait(None);
-    assert_eq!(outlet.dropped(), 2);
-    assert_eq!(outlet.failure().unwrap().kind(), ErrorKind::StorageFull);
+    let stream = OutputStream::new(Some(full), "test");
+    stream.push(line(1));
+    stream.push(line(2));
+    stream.wait(None);
+    assert_eq!(stream.dropped(), 2);
+    assert_eq!(stream.failure().unwrap().kind(), ErrorKind::StorageFull);
 }
 
 #[test]
@@ -90,12 +90,12 @@ fn drops_are_reported_to_next_reader_without_new_output() {
     };
     let reader = read();
     let writer = OpenOptions::new().write(true).open(&path).unwrap();
-    let outlet = OutputStream::new(Some(writer), "test");
+    let stream = OutputStream::new(Some(writer), "test");
     drop(reader);
-    outlet.push(line(1));
-    outlet.wait(None);
-    assert!(outlet.failure().is_none(), "a broken pipe is not a failure");
-    assert!(matches!(outlet.can_forward(), Err(ReaderClosed)));
+    stream.push(line(1));
+    stream.wait(None);
+    assert!(stream.failure().is_none(), "a broken pipe is not a failure");
+    assert!(matches!(stream.can_forward(), Err(ReaderClosed)));
 
     let (reader, both) = read();
     drop(both);
