@@ -1,4 +1,4 @@
-//! A minimal client for the wire protocol: REST over HTTP and Socket.IO over a WebSocket (section 3.1 of the contract
+//! A minimal client for the wire protocol: REST over HTTP and Socket.IO over a WebSocket (docs/protocol §3.1
 //! lists the frames). Used by the demo and the bots.
 
 use std::collections::HashMap;

@@ -186,7 +186,7 @@ async fn choices_are_available_when_prompted(server: Server) {
         ordered.sort_by_key(|kind| {
             ["use-skill", "switch-pet", "do-nothing", "surrender"].iter().position(|k| k == kind)
         });
-        assert_eq!(kinds, ordered, "in the contract's order");
+        assert_eq!(kinds, ordered, "in the protocol's order");
         for choice in &offered {
             assert_eq!(choice["player"], json!(player.id), "{choice}");
         }

@@ -1,4 +1,4 @@
-//! Battle clocks and animations (contract 5.8, 3.5.9; row 21). The limits are set low to keep the tests short.
+//! Battle clocks and animations (docs/protocol §5.8, 3.5.9; row 21). The limits are set low to keep the tests short.
 
 mod host_pause;
 mod outage;

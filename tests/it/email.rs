@@ -1,5 +1,5 @@
-//! Email flows (contract 1.7 and 9). Codes are delivered through a real SMTP relay, and their effects apply on every
-//! node.
+//! Email flows (docs/protocol §1.7 and 9). Codes are delivered through a real SMTP relay, and their effects apply on
+//! every node.
 
 #![expect(clippy::unwrap_used, reason = "a panic is an acceptable way for a test to fail")]
 

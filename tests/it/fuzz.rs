@@ -194,7 +194,7 @@ fn mutate_text(text: &str, rng: &mut StdRng) -> String {
     chars.into_iter().collect()
 }
 
-/// Sends mutated frames, and checks that every frame received is valid under the contract. Disconnects are allowed.
+/// Sends mutated frames, and checks that every frame received is valid under the protocol. Disconnects are allowed.
 async fn frames(server: &Server, mut rng: StdRng) {
     let id = guest(server).await;
     for _ in 0..WEBSOCKETS {

@@ -1,5 +1,5 @@
 //! Tests for disconnects during a battle: with and without a grace period, and which sessions may take the seat
-//! (contract 3.8, 3.10; rows 23, 24).
+//! (docs/protocol §3.8, 3.10; rows 23, 24).
 
 use std::net::Ipv4Addr;
 

@@ -53,7 +53,7 @@ async fn guest_needs_no_token_and_invalid_token_is_ignored() {
 }
 
 #[tokio::test]
-async fn open_packet_has_contract_parameters() {
+async fn open_packet_has_protocol_parameters() {
     let server = Server::start().await;
     let (_, client) = connected_guest(&server).await;
     let open = client.records().into_iter().find_map(|record| match record {
@@ -102,7 +102,7 @@ async fn server_state_counts_online_players() {
 }
 
 #[tokio::test]
-async fn queries_without_battle_return_contract_acks() {
+async fn queries_without_battle_return_protocol_acks() {
     let server = Server::start().await;
     let (id, client) = connected_guest(&server).await;
     assert_eq!(client.ok("isTimerEnabled", &[]).await, json!(false));

@@ -1,4 +1,4 @@
-//! Tests of the application-level heartbeat (contract 3.4) and the periodic server state (3.6).
+//! Tests of the application-level heartbeat (docs/protocol §3.4) and the periodic server state (3.6).
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ async fn responsive_socket_stays_and_silent_one_is_disconnected() {
     let lived = connecting.elapsed();
     assert!(
         lived > Duration::from_millis(9_500),
-        "disconnected after {lived:?}, before the contract's 10 s"
+        "disconnected after {lived:?}, before the protocol's 10 s"
     );
 
     let pings = responsive.wait("third ping", count(3)).await;

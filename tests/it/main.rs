@@ -1,6 +1,6 @@
 //! Black-box integration tests of what clients and operators rely on, with real processes and real sockets.
 //!
-//! Rows mentioned in the tests refer to the compatibility checklist in contract section 10. The tests share no types
+//! Rows mentioned in the tests refer to the compatibility checklist in docs/protocol §10. The tests share no types
 //! with the server. Each has its own server on a free port with a temporary directory, so all can run in parallel.
 
 mod harness;

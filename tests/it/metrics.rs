@@ -1,5 +1,5 @@
 //! Tests of `/metrics` as Prometheus scrapes it: the text is well formed, the expected names exist, the values follow
-//! player activity, and no player's id appears (contract 1.3 and 8.6).
+//! player activity, and no player's id appears (docs/protocol §1.3 and 8.6).
 
 pub(crate) mod exposition;
 
@@ -15,7 +15,7 @@ use crate::harness::process::Options;
 use crate::harness::{ClientBuilder, Http, Server, TestBattle, connected_guest, eventually, guest};
 
 /// Metric names of the Node server that existing dashboards query.
-const CONTRACT: [(&str, &str); 12] = [
+const LEGACY_METRICS: [(&str, &str); 12] = [
     ("http_request_duration_seconds", "histogram"),
     ("http_requests_total", "counter"),
     ("socket_connections_active", "gauge"),
@@ -59,11 +59,11 @@ fn label_values(page: &MetricsPage) -> BTreeMap<&str, BTreeSet<&str>> {
 }
 
 #[tokio::test]
-async fn contract_metrics_exist_with_types_labels_and_buckets() {
+async fn protocol_metrics_exist_with_types_labels_and_buckets() {
     let server = Server::start().await;
     guest(&server).await;
     let page = scrape_until(&server, "http_requests_total", &[], 1.0).await;
-    for (name, kind) in CONTRACT {
+    for (name, kind) in LEGACY_METRICS {
         assert_eq!(page.kind(name), Some(kind), "{name}");
     }
     for sample in &page.samples {

@@ -1,5 +1,5 @@
-//! Tests for reconnecting to a running battle (contract 3.10): the events that the player receives and their order, the
-//! opponent's notifications, and that no message is lost or duplicated.
+//! Tests for reconnecting to a running battle (docs/protocol §3.10): the events that the player receives and their
+//! order, the opponent's notifications, and that no message is lost or duplicated.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

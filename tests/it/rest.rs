@@ -1,4 +1,4 @@
-//! The REST API as clients use it: guests, names, CORS and responses to invalid requests (contract 1).
+//! The REST API as clients use it: guests, names, CORS and responses to invalid requests (docs/protocol §1).
 
 #![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
 

@@ -1,4 +1,4 @@
-//! Multiple sessions per player, and multiple sockets per session (contract 3.8, row 25).
+//! Multiple sessions per player, and multiple sockets per session (docs/protocol §3.8, row 25).
 
 use serde_json::json;
 

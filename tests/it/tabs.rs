@@ -1,5 +1,5 @@
 //! Browser tabs that share a session id, as a duplicated tab does. The player stays connected while any tab is open, on
-//! any node, and events go to the newest open tab (contract 3.8).
+//! any node, and events go to the newest open tab (docs/protocol §3.8).
 
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;

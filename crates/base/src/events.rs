@@ -1,8 +1,8 @@
-//! The Socket.IO event names (contract 3.5, 3.6, 3.10). They are defined only here.
+//! The Socket.IO event names (docs/protocol §3.5, 3.6, 3.10). They are defined only here.
 //!
 //! To add an event, add a variant here and its payload in `crates/gateway/src/sockets/wire.rs`.
 
-/// An event that a client may send (contract 3.5). Events with other names are ignored.
+/// An event that a client may send (docs/protocol §3.5). Events with other names are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Event {
     /// Gets cluster-wide counts.
@@ -193,7 +193,7 @@ impl Event {
         )
     }
 
-    /// Returns the error code with which this event is rejected (contract 3.5).
+    /// Returns the error code with which this event is rejected (docs/protocol §3.5).
     pub fn error_code(self) -> &'static str {
         match self {
             Self::JoinMatchmaking => "VALIDATION_ERROR",
@@ -217,7 +217,7 @@ impl Event {
 /// The generic error code of private room events.
 const INTERNAL_ERROR: &str = "INTERNAL_ERROR";
 
-/// An event that the server pushes to clients (contract 3.6, 3.10).
+/// An event that the server pushes to clients (docs/protocol §3.6, 3.10).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Push {
     /// Application-level heartbeat.

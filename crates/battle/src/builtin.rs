@@ -1,10 +1,10 @@
-//! The built-in battle rules. They implement the wire behaviour of contract 5.2 to 5.9, without the scripting language
-//! of the original engine.
+//! The built-in battle rules. They implement the wire behaviour of docs/protocol §5.2 to 5.9, without the scripting
+//! language of the original engine.
 //!
 //! Each call that advances a battle carries its time and input number. A battle never reads a clock and only uses the
 //! call's own random stream, so equal inputs produce equal messages on every node. No choice, team or id from a client
-//! can cause a panic: invalid input yields a [`ChoiceResult`] or a [`SetupError`]. Behaviour that the contract leaves open
-//! is documented in the relevant file.
+//! can cause a panic: invalid input yields a [`ChoiceResult`] or a [`SetupError`]. Behaviour that the protocol leaves
+//! open is documented in the relevant file.
 //!
 //! A pack's effects and marks are ignored: abilities and emblems are displayed but have no effect.
 
@@ -269,7 +269,7 @@ impl Battle for BuiltinBattle {
             self.clocks.settle(call.now);
             let mut step = self.step(call, sink);
             let winner = Some(seat.opponent());
-            step.sink.ending(ActualEnd { reason: DISCONNECT, contract_reasons_only: true });
+            step.sink.ending(ActualEnd { reason: DISCONNECT, protocol_reasons_only: true });
             self.end(Outcome { winner, reason: EndReason::Surrender }, &mut step);
         }
         self.progress()
@@ -280,7 +280,7 @@ impl Battle for BuiltinBattle {
     }
 
     fn surrender(&mut self, seat: Seat, call: CallContext, sink: &mut dyn Sink) {
-        // If it is the last missing choice, the phase resolves with the messages of contract 5.7.
+        // If it is the last missing choice, the phase resolves with the messages of docs/protocol §5.7.
         self.submit(seat, &Selection::Surrender, call, sink);
         if self.status != Status::Ended {
             let outcome = Outcome { winner: Some(seat.opponent()), reason: EndReason::Surrender };

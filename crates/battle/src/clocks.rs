@@ -1,4 +1,4 @@
-//! Both players' clocks and the animations that pause them (contract 5.8), in log time.
+//! Both players' clocks and the animations that pause them (docs/protocol §5.8), in log time.
 //!
 //! The clocks are passive: [`Clocks::settle`] advances them to a given time, and [`Clocks::wake_at`] returns when the
 //! battle next needs a tick. The accounting is exact even if that tick is late: an animation ends at its deadline, not

@@ -1,4 +1,4 @@
-//! Deltas between two views, which clients apply to their copy of the state (contract 5.6).
+//! Deltas between two views, which clients apply to their copy of the state (docs/protocol §5.6).
 //!
 //! The format is that of the jsondiffpatch library. Two typed views are compared during serialisation, so no JSON tree
 //! of a state is built, and parts shared by both views are skipped. Array elements are matched by index. Strings,
@@ -21,7 +21,7 @@ use super::view::{
     PlayerView, SkillView, StatsView, Status, View,
 };
 
-/// The difference between two views of the same viewer. Serialises to the contract's `stateDelta`.
+/// The difference between two views of the same viewer. Serialises to the protocol's `stateDelta`.
 #[derive(Clone, Copy, Debug)]
 pub enum Delta<'a> {
     /// Delta for the built-in rules.
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn delta_format_matches_contract() {
+    fn delta_format_matches_protocol() {
         let old = state(&[pet('p', &[], None)]);
         assert_eq!(delta(Some(&old), &old), None);
 

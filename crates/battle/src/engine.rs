@@ -36,7 +36,7 @@ pub struct CallContext {
 }
 
 /// Time limits of a battle. Newer clients show a clock for each limit that is present.
-// Contract 5.8. Derived from the clocks in the battle's setup.
+// docs/protocol §5.8. Derived from the clocks in the battle's setup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TimerConfig {
@@ -69,7 +69,7 @@ impl From<Clocks> for TimerConfig {
     }
 }
 
-/// A player's choice (contract 5.2). The player is identified separately, by seat.
+/// A player's choice (docs/protocol §5.2). The player is identified separately, by seat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum Selection {
@@ -134,7 +134,7 @@ pub struct Progress {
 /// Perspective from which a battle is viewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Viewer {
-    /// A player: hidden information of the other side is removed (contract 5.5).
+    /// A player: hidden information of the other side is removed (docs/protocol §5.5).
     Player(Seat),
     /// The battle report: nothing is hidden.
     Observer,
@@ -156,11 +156,11 @@ pub const DISCONNECT: &str = "disconnect";
 pub struct ActualEnd {
     /// `surrender`, `total_time_timeout` or [`DISCONNECT`].
     pub reason: &'static str,
-    /// Whether the battle's clients accept only the contract's values in `data.reason`.
-    pub contract_reasons_only: bool,
+    /// Whether the battle's clients accept only the protocol's values in `data.reason`.
+    pub protocol_reasons_only: bool,
 }
 
-/// Receives each message of a call, together with the state at that point (contract 5.6).
+/// Receives each message of a call, together with the state at that point (docs/protocol §5.6).
 pub trait Sink {
     /// Receives a message. `state` is the state after applying the message's delta.
     fn message(&mut self, message: Message, state: &dyn Visible);
@@ -175,7 +175,7 @@ pub trait Sink {
 }
 
 /// A player's clocks, in fractional seconds.
-// Contract 5.8.
+// docs/protocol §5.8.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TimerState {
@@ -193,7 +193,7 @@ pub struct TimerState {
 }
 
 /// A player's clocks as pushed to their client, which then counts down locally.
-// Contract 5.8. `lastUpdateTime` is the name of `timestamp` for clients that request a [`TimerState`].
+// docs/protocol §5.8. `lastUpdateTime` is the name of `timestamp` for clients that request a [`TimerState`].
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClockSnapshot {
@@ -349,7 +349,7 @@ pub trait Battle: Visible + Send {
     /// Returns the battle's status without advancing it.
     fn progress(&self) -> Progress;
 
-    /// Returns the choices that this player may make now, in the order of contract 5.3.
+    /// Returns the choices that this player may make now, in the order of docs/protocol §5.3.
     fn available(&self, seat: Seat) -> Vec<Selection>;
 
     /// Returns the result that [`Battle::submit`] would return, without storing the choice.
@@ -426,7 +426,7 @@ pub trait Battle: Visible + Send {
     fn warm_up(&mut self) {}
 }
 
-/// Returns the contract's name for an end reason (contract 5.6 `BATTLE_END`).
+/// Returns the protocol's name for an end reason (docs/protocol §5.6 `BATTLE_END`).
 pub fn reason_on_wire(reason: EndReason) -> &'static str {
     match reason {
         EndReason::AllPetFainted => "all_pet_fainted",

@@ -1,4 +1,4 @@
-//! Typed form of the contract's `BattleMessage` (5.6), which reports battle events to clients.
+//! Typed form of the protocol's `BattleMessage` (5.6), which reports battle events to clients.
 //!
 //! `data` is the same for every viewer and contains only ids. Anything else that a viewer learns is in its own
 //! `stateDelta`. The sequence id and battle id belong to the message, so all replicas and the report agree on them.
@@ -257,7 +257,7 @@ pub enum Event {
 }
 
 impl Event {
-    /// Returns the message's `type` in the contract.
+    /// Returns the message's `type` in the protocol.
     pub fn name(&self) -> &'static str {
         match self {
             Self::BattleStart {} => "BATTLE_START",
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn every_event_type_serialises_as_in_contract() {
+    fn every_event_type_serialises_as_in_protocol() {
         let table = [
             (Event::BattleStart {}, r#""BATTLE_START" {}"#),
             (Event::TurnStart { turn: 1 }, r#""TURN_START" {"turn":1}"#),

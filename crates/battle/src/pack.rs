@@ -9,7 +9,7 @@
 //! [`Pack::ignored`] returns the counts, which are logged at startup.
 //!
 //! Unknown keys and dangling references in `learnable_skills` are harmless and ignored. Battles accept any pet with any
-//! skill (contract 5.1). Restrictions on pets are part of the [rule set](super::rulesets).
+//! skill (docs/protocol §5.1). Restrictions on pets are part of the [rule set](super::rulesets).
 
 mod chart;
 mod files;

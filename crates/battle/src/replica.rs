@@ -134,7 +134,8 @@ impl Replica {
         self.fanout.observe(viewer, on_message, self.battle.as_ref());
     }
 
-    /// Sets whether the observer's prompts carry the full state as their delta, for clients that may have lost messages.
+    /// Sets whether the observer's prompts carry the full state as their delta, for clients that may have lost
+    /// messages.
     pub fn observe_full_prompts(&mut self, is_enabled: bool) {
         self.fanout.observe_full_prompts(is_enabled);
     }

@@ -1,7 +1,7 @@
 //! Schemas of battle messages between clients and the server, for the published API documents.
 //!
 //! Server messages are described by the types that are serialised. Client payloads are parsed by hand, so that each
-//! error gets the contract's message. Their schemas are defined here, and a test checks them against the parsers
+//! error gets the protocol's message. Their schemas are defined here, and a test checks them against the parsers
 //! ([`super::team`], [`super::selection`]).
 
 use serde::Serialize;

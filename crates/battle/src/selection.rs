@@ -1,5 +1,5 @@
-//! Conversion of choices between the form that clients send (contract 5.2), the form in the Raft log, and the form
-//! offered to clients.
+//! Conversion of choices between the form that clients send (docs/protocol §5.2), the form in the Raft log, and the
+//! form offered to clients.
 //!
 //! Parsing is strict: a missing, invalid or extra key is an error, as is a `player` other than the socket's. A valid
 //! choice is stored in the Raft log as canonical JSON without the player, which the input's seat identifies. The battle

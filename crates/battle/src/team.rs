@@ -1,11 +1,11 @@
-//! Validation and normalisation of the teams that clients send (contract 5.1).
+//! Validation and normalisation of the teams that clients send (docs/protocol §5.1).
 //!
 //! A team is parsed once, before it is proposed. A valid team has only known keys and an id for every pet, and fits in
 //! the Raft log. The queue, room and battle all share that one text. An invalid team yields all the messages that
 //! clients show, in the order of the schema's fields. [`admission`] runs the remaining checks, including whether the
 //! species, skills and marks exist in the pack.
 //!
-//! In addition to the contract, names are limited to 64 characters, `maxHp` has an upper bound, and the whole text has
+//! In addition to the protocol, names are limited to 64 characters, `maxHp` has an upper bound, and the whole text has
 //! a size limit. These are reported like any other validation error.
 
 pub mod admission;
@@ -22,7 +22,7 @@ use utoipa::ToSchema;
 use self::reader::TeamParser;
 use super::view::Number;
 
-/// All keys that a `joinMatchmaking` payload may have, at any depth. Others are dropped (contract 5.1).
+/// All keys that a `joinMatchmaking` payload may have, at any depth. Others are dropped (docs/protocol §5.1).
 pub const KEYS: &[&str] = &[
     "playerSchema",
     "ruleSetId",
@@ -84,7 +84,7 @@ pub struct Team {
 
 /// A pet in a team.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the fields are defined in contract 5.1")]
+#[expect(missing_docs, reason = "the fields are defined in docs/protocol §5.1")]
 pub struct Pet {
     pub name: String,
     pub id: NanoId,
@@ -110,7 +110,7 @@ pub struct Pet {
 
 /// One value for each of the six stats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names are defined by the contract")]
+#[expect(missing_docs, reason = "the names are defined by the protocol")]
 pub struct StatPoints {
     pub hp: u32,
     pub atk: u32,
@@ -130,7 +130,7 @@ impl StatPoints {
 
 /// Gender of a pet. The built-in rules ignore it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[expect(missing_docs, reason = "the names are defined by the contract")]
+#[expect(missing_docs, reason = "the names are defined by the protocol")]
 pub enum Gender {
     NoGender,
     Male,
@@ -146,7 +146,7 @@ macro_rules! natures {
     ($($name:ident),* $(,)?) => {
         /// Nature of a pet. It raises one stat and lowers another, or has no effect.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-        #[expect(missing_docs, reason = "the names are defined by the contract")]
+        #[expect(missing_docs, reason = "the names are defined by the protocol")]
         pub enum Nature { $($name),* }
 
         impl Nature {
@@ -161,8 +161,8 @@ natures!(
     Quirky,
 );
 
-/// Parses `player`'s `joinMatchmaking` payload, bare or wrapped as `{playerSchema, ruleSetId}` (contract 3.9), and
-/// returns the text for the Raft log. `new_id` generates ids for pets without one.
+/// Parses `player`'s `joinMatchmaking` payload, bare or wrapped as `{playerSchema, ruleSetId}` (docs/protocol §3.9),
+/// and returns the text for the Raft log. `new_id` generates ids for pets without one.
 pub fn normalize(
     payload: Option<&Value>,
     player: PlayerId,

@@ -1,4 +1,4 @@
-//! Typed form of the contract's `BattleState` (5.4): one viewer's view of a battle.
+//! Typed form of the protocol's `BattleState` (5.4): one viewer's view of a battle.
 //!
 //! Engines build views with hidden information already removed (5.5), so a view is safe to send to the viewer it was
 //! built for. Views are cheap to build, store and compare, because strings and rarely changing parts are shared with
@@ -191,7 +191,7 @@ pub struct PetView {
 /// Current stats of a pet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(missing_docs, reason = "the names are defined by the contract and are self-explanatory")]
+#[expect(missing_docs, reason = "the names are defined by the protocol and are self-explanatory")]
 pub struct StatsView {
     pub max_hp: Number,
     pub atk: Number,
@@ -273,7 +273,7 @@ pub struct MarkView {
     /// Whether the mark is in effect.
     pub is_active: bool,
     /// Configuration of the mark, with keys defined by the pack.
-    // Contract 5.4 lists the keys that clients know.
+    // docs/protocol §5.4 lists the keys that clients know.
     #[schema(value_type = Object)]
     pub config: Arc<Map<String, Value>>,
 }
@@ -283,7 +283,7 @@ pub struct MarkView {
 #[serde(rename_all = "camelCase")]
 pub struct ModifierState {
     /// The modified attributes, each with its modifiers.
-    // Contract 5.4 defines their format.
+    // docs/protocol §5.4 defines their format.
     #[schema(value_type = Vec<Object>)]
     pub attributes: Vec<Value>,
     /// Whether any modifier is applied.
@@ -324,13 +324,13 @@ pub enum Category {
 macro_rules! elements {
     ($($name:ident),* $(,)?) => {
         /// Element of a pet or skill.
-        // Contract 5.4 lists the elements that clients know.
+        // docs/protocol §5.4 lists the elements that clients know.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
-        #[expect(missing_docs, reason = "the names are defined by the contract")]
+        #[expect(missing_docs, reason = "the names are defined by the protocol")]
         pub enum Element { $($name),* }
 
         impl Element {
-            /// All elements, in the contract's order.
+            /// All elements, in the protocol's order.
             pub const ALL: &'static [Self] = &[$(Self::$name),*];
         }
     };

@@ -54,8 +54,8 @@ impl AuthSettings {
 pub struct Lifetime {
     /// The lifetime in milliseconds.
     pub ms: u64,
-    /// The lifetime reported to clients, in seconds (contract 1.6). The Node server computes it only for hours, minutes
-    /// and days, and reports one day for any other unit.
+    /// The lifetime reported to clients, in seconds (docs/protocol §1.6). The Node server computes it only for hours,
+    /// minutes and days, and reports one day for any other unit.
     pub reported_s: u64,
 }
 

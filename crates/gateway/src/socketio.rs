@@ -1,4 +1,4 @@
-//! The Socket.IO gateway (contract sections 3-5). It turns client events into commands and queries, and the effects of
+//! The Socket.IO gateway (docs/protocol §3-5). It turns client events into commands and queries, and the effects of
 //! committed commands into events for clients.
 //!
 //! A handler never acks a committed command itself. It registers a pending ack in [`Acks`], which the dispatcher sends
@@ -79,7 +79,7 @@ const DRAIN_INTERVAL: Duration = Duration::from_millis(50);
 pub const UNSENT_PACKETS_MAX: usize = 1_024;
 /// Timeout from opening the transport to the CONNECT packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Timeout for a request to commit. After that, the client is informed that the outcome is unknown, which the contract
+/// Timeout for a request to commit. After that, the client is informed that the outcome is unknown, which the protocol
 /// (3.3) requires within 5 s.
 pub const COMMIT_TIMEOUT: Duration = Duration::from_millis(4_500);
 /// Timeout from a commit until this node's dispatcher and workers send its ack.

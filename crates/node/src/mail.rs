@@ -1,4 +1,4 @@
-//! Sends verification emails (contract 9).
+//! Sends verification emails (docs/protocol §9).
 //!
 //! With the `console` provider, an email is only logged, for development. With `smtp`, it is sent to an SMTP relay
 //! (`relay`). At most [`SENDING_MAX`] emails are in flight at once. Each fails if it is not delivered within

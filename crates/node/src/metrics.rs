@@ -1,4 +1,4 @@
-//! Prometheus metrics of a node (contract 1.3 and 8.6).
+//! Prometheus metrics of a node (docs/protocol §1.3 and 8.6).
 //!
 //! This server's metrics start with `serverv2_`. The Node server's names are exported as well, so that its dashboards
 //! keep working. Values use base units. Every name and label value comes from a fixed list, so cardinality is bounded

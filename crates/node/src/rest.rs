@@ -1,6 +1,6 @@
 //! The REST API. This file lists all routes.
 //!
-//! Every route responds as section 1 of the contract specifies, including the envelope, the error code and the Chinese
+//! Every route responds as docs/protocol §1 specifies, including the envelope, the error code and the Chinese
 //! text. A request that changes game state is proposed to the Raft log and answered once it has been applied on this
 //! node; all others read this node's replica. An unknown path or an unsupported method returns 404 with `Cannot
 //! <METHOD> <path>`. Each handler defines its own entry in the OpenAPI document at `/api-docs.json`.

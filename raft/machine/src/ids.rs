@@ -23,7 +23,8 @@ const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 #[error("not a valid id")]
 pub struct InvalidId;
 
-/// An id of 21 characters from `A-Z a-z 0-9 _ -`, used for players, pets, rooms, tokens and animations (contract 0.2).
+/// An id of 21 characters from `A-Z a-z 0-9 _ -`, used for players, pets, rooms, tokens and animations (docs/protocol
+/// §0.2).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NanoId([u8; NANO_ID_LEN]);
 
@@ -215,8 +216,8 @@ text_newtype!(
 );
 
 text_newtype!(
-    /// An email address. Its format is validated at the API boundary. Addresses are compared as exact strings (contract
-    /// 9).
+    /// An email address. Its format is validated at the API boundary. Addresses are compared as exact strings
+    /// (docs/protocol §9).
     Email, EMAIL_LEN_MAX, |c| c.is_ascii_graphic()
 );
 

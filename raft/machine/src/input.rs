@@ -128,7 +128,7 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// Reason for which a battle ended (contract 5.6 `BATTLE_END`).
+/// Reason for which a battle ended (docs/protocol §5.6 `BATTLE_END`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EndReason {
     /// A side has no living pet.

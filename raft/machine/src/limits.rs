@@ -25,15 +25,15 @@ pub const ANIMATION_TEXT_MAX: usize = 64;
 pub const SESSION_ID_LEN_MAX: usize = 64;
 /// Maximum length of a socket id in bytes.
 pub const SOCKET_ID_LEN_MAX: usize = 64;
-/// Maximum length of a client-chosen request id in bytes (contract 3.3).
+/// Maximum length of a client-chosen request id in bytes (docs/protocol §3.3).
 pub const KEY_LEN_MAX: usize = 64;
 /// Maximum length of a client's IP address in bytes. The gateway truncates longer ones.
 pub const ADDRESS_LEN_MAX: usize = 64;
-/// Maximum length of an email address in bytes (contract 1.7).
+/// Maximum length of an email address in bytes (docs/protocol §1.7).
 pub const EMAIL_LEN_MAX: usize = 254;
 /// Maximum length of a rule set id in bytes. A longer one is invalid.
 pub const RULE_SET_ID_LEN_MAX: usize = 64;
-/// Maximum length of a player name in characters (contract 6.2). A longer one is rejected.
+/// Maximum length of a player name in characters (docs/protocol §6.2). A longer one is rejected.
 pub const NAME_CHARS_MAX: usize = 50;
 
 /// Maximum number of accounts in the records. Creating another is rejected (`PLAYERS_FULL`).
@@ -108,9 +108,10 @@ pub const PACK_RESTART_MS: u64 = 600_000;
 /// Maximum number of replies cached for one node's requests. Further in-flight requests are rejected (`WINDOW_FULL`).
 pub const REPLIES_PER_NODE_MAX: usize = 16_384;
 
-/// Lifetime of a verification code in log time (contract 9).
+/// Lifetime of a verification code in log time (docs/protocol §9).
 pub const CODE_TTL_MS: u64 = 600_000;
-/// Minimum interval between codes for the same email address and purpose (contract 9). An earlier request is rejected.
+/// Minimum interval between codes for the same email address and purpose (docs/protocol §9). An earlier request is
+/// rejected.
 pub const CODE_RESEND_MS: u64 = 60_000;
 /// Number of failed attempts that invalidate a code.
 pub const CODE_TRIES_MAX: u8 = 5;

@@ -1,4 +1,4 @@
-//! Battle reports (contract 6). Every battle has one, from pairing until it is deleted because of its age.
+//! Battle reports (docs/protocol §6). Every battle has one, from pairing until it is deleted because of its age.
 //!
 //! The entry that creates the room opens the report. The entry that records the end closes it and updates the players'
 //! statistics. Each step therefore happens exactly once, whichever node fails. The state machine does not know the
@@ -14,8 +14,8 @@
 //!
 //! If an external database stores the players, it also stores their reports and statistics. A report then exists here
 //! only from its opening until a node has written it to the database
-//! ([`Rendered::InDatabase`](crate::Rendered::InDatabase)). It appears in no list or statistic, and its number is only an
-//! internal key. It becomes pending however the battle ended, even if there is nothing to render.
+//! ([`Rendered::InDatabase`](crate::Rendered::InDatabase)). It appears in no list or statistic, and its number is only
+//! an internal key. It becomes pending however the battle ended, even if there is nothing to render.
 
 mod rows;
 mod store;

@@ -145,7 +145,7 @@ pub struct NodeView<'a> {
     pub level: u32,
 }
 
-/// Cluster-wide counts (contract 3.5.1).
+/// Cluster-wide counts (docs/protocol §3.5.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClusterCounts {
     /// Players with at least one connected session.

@@ -1,9 +1,9 @@
 //! Rolling upgrades: raising the feature level and activating a pack.
 //!
 //! Nodes are replaced one at a time while the feature level stays unchanged, so any node can be rolled back until the
-//! level is raised. The operator raises it ([`RaftNode::upgrade`]), after which older builds are rejected. This requires
-//! every *member* to be live and to support the level. The state machine can only check live nodes, and a member that
-//! is down with an older build could never rejoin.
+//! level is raised. The operator raises it ([`RaftNode::upgrade`]), after which older builds are rejected. This
+//! requires every *member* to be live and to support the level. The state machine can only check live nodes, and a
+//! member that is down with an older build could never rejoin.
 //!
 //! A new cluster has nothing to roll back to, so the node that initialised it raises the level as soon as all members
 //! support it.

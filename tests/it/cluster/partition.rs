@@ -11,7 +11,7 @@ use crate::harness::process::Options;
 use crate::harness::socket::Client;
 use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
 
-/// A node without a majority responds within 5 s (contract 3.3). The rest is allowance for latency.
+/// A node without a majority responds within 5 s (docs/protocol §3.3). The rest is allowance for latency.
 const ACK_TIMEOUT: Duration = Duration::from_secs(7);
 /// Timeout for REST responses. It only has to detect requests that wait indefinitely for a majority.
 const REST_TIMEOUT: Duration = Duration::from_secs(10);

@@ -107,7 +107,7 @@ async fn concurrent_migration_works_and_newer_schema_is_rejected() {
 }
 
 #[tokio::test]
-async fn created_tables_enforce_the_contract_constraints() {
+async fn created_tables_enforce_the_protocol_constraints() {
     let database = Database::fresh().await;
     let server = database.configure(Options::default()).start().await;
     let (one, other) = (guest(&server).await, guest(&server).await);

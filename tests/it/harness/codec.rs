@@ -1,4 +1,5 @@
-//! Encodes and decodes the text frames of contract 3.1: Engine.IO packet type, Socket.IO packet type, ack id and JSON.
+//! Encodes and decodes the text frames of docs/protocol §3.1: Engine.IO packet type, Socket.IO packet type, ack id and
+//! JSON.
 //!
 //! Shared by the integration tests, the benchmarks and chaos, and independent of the server.
 //! Only the frames that a client of the default namespace sees are supported. Any other frame is an error that includes
@@ -92,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn contract_frames_are_decoded() {
+    fn protocol_frames_are_decoded() {
         assert_eq!(decode(r#"0{"sid":"x"}"#), Ok(Frame::Open(json!({"sid": "x"}))));
         assert_eq!(decode("2"), Ok(Frame::Ping));
         assert_eq!(decode(r#"40{"sid":"s"}"#), Ok(Frame::Connected(json!({"sid": "s"}))));

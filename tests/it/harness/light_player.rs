@@ -21,7 +21,7 @@ use super::codec::{self, Frame};
 use super::raw::{Stream, try_dial};
 use super::{Server, team};
 
-/// Timeout for an ack. It is far above the contract's limit, so that it only detects hangs.
+/// Timeout for an ack. It is far above the protocol's limit, so that it only detects hangs.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const ANIMATION_DURATION: Duration = Duration::from_millis(300);
 

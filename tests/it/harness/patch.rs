@@ -1,4 +1,4 @@
-//! Applies the deltas of contract 5.6 as every client does: old values are ignored, and a missing delta means no
+//! Applies the deltas of docs/protocol §5.6 as every client does: old values are ignored, and a missing delta means no
 //! change.
 //!
 //! It is stricter than clients in one respect: a delta that refers to a missing value is an error, because no client's

@@ -1,4 +1,4 @@
-//! A minimal Socket.IO test client that follows the contract and hides nothing from a test.
+//! A minimal Socket.IO test client that follows the protocol and hides nothing from a test.
 //!
 //! It records everything that it receives, in order. It replies to Engine.IO pings, replies to the application's `ping`
 //! unless silenced, and patches its copy of the battle state with each `battleEvent`, as real clients do. It stays

@@ -12,7 +12,7 @@ pub(crate) fn count() -> usize {
     teams().len()
 }
 
-/// Returns a `PlayerSchema` (contract 5.1) with team `number`, without pet ids.
+/// Returns a `PlayerSchema` (docs/protocol §5.1) with team `number`, without pet ids.
 pub(crate) fn player_schema(number: usize, owner: &str) -> Value {
     let teams = teams();
     let pets = teams[number % teams.len()].as_array().expect("a team is a list");

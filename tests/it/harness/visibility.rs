@@ -1,4 +1,4 @@
-//! Checks everything that a viewer received against the visibility rules (contract 5.5).
+//! Checks everything that a viewer received against the visibility rules (docs/protocol §5.5).
 //!
 //! The check tracks independently what has been revealed: the first pet from the start, other pets when they are
 //! switched in, and skills when they are used. An item must be hidden before the message that reveals it and visible
@@ -194,7 +194,7 @@ fn list<'a>(value: &'a Value, key: &str) -> &'a [Value] {
     value[key].as_array().map_or(&[], Vec::as_slice)
 }
 
-/// Returns the placeholder for a pet that has not appeared (contract 5.5).
+/// Returns the placeholder for a pet that has not appeared (docs/protocol §5.5).
 pub(crate) fn unknown_pet(id: &str) -> Value {
     json!({
         "isUnknown": true, "id": id, "name": "", "speciesID": "", "element": "Normal",

@@ -11,7 +11,7 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::{ClientBuilder, DEADLINE, Http, TestPlayer, eventually, guest};
 
-/// Without a quorum, every request gets a response within 5 s (contract 3.3). The rest is a margin for transport.
+/// Without a quorum, every request gets a response within 5 s (docs/protocol §3.3). The rest is a margin for transport.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The smallest queue size that can be configured.
 const WAITING_MAX: usize = 16;

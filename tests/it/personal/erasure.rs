@@ -93,7 +93,8 @@ async fn rejection(server: &Server, player: &str) -> Option<String> {
     ClientBuilder::player(server, player).try_open().await.err()
 }
 
-/// Creates a registered player who has a battle with Bob, whom Bob has blocked and kicked, and who is in another battle.
+/// Creates a registered player who has a battle with Bob, whom Bob has blocked and kicked, and who is in another
+/// battle.
 async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (TestBattle, TestPlayer) {
     let (id, bound) = register(&nodes[0], relay, EMAIL).await;
     let token = access_token(&bound);

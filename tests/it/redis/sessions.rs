@@ -16,7 +16,7 @@ use crate::tokens::{GuestTokens, refresh, request_with_token, require_tokens, ve
 
 type Fields = BTreeMap<String, String>;
 
-/// Maximum number of mirrored logins per player (contract 1.8).
+/// Maximum number of mirrored logins per player (docs/protocol §1.8).
 const MIRRORED_MAX: usize = 5;
 
 /// A player's mirrored logins by session id, and the newest one.

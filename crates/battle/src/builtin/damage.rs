@@ -1,4 +1,4 @@
-//! Damage calculation (contract 5.9). Details that the contract leaves open are decided here.
+//! Damage calculation (docs/protocol §5.9). Details that the protocol leaves open are decided here.
 //!
 //! Only the four basic floating-point operations and `floor` are used, in a fixed order, so every host computes the
 //! same result.
@@ -54,7 +54,7 @@ mod tests {
     };
 
     #[test]
-    fn damage_follows_contract_formula() {
+    fn damage_follows_protocol_formula() {
         let table = [
             // 42 * 60 / 50 + 2 = 52.4
             (PLAIN, 52),

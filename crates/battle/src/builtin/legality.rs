@@ -1,4 +1,4 @@
-//! Legal choices of a player (contract 5.3).
+//! Legal choices of a player (docs/protocol §5.3).
 //!
 //! Every legal choice is listed, and only listed choices are accepted. This is stricter than the Node server. Whenever
 //! a player is prompted, `surrender` is listed last.
@@ -33,7 +33,7 @@ pub(super) enum Choice {
 }
 
 impl BuiltinBattle {
-    /// Returns the player's legal choices in the contract's order. Empty if the player is not prompted.
+    /// Returns the player's legal choices in the protocol's order. Empty if the player is not prompted.
     pub(super) fn choices(&self, seat: Seat) -> Vec<Choice> {
         let Some(prompt) = self.prompts[seat.index()] else { return Vec::new() };
         let side = &self.sides[seat.index()];

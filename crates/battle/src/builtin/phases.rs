@@ -1,4 +1,4 @@
-//! Phase transitions of a battle (contract 5.7), and the messages emitted at each step.
+//! Phase transitions of a battle (docs/protocol §5.7), and the messages emitted at each step.
 //!
 //! Each message is emitted right after the state change it describes and before any other change, because clients patch
 //! their copy with the delta and may immediately request their available choices.

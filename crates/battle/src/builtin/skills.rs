@@ -1,4 +1,4 @@
-//! Execution of a skill (contract 5.7, step 6).
+//! Execution of a skill (docs/protocol §5.7, step 6).
 //!
 //! Random values are drawn in this order: accuracy, number of hits, then critical and spread for each hit. Nothing is
 //! drawn for an outcome that is certain.

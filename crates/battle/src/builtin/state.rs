@@ -1,4 +1,4 @@
-//! Players, pets and skills of a battle, and each viewer's view of them (contract 5.4, 5.5).
+//! Players, pets and skills of a battle, and each viewer's view of them (docs/protocol §5.4, 5.5).
 //!
 //! The parts of a view are precomputed and shared, so building a view mostly clones `Arc`s. Hidden information exists
 //! only in this module, and only [`Side::view`] exposes it.

@@ -1,4 +1,5 @@
-//! Calculation of a pet's stats from its base stats, individual and effort values, level and nature (contract 5.9).
+//! Calculation of a pet's stats from its base stats, individual and effort values, level and nature (docs/protocol
+//! §5.9).
 
 use crate::team::{Nature, Pet as TeamPet, StatPoints};
 
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn stats_follow_contract_formulas() {
+    fn stats_follow_protocol_formulas() {
         let base = StatPoints { hp: 100, atk: 80, def: 80, spa: 80, spd: 80, spe: 80 };
         // (level, iv, ev) => max HP, atk (neutral)
         let table = [

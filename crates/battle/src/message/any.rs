@@ -84,7 +84,7 @@ impl Message {
     /// replaces the placeholder `surrender` instead.
     pub fn set_actual_end_reason(
         &mut self,
-        ActualEnd { reason, contract_reasons_only }: ActualEnd,
+        ActualEnd { reason, protocol_reasons_only }: ActualEnd,
     ) {
         if !self.event.ends_battle() {
             return;
@@ -95,7 +95,7 @@ impl Message {
         }
         match &mut self.event {
             AnyEvent::Scripted { data, .. }
-                if !contract_reasons_only && event_data["reason"] == "surrender" =>
+                if !protocol_reasons_only && event_data["reason"] == "surrender" =>
             {
                 event_data["reason"] = reason.into();
                 *data = event_data.to_string().into();

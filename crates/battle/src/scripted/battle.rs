@@ -146,7 +146,7 @@ impl ScriptedBattle {
         let outcome = Outcome { winner: Some(seat.opponent()), reason };
         sink.ending(ActualEnd {
             reason: actual_reason,
-            contract_reasons_only: self.has_battle_wire(),
+            protocol_reasons_only: self.has_battle_wire(),
         });
         if !started {
             self.clear_previews();

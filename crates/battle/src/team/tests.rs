@@ -67,7 +67,7 @@ fn missing_and_null_payloads_are_rejected() {
 }
 
 #[test]
-fn contract_example_passes_unchanged() {
+fn protocol_example_passes_unchanged() {
     assert_eq!(normalized(&team(&[rex()])), Ok(team(&[rex()])));
 }
 
@@ -104,7 +104,7 @@ fn other_or_missing_player_id_is_a_mismatch() {
 }
 
 #[test]
-fn each_invalid_field_yields_the_contract_message() {
+fn each_invalid_field_yields_the_protocol_message() {
     let evs = |key: &str, value: Value| {
         let mut evs = json!({"hp": 0, "atk": 0, "def": 0, "spa": 0, "spd": 0, "spe": 0});
         evs[key] = value;

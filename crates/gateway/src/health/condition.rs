@@ -18,7 +18,7 @@ const IDLE_MIN: f64 = 5.0;
 /// Upper bound on the duration of an election, even after a hung leader or between distant nodes.
 const ELECTION_MAX: Duration = Duration::from_secs(3);
 
-/// A node's health, as the registry names it (contract 7.1).
+/// A node's health, as the registry names it (docs/protocol §7.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Health {

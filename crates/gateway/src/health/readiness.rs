@@ -77,7 +77,7 @@ impl LocalReadiness {
         self.started.0.elapsed()
     }
 
-    /// Returns the state as reported to other instances and services (contract 7.1).
+    /// Returns the state as reported to other instances and services (docs/protocol §7.1).
     pub fn health(&self) -> Health {
         match self.now().0 {
             ReadinessState::Starting => Health::Unhealthy,

@@ -1,4 +1,4 @@
-//! Cluster statistics (contract 1.3), read from this node's replica.
+//! Cluster statistics (docs/protocol §1.3), read from this node's replica.
 //!
 //! Computing them scans the rooms and the queue, and the routes need no token. They are therefore cached for
 //! [`STATS_AGE_MAX`], so frequent requests cost nothing extra.
@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 const STATS_AGE_MAX: Duration = Duration::from_millis(200);
 
 /// Cluster-wide counts.
-// Contract 1.3, `stats`.
+// docs/protocol §1.3, `stats`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, ToSchema)]
 #[schema(as = ClusterStats)]
 pub struct Stats {

@@ -1,4 +1,5 @@
-//! Authentication of Socket.IO connections (contract 3.2), and disconnection of sockets whose token is no longer valid.
+//! Authentication of Socket.IO connections (docs/protocol §3.2), and disconnection of sockets whose token is no longer
+//! valid.
 //!
 //! A revocation cannot be missed: a connecting socket checks for revocations after it is added to the session table,
 //! and applying a revocation scans that table. At least one of the two sees the other.
@@ -45,7 +46,7 @@ impl ConnectAttempts {
     }
 }
 
-/// Query parameters of a handshake (contract 3.2).
+/// Query parameters of a handshake (docs/protocol §3.2).
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Handshake {
@@ -64,7 +65,7 @@ pub(super) struct Identity {
 }
 
 impl Gateway {
-    /// Authenticates a client, applying the checks of contract 3.2 in order.
+    /// Authenticates a client, applying the checks of docs/protocol §3.2 in order.
     pub(super) async fn identify(
         &self,
         socket: &SocketRef,

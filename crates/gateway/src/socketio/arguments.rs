@@ -1,9 +1,9 @@
 //! Parses an event's text, `["name", payload, {"requestId"}]`, with bounded memory.
 //!
 //! Most events must be small and are otherwise rejected without being parsed. A team is the exception: clients may send
-//! arbitrary extra data with it, up to the message size limit (contract 10.1), and that data is silently dropped (5.1).
-//! Its keys are therefore filtered during parsing, so only the retained values use memory. The decoder rejects retained
-//! values nested deeper than 128 levels.
+//! arbitrary extra data with it, up to the message size limit (docs/protocol §10.1), and that data is silently dropped
+//! (5.1). Its keys are therefore filtered during parsing, so only the retained values use memory. The decoder rejects
+//! retained values nested deeper than 128 levels.
 //!
 //! Scripted rules may use additional keys, so the team itself is also parsed unfiltered if it is small enough.
 
@@ -32,7 +32,7 @@ pub(crate) struct Arguments {
     pub(crate) payload: Option<Json>,
     /// The unfiltered team of `joinMatchmaking`. `None` if it is too large or too deeply nested.
     pub(crate) whole_team: Option<Json>,
-    /// The client's request id (contract 3.3, *New in our server*).
+    /// The client's request id (docs/protocol §3.3, *New in our server*).
     pub(crate) key: Option<ClientKey>,
 }
 

@@ -1,4 +1,4 @@
-//! Handlers for events about the session's battle (contract 3.5.4-3.5.9).
+//! Handlers for events about the session's battle (docs/protocol §3.5.4-3.5.9).
 //!
 //! Queries are served by the replica on its worker, in order with the battle's messages. Inputs are first validated
 //! there, then proposed, and acked with their actual result once this node's replica has applied them. An input that
@@ -45,8 +45,9 @@ struct StartAnimation {
 }
 
 impl Gateway {
-    /// Returns the room and seat of the socket's session, preferring live rooms, then newer ones. A room that was aborted
-    /// or ended because a player left is ignored (contract 3.8); other ended rooms stay readable for a while.
+    /// Returns the room and seat of the socket's session, preferring live rooms, then newer ones. A room that was
+    /// aborted or ended because a player left is ignored (docs/protocol §3.8); other ended rooms stay readable for a
+    /// while.
     fn room_of(&self, socket: &LocalSocket) -> Option<(RoomId, Seat)> {
         let found = self.cluster.read(|machine, _| {
             let (id, seat) = machine.seat_of(&socket.session)?;
@@ -217,7 +218,8 @@ impl Gateway {
                 return ack_without_battle(responder);
             }
             self.spectators.replicas.state(room, responder);
-            // Waiting for the ack bounds the spectator replicas' queue by the number of sockets, and keeps acks in order.
+            // Waiting for the ack bounds the spectator replicas' queue by the number of sockets, and keeps acks in
+            // order.
             let _ = acked.await;
             return;
         }
@@ -280,7 +282,7 @@ pub(super) fn ack_retry(host: &BattleHost, responder: Responder, reply: &Reply) 
     }
 }
 
-/// Sends the ack that contract 3.5 specifies for a session without a room.
+/// Sends the ack that docs/protocol §3.5 specifies for a session without a room.
 fn ack_without_battle(responder: Responder) {
     match responder.event() {
         Event::IsTimerEnabled => responder.success(false),
@@ -340,8 +342,8 @@ fn wall_time() -> WallTime {
     WallTime(serverv2_base::system::random::wall_ms())
 }
 
-/// Parses the payload of `startAnimation`. All three fields are required and must not be empty or zero (contract
-/// 3.5.9).
+/// Parses the payload of `startAnimation`. All three fields are required and must not be empty or zero (docs/protocol
+/// §3.5.9).
 pub(super) fn parse_animation(payload: &Json) -> Option<(Arc<str>, u32, PlayerId)> {
     // Without this check, serde would also accept an array of the three values.
     let payload = payload.as_object()?;

@@ -1,5 +1,5 @@
-//! The application-level heartbeat (contract 3.4). Each client gets a `ping` every 5 s, and is disconnected after more
-//! than 10 s without a reply. Every second heartbeat also sends the cluster-wide counts.
+//! The application-level heartbeat (docs/protocol §3.4). Each client gets a `ping` every 5 s, and is disconnected after
+//! more than 10 s without a reply. Every second heartbeat also sends the cluster-wide counts.
 //!
 //! Heartbeats are spread over the period by connection time, because sending the counts to all clients of a full node
 //! at once would delay every battle. One task serves all sockets. They all have the same period, so a FIFO queue keeps

@@ -1,4 +1,4 @@
-//! `joinMatchmaking` and `cancelMatchmaking` (contract 3.5.2, 3.5.3, 4).
+//! `joinMatchmaking` and `cancelMatchmaking` (docs/protocol §3.5.2, 3.5.3, 4).
 
 use std::time::Duration;
 
@@ -141,7 +141,7 @@ fn ack_failure(responder: Responder, failure: &ProposalFailure) {
     }
 }
 
-/// Maps a rejection to an error ack. The contract has a single text for all failures to enqueue, so the actual cause is
+/// Maps a rejection to an error ack. The protocol has a single text for all failures to enqueue, so the actual cause is
 /// logged.
 fn rejection_ack(event: Event, rejection: &Rejection) -> AckError {
     debug!(event = event.name(), %rejection, "refused");
@@ -159,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_enqueue_failures_use_the_contract_error_text() {
+    fn all_enqueue_failures_use_the_protocol_error_text() {
         for rejection in [Rejection::QueueFull, Rejection::SessionNotConnected, Rejection::NoPack] {
             let text =
                 serde_json::to_value(rejection_ack(Event::JoinMatchmaking, &rejection)).unwrap();

@@ -1,4 +1,4 @@
-//! Handlers for private room events (contract 3.11), which turn them into commands.
+//! Handlers for private room events (docs/protocol §3.11), which turn them into commands.
 //!
 //! Clients rely on all members being notified of a change before its requester is acked. An ack therefore waits until
 //! this node has delivered the command's effects, and a read never returns a room state that the local members have not

@@ -13,7 +13,7 @@ use super::{CONNECT_TIMEOUT, Gateway, UNSENT_PACKETS_MAX, connect, polling_utf8,
 
 /// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. Most events fit in it.
 const READ_BUFFER_BYTES: usize = 1_024;
-/// Engine.IO's ping interval and ping timeout (contract 3.1).
+/// Engine.IO's ping interval and ping timeout (docs/protocol §3.1).
 const ENGINE_PING: (Duration, Duration) = (Duration::from_secs(25), Duration::from_secs(60));
 
 impl Gateway {

@@ -39,8 +39,8 @@ pub const SPECTATORS_MAX: usize = 200;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Time slice for which one replica replays before the others get their turn.
 const TIME_SLICE: Duration = Duration::from_millis(20);
-/// Time for which prompts carry the full state after a private room's spectator has requested it. The web page loses the
-/// messages that arrive while it loads, and does not report when it has finished.
+/// Time for which prompts carry the full state after a private room's spectator has requested it. The web page loses
+/// the messages that arrive while it loads, and does not report when it has finished.
 const PAGE_LOAD_MAX: Duration = Duration::from_secs(120);
 
 /// The view that a battle's spectators get.

@@ -1,4 +1,4 @@
-//! Decides who may watch which battle, and with which view (contract 3.11).
+//! Decides who may watch which battle, and with which view (docs/protocol §3.11).
 //!
 //! With the built-in engine, members of a private room see everything in its battles, and spectators of a matchmaking
 //! battle see what both players know about each other. With scripted rules, every spectator gets the rules' `spectator`

@@ -1,4 +1,4 @@
-//! Socket.IO wire types (contract 3.3-3.6). The event names are in `events.rs`.
+//! Socket.IO wire types (docs/protocol §3.3-3.6). The event names are in `events.rs`.
 //!
 //! All other code uses [`Event`], [`Push`](serverv2_base::events::Push) and typed acks.
 
@@ -10,8 +10,8 @@ use serverv2_battle::view::{BattleView, View};
 use serverv2_machine::{PlayerId, RoomId};
 use utoipa::ToSchema;
 
-/// Returns the error ack for when there is no quorum in time (contract 3.3) or the battle's worker is too busy. The
-/// event may have taken effect; a retry with the same request ID is safe.
+/// Returns the error ack for when there is no quorum in time (docs/protocol §3.3) or the battle's worker is too busy.
+/// The event may have taken effect; a retry with the same request ID is safe.
 pub(crate) fn unavailable_error(event: Event) -> AckError {
     match event {
         Event::JoinMatchmaking => {
@@ -25,7 +25,7 @@ pub(crate) fn unavailable_error(event: Event) -> AckError {
     }
 }
 
-/// An ack (contract 3.3).
+/// An ack (docs/protocol §3.3).
 #[derive(Debug, Serialize)]
 #[serde(tag = "status")]
 pub(crate) enum Envelope<T> {
@@ -217,7 +217,7 @@ impl Limited {
 }
 
 /// Cluster-wide counts.
-// Contract 3.5.1.
+// docs/protocol §3.5.1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ServerState {
@@ -231,7 +231,7 @@ pub(crate) struct ServerState {
     pub(crate) players_in_rooms: u64,
 }
 
-/// The `auth` object that a client may send when it connects (contract 3.2).
+/// The `auth` object that a client may send when it connects (docs/protocol §3.2).
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct HandshakeAuth {
     #[serde(default)]
@@ -245,7 +245,7 @@ impl HandshakeAuth {
     }
 }
 
-/// Handshake errors, sent as the `message` of `CONNECT_ERROR` (contract 3.2).
+/// Handshake errors, sent as the `message` of `CONNECT_ERROR` (docs/protocol §3.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HandshakeError {
     /// The query has no `playerId`.

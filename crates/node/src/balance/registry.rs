@@ -1,4 +1,4 @@
-//! Service registry in Redis (`service:*`, contract 7.1). Each instance publishes its address and condition for
+//! Service registry in Redis (`service:*`, docs/protocol §7.1). Each instance publishes its address and condition for
 //! external services. The server never bases a game decision on it.
 //!
 //! An instance rewrites its whole entry every [`HEARTBEAT`], so the entry reappears soon after a `FLUSHALL` or a Redis

@@ -1,4 +1,4 @@
-//! Content of the verification code email (contract 9): subject, plain text and HTML.
+//! Content of the verification code email (docs/protocol §9): subject, plain text and HTML.
 
 use serverv2_machine::Purpose;
 
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn subject_matches_contract_for_each_purpose() {
+    fn subject_matches_protocol_for_each_purpose() {
         for (purpose, subject) in [
             (Purpose::Bind, "绑定邮箱验证码 - 阿卡迪亚永恒"),
             (Purpose::Recover, "恢复玩家ID验证码 - 阿卡迪亚永恒"),

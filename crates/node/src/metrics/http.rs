@@ -25,7 +25,7 @@ use super::LocalMetrics;
 const NO_ROUTE: &str = "none";
 /// Path of Socket.IO, which is handled before routing.
 const SOCKET_IO: &str = "/socket.io/";
-/// Histogram buckets for durations, in seconds (contract 8.6).
+/// Histogram buckets for durations, in seconds (docs/protocol §8.6).
 const BUCKETS: [f64; 9] = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 10.0];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]

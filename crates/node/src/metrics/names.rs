@@ -157,8 +157,8 @@ pub(super) const FILES_MAX: MetricName = ("process_max_fds", "Soft limit on open
 pub(super) const STARTED: MetricName =
     ("process_start_time_seconds", "Unix time at which this process started serving");
 
-/// Metric names of the Node server (contract 8.6).
-pub(super) mod contract {
+/// Metric names of the Node server (docs/protocol §8.6).
+pub(super) mod legacy {
     use super::MetricName;
 
     pub(crate) const SOCKETS: MetricName =

@@ -9,7 +9,7 @@ use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::mirror::MirrorMetricsSnapshot;
 
 use super::MetricSources;
-use super::names::{self, contract};
+use super::names::{self, legacy};
 use super::page::MetricsPage;
 
 /// Node values for one scrape.
@@ -123,7 +123,7 @@ impl NodeSample {
         self.cluster(page)?;
         self.gateway(page)?;
         page.gauge(names::COORDINATOR_ROOMS, self.stats.coordinated_rooms)?;
-        page.gauge(contract::ROOMS, self.stats.coordinated_rooms)?;
+        page.gauge(legacy::ROOMS, self.stats.coordinated_rooms)?;
         page.gauge(names::REPLICAS, self.replicas)?;
         page.counter(names::RULES_CALLS, self.rules.calls)?;
         page.counter(names::RULES_CPU, self.rules.cpu.as_secs_f64())?;
@@ -140,7 +140,7 @@ impl NodeSample {
         if let Some(is_unreachable) = self.database_unreachable {
             page.gauge(names::DATABASE_UNREACHABLE, u64::from(is_unreachable))?;
         }
-        page.durations_by(contract::REDIS, "operation", self.redis_durations.iter().cloned())?;
+        page.durations_by(legacy::REDIS, "operation", self.redis_durations.iter().cloned())?;
         if let Some(redis) = &self.redis {
             page.gauge(names::REDIS_UNREACHABLE, u64::from(redis.is_unreachable))?;
             page.gauge(names::REDIS_REJECTS_WRITES, u64::from(redis.rejects_writes))?;
@@ -167,7 +167,7 @@ impl NodeSample {
             (error("busy", "raft"), proposals.busy),
             (error("unknown", "raft"), proposals.unknown),
         ];
-        page.counters_by(contract::ERRORS, errors)
+        page.counters_by(legacy::ERRORS, errors)
     }
 
     fn consensus(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
@@ -208,7 +208,7 @@ impl NodeSample {
         let rooms = [("waiting", rooms.waiting), ("active", rooms.active), ("ended", rooms.ended)];
         page.gauges(names::ROOMS, "state", rooms)?;
         page.gauge(names::QUEUE, matchmaking.queue_size)?;
-        page.gauge(contract::QUEUE, matchmaking.queue_size)?;
+        page.gauge(legacy::QUEUE, matchmaking.queue_size)?;
         page.gauge(names::QUEUE_WAIT, matchmaking.average_wait_time as f64 / 1000.0)
     }
 
@@ -219,7 +219,7 @@ impl NodeSample {
         page.counter(names::CONNECTIONS_REFUSED, it.refused)?;
         page.counter(names::CONNECTIONS_STALLED, it.stalled)?;
         page.gauge(names::SOCKETS, it.sockets)?;
-        page.gauge(contract::SOCKETS, it.sockets)?;
+        page.gauge(legacy::SOCKETS, it.sockets)?;
         page.gauge(names::SESSIONS, it.sessions)?;
         page.counters(names::SOCKETS_DISCONNECTED, "reason", it.disconnects.iter().copied())?;
         page.counters(names::EVENTS, "event", it.events.iter().copied())?;

@@ -10,7 +10,7 @@ use serverv2_base::system::cpu::CpuSampler;
 use serverv2_base::system::output;
 use serverv2_gateway::health::LocalReadiness;
 
-use super::names::{self, contract};
+use super::names::{self, legacy};
 use super::page::MetricsPage;
 
 /// Resident memory, in bytes.
@@ -61,26 +61,26 @@ impl ProcessSample {
     /// Writes the metrics under both their standard names and the Node server's.
     pub(super) fn write(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
         page.gauge(names::STARTED, self.started)?;
-        page.gauge(contract::STARTED, self.started)?;
+        page.gauge(legacy::STARTED, self.started)?;
         page.counter(names::CPU_SECONDS, self.cpu.as_secs_f64())?;
-        page.counter(contract::CPU_SECONDS, self.cpu.as_secs_f64())?;
-        page.gauge(contract::CPU, self.cpu_percent)?;
+        page.counter(legacy::CPU_SECONDS, self.cpu.as_secs_f64())?;
+        page.gauge(legacy::CPU, self.cpu_percent)?;
         page.counter(names::LOG_LINES_DROPPED, output::dropped())?;
         if let Some(Memory { all, anonymous }) = self.memory {
             page.gauge(names::MEMORY, all)?;
-            page.gauge(contract::RESIDENT, all)?;
+            page.gauge(legacy::RESIDENT, all)?;
             let rest = all.saturating_sub(anonymous);
             let heap = [("heap_used", anonymous), ("heap_total", anonymous)];
             let kinds = heap.into_iter().chain([("external", rest), ("rss", all)]);
-            page.gauges(contract::MEMORY, "type", kinds)?;
+            page.gauges(legacy::MEMORY, "type", kinds)?;
         }
         if let Some(open) = self.open_files {
             page.gauge(names::OPEN_FILES, open)?;
-            page.gauge(contract::OPEN_FILES, open)?;
+            page.gauge(legacy::OPEN_FILES, open)?;
         }
         if let Some(max) = self.files_max {
             page.gauge(names::FILES_MAX, max)?;
-            page.gauge(contract::FILES_MAX, max)?;
+            page.gauge(legacy::FILES_MAX, max)?;
         }
         Ok(())
     }

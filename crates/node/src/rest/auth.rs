@@ -1,4 +1,4 @@
-//! `/api/v1/auth`: guest accounts and player names (contract 1.6).
+//! `/api/v1/auth`: guest accounts and player names (docs/protocol §1.6).
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -76,8 +76,8 @@ struct GuestForm {
 /// Create a guest account.
 ///
 /// IDs are public, and anyone who knows the ID of an unprotected guest can act as them. Send `{"token": true}` to
-/// protect the guest: the response then includes tokens as `auth`, and the ID alone is never accepted. The response also
-/// includes them if the operator requires tokens for all guests. Until a cluster's upgrade is complete, `token` is
+/// protect the guest: the response then includes tokens as `auth`, and the ID alone is never accepted. The response
+/// also includes them if the operator requires tokens for all guests. Until a cluster's upgrade is complete, `token` is
 /// ignored.
 #[utoipa::path(
     post, path = "/api/v1/auth/create-guest", tag = "Players",
@@ -348,7 +348,7 @@ pub(super) async fn update_player_name(
     Ok(Success::response(Some("玩家名称更新成功"), data))
 }
 
-/// Validates the body's fields in the order that the contract specifies, and returns the name.
+/// Validates the body's fields in the order that the protocol specifies, and returns the name.
 fn requested_name(body: &BodyFields) -> Result<Arc<str>, ApiError> {
     body.text("playerId", "玩家ID不能为空")?;
     let name = body.text("name", "玩家名称不能为空")?;

@@ -1,8 +1,8 @@
 //! Request body parsing, with size limits and only for the fields that a route needs.
 //!
-//! A body is JSON or a form. Any other content type is treated as no body, and no body as an empty object (contract
-//! 1.1). The charset and compression do not affect the result (`body/`). Only the top-level fields that a route names
-//! are kept. Nested values are skipped at any depth and use no memory.
+//! A body is JSON or a form. Any other content type is treated as no body, and no body as an empty object
+//! (docs/protocol §1.1). The charset and compression do not affect the result (`body/`). Only the top-level fields that
+//! a route names are kept. Nested values are skipped at any depth and use no memory.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

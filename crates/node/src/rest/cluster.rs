@@ -1,4 +1,4 @@
-//! `/cluster/status` (contract 1.3): cluster statistics and this node's Raft status.
+//! `/cluster/status` (docs/protocol §1.3): cluster statistics and this node's Raft status.
 
 use std::sync::Arc;
 

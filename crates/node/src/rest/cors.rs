@@ -1,4 +1,5 @@
-//! CORS (contract 1.1). Requests from other origins are served too; the browser withholds the response from the page.
+//! CORS (docs/protocol §1.1). Requests from other origins are served too; the browser withholds the response from the
+//! page.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
-//! `/api/v1/email`: verification codes and email address binding (contract 1.7 and 9).
+//! `/api/v1/email`: verification codes and email address binding (docs/protocol §1.7 and 9).
 //!
-//! The state machine makes the decisions, in the order that the contract specifies. This module validates input and
+//! The state machine makes the decisions, in the order that the protocol specifies. This module validates input and
 //! holds the response texts. These routes' own responses have no `code` key; errors from the guards and for an
 //! unavailable cluster have one, as everywhere else.
 //!

@@ -1,4 +1,4 @@
-//! The response envelopes of `/api/v1/auth` (contract 1.2), and the conversion of outcomes to HTTP responses.
+//! The response envelopes of `/api/v1/auth` (docs/protocol §1.2), and the conversion of outcomes to HTTP responses.
 
 use axum::Json;
 use axum::http::header::{CONTENT_TYPE, HeaderName, RETRY_AFTER};

@@ -1,9 +1,9 @@
-//! The authentication guards of contract 1.4, with their exact error messages. Names in italics, such as *smart*, are
-//! the names that the contract gives to the guards.
+//! The authentication guards of docs/protocol §1.4, with their exact error messages. Names in italics, such as *smart*,
+//! are the names that the protocol gives to the guards.
 //!
 //! A guest authenticates with their ID, unless they are protected or the settings require a token. A registered player
-//! authenticates with a token. If this node cannot confirm that a token is still valid, it responds with 503. A banned player may
-//! only access their own data and log out.
+//! authenticates with a token. If this node cannot confirm that a token is still valid, it responds with 503. A banned
+//! player may only access their own data and log out.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! `/health` and `/ready` (contract 1.3 and 1.11).
+//! `/health` and `/ready` (docs/protocol §1.3 and 1.11).
 //!
 //! `/health` is the liveness check. It always returns 200 while the process runs, because container checks look only at
 //! the status. `/ready` is the readiness check, used by load balancers and newer clients.

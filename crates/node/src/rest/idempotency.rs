@@ -1,4 +1,4 @@
-//! The `Idempotency-Key` header (contract 3.3). With it, a retry through any node gets the same response.
+//! The `Idempotency-Key` header (docs/protocol §3.3). With it, a retry through any node gets the same response.
 //!
 //! The IETF draft defines the value as a quoted string. Many clients send it unquoted, which is treated as the same
 //! key. Reusing a key for a different request is rejected with 422.

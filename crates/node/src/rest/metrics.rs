@@ -1,4 +1,4 @@
-//! `/metrics` (contract 1.3): serves [`crate::metrics`], whether or not cluster mode is enabled.
+//! `/metrics` (docs/protocol §1.3): serves [`crate::metrics`], whether or not cluster mode is enabled.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! A player in the form of the Node server's database row (contract 1.7 and 6.2), which that server exposes in
+//! A player in the form of the Node server's database row (docs/protocol §1.7 and 6.2), which that server exposes in
 //! responses.
 
 use serde::Serialize;

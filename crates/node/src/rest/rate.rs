@@ -1,4 +1,4 @@
-//! Per-client rate limits (contract 1.5): a fixed window per router and IP address, which starts with the first
+//! Per-client rate limits (docs/protocol §1.5): a fixed window per router and IP address, which starts with the first
 //! request. Unlike in the Node server, each router has its own counters.
 //!
 //! The default limits are high enough for hundreds of players behind one IP address, so narrower limits on new guests

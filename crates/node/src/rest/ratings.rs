@@ -1,5 +1,5 @@
-//! `/api/v1/elo`: public player ratings (contract 1.11). These routes need no token and have no rate limit of their
-//! own.
+//! `/api/v1/elo`: public player ratings (docs/protocol §1.11). These routes need no token and have no rate limit of
+//! their own.
 //!
 //! Newer clients fetch a player's ratings after each battle, and leaderboards. An unknown or unrated player gets an
 //! empty list, for which clients show no rating.

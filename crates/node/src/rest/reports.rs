@@ -1,5 +1,5 @@
-//! Public battle reports and player data (contract 1.9). These routes need no token, have no rate limit of their own,
-//! and return nothing private. They do not exist if reports are disabled.
+//! Public battle reports and player data (docs/protocol §1.9). These routes need no token, have no rate limit of their
+//! own, and return nothing private. They do not exist if reports are disabled.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Public routes for the rule sets of the active pack (contract 1.11).
+//! Public routes for the rule sets of the active pack (docs/protocol §1.11).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! `/api/v1/sessions`: a player's connected sessions, for that player and for admins (contract 1.8).
+//! `/api/v1/sessions`: a player's connected sessions, for that player and for admins (docs/protocol §1.8).
 //!
 //! A session exists while it is connected. It never expires; an expiry time is reported only because clients expect
 //! one. Ending a session goes through the Raft log, so it takes effect on whichever node holds the socket.

@@ -143,7 +143,7 @@ async fn unknown_player_is_404_for_any_id_format() {
 }
 
 #[tokio::test]
-async fn rename_succeeds_and_validates_in_contract_order() {
+async fn rename_succeeds_and_validates_in_protocol_order() {
     let node = RestTestNode::start().await;
     let id = node.guest().await;
     for name in ["Ann", "名", &"名".repeat(30)] {

@@ -1,4 +1,4 @@
-//! `/api/v1/auth`: refreshing, verifying and revoking tokens (contract 1.6).
+//! `/api/v1/auth`: refreshing, verifying and revoking tokens (docs/protocol §1.6).
 
 use std::sync::Arc;
 use std::time::Duration;

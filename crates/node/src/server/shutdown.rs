@@ -8,7 +8,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
-/// Timeout for a graceful shutdown, after which the process exits anyway (contract 8.1).
+/// Timeout for a graceful shutdown, after which the process exits anyway (docs/protocol §8.1).
 pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Minimum time left for shutdown after clients have been drained, however long the settings allow the drain to take.
 const POST_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);

@@ -33,7 +33,7 @@ use crate::rest::{App, BodyBudget, RateLimits, erasure};
 /// Interval between readiness checks.
 const READINESS_PERIOD: Duration = Duration::from_millis(100);
 
-/// Maximum time in milliseconds for which an animation pauses the clocks (contract 5.8).
+/// Maximum time in milliseconds for which an animation pauses the clocks (docs/protocol §5.8).
 const ANIMATION_MAX_MS: u32 = 20_000;
 
 /// Error that prevents the server from starting.

@@ -7,7 +7,7 @@ use serverv2_config::Secret;
 use serverv2_machine::{CodeHash, Email, Purpose};
 use sha2::Sha256;
 
-/// Range of possible codes (contract 9).
+/// Range of possible codes (docs/protocol §9).
 const CODES: std::ops::Range<u32> = 100_000..1_000_000;
 /// Domain separation label for deriving this key from the token secret.
 const DOMAIN_LABEL: &[u8] = b"serverv2 verification codes 1";

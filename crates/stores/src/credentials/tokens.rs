@@ -1,5 +1,5 @@
 //! JWT encoding and verification. Tokens are signed with the current secret, and verified with the current or the
-//! previous one (contract 2).
+//! previous one (docs/protocol §2).
 //!
 //! The algorithm is always HS256, regardless of a token's header. Unlike in the Node server, refresh tokens and access
 //! tokens are not interchangeable. Other services may sign tokens with the same secret. If such a token has no id in

@@ -1,4 +1,4 @@
-//! Accounts stored in the operator's PostgreSQL database, in the Node server's tables (contract 6.2). Database
+//! Accounts stored in the operator's PostgreSQL database, in the Node server's tables (docs/protocol §6.2). Database
 //! constraints decide conflicts.
 //!
 //! * The first node to connect creates missing tables, adopts existing ones (`migrations.rs`) and assigns the database

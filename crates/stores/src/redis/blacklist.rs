@@ -1,4 +1,4 @@
-//! Synchronises revoked tokens with Redis (`auth:blacklist:*`, contract 7.3) in both directions.
+//! Synchronises revoked tokens with Redis (`auth:blacklist:*`, docs/protocol §7.3) in both directions.
 //!
 //! This cluster's revocations are committed to the Raft log and then written to Redis for other services. The node that
 //! handles the request writes the revocation immediately, and retries later if that fails. The leader rewrites all of

@@ -30,7 +30,7 @@ const SENTINEL_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout for connecting, as a multiple of the command timeout.
 pub(super) const CONNECT_TIMEOUT_FACTOR: u32 = 5;
 
-/// Information reported by the Redis server (contract 1.3).
+/// Information reported by the Redis server (docs/protocol §1.3).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RedisServerInfo {
     /// Round-trip time of the `PING`.

@@ -1,4 +1,4 @@
-//! Case-insensitive substring search over player names (contract 1.9, `/players?search=`).
+//! Case-insensitive substring search over player names (docs/protocol §1.9, `/players?search=`).
 //!
 //! No key order supports substring search, so all names are concatenated in memory and scanned. The index is loaded
 //! from the records in chunks at the first search and then follows the Raft log, so it costs nothing if search is never

@@ -1,4 +1,4 @@
-//! Inserts a report's row into the database as soon as its battle starts (contract 6.1).
+//! Inserts a report's row into the database as soon as its battle starts (docs/protocol §6.1).
 //!
 //! Rows are inserted one at a time, without retries. The battle does not wait, and a missing row is inserted when it
 //! ends.

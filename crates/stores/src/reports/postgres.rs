@@ -1,4 +1,4 @@
-//! Battle reports and statistics, stored in `battle_records` and `player_stats` (contract 6), and ratings
+//! Battle reports and statistics, stored in `battle_records` and `player_stats` (docs/protocol §6), and ratings
 //! (`postgres/ratings.rs`).
 //!
 //! The state machine decides that a battle has a report and keeps it until it has been written here
@@ -11,8 +11,8 @@
 //! * The state machine drops the report only after that. A sweep neither deletes nor closes a report that the state
 //!   machine still holds, so a writer cannot find the row missing and count the battle twice.
 //!
-//! The SQL functions of contract 6.3 are for other programs. An adopted database has its own versions with different
-//! results, so this module queries the tables directly.
+//! The SQL functions of docs/protocol §6.3 are for other programs. An adopted database has its own versions with
+//! different results, so this module queries the tables directly.
 
 use std::sync::Arc;
 

@@ -61,7 +61,7 @@ pub struct ReportSide {
     pub name: String,
 }
 
-/// The end time and duration of a reported battle (contract 6.2).
+/// The end time and duration of a reported battle (docs/protocol §6.2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReportEndTime {
     /// Wall-clock time at which the battle ended.
@@ -118,7 +118,7 @@ pub fn rules_failed(error: &str) -> String {
 /// The values that the `end_reason` column of the Node server's database accepts.
 const END_REASON_VALUES: [&str; 4] = ["all_pet_fainted", "surrender", "timeout", DISCONNECT];
 
-/// Returns a battle's end reason: a value from contract 6.2, or one defined by the rules.
+/// Returns a battle's end reason: a value from docs/protocol §6.2, or one defined by the rules.
 pub fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, str> {
     match (reason, &details.reason) {
         (EndReason::Rules, Some(word)) => word.replace('\0', "\u{fffd}").into(),

@@ -204,8 +204,8 @@ impl Ratings {
     }
 
     /// Returns the database's rating for a player who has none in the cluster, for
-    /// [`JoinRuleSetQueue::known`](serverv2_machine::JoinRuleSetQueue::known). Also returns `None` if the database does not respond in
-    /// time.
+    /// [`JoinRuleSetQueue::known`](serverv2_machine::JoinRuleSetQueue::known). Also returns `None` if the database does
+    /// not respond in time.
     pub async fn stored_rating(&self, player: PlayerId, rule_set: &RuleSetId) -> Option<Rating> {
         let database = self.database.as_ref().filter(|database| !database.is_unreachable())?;
         let needed = self.cluster.read(|machine, records| {

@@ -1,7 +1,7 @@
 //! Report retention: the leader deletes old reports and closes those that were left open.
 //!
-//! The Node server does this daily and hourly (contract 6.3). Here both happen at most an hour after they are due, in
-//! small commands with pauses between them.
+//! The Node server does this daily and hourly (docs/protocol §6.3). Here both happen at most an hour after they are
+//! due, in small commands with pauses between them.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! Commands for the lifecycle of node processes, and for the active pack and feature level that live nodes share.
 //!
-//! A process that lacks the active feature level or pack is rejected (`UnsupportedByNode`), because it could not apply the
-//! Raft log or serve a battle. If no other node is live, no node could serve that pack. The process's first pack then
-//! becomes the active one, so that a changed packs directory does not lock a single node out of its own data.
+//! A process that lacks the active feature level or pack is rejected (`UnsupportedByNode`), because it could not apply
+//! the Raft log or serve a battle. If no other node is live, no node could serve that pack. The process's first pack
+//! then becomes the active one, so that a changed packs directory does not lock a single node out of its own data.
 //!
 //! A node cannot lack a pack that the cluster stores ([`crate::packs`]). Such a pack must instead be complete in the
 //! records, from which nodes read it.

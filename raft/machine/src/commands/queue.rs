@@ -58,7 +58,8 @@ impl JoinQueue {
         ctx: &mut ApplyContext<'_>,
         queue: impl FnOnce(&mut dyn Records) -> QueueConfig,
     ) -> Result<Queued, Rejection> {
-        // Any socket of the session may join, because older ones stay connected alongside the newest (contract 3.8).
+        // Any socket of the session may join, because older ones stay connected alongside the newest (docs/protocol
+        // §3.8).
         let opened =
             machine.sessions.get(&self.session).ok_or(Rejection::SessionNotConnected)?.opened;
         if machine.playable_pack(ctx.records).is_none() {

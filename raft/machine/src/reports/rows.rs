@@ -121,7 +121,7 @@ pub struct ReportDetails {
 pub struct ReportEnd {
     /// Wall time of the end, for display. Never before the start, even with clock skew.
     pub at: WallTime,
-    /// Duration, rounded and at least 1 (contract 6.1).
+    /// Duration, rounded and at least 1 (docs/protocol §6.1).
     pub seconds: u32,
     /// The battle's result.
     pub result: ReportResult,
@@ -187,7 +187,7 @@ impl fmt::Display for MissingReason {
     }
 }
 
-/// A player's battle statistics (contract 6.2, `player_stats`). They outlive the reports.
+/// A player's battle statistics (docs/protocol §6.2, `player_stats`). They outlive the reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlayerStats {
     /// Battles won.

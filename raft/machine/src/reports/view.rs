@@ -14,7 +14,7 @@ use crate::records::{Counter, KeyKind, KeyValue, Order, Player, Records, read_nu
 #[derive(Clone, Copy)]
 pub struct ReportsView<'a>(&'a dyn Records);
 
-/// Statistics of all ended battles with a stored report (contract 6.3, `get_battle_statistics`).
+/// Statistics of all ended battles with a stored report (docs/protocol §6.3, `get_battle_statistics`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReportStatistics {
     /// Number of battles.

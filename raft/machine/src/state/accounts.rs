@@ -44,7 +44,7 @@ impl Machine {
     }
 
     /// Returns the display name of a session's player, or a name derived from their id if the account cannot be read
-    /// (contract 3.6).
+    /// (docs/protocol §3.6).
     pub fn display_name(&self, records: &dyn Records, key: &SessionKey) -> Arc<str> {
         let external_name = self.sessions.get(key).and_then(|session| session.name.clone());
         match external_name.or_else(|| records.player(key.player).map(|player| player.name)) {

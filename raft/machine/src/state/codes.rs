@@ -1,5 +1,5 @@
-//! Email verification codes (contract 9). Codes are validated in the state machine, so that each is used only once and
-//! the rate limits hold across all nodes.
+//! Email verification codes (docs/protocol §9). Codes are validated in the state machine, so that each is used only
+//! once and the rate limits hold across all nodes.
 //!
 //! There is one code per email address and purpose. A new code replaces it, but not within [`CODE_RESEND_MS`]. A code
 //! is valid for [`CODE_TTL_MS`] of log time, until it is used, or until [`CODE_TRIES_MAX`] attempts have failed, which

@@ -1,4 +1,4 @@
-//! Errors of `/api/v1/email`. Those that the contract defines for these routes have no `code` key; errors from the
+//! Errors of `/api/v1/email`. Those that the protocol defines for these routes have no `code` key; errors from the
 //! guards and for an unavailable cluster keep theirs.
 
 use axum::http::StatusCode;
@@ -12,7 +12,7 @@ use crate::rest::rate::TooMany;
 use crate::rest::responses::always_false;
 
 const FAILED: &str = "服务器内部错误";
-/// The wait in seconds that is reported to clients. It is always the same (contract 1.7).
+/// The wait in seconds that is reported to clients. It is always the same (docs/protocol §1.7).
 const RETRY_AFTER_S: u32 = 60;
 
 /// Error of an email route.

@@ -1,4 +1,4 @@
-//! Validates the body fields of the email routes, with the error messages that the contract specifies.
+//! Validates the body fields of the email routes, with the error messages that the protocol specifies.
 
 use serverv2_machine::{Email, Purpose};
 
@@ -70,7 +70,7 @@ fn text<'a>(body: &'a BodyFields, field: &str, expected: &str) -> Result<&'a str
     }
 }
 
-/// Parses an email address in the format that the database accepts (contract 1.7 and 6.2).
+/// Parses an email address in the format that the database accepts (docs/protocol §1.7 and 6.2).
 pub(super) fn parse_email(text: &str) -> Option<Email> {
     let (local, domain) = text.split_once('@')?;
     let (host, tld) = domain.rsplit_once('.')?;

@@ -1,5 +1,5 @@
-//! Tests each row of contract 1.7 against a real node. Code hashes are inserted directly through the Raft log. Email
-//! delivery is tested in `tests/it`.
+//! Tests each row of docs/protocol §1.7 against a real node. Code hashes are inserted directly through the Raft log.
+//! Email delivery is tested in `tests/it`.
 
 use axum::body::Body;
 use axum::http::{Request, StatusCode};

@@ -1,4 +1,4 @@
-//! Response rows for ratings, with the columns of `player_elo_ratings` (contract 1.11).
+//! Response rows for ratings, with the columns of `player_elo_ratings` (docs/protocol §1.11).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Response rows for reports and players, as the contract specifies them.
+//! Response rows for reports and players, as the protocol specifies them.
 
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;

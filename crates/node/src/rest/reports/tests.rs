@@ -13,7 +13,7 @@ async fn status_and_body(node: &RestTestNode, path: &str) -> (u16, Value) {
 }
 
 #[tokio::test]
-async fn out_of_range_parameters_get_contract_errors() {
+async fn out_of_range_parameters_get_protocol_errors() {
     let node = RestTestNode::start().await;
     let limit = json!({"error": "Invalid limit", "message": "Limit must be between 1 and 100"});
     let offset = json!({"error": "Invalid offset", "message": "Offset must be non-negative"});
@@ -43,7 +43,7 @@ async fn out_of_range_parameters_get_contract_errors() {
 }
 
 #[tokio::test]
-async fn missing_resources_get_contract_errors() {
+async fn missing_resources_get_protocol_errors() {
     let node = RestTestNode::start().await;
     for id in ["nobody", "AAAAAAAAAAAAAAAAAAAAA", "2f1c9d3e-0000-4000-8000-000000000001"] {
         for (path, error, message) in [

@@ -160,7 +160,7 @@ async fn refresh_rotates_token_and_reuse_revokes_login() {
 }
 
 #[tokio::test]
-async fn invalid_refresh_token_gets_contract_errors() {
+async fn invalid_refresh_token_gets_protocol_errors() {
     let node = RestTestNode::requiring_tokens().await;
     let ann = node.guest_with_tokens().await;
     node.refresh("").await.assert_error(400, "刷新令牌不能为空", "VALIDATION_ERROR");

@@ -84,7 +84,7 @@ fn issued(email: Option<&str>) -> Issued {
 }
 
 #[test]
-fn signed_tokens_round_trip_with_exactly_the_contract_claims() {
+fn signed_tokens_round_trip_with_exactly_the_protocol_claims() {
     let keys = keys("secret");
     for email in [Some("a@b.co"), None] {
         let issued = issued(email);

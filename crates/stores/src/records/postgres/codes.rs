@@ -68,7 +68,7 @@ pub(super) async fn create(
     tx.run(sql, &code_key).await?;
     let sql = "insert into email_verification_codes (email, code, player_id, purpose, created_at, expires_at) \
                values ($1, $2, $3, $4, now(), now() + $5 * interval '1 millisecond')";
-    // A recovery code has no known player (contract 9).
+    // A recovery code has no known player (docs/protocol §9).
     let requester = new.player.filter(|_| new.purpose == Purpose::Bind);
     let requester = requester.map(|player| player.to_string()).unwrap_or_default();
     let [email, purpose] = code_key;
@@ -231,8 +231,8 @@ async fn count_code(tx: &mut PgTransaction, counter: &str, max: u32) -> Result<(
     Ok(())
 }
 
-/// Deletes expired rate limit windows, codes that expired over an hour ago (contract 9), and the attempt counters of
-/// deleted codes. Runs whenever a code is created; locked rows are left for the next run.
+/// Deletes expired rate limit windows, codes that expired over an hour ago (docs/protocol §9), and the attempt counters
+/// of deleted codes. Runs whenever a code is created; locked rows are left for the next run.
 async fn delete_expired(tx: &mut PgTransaction) -> Result<(), QueryError> {
     let sql = "delete from serverv2.code_windows where counted in \
                (select counted from serverv2.code_windows \

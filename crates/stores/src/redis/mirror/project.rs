@@ -9,7 +9,7 @@ use serverv2_machine::{
 use super::dirty::MirrorEntity;
 use crate::redis::keys;
 
-/// Maximum number of logins mirrored per player (contract 1.8).
+/// Maximum number of logins mirrored per player (docs/protocol §1.8).
 const LOGINS_MAX: usize = 5;
 
 /// The desired state of a key in Redis.

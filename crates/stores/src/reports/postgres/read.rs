@@ -1,4 +1,4 @@
-//! Queries for the routes of contract 1.9. Rows written by other programs are returned as they are.
+//! Queries for the routes of docs/protocol §1.9. Rows written by other programs are returned as they are.
 
 use std::sync::Arc;
 

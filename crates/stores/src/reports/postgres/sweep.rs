@@ -1,5 +1,5 @@
-//! The cleanup that the Node server does daily and hourly (contract 6.3), in small statements so that no row stays
-//! locked for long. Concurrent sweeps by two nodes are harmless, and locked rows are left for the next sweep.
+//! The cleanup that the Node server does daily and hourly (docs/protocol §6.3), in small statements so that no row
+//! stays locked for long. Concurrent sweeps by two nodes are harmless, and locked rows are left for the next sweep.
 
 use crate::records::{Database, RecordsError};
 

@@ -39,8 +39,8 @@ async fn without_erased(tx: &mut PgTransaction, row: &ReportRow) -> Result<Repor
     Ok(row)
 }
 
-/// Inserts the rows of the battle's players if they were deleted in the meantime (contract 6.1). `conflict_action` is
-/// the SQL after `on conflict do`, for a player who still exists.
+/// Inserts the rows of the battle's players if they were deleted in the meantime (docs/protocol §6.1).
+/// `conflict_action` is the SQL after `on conflict do`, for a player who still exists.
 async fn ensure_players(
     tx: &mut PgTransaction,
     row: &ReportRow,
