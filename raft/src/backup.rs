@@ -116,7 +116,7 @@ impl Backup {
 
     async fn start_with_deadline(node: &RaftNode, deadline: Instant) -> Result<Self, BackupError> {
         let stores = node.stores.upgrade().ok_or(BackupError::Stopped)?;
-        let wanted = node.replica.read().applied.map_or(0, |applied| applied.index);
+        let wanted = node.shared_state.read().applied.map_or(0, |applied| applied.index);
         let mut requested_at: Option<Instant> = None;
         loop {
             if stores.snapshots.position() >= wanted {

@@ -200,7 +200,7 @@ impl Cluster {
 
     /// Returns the cluster's unique id, generated randomly when the cluster was formed.
     pub fn id(&self) -> Option<u128> {
-        let state = self.0.replica.read();
+        let state = self.0.shared_state.read();
         let members = state.members.membership().nodes();
         let mut ids = members.map(|(_, member)| u128::from_be_bytes(member.cluster));
         ids.find(|id| *id != 0)

@@ -26,7 +26,7 @@ use self::network::Network;
 use crate::disk::Disk;
 use crate::disk::log::LogAdapter;
 use crate::disk::state_machine::StateMachine;
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::state::applier::ApplierWork;
 use crate::types::TypeConfig;
 
@@ -39,14 +39,14 @@ pub(crate) async fn start(
     node: u64,
     config: Config,
     network: Network,
-    replica: Replica,
+    shared_state: SharedState,
     applier: mpsc::Sender<ApplierWork>,
 ) -> Result<Raft, Fatal<TypeConfig>> {
     let config = Arc::new(config);
-    let state_machine = StateMachine::new(replica.clone(), applier, disk.clone());
+    let state_machine = StateMachine::new(shared_state.clone(), applier, disk.clone());
     match disk {
         Disk::Dir(stores) => {
-            let log = LogAdapter::new(Arc::clone(stores), replica);
+            let log = LogAdapter::new(Arc::clone(stores), shared_state);
             // All of openraft is compiled once per log type, so simulation builds leave out the unused on-disk log.
             #[cfg(feature = "simulation")]
             return {
@@ -58,7 +58,7 @@ pub(crate) async fn start(
         }
         #[cfg(feature = "simulation")]
         Disk::Simulated(disk) => {
-            Raft::new(node, config, network, disk.log(replica), state_machine).await
+            Raft::new(node, config, network, disk.log(shared_state), state_machine).await
         }
     }
 }

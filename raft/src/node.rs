@@ -54,7 +54,7 @@ use crate::disk::Disk;
 use crate::disk::stores::Stores;
 use crate::environment::{Listener, Net, Tcp};
 use crate::membership::{self, MembershipChanger};
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::state::applier::Applier;
 use crate::state::feed::{FeedGate, FeedSender};
 use crate::state::log_clock::LogClock;
@@ -84,7 +84,7 @@ const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(10);
 pub(crate) struct RaftNode {
     pub(crate) raft: Raft,
     pub(crate) requests: Arc<RequestTracker>,
-    pub(crate) replica: Replica,
+    pub(crate) shared_state: SharedState,
     pub(crate) clock: Arc<LogClock>,
     queue: mpsc::Sender<PendingProposal>,
     pub(crate) stop: Receiver<Option<StopReason>>,
@@ -153,7 +153,7 @@ impl RaftNode {
     /// Whether the cluster has other nodes, or is configured to be formed with some.
     pub(crate) fn has_peers(&self) -> bool {
         let Some(peers) = &self.peers else { return false };
-        let state = self.replica.read();
+        let state = self.shared_state.read();
         let members = state.members.membership().nodes().take(2).count();
         members > 1 || (members == 0 && peers.own.listed.len() > 1)
     }
@@ -170,7 +170,7 @@ impl RaftNode {
         }
         // Wait for the supervisor to publish the stop reason, so that later proposals fail as stopped.
         let _ = self.stop.clone().wait_for(Option::is_some).await;
-        self.replica.write().records.close();
+        self.shared_state.write().records.close();
         let closed = self.closed.lock().take();
         if let Some(closed) = closed
             && tokio::time::timeout(SHUTDOWN_DEADLINE, closed).await.is_err()
@@ -259,7 +259,7 @@ async fn build(
     let requests = Arc::new(RequestTracker::new(config.node, incarnation));
     let read_failure = Arc::<ReadFailure>::default();
     // The number of accounts is restored when the snapshot is installed.
-    let replica = Replica::with_records(disk.records(Arc::clone(&read_failure)));
+    let shared_state = SharedState::with_records(disk.records(Arc::clone(&read_failure)));
     let clock = Arc::<LogClock>::default();
     let feed = FeedSender::default();
     let gate = feed.gate();
@@ -267,7 +267,7 @@ async fn build(
     let checkpoint = Arc::<Notify>::default();
     let counters = Arc::new(disk.counters());
     let applier = Applier {
-        replica: replica.clone(),
+        shared_state: shared_state.clone(),
         feed,
         requests: Arc::clone(&requests),
         clock: Arc::clone(&clock),
@@ -284,7 +284,7 @@ async fn build(
         cluster_name: config.cluster_name.clone(),
         secret: config.cluster_secret.0.clone().into_bytes(),
         listed: config.peers.keys().map(|node| node.0).collect(),
-        replica: replica.clone(),
+        shared_state: shared_state.clone(),
         removal: RemovalFlag::default(),
         net: match &config.tls {
             Some(tls_config) => Arc::new(TlsNet { net, tls: tls_config.clone() }),
@@ -298,7 +298,7 @@ async fn build(
     let network = Network::new(peers.clone(), disk.stores());
     let receivers = Arc::clone(&network.receivers);
     let peers = listener.is_some().then_some(peers);
-    let raft = consensus::start(&disk, id, openraft_config, network, replica.clone(), applier)
+    let raft = consensus::start(&disk, id, openraft_config, network, shared_state.clone(), applier)
         .await
         .map_err(|fatal| StartError::Consensus(fatal.to_string()))?;
     if let Some(listen_error) = listen_error {
@@ -361,7 +361,8 @@ async fn build(
     if let Some(changer) = &changer {
         tokio::spawn(membership::report_address_if_moved(changer.clone(), stop.clone()));
     }
-    let freshness = Arc::new(ReadFreshness::new(raft.clone(), id, peers.clone(), replica.clone()));
+    let freshness =
+        Arc::new(ReadFreshness::new(raft.clone(), id, peers.clone(), shared_state.clone()));
     if let Some((waiting, peers)) = config.waiting.zip(peers.clone()) {
         let (raft, freshness) = (raft.clone(), Arc::downgrade(&freshness));
         let wait_monitor = WaitMonitor { raft, peers, waiting, freshness, bound: config.peer_bind };
@@ -371,7 +372,7 @@ async fn build(
     let (queue, proposals) = mpsc::channel(config.waiting_proposals_max);
     let batcher = Batcher {
         forwarder: Forwarder::new(id, peers.clone()),
-        replica: replica.clone(),
+        shared_state: shared_state.clone(),
         raft: raft.clone(),
         requests: Arc::clone(&requests),
         clock: Arc::clone(&clock),
@@ -389,7 +390,7 @@ async fn build(
     let node = RaftNode {
         raft,
         requests,
-        replica,
+        shared_state,
         clock,
         queue,
         stop,

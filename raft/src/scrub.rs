@@ -114,7 +114,7 @@ impl RaftNode {
     }
 
     fn applied_index(&self) -> u64 {
-        self.replica.read().applied.map_or(0, |applied| applied.index)
+        self.shared_state.read().applied.map_or(0, |applied| applied.index)
     }
 
     /// Returns the stores. Holding them delays a shutdown.

@@ -1,6 +1,6 @@
 //! The in-memory replicated state, and the components that react to its changes.
 //!
-//! Only the applier (`applier.rs`) modifies the state; any holder of a [`Replica`] can read it. Applying an entry
+//! Only the applier (`applier.rs`) modifies the state; any holder of a [`SharedState`] can read it. Applying an entry
 //! publishes effects to the feed, completes the entry's requests and advances log time.
 
 pub(crate) mod applier;
@@ -33,10 +33,10 @@ pub(crate) struct ReplicatedState {
 
 /// This node's copy of the replicated state. Only the applier applies entries to it.
 #[derive(Clone, Default)]
-pub(crate) struct Replica(Arc<ReplicaInner>);
+pub(crate) struct SharedState(Arc<SharedStateInner>);
 
 #[derive(Default)]
-struct ReplicaInner {
+struct SharedStateInner {
     state: RwLock<ReplicatedState>,
     /// Copy of the last applied log id, readable without the state lock.
     applied: watch::Sender<Option<LogId>>,
@@ -45,11 +45,11 @@ struct ReplicaInner {
     level: AtomicU32,
 }
 
-impl Replica {
+impl SharedState {
     /// Creates an empty state on top of the given records.
     pub(crate) fn with_records(records: OverlayRecords) -> Self {
         let state = RwLock::new(ReplicatedState { records, ..ReplicatedState::default() });
-        Self(Arc::new(ReplicaInner { state, ..ReplicaInner::default() }))
+        Self(Arc::new(SharedStateInner { state, ..SharedStateInner::default() }))
     }
 
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, ReplicatedState> {

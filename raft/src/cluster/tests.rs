@@ -7,7 +7,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use serverv2_machine::{CreatePlayer, Digest, NanoId, PackRef, PlayerId, Tick};
 
 use super::*;
-use crate::state::Replica;
+use crate::state::SharedState;
 
 /// Timeout for a snapshot to be taken and the Raft log to be purged.
 const DEADLINE: Duration = Duration::from_secs(30);
@@ -22,8 +22,8 @@ fn config(dir: &Path) -> NodeConfig {
     }
 }
 
-fn digest(replica: &Replica) -> Digest {
-    let state = replica.read();
+fn digest(shared_state: &SharedState) -> Digest {
+    let state = shared_state.read();
     state.machine.digest(&state.records)
 }
 
@@ -45,7 +45,7 @@ async fn restart_from_snapshot_and_purged_log_gives_equal_digest() {
     cluster.shutdown().await;
 
     let (node, _gate) = RaftNode::start(&config(dir.path())).await.unwrap();
-    assert_eq!(digest(&node.replica), before);
+    assert_eq!(digest(&node.shared_state), before);
     let metrics = node.raft.metrics();
     let (snapshot, purged) = {
         let metrics = metrics.borrow_watched();
@@ -63,5 +63,5 @@ async fn restart_from_log_alone_gives_equal_digest() {
     let before = cluster.read(|machine, records| machine.digest(records)).value;
     cluster.shutdown().await;
     let (node, _gate) = RaftNode::start(&config(dir.path())).await.unwrap();
-    assert_eq!(digest(&node.replica), before);
+    assert_eq!(digest(&node.shared_state), before);
 }

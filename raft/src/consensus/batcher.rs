@@ -28,7 +28,7 @@ use super::Raft;
 use super::forward::{ForwardOutcome, Forwarder, leader, leader_changes};
 use super::stamp::stamp;
 use super::throttle::{self, BatchThrottle};
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::state::log_clock::LogClock;
 use crate::state::requests::{RequestGuard, RequestTracker};
 use crate::types::error::{ProposeError, StopReason};
@@ -137,7 +137,7 @@ pub(crate) struct Batcher {
     pub(crate) clock: Arc<LogClock>,
     pub(crate) stop: watch::Receiver<Option<StopReason>>,
     pub(crate) forwarder: Forwarder,
-    pub(crate) replica: Replica,
+    pub(crate) shared_state: SharedState,
 }
 
 impl Batcher {
@@ -192,9 +192,9 @@ impl Batcher {
                     ForwardOutcome::Committed(index) => {
                         // Keep the requests open until this node has applied the entry, which is what the callers wait
                         // for.
-                        let replica = self.replica.clone();
+                        let shared_state = self.shared_state.clone();
                         tokio::spawn(async move {
-                            replica.applied_at_least(index).await;
+                            shared_state.applied_at_least(index).await;
                             drop(batch);
                         });
                         return true;

@@ -20,7 +20,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout, timeout_at};
 use super::Raft;
 use super::detached::run_detached;
 use super::forward::{self, Forwarder};
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::peers::Peers;
 
@@ -46,7 +46,7 @@ const IDLE_MAX: usize = 8;
 pub(crate) struct IndexReader {
     raft: Raft,
     forwarder: Forwarder,
-    replica: Replica,
+    shared_state: SharedState,
 }
 
 impl IndexReader {
@@ -56,7 +56,7 @@ impl IndexReader {
         loop {
             if let Some(leader) = self.forwarder.other_leader(&self.raft) {
                 if let Some(index) = self.forwarder.read_index(leader).await {
-                    self.replica.applied_at_least(index).await;
+                    self.shared_state.applied_at_least(index).await;
                     return true;
                 }
                 tokio::time::sleep(RETRY).await;
@@ -81,7 +81,7 @@ pub(crate) struct ReadFreshness {
     raft: Raft,
     node: u64,
     peers: Option<Peers>,
-    replica: Replica,
+    shared_state: SharedState,
     state: Arc<FreshnessState>,
 }
 
@@ -97,8 +97,13 @@ struct FreshnessState {
 
 impl ReadFreshness {
     /// Creates a tracker that has not run a check yet.
-    pub(crate) fn new(raft: Raft, node: u64, peers: Option<Peers>, replica: Replica) -> Self {
-        Self { raft, node, peers, replica, state: Arc::default() }
+    pub(crate) fn new(
+        raft: Raft,
+        node: u64,
+        peers: Option<Peers>,
+        shared_state: SharedState,
+    ) -> Self {
+        Self { raft, node, peers, shared_state, state: Arc::default() }
     }
 
     /// Returns the time since the latest successful check started.
@@ -119,7 +124,7 @@ impl ReadFreshness {
 
     fn reader(&self) -> IndexReader {
         let forwarder = Forwarder::new(self.node, self.peers.clone());
-        IndexReader { raft: self.raft.clone(), forwarder, replica: self.replica.clone() }
+        IndexReader { raft: self.raft.clone(), forwarder, shared_state: self.shared_state.clone() }
     }
 
     /// Runs one check. Returns `false` if consensus has stopped.

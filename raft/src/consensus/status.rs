@@ -8,7 +8,7 @@ use serverv2_machine::{Incarnation, NodeId};
 use serverv2_storage::DataDirId;
 
 use super::Raft;
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::types::LogId;
 use crate::types::members::{MemberView, MembersView};
 use crate::types::status::{NodeStatus, SavedVote};
@@ -50,10 +50,10 @@ pub(crate) fn status(
 }
 
 /// Returns the cluster's members, without waiting. Only the leader has the replication details.
-pub(crate) fn members(raft: &Raft, replica: &Replica, own: u64) -> MembersView {
+pub(crate) fn members(raft: &Raft, shared_state: &SharedState, own: u64) -> MembersView {
     // Take the locks one at a time, so that none is held while waiting for another.
     let metrics = raft.metrics().borrow_watched().clone();
-    let state = replica.read();
+    let state = shared_state.read();
     let (applied, level) = (state.applied.map_or(0, |at| at.index), state.machine.level());
     let announced: BTreeMap<u64, _> = state
         .machine

@@ -17,7 +17,7 @@ use super::Disk;
 use super::log::LogAdapter;
 use super::state_machine::StateMachine;
 use super::stores::Stores;
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::state::applier::Applier;
 use crate::state::feed::FeedSender;
 use crate::state::log_clock::LogClock;
@@ -38,17 +38,17 @@ impl StoreBuilder<TypeConfig, LogAdapter, StateMachine, TempDir> for TempDirBuil
 fn stores(dir: &TempDir) -> (LogAdapter, StateMachine) {
     let (stores, _, state_machine) = open(dir);
     // The suite purges entries that were never applied, so mark everything as applied.
-    let all = Replica::default();
+    let all = SharedState::default();
     all.publish_applied(Some(at(u64::MAX)));
     (LogAdapter::new(stores, all), state_machine)
 }
 
-pub(crate) fn open(dir: &TempDir) -> (Arc<Stores>, Replica, StateMachine) {
+pub(crate) fn open(dir: &TempDir) -> (Arc<Stores>, SharedState, StateMachine) {
     let (stores, _) = Stores::open(dir.path(), 1).unwrap();
     let records = OverlayRecords::with_base(stores.records.active(), Arc::default());
-    let replica = Replica::with_records(records);
+    let shared_state = SharedState::with_records(records);
     let applier = Applier {
-        replica: replica.clone(),
+        shared_state: shared_state.clone(),
         feed: FeedSender::default(),
         requests: Arc::new(RequestTracker::new(NodeId(1), Incarnation(1))),
         clock: Arc::<LogClock>::default(),
@@ -57,8 +57,8 @@ pub(crate) fn open(dir: &TempDir) -> (Arc<Stores>, Replica, StateMachine) {
         counters: Arc::default(),
     };
     let disk = Disk::Dir(Arc::clone(&stores));
-    let state_machine = StateMachine::new(replica.clone(), applier.start().unwrap(), disk);
-    (stores, replica, state_machine)
+    let state_machine = StateMachine::new(shared_state.clone(), applier.start().unwrap(), disk);
+    (stores, shared_state, state_machine)
 }
 
 pub(crate) fn at(index: u64) -> LogId {
@@ -73,8 +73,8 @@ async fn openraft_storage_suite_passes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unapplied_entries_are_never_purged() {
     let dir = tempfile::tempdir().unwrap();
-    let (stores, replica, mut machine) = open(&dir);
-    let mut log = LogAdapter::new(Arc::clone(&stores), replica.clone());
+    let (stores, shared_state, mut machine) = open(&dir);
+    let mut log = LogAdapter::new(Arc::clone(&stores), shared_state.clone());
     let entries = (0..10).map(|index| LogEntry::new(at(index), EntryPayload::Blank));
     log.blocking_append(entries).await.unwrap();
 
@@ -82,7 +82,7 @@ async fn unapplied_entries_are_never_purged() {
     let (reads, is_read) = mpsc::channel();
     let (go, may_go) = mpsc::channel::<()>();
     let reading = thread::spawn(move || {
-        let _state = replica.read();
+        let _state = shared_state.read();
         reads.send(()).unwrap();
         may_go.recv().unwrap();
     });

@@ -21,7 +21,7 @@ use serverv2_storage::{PurgedPosition, StorageError};
 use tokio::sync::oneshot;
 
 use super::stores::Stores;
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::types::codec::{self, LogRecord};
 use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
@@ -33,12 +33,12 @@ const REPLICATION_READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 pub(crate) struct LogAdapter {
     stores: Arc<Stores>,
     /// The state to which the entries are applied.
-    replica: Replica,
+    shared_state: SharedState,
 }
 
 impl LogAdapter {
-    pub(crate) fn new(stores: Arc<Stores>, replica: Replica) -> Self {
-        Self { stores, replica }
+    pub(crate) fn new(stores: Arc<Stores>, shared_state: SharedState) -> Self {
+        Self { stores, shared_state }
     }
 
     fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, io::Error> {
@@ -156,7 +156,7 @@ impl RaftLogStorage<TypeConfig> for LogAdapter {
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
         // Remaining entries are removed by the next purge. If the log ends before `upto`, the next append would leave a
         // gap and is rejected: the node then stops rather than lose an entry, and recovers all entries on restart.
-        let Some(applied) = self.replica.applied_up_to(upto) else { return Ok(()) };
+        let Some(applied) = self.shared_state.applied_up_to(upto) else { return Ok(()) };
         if applied.index < upto.index {
             crate::log_limited!(warn, ""; raft.index = upto.index, raft.applied = applied.index, "not purging Raft log entries that are not applied yet");
         }

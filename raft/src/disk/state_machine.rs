@@ -25,7 +25,7 @@ use super::stores::Stores;
 use super::{Disk, DiskSnapshot};
 use crate::state::applier::{ApplierWork, EntryToApply};
 use crate::state::records::{self, Layer, OverlayRecords, ReadFailure, RecordWrite};
-use crate::state::{Replica, ReplicatedState};
+use crate::state::{ReplicatedState, SharedState};
 use crate::types::codec;
 use crate::types::versions::max_supported_level;
 use crate::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
@@ -37,7 +37,7 @@ pub(crate) type BuiltSnapshot = openraft::alias::SnapshotOf<TypeConfig, DiskSnap
 
 /// The state machine that openraft owns.
 pub(crate) struct StateMachine {
-    replica: Replica,
+    shared_state: SharedState,
     applier: mpsc::Sender<ApplierWork>,
     disk: Disk,
 }
@@ -45,7 +45,7 @@ pub(crate) struct StateMachine {
 /// Builds one snapshot from a copy of the state.
 pub(crate) struct SnapshotBuilder {
     copy: Option<StateCopy>,
-    replica: Replica,
+    shared_state: SharedState,
     target: SnapshotTarget,
 }
 
@@ -65,8 +65,12 @@ pub(crate) struct StateCopy {
 }
 
 impl StateMachine {
-    pub(crate) fn new(replica: Replica, applier: mpsc::Sender<ApplierWork>, disk: Disk) -> Self {
-        Self { replica, applier, disk }
+    pub(crate) fn new(
+        shared_state: SharedState,
+        applier: mpsc::Sender<ApplierWork>,
+        disk: Disk,
+    ) -> Self {
+        Self { shared_state, applier, disk }
     }
 
     async fn send_to_applier(
@@ -85,7 +89,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
-        let state = self.replica.read();
+        let state = self.shared_state.read();
         Ok((state.applied, state.members.clone()))
     }
 
@@ -109,7 +113,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
-        let mut state = self.replica.write();
+        let mut state = self.shared_state.write();
         let copy = StateCopy {
             meta: SnapshotMeta {
                 last_log_id: state.applied,
@@ -124,7 +128,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             Disk::Simulated(disk) => SnapshotTarget::Simulated(disk.clone()),
         };
         drop(state);
-        SnapshotBuilder { copy: Some(copy), replica: self.replica.clone(), target }
+        SnapshotBuilder { copy: Some(copy), shared_state: self.shared_state.clone(), target }
     }
 
     async fn install_snapshot(
@@ -132,7 +136,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         meta: &SnapshotMeta,
         snapshot: DiskSnapshot,
     ) -> Result<(), io::Error> {
-        let read_failure = self.replica.read().records.read_failure();
+        let read_failure = self.shared_state.read().records.read_failure();
         // Validate everything before replacing anything.
         let (state, is_own) = match &self.disk {
             Disk::Dir(stores) => {
@@ -176,7 +180,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
             .ok_or_else(|| io::Error::other("this builder has already built its snapshot"))?;
         match &self.target {
             SnapshotTarget::Dir(stores, base) => {
-                save(stores, base.clone(), self.replica.clone(), copy).await
+                save(stores, base.clone(), self.shared_state.clone(), copy).await
             }
             #[cfg(feature = "simulation")]
             SnapshotTarget::Simulated(disk) => disk.save(copy).await,
@@ -188,7 +192,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
 async fn save(
     stores: &Arc<Stores>,
     base: RecordBase,
-    replica: Replica,
+    shared_state: SharedState,
     copy: StateCopy,
 ) -> Result<BuiltSnapshot, io::Error> {
     let task_stores = Arc::clone(stores);
@@ -206,7 +210,7 @@ async fn save(
         drop(body);
         // This has no effect if a peer's snapshot was installed first, because that brought its own records.
         base.redo(position, records::changes(&changes))?;
-        replica.write().records.drop_frozen(&layer);
+        shared_state.write().records.drop_frozen(&layer);
         let (changes, ms) = (changes.len(), started.elapsed().as_millis());
         tracing::info!(raft.index = position, bytes, changes, ms, "saved a snapshot");
         built_snapshot(file)

@@ -300,7 +300,7 @@ impl MembershipChanger {
 
     /// Waits until the change at this index is visible in both the state machine and openraft's metrics.
     async fn wait_until_visible(&self, index: u64) {
-        self.peers.own.replica.applied_at_least(index).await;
+        self.peers.own.shared_state.applied_at_least(index).await;
         let mut metrics = self.raft.metrics();
         loop {
             let newest = metrics.borrow_watched().membership_config.log_id().map(|at| at.index);
@@ -317,7 +317,7 @@ impl MembershipChanger {
     }
 
     fn view(&self) -> MembersView {
-        status::members(&self.raft, &self.peers.own.replica, self.peers.own.node)
+        status::members(&self.raft, &self.peers.own.shared_state, self.peers.own.node)
     }
 }
 

@@ -60,7 +60,7 @@ impl RaftNode {
 
     /// Returns the leader's view of the membership, falling back to this node's view.
     pub(crate) async fn members(&self) -> MembersView {
-        let local = status::members(&self.raft, &self.replica, self.id().0);
+        let local = status::members(&self.raft, &self.shared_state, self.id().0);
         let Some(MembershipChanger { raft, peers, .. }) = self.changer.clone() else {
             return local;
         };

@@ -18,7 +18,7 @@ use crate::types::outcome::{CommandOutcome, Committed, Stamped};
 impl RaftNode {
     /// Reads this node's state. Keep `read` short: it blocks entries from being applied.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&Machine, &dyn Records) -> T) -> Stamped<T> {
-        let state = self.replica.read();
+        let state = self.shared_state.read();
         let index = state.applied.map_or(0, |applied| applied.index);
         Stamped { index, value: read(&state.machine, &state.records) }
     }
@@ -65,7 +65,7 @@ impl RaftNode {
     ) -> Result<CommandOutcome, ProposeError> {
         let hold = self.requests.claim(request);
         // A node that still runs an older build could not decode this command.
-        if command.since_level() > self.replica.level().max(FIRST_LEVEL) {
+        if command.since_level() > self.shared_state.level().max(FIRST_LEVEL) {
             return Err(Rejection::UnsupportedByNode.into());
         }
         if self.requests.open_count() > REPLIES_PER_NODE_MAX {

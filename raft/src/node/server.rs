@@ -168,9 +168,9 @@ impl PeerServer {
 
     /// Waits until the given peer is removed from the cluster.
     async fn wait_until_removed(&self, peer: u64) {
-        let mut changes = self.identity.replica.membership_changes();
+        let mut changes = self.identity.shared_state.membership_changes();
         while !self.identity.has_removed(peer) {
-            // Cannot fail: the replica owns the sender.
+            // Cannot fail: the shared state owns the sender.
             let _ = changes.changed().await;
         }
     }
@@ -206,7 +206,7 @@ impl PeerServer {
             let response = match PeerRequest::decode(&bytes) {
                 Ok(PeerRequest::Introduce(theirs)) if versions::negotiation_enabled() => {
                     let own = SupportedVersions::own();
-                    match own.negotiate(&theirs, self.identity.replica.level()) {
+                    match own.negotiate(&theirs, self.identity.shared_state.level()) {
                         Ok(protocol) => {
                             versions = theirs;
                             sends_keep_alives = protocol >= keep_alive::SINCE_PROTOCOL;
@@ -216,7 +216,9 @@ impl PeerServer {
                     }
                 }
                 // Reply with `Failed`, which every build can decode.
-                Ok(_) if let Err(why) = versions.check_level(self.identity.replica.level()) => {
+                Ok(_)
+                    if let Err(why) = versions.check_level(self.identity.shared_state.level()) =>
+                {
                     let response = PeerResponse::Failed(why.clone());
                     frame::write(&mut writer, FrameKind::Response, &response.encode()).await?;
                     crate::log_limited!(warn, why; peer, why, "rejected a peer");
@@ -283,7 +285,7 @@ impl PeerServer {
                 PeerResponse::ReadIndex(index.ok().map(|(index, _)| index.log_id().index))
             }
             PeerRequest::AwaitApplied(index) => {
-                let applied = self.identity.replica.applied_at_least(index);
+                let applied = self.identity.shared_state.applied_at_least(index);
                 PeerResponse::Applied(timeout(APPLY_TIMEOUT, applied).await.is_ok())
             }
             PeerRequest::Transfer(request) => match self.raft.handle_transfer_leader(request).await
@@ -298,7 +300,11 @@ impl PeerServer {
             },
             PeerRequest::Members => {
                 let MembershipChanger { raft, peers, .. } = &self.changer;
-                PeerResponse::Members(status::members(raft, &peers.own.replica, peers.own.node))
+                PeerResponse::Members(status::members(
+                    raft,
+                    &peers.own.shared_state,
+                    peers.own.node,
+                ))
             }
             PeerRequest::Change { change, timeout_ms } => {
                 let timeout = Duration::from_millis(timeout_ms).min(CHANGE_TIMEOUT_MAX);

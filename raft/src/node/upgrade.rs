@@ -81,7 +81,7 @@ pub enum UpgradeError {
 impl RaftNode {
     /// Returns the feature levels according to this node's state.
     pub(crate) fn levels(&self) -> FeatureLevels {
-        let state = self.replica.read();
+        let state = self.shared_state.read();
         let live: BTreeMap<NodeId, u32> = state
             .machine
             .nodes()
@@ -121,7 +121,7 @@ impl RaftNode {
         let error = if pack.is_scripted() {
             None
         } else {
-            let state = self.replica.read();
+            let state = self.shared_state.read();
             let members = state.members.membership();
             let mut members = members.nodes().map(|(id, _)| NodeId(*id));
             let nodes: BTreeMap<_, _> = state

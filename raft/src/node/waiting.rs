@@ -104,7 +104,7 @@ impl WaitMonitor {
     /// Runs checks until the node stops.
     pub(crate) async fn run(self, mut stop: watch::Receiver<Option<StopReason>>) {
         let (raft, own) = (self.raft.clone(), self.peers.own.clone());
-        let view = move || status::members(&raft, &own.replica, own.node);
+        let view = move || status::members(&raft, &own.shared_state, own.node);
         *self.waiting.0.view.lock() = Some(Box::new(view));
         tokio::select! {
             () = self.check_loop() => {}

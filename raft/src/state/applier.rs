@@ -20,7 +20,7 @@ use super::feed::FeedSender;
 use super::log_clock::LogClock;
 use super::metrics::Counters;
 use super::requests::RequestTracker;
-use super::{Replica, ReplicatedState};
+use super::{ReplicatedState, SharedState};
 use crate::environment;
 use crate::types::outcome::CommandOutcome;
 use crate::types::{Batch, LogEntry, LogId, StoredMembership, TypeConfig};
@@ -38,7 +38,7 @@ pub(crate) enum ApplierWork {
 }
 
 pub(crate) struct Applier {
-    pub(crate) replica: Replica,
+    pub(crate) shared_state: SharedState,
     pub(crate) feed: FeedSender,
     pub(crate) requests: Arc<RequestTracker>,
     pub(crate) clock: Arc<LogClock>,
@@ -101,31 +101,31 @@ impl Applier {
         };
         match entry.payload {
             EntryPayload::Blank => {
-                let mut state = self.replica.write();
+                let mut state = self.shared_state.write();
                 state.applied = Some(entry.log_id);
                 #[cfg(feature = "simulation")]
                 super::observer::applied(self.requests.node(), None, &[], &state);
             }
             EntryPayload::Membership(members) => {
-                let mut state = self.replica.write();
+                let mut state = self.shared_state.write();
                 state.applied = Some(entry.log_id);
                 state.members = StoredMembership::new(Some(entry.log_id), members);
                 #[cfg(feature = "simulation")]
                 super::observer::applied(self.requests.node(), None, &[], &state);
                 drop(state);
-                self.replica.notify_membership_changed();
+                self.shared_state.notify_membership_changed();
             }
             EntryPayload::Normal(batch) => self.apply_batch(entry.log_id, &batch),
         }
         self.counters.record_applied(commands);
-        self.replica.publish_applied(Some(applied));
+        self.shared_state.publish_applied(Some(applied));
     }
 
     fn apply_batch(&self, log_id: LogId, batch: &Batch) {
         #[cfg(feature = "failpoints")]
         crate::failpoints::committed(&batch.0);
         let (index, term) = (log_id.index, log_id.committed_leader_id().term);
-        let mut guard = self.replica.write();
+        let mut guard = self.shared_state.write();
         let state = &mut *guard;
         let applied: Arc<[_]> =
             state.machine.apply_entry(&mut state.records, index, &batch.0).into();
@@ -135,7 +135,7 @@ impl Applier {
         self.feed.publish(AppliedEntry { index, term, applied: Arc::clone(&applied) });
         let at = state.machine.last_at();
         let wants_checkpoint = state.records.wants_checkpoint();
-        self.replica.publish_level(state.machine.level());
+        self.shared_state.publish_level(state.machine.level());
         drop(guard);
 
         if wants_checkpoint {
@@ -160,8 +160,8 @@ impl Applier {
         let applied = state.applied;
         let index = applied.map_or(0, |applied| applied.index);
         let at = state.machine.last_at();
-        let mut guard = self.replica.write();
-        self.replica.publish_level(state.machine.level());
+        let mut guard = self.shared_state.write();
+        self.shared_state.publish_level(state.machine.level());
         let before = std::mem::replace(&mut *guard, state);
         self.feed.reset(index);
         // Complete pending requests that the snapshot covers, using their cached outcomes.
@@ -176,8 +176,8 @@ impl Applier {
             self.marked_dead.notify_one();
         }
         drop(guard);
-        self.replica.notify_membership_changed();
-        self.replica.publish_applied(applied);
+        self.shared_state.notify_membership_changed();
+        self.shared_state.publish_applied(applied);
         self.clock.record_applied(at, environment::now());
         // Freeing a large state is slow, so do it after releasing the lock.
         drop(before);
@@ -225,7 +225,7 @@ mod tests {
     #[test]
     fn detects_being_marked_dead_from_a_snapshot() {
         let applier = Applier {
-            replica: Replica::default(),
+            shared_state: SharedState::default(),
             feed: FeedSender::default(),
             requests: Arc::new(RequestTracker::new(OWN.0, OWN.1)),
             clock: Arc::default(),

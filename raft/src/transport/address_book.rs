@@ -14,11 +14,11 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use crate::state::Replica;
+use crate::state::SharedState;
 
 /// The addresses of all peers.
 pub(crate) struct AddressBook {
-    replica: Replica,
+    shared_state: SharedState,
     /// Addresses from `PEERS`.
     listed: BTreeMap<u64, String>,
     /// State by peer. Bounded by the number of nodes that were ever members.
@@ -35,8 +35,8 @@ struct PeerAddresses {
 }
 
 impl AddressBook {
-    pub(crate) fn new(replica: Replica, listed: BTreeMap<u64, String>) -> Self {
-        Self { replica, listed, peers: Mutex::default() }
+    pub(crate) fn new(shared_state: SharedState, listed: BTreeMap<u64, String>) -> Self {
+        Self { shared_state, listed, peers: Mutex::default() }
     }
 
     /// Returns the peer's address from the settings.
@@ -47,7 +47,7 @@ impl AddressBook {
     /// Returns the peer's address in the membership, and whether the membership has changed since the cluster was
     /// formed.
     fn membership_address(&self, peer: u64) -> (Option<String>, bool) {
-        let state = self.replica.read();
+        let state = self.shared_state.read();
         let member = state.members.membership().get_node(&peer);
         let address = member.map(|member| member.address.clone());
         // The first log entry forms the cluster.
@@ -132,47 +132,47 @@ mod tests {
     use crate::types::StoredMembership;
 
     /// Sets a membership at this index in which node 2 has the given address.
-    fn set_membership(replica: &Replica, index: u64, address: &str) {
+    fn set_membership(shared_state: &SharedState, index: u64, address: &str) {
         let member = Member { address: address.to_owned(), ..Member::default() };
         let nodes = BTreeMap::from([(2, member)]);
         let members = Membership::new(vec![BTreeSet::from([2])], nodes).unwrap();
         let at = LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index };
-        replica.write().members = StoredMembership::new(Some(at), members);
+        shared_state.write().members = StoredMembership::new(Some(at), members);
     }
 
-    fn book(replica: &Replica) -> AddressBook {
-        AddressBook::new(replica.clone(), BTreeMap::from([(2, "listed:1".to_owned())]))
+    fn book(shared_state: &SharedState) -> AddressBook {
+        AddressBook::new(shared_state.clone(), BTreeMap::from([(2, "listed:1".to_owned())]))
     }
 
     #[test]
     fn changed_membership_takes_precedence_over_settings() {
-        let replica = Replica::default();
-        let book = book(&replica);
+        let shared_state = SharedState::default();
+        let book = book(&shared_state);
         assert_eq!(book.addresses(2), ["listed:1"]);
         assert!(book.addresses(3).is_empty());
-        set_membership(&replica, 0, "formed:1");
+        set_membership(&shared_state, 0, "formed:1");
         book.mark_reached(2, "formed:1");
         assert_eq!(book.addresses(2), ["listed:1", "formed:1"]);
-        set_membership(&replica, 9, "agreed:1");
+        set_membership(&shared_state, 9, "agreed:1");
         assert_eq!(book.addresses(2), ["agreed:1", "listed:1"]);
     }
 
     #[test]
     fn last_working_address_is_preferred_until_membership_changes() {
-        let replica = Replica::default();
-        let book = book(&replica);
-        set_membership(&replica, 5, "old:1");
+        let shared_state = SharedState::default();
+        let book = book(&shared_state);
+        set_membership(&shared_state, 5, "old:1");
         book.mark_reached(2, "listed:1");
         assert_eq!(book.addresses(2), ["listed:1", "old:1"]);
-        set_membership(&replica, 9, "new:1");
+        set_membership(&shared_state, 9, "new:1");
         assert_eq!(book.addresses(2), ["new:1", "listed:1"]);
     }
 
     #[test]
     fn unresponsive_address_is_tried_last() {
-        let replica = Replica::default();
-        let book = book(&replica);
-        set_membership(&replica, 5, "silent:1");
+        let shared_state = SharedState::default();
+        let book = book(&shared_state);
+        set_membership(&shared_state, 5, "silent:1");
         book.mark_unresponsive(2, "silent:1");
         assert_eq!(book.addresses(2), ["listed:1", "silent:1"]);
         book.mark_unresponsive(2, "listed:1");
@@ -181,9 +181,9 @@ mod tests {
 
     #[test]
     fn pending_address_is_tried_before_the_change_commits() {
-        let replica = Replica::default();
-        let book = AddressBook::new(replica.clone(), BTreeMap::new());
-        set_membership(&replica, 5, "old:1");
+        let shared_state = SharedState::default();
+        let book = AddressBook::new(shared_state.clone(), BTreeMap::new());
+        set_membership(&shared_state, 5, "old:1");
         book.set_pending(2, "new:1");
         assert_eq!(book.addresses(2), ["old:1", "new:1"]);
     }

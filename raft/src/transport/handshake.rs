@@ -30,7 +30,7 @@ use super::frame::{self, FrameKind, HANDSHAKE_BYTES_MAX};
 use super::removal::RemovalFlag;
 use super::rtt::PeerRtts;
 use crate::environment::{Net, Stream};
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::types::codec;
 
 /// Version of the handshake itself, which never changes. The peer protocol version is negotiated after the handshake
@@ -48,7 +48,7 @@ pub(crate) struct NodeIdentity {
     pub(crate) secret: Vec<u8>,
     /// The nodes listed to form the cluster.
     pub(crate) listed: BTreeSet<u64>,
-    pub(crate) replica: Replica,
+    pub(crate) shared_state: SharedState,
     /// Whether this node was removed from the cluster.
     pub(crate) removal: RemovalFlag,
     /// The network used to connect to peers.
@@ -208,7 +208,7 @@ pub(crate) async fn accept(
 impl NodeIdentity {
     /// Returns the id of this node's cluster, if it is in one.
     pub(crate) fn cluster(&self) -> Option<[u8; 16]> {
-        let state = self.replica.read();
+        let state = self.shared_state.read();
         let member = state.members.membership().nodes().next();
         member.map(|(_, member)| member.cluster)
     }
@@ -228,7 +228,7 @@ impl NodeIdentity {
     /// Checks that this node may communicate with the peer.
     fn check(&self, peer: &Hello, role: PeerRole) -> Result<(), RejectReason> {
         self.check_cluster(peer)?;
-        let state = self.replica.read();
+        let state = self.shared_state.read();
         let member = state.members.membership().get_node(&peer.node).map(|member| member.dir);
         drop(state);
         match member {

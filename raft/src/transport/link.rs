@@ -216,7 +216,7 @@ impl PeerLink {
         let supported = if since > *protocol {
             Err(format!("it uses peer protocol {protocol}, but this message requires {since}"))
         } else {
-            versions.check_level(self.own.replica.level())
+            versions.check_level(self.own.shared_state.level())
         };
         supported.map_err(|why| CallError::Failed(self.peer, why))
     }
@@ -381,7 +381,8 @@ async fn negotiate_protocol(
         PeerResponse::Refused(why) => return Err(HandshakeError::RejectedByPeer(why)),
         _ => SupportedVersions::legacy(),
     };
-    let protocol =
-        own_versions.negotiate(&theirs, own.replica.level()).map_err(HandshakeError::Rejected)?;
+    let protocol = own_versions
+        .negotiate(&theirs, own.shared_state.level())
+        .map_err(HandshakeError::Rejected)?;
     Ok((theirs, protocol))
 }

@@ -18,7 +18,7 @@ pub(crate) struct Peers {
 impl Peers {
     /// Creates the factory. `listed` holds the addresses for first contact.
     pub(crate) fn new(own: Arc<NodeIdentity>, listed: BTreeMap<u64, String>) -> Self {
-        let address_book = Arc::new(AddressBook::new(own.replica.clone(), listed));
+        let address_book = Arc::new(AddressBook::new(own.shared_state.clone(), listed));
         Self { own, address_book }
     }
 

@@ -85,7 +85,7 @@ mod tests {
     use super::super::rtt::PeerRtts;
     use super::*;
     use crate::environment::Tcp;
-    use crate::state::Replica;
+    use crate::state::SharedState;
 
     /// Returns a link to a closed port.
     fn link_to_closed_port() -> PeerLink {
@@ -96,7 +96,7 @@ mod tests {
             cluster_name: "game".to_owned(),
             secret: b"a secret of two nodes".to_vec(),
             listed: BTreeSet::new(),
-            replica: Replica::default(),
+            shared_state: SharedState::default(),
             removal: RemovalFlag::default(),
             net: Arc::new(Tcp),
             rtts: PeerRtts::default(),

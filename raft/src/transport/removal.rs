@@ -42,7 +42,7 @@ impl RemovalFlag {
 impl NodeIdentity {
     /// Whether the local state shows that the given node was removed.
     pub(crate) fn has_removed(&self, node: u64) -> bool {
-        let state = self.replica.read();
+        let state = self.shared_state.read();
         let members = state.members.membership();
         members.nodes().next().is_some()
             && members.get_node(&node).is_none()
@@ -70,7 +70,7 @@ pub(crate) async fn wait_until_removed(peers: &Peers) {
         sleep(CHECK_INTERVAL).await;
         if check % CHECKS_PER_PROBE == 0 {
             let others: Vec<u64> = {
-                let state = own.replica.read();
+                let state = own.shared_state.read();
                 let nodes = state.members.membership().nodes();
                 nodes.map(|(id, _)| *id).filter(|id| *id != own.node).collect()
             };

@@ -11,7 +11,7 @@ use openraft::{LogState, OptionalSend, RaftLogReader};
 use serverv2_storage::Record as _;
 
 use super::{Disk, Write};
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::types::codec::LogRecord;
 use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
@@ -39,12 +39,12 @@ fn is_planted(defect: PlantedDefect) -> bool {
 
 /// The Raft log of one disk. Clones share it.
 #[derive(Clone)]
-pub(crate) struct SimulatedLog(Disk, Replica);
+pub(crate) struct SimulatedLog(Disk, SharedState);
 
 impl Disk {
-    /// Returns this disk's Raft log. `replica` is the state to which its entries are applied.
-    pub(crate) fn log(&self, replica: Replica) -> SimulatedLog {
-        SimulatedLog(self.clone(), replica)
+    /// Returns this disk's Raft log. `shared_state` is the state to which its entries are applied.
+    pub(crate) fn log(&self, shared_state: SharedState) -> SimulatedLog {
+        SimulatedLog(self.clone(), shared_state)
     }
 }
 

@@ -18,7 +18,7 @@ use crate::disk::conformance::{at, open};
 use crate::disk::log::LogAdapter;
 use crate::environment::Tcp;
 use crate::node::NodeConfig;
-use crate::state::Replica;
+use crate::state::SharedState;
 use crate::transport::handshake::NodeIdentity;
 use crate::transport::peers::Peers;
 use crate::types::LogEntry;
@@ -44,15 +44,15 @@ async fn snapshot(dir: &TempDir, last: u64) -> BuiltSnapshot {
     machine.get_snapshot_builder().await.build_snapshot().await.unwrap()
 }
 
-async fn follower(dir: &TempDir) -> (Raft, Replica) {
-    let (stores, replica, machine) = open(dir);
+async fn follower(dir: &TempDir) -> (Raft, SharedState) {
+    let (stores, shared_state, machine) = open(dir);
     let own = NodeIdentity {
         node: 3,
         dir: [3; 16],
         cluster_name: String::new(),
         secret: Vec::new(),
         listed: Default::default(),
-        replica: replica.clone(),
+        shared_state: shared_state.clone(),
         removal: Default::default(),
         net: Arc::new(Tcp),
         rtts: Default::default(),
@@ -60,8 +60,8 @@ async fn follower(dir: &TempDir) -> (Raft, Replica) {
     };
     let network = Network::new(Peers::new(Arc::new(own), BTreeMap::new()), Arc::downgrade(&stores));
     let config = NodeConfig::new(NodeId(3), dir.path().to_owned()).openraft().unwrap();
-    let log = LogAdapter::new(stores, replica.clone());
-    (Raft::new(3, Arc::new(config), network, log, machine).await.unwrap(), replica)
+    let log = LogAdapter::new(stores, shared_state.clone());
+    (Raft::new(3, Arc::new(config), network, log, machine).await.unwrap(), shared_state)
 }
 
 /// Starts a call, and waits until openraft has received it, unless it is blocked. The runtime has one thread, so every
@@ -82,7 +82,7 @@ async fn race_two_snapshots(
 ) -> Result<Option<u64>, Fatal<TypeConfig>> {
     let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let (older, newer) = (snapshot(&dirs[0], 3).await, snapshot(&dirs[1], 12).await);
-    let (raft, replica) = follower(&dirs[2]).await;
+    let (raft, shared_state) = follower(&dirs[2]).await;
     let append = |vote, prev_log_id, entries| {
         let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit: None };
         Box::pin(raft.append_entries(request))
@@ -91,7 +91,7 @@ async fn race_two_snapshots(
 
     // Holding a read lock on the state blocks the installation.
     let ((reads, is_read), (go, may_go)) = (mpsc::channel(), mpsc::channel::<()>());
-    let read = replica.clone();
+    let read = shared_state.clone();
     thread::spawn(move || {
         let _state = read.read();
         reads.send(()).unwrap();
@@ -108,7 +108,7 @@ async fn race_two_snapshots(
     start_call(&raft, &mut installing).await;
     drop(go);
     installing.await?;
-    Ok(replica.read().applied.map(|applied| applied.index))
+    Ok(shared_state.read().applied.map(|applied| applied.index))
 }
 
 #[tokio::test]
