@@ -224,7 +224,7 @@ impl Evidence {
                 HistoryLine::Invoke { t, op: id, actor, node, call } => {
                     let socket = sockets.get(&actor).cloned();
                     let (class, code, out) =
-                        (OutcomeClass::Info, "never returned".to_owned(), Value::Null);
+                        (OutcomeClass::Unknown, "never returned".to_owned(), Value::Null);
                     let (invoked, returned) = (t, Nanos::MAX);
                     open.insert(
                         id,

@@ -93,7 +93,7 @@ fn play(battle: &mut dyn Battle, number: u32, sink: &mut dyn Sink) -> (u32, u32)
         input += 1;
         (_, progress) = battle.submit(seat, &available[choice], call(input), sink);
     }
-    (battle.view(Viewer::Observer).into_pets().expect("built-in rules").current_turn, input)
+    (battle.view(Viewer::Unrestricted).into_pets().expect("built-in rules").current_turn, input)
 }
 
 /// Writes a production-sized pack that uses YAML merge keys.

@@ -126,7 +126,7 @@ async fn open(cluster: &Cluster, session: &SessionKey) {
         session: session.clone(),
         socket: "k".parse().unwrap(),
         address: "bench".into(),
-        chosen: true,
+        is_client_named: true,
         authenticated: false,
     };
     cluster.propose(open, None).await.unwrap();

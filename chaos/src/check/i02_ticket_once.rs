@@ -129,9 +129,9 @@ fn history(session: &SessionHistory<'_>) -> Vec<Operation<QueueModel>> {
     for op in &session.ops {
         let step = match (&op.call, op.class) {
             (Call::Join { .. }, OutcomeClass::Ok) => SessionOp::Join,
-            (Call::Join { .. }, OutcomeClass::Info) => SessionOp::MaybeJoin,
+            (Call::Join { .. }, OutcomeClass::Unknown) => SessionOp::MaybeJoin,
             (Call::Cancel { .. }, OutcomeClass::Ok) => SessionOp::Cancel,
-            (Call::Cancel { .. }, OutcomeClass::Info) => SessionOp::MaybeCancel,
+            (Call::Cancel { .. }, OutcomeClass::Unknown) => SessionOp::MaybeCancel,
             _ => continue,
         };
         let request = op.call.request().unwrap_or_default();

@@ -39,7 +39,7 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
 /// and they can be ordered last. Otherwise the search would try all their permutations.
 fn keep_first_unknown_logout(ops: &mut Vec<&Op>) {
     let is_unknown =
-        |op: &Op| matches!(op.call, Call::Logout { .. }) && op.class == OutcomeClass::Info;
+        |op: &Op| matches!(op.call, Call::Logout { .. }) && op.class == OutcomeClass::Unknown;
     let first = ops.iter().filter(|op| is_unknown(op)).min_by_key(|op| op.invoked).map(|op| op.id);
     ops.retain(|op| !is_unknown(op) || Some(op.id) == first);
 }
@@ -77,7 +77,7 @@ impl Model for TokenModel {
 fn operation_on_node(node: usize, op: &Op) -> Option<Operation<TokenModel>> {
     match (&op.call, op.class) {
         (Call::Logout { .. }, OutcomeClass::Ok) => Some(operation(op, TokenOp::Revoke, true)),
-        (Call::Logout { .. }, OutcomeClass::Info) => {
+        (Call::Logout { .. }, OutcomeClass::Unknown) => {
             Some(operation(op, TokenOp::MaybeRevoke, false))
         }
         // Connecting with a token succeeds only if the token is valid.

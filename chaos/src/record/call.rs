@@ -200,7 +200,7 @@ impl Call {
     }
 }
 
-/// Outcome of an operation, in Jepsen's terms.
+/// Outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum OutcomeClass {
@@ -208,6 +208,7 @@ pub(crate) enum OutcomeClass {
     Ok,
     /// The operation definitely did not take effect.
     Fail,
-    /// The outcome is unknown.
-    Info,
+    /// The outcome is unknown. Jepsen calls this `info`.
+    #[serde(rename = "info")]
+    Unknown,
 }

@@ -64,7 +64,7 @@ impl RunStats {
                     times.push((op.returned - op.invoked) as f64 / NANOS_PER_MILLI);
                 }
                 OutcomeClass::Fail => kind.fail += 1,
-                OutcomeClass::Info => kind.info += 1,
+                OutcomeClass::Unknown => kind.info += 1,
             }
         }
         let summed = kinds.into_iter().map(|(name, (kind, mut times))| {

@@ -73,7 +73,7 @@ impl Timeline {
                     &mut self.ok
                 }
                 OutcomeClass::Fail => &mut self.fail,
-                OutcomeClass::Info => &mut self.info,
+                OutcomeClass::Unknown => &mut self.info,
             };
             if let Some(count) = counts.get_mut(at) {
                 *count += 1;

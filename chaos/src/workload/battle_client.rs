@@ -239,7 +239,7 @@ impl BattleClient {
         match result.class {
             OutcomeClass::Ok if self.room.is_some() => self.choose_if_prompted().await,
             // The player may have been matched while disconnected. If so, an event follows shortly.
-            OutcomeClass::Ok | OutcomeClass::Info => {}
+            OutcomeClass::Ok | OutcomeClass::Unknown => {}
             // Not in a battle. The ticket was resumed unless it has expired, so join again, or cancel it if the run is
             // stopping.
             OutcomeClass::Fail if self.room.is_none() => self.queued &= self.is_stopping(),

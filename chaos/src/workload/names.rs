@@ -43,7 +43,7 @@ async fn use_name(mut client: TestClient, guest: Arc<Guest>, round: u64) {
             let request = client.new_request_id();
             let result = rename(&client, node, &guest, &name, &request).await;
             // Retry through another node after an unknown outcome, and sometimes after a success.
-            if result.class == crate::record::OutcomeClass::Info
+            if result.class == crate::record::OutcomeClass::Unknown
                 || (result.is_ok() && client.with_probability(0.2))
             {
                 let other = client.other_node(node);

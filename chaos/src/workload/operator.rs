@@ -8,6 +8,7 @@ use super::WorkloadContext;
 use super::test_client::{OpResult, TestClient};
 use crate::record::Call;
 
+/// Id under which the history records this client's operations.
 const ACTOR: u32 = 600;
 /// Timeout for activating a pack, which must first be stored on several nodes.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -53,7 +54,7 @@ impl Operator {
         let command = ["cluster", "activate-pack", pack];
         let result = match self.client.context.cluster.command(node, &command).await {
             Ok(()) => OpResult::ok(Value::Null),
-            Err(error) => OpResult::info(error.to_string()),
+            Err(error) => OpResult::unknown(error.to_string()),
         };
         self.client.record_return(op, &result);
         result.is_ok()

@@ -110,7 +110,7 @@ impl PlayerSession {
         let call =
             Call::PrivateRoomInfo { player, session, code: private_room.unwrap_or_default() };
         let result = self.emit(call, (event, payload.as_ref()), read).await;
-        if result.class != OutcomeClass::Info {
+        if result.class != OutcomeClass::Unknown {
             // The server describes a room to any client that knows its code, so check for membership.
             let own = &self.guest.player;
             let is_inside = |private_room: &PrivateRoomState| {

@@ -66,7 +66,7 @@ impl PlayerSession {
         };
         let (player, session) = self.ids();
         let on_rejected = |text: &str| OpResult {
-            class: OutcomeClass::Info,
+            class: OutcomeClass::Unknown,
             code: text.to_owned(),
             out: Value::Null,
         };
@@ -98,7 +98,7 @@ impl PlayerSession {
         event: (&str, Option<&Value>),
         read: impl Fn(&Value) -> Value,
     ) -> OpResult {
-        let Some(socket) = &self.socket else { return OpResult::info("no connection") };
+        let Some(socket) = &self.socket else { return OpResult::unknown("no connection") };
         self.client.emit(socket, self.node, call, event, read).await
     }
 

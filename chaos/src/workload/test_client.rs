@@ -47,8 +47,8 @@ impl OpResult {
         Self::new(OutcomeClass::Fail, code, Value::Null)
     }
 
-    pub(crate) fn info(code: impl Into<String>) -> Self {
-        Self::new(OutcomeClass::Info, code, Value::Null)
+    pub(crate) fn unknown(code: impl Into<String>) -> Self {
+        Self::new(OutcomeClass::Unknown, code, Value::Null)
     }
 
     pub(crate) fn is_ok(&self) -> bool {
@@ -133,8 +133,8 @@ impl TestClient {
         let op = self.invoke(node, call);
         let result = match http.from(self.from).send(HTTP_TIMEOUT).await {
             Err(RequestError::NotSent(reason)) => OpResult::fail(format!("unsent: {reason}")),
-            Err(RequestError::NoResponse(reason)) => OpResult::info(format!("lost: {reason}")),
-            Ok(response) if response.status >= 500 => OpResult::info(code_of(&response)),
+            Err(RequestError::NoResponse(reason)) => OpResult::unknown(format!("lost: {reason}")),
+            Ok(response) if response.status >= 500 => OpResult::unknown(code_of(&response)),
             Ok(response) if response.status == 429 => OpResult::fail(code_of(&response)),
             Ok(response) => read(&response),
         };
@@ -156,9 +156,9 @@ impl TestClient {
         let op = self.invoke(node, call);
         let result = match socket.emit_with_ack(event, &args, ACK_TIMEOUT).await {
             AckResult::Success(data) => OpResult::ok(read(&data)),
-            AckResult::NoAck(reason) => OpResult::info(format!("lost: {reason}")),
+            AckResult::NoAck(reason) => OpResult::unknown(format!("lost: {reason}")),
             AckResult::Error { code, details } if is_unknown_outcome(&code, &details) => {
-                OpResult::info(format!("{code}: {details}"))
+                OpResult::unknown(format!("{code}: {details}"))
             }
             AckResult::Error { code, details } => OpResult::fail(format!("{code}: {details}")),
         };
@@ -178,7 +178,7 @@ impl TestClient {
         let (result, socket) = match SocketClient::connect(options, CONNECT_TIMEOUT).await {
             Ok(socket) => (OpResult::ok(json!({ "socket": socket.id() })), Some(socket)),
             Err(ConnectError::Rejected(text)) => (on_rejected(&text), None),
-            Err(ConnectError::Lost(reason)) => (OpResult::info(format!("lost: {reason}")), None),
+            Err(ConnectError::Lost(reason)) => (OpResult::unknown(format!("lost: {reason}")), None),
         };
         self.record_return(op, &result);
         (result, socket)

@@ -76,7 +76,7 @@ async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
                 code: text.to_owned(),
                 out: json!({ "counts": false }),
             },
-            _ => OpResult::info(text),
+            _ => OpResult::unknown(text),
         })
         .await;
     if let Some(socket) = socket {

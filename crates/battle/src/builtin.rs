@@ -180,7 +180,7 @@ impl BuiltinBattle {
 impl Visible for BuiltinBattle {
     fn view(&self, viewer: Viewer) -> View {
         let side = |seat: Seat| {
-            let own = viewer == Viewer::Observer || viewer == Viewer::Player(seat);
+            let own = viewer == Viewer::Unrestricted || viewer == Viewer::Player(seat);
             self.sides[seat.index()].view(own)
         };
         View::Pets(BattleView {

@@ -136,8 +136,8 @@ pub struct Progress {
 pub enum Viewer {
     /// A player: hidden information of the other side is removed (docs/protocol §5.5).
     Player(Seat),
-    /// The battle report: nothing is hidden.
-    Observer,
+    /// The battle report, or a spectator in a private room: nothing is hidden.
+    Unrestricted,
     /// A spectator: each side is shown as its opponent sees it.
     Spectator,
 }
@@ -170,7 +170,7 @@ pub trait Sink {
 
     /// Returns the viewers for which the state must be available with each message.
     fn viewers(&self) -> Vec<Viewer> {
-        vec![Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Observer]
+        vec![Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Unrestricted]
     }
 }
 

@@ -37,7 +37,7 @@ use super::recording::Recordings;
 use super::replica::{OnInput, Replica};
 
 pub use self::mailbox::{CommittedEnd, InputCause, OpenReplica, SeatSocket};
-pub use self::repeat_close::is_busy;
+pub use self::repeat_close::is_queued_or_in_battle;
 pub use self::room::PeerDigest;
 pub use super::replica::BattleSubscriber;
 

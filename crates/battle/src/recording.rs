@@ -66,7 +66,7 @@ impl Recorder {
         }
         let mut messages = std::mem::take(&mut *self.messages.lock());
         messages.push(b']');
-        let view = replica.battle().view(Viewer::Observer);
+        let view = replica.battle().view(Viewer::Unrestricted);
         let Some(record) = replica.battle().record() else {
             return Some(Recording { messages, state: serde_json::to_vec(&view).ok()? });
         };

@@ -126,7 +126,7 @@ impl Replica {
 
     /// Attaches an observer to a battle that has not started.
     pub fn observe(&mut self, on_message: OnMessage) {
-        self.observe_as(Viewer::Observer, on_message);
+        self.observe_as(Viewer::Unrestricted, on_message);
     }
 
     /// Attaches an observer with this viewer's perspective, starting from the current state.

@@ -58,7 +58,7 @@ impl Fixture {
             session: session.clone(),
             socket: "k".parse().unwrap(),
             address: "home".into(),
-            chosen: true,
+            is_client_named: true,
             authenticated: false,
         });
         session

@@ -170,7 +170,7 @@ impl SimPlayer {
                 session: connection.session.clone(),
                 socket,
                 address: format!("10.0.0.{}", self.number).into(),
-                chosen: true,
+                is_client_named: true,
                 authenticated: true,
             };
             let scope = KeyScope::Player(connection.session.player);

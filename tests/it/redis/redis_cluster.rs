@@ -35,7 +35,7 @@ impl RedisDeployment for RedisCluster {
 }
 
 #[tokio::test]
-async fn redis_cluster_holds_mirror_and_registry() {
+async fn redis_cluster_holds_mirror_and_service_registry() {
     mirror::check_mirror_and_registry(&RedisCluster::start().await).await;
 }
 

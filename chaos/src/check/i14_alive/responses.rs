@@ -47,7 +47,7 @@ pub(super) fn check_full_redis(evidence: &Evidence, findings: &mut Findings) {
         for op in evidence.ops.iter().filter(is_during_fault).filter(|op| !overlaps_node_fault(op))
         {
             findings.count_item();
-            if op.class == OutcomeClass::Info {
+            if op.class == OutcomeClass::Unknown {
                 findings.add_violation(
                     op.invoked,
                     format!("{}: should not depend on Redis", op.describe()),

@@ -23,7 +23,7 @@ impl BattleClient {
         let result = self.session.emit(call, ("ready", None), Value::clone).await;
         match result.class {
             OutcomeClass::Ok => self.is_ready = true,
-            OutcomeClass::Info => self.session.client.back_off().await,
+            OutcomeClass::Unknown => self.session.client.back_off().await,
             // There is no battle to be ready for. An event explains why, or already has.
             OutcomeClass::Fail => {
                 self.is_ready = true;
@@ -120,7 +120,7 @@ impl BattleClient {
         let call = Call::Submit { player, session, room, choice: shown, request: request.clone() };
         let event = ("submitPlayerSelection", Some(choice));
         let result = self.session.emit(call, event, Value::clone).await;
-        if result.class == OutcomeClass::Info {
+        if result.class == OutcomeClass::Unknown {
             self.pending_choice = Some((choice.clone(), request));
         }
         result

@@ -16,7 +16,7 @@ impl BattleClient {
     pub(super) async fn queue(&mut self) {
         let request = self.session.client.new_request_id();
         let result = self.join(&request).await;
-        if result.class == OutcomeClass::Info {
+        if result.class == OutcomeClass::Unknown {
             // Retry the same request, through another node if this one is down.
             self.has_unknown_join = true;
             self.session.client.back_off().await;

@@ -123,7 +123,7 @@ impl RoomPlayer {
         let is_disconnected = self.battle_client.drain_events().await;
         let session = &mut self.battle_client.session;
         match result.class {
-            OutcomeClass::Info => {
+            OutcomeClass::Unknown => {
                 self.pending_action = Some((action, request));
                 tokio::time::sleep(PAUSE).await;
             }

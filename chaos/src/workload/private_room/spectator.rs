@@ -84,7 +84,7 @@ impl RoomSpectator {
         let payload = (action == PrivateRoomAction::Watch).then(|| json!({ "roomCode": code }));
         let result = self.session.act(action, code, &request, payload.as_ref()).await;
         match result.class {
-            OutcomeClass::Info => self.pending_action = Some((action, request)),
+            OutcomeClass::Unknown => self.pending_action = Some((action, request)),
             OutcomeClass::Fail => {}
             OutcomeClass::Ok => return self.session.refresh_private_room().await,
         }

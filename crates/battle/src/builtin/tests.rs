@@ -58,7 +58,7 @@ fn invalid_setup_is_rejected_without_panic() {
 #[test]
 fn pet_ids_are_unique_across_teams() {
     let battle = ENGINE.init(&sample_setup()).unwrap();
-    let view = battle.view(Viewer::Observer).into_pets().unwrap();
+    let view = battle.view(Viewer::Unrestricted).into_pets().unwrap();
     let ids = |seat: Seat| view.players[seat.index()].team.iter().map(|pet| pet.id);
     assert!(ids(Seat::A).all(|id| ids(Seat::B).all(|other| other != id)));
     // The older ticket's pets keep the ids that its client sent.

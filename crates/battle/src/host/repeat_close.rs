@@ -12,8 +12,8 @@ use tokio::time::sleep;
 use super::BattleSubscriber;
 use crate::view::View;
 
-/// The checks of the player's state after which the event is repeated. The page ignores it for 15 s after it has handled
-/// `BATTLE_END`, which a slow network or device delays.
+/// The checks of the player's state after which the event is repeated. The page ignores it for 15 s after it has
+/// handled `BATTLE_END`, which a slow network or device delays.
 const REPEAT_AT_CHECKS: [u32; 3] = [16, 20, 30];
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -30,7 +30,9 @@ pub(super) fn close_again(
     let Some(session) = cluster.read(|machine, _| seat_session(machine)).value else { return };
     let (cluster, client) = (cluster.clone(), Arc::downgrade(client));
     let idle_client = move || {
-        client.upgrade().filter(|_| !cluster.read(|machine, _| is_busy(machine, &session)).value)
+        client
+            .upgrade()
+            .filter(|_| !cluster.read(|machine, _| is_queued_or_in_battle(machine, &session)).value)
     };
     runtime.spawn(async move {
         if let Some((delay, view)) = final_state {
@@ -49,7 +51,7 @@ pub(super) fn close_again(
 }
 
 /// Whether a session is queued, or plays or watches a battle.
-pub fn is_busy(machine: &Machine, session: &SessionKey) -> bool {
+pub fn is_queued_or_in_battle(machine: &Machine, session: &SessionKey) -> bool {
     machine.ticket(session).is_some()
         || machine.live_seat_of(session).is_some()
         || machine.spectated_by(session).is_some()

@@ -292,7 +292,7 @@ async fn replicated(fixture: &HostFixture, inputs: &[NumberedInput]) -> (RoomId,
             session: session.clone(),
             socket: socket.clone(),
             address: "::1".into(),
-            chosen: true,
+            is_client_named: true,
             authenticated: false,
         };
         cluster.propose(open, None).await.unwrap();

@@ -71,7 +71,7 @@ impl Message {
     ) -> Option<WireMessage<'a>> {
         match viewer {
             Viewer::Player(seat) => self.for_seat(seat, delta),
-            Viewer::Observer => Some(self.on_wire(delta)),
+            Viewer::Unrestricted => Some(self.on_wire(delta)),
             Viewer::Spectator => {
                 let Recipients { only, hidden_counts } = self.recipients;
                 let sequence_id = self.sequence_id - hidden_counts.iter().sum::<u64>();

@@ -122,11 +122,12 @@ impl Gateway {
         if bans::find(&self.cluster, None, address).is_some() {
             return Err(HandshakeError::Banned);
         }
-        let Identity { account, session: chosen, token } = self.identify(socket, auth).await?;
+        let Identity { account, session: requested_id, token } =
+            self.identify(socket, auth).await?;
         if bans::find(&self.cluster, Some(account.id), None).is_some() {
             return Err(HandshakeError::Banned);
         }
-        let session = match &chosen {
+        let session = match &requested_id {
             Some(id) => id.parse().map_err(|_| HandshakeError::AuthenticationError)?,
             None => generate_session_id(),
         };
@@ -140,7 +141,12 @@ impl Gateway {
         let admitted = AdmittedSocket {
             account,
             arrival: self.sessions.register_pending(&session),
-            visitor: AdmittedClient { session, address, chosen: chosen.is_some(), token },
+            visitor: AdmittedClient {
+                session,
+                address,
+                is_client_named: requested_id.is_some(),
+                token,
+            },
             pulse,
             inbox,
             closed: inlet.closed.clone(),
@@ -217,7 +223,7 @@ impl Gateway {
             session: socket.session.clone(),
             socket: socket.id.clone(),
             address: socket.address.clone(),
-            chosen: socket.chosen,
+            is_client_named: socket.is_client_named,
             authenticated: socket.token.is_some(),
         };
         let command = self.records.open_session_command(open, account);

@@ -115,7 +115,7 @@ struct NullSink;
 impl Sink for NullSink {
     fn message(&mut self, message: Message, state: &dyn Visible) {
         assert!(!format!("{message:?}").is_empty());
-        state.view(Viewer::Observer);
+        state.view(Viewer::Unrestricted);
     }
 }
 

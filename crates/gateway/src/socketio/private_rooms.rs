@@ -316,7 +316,7 @@ impl Gateway {
             _ => {
                 self.guesses.record_miss(address, session.player, &code);
                 // A former member is unknown if the room closed long ago, or below feature level 8.
-                if req.socket.chosen
+                if req.socket.is_client_named
                     && req.socket.is_resumed()
                     && self.current_room_of(event, session).is_err()
                 {

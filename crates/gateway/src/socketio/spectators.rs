@@ -13,7 +13,7 @@ use std::time::Duration;
 use serde::Deserialize as _;
 use serverv2_base::system::random::wall_ms;
 use serverv2_battle::engine::Viewer;
-use serverv2_battle::host::{BattleSubscriber as _, is_busy};
+use serverv2_battle::host::{BattleSubscriber as _, is_queued_or_in_battle};
 use serverv2_machine::limits::ABSENCE_MIN_MS;
 use serverv2_machine::{
     Machine, PRESENCE_LEVEL, PrivateRoomResult, PrivateRoomStage, RoomId, SessionKey, Spectate,
@@ -27,7 +27,7 @@ use crate::sockets::socket::{LocalSocket, Spectating};
 use crate::sockets::wire::{Status, unavailable_error};
 
 const PRIVATE_VIEW: SpectatorView =
-    SpectatorView { viewer: Viewer::Observer, delay_ms: 0, is_private: true };
+    SpectatorView { viewer: Viewer::Unrestricted, delay_ms: 0, is_private: true };
 /// Time for which the result of a private room's battle is repeated to a spectator who reconnects, in milliseconds.
 const MISSED_END_MS: u64 = 2 * ABSENCE_MIN_MS;
 
@@ -109,7 +109,7 @@ impl Spectators {
     pub(super) fn send_missed_end(&self, socket: &LocalSocket) {
         let session = &socket.session;
         self.cluster.read(|machine, _| {
-            if is_busy(machine, session) {
+            if is_queued_or_in_battle(machine, session) {
                 return;
             }
             let private = recent_result(machine, session);
@@ -217,7 +217,7 @@ impl Gateway {
         let is_change = self.cluster.read(|machine, _| {
             machine.level() >= PRESENCE_LEVEL && machine.last_spectated_by(&session) != room
         });
-        if !is_change.value || !req.socket.chosen {
+        if !is_change.value || !req.socket.is_client_named {
             return true;
         }
         let (request, command) = (self.cluster.next_request(), Spectate { session, room }.into());

@@ -45,7 +45,7 @@ pub(crate) struct AdmittedClient {
     /// The client's IP address.
     pub(crate) address: Arc<str>,
     /// Whether the client chose its session ID.
-    pub(crate) chosen: bool,
+    pub(crate) is_client_named: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
 }
@@ -68,7 +68,7 @@ pub(crate) struct LocalSocket {
     /// The client's IP address.
     pub(crate) address: Arc<str>,
     /// Whether the client chose its session ID.
-    pub(crate) chosen: bool,
+    pub(crate) is_client_named: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
     /// Locked while a spectator's messages are sent, so that none follows a change.
@@ -124,13 +124,13 @@ impl LocalSocket {
     ) -> Self {
         let id: SocketId =
             io.id.to_string().parse().expect("the library's ids are short and printable");
-        let AdmittedClient { session, address, chosen, token } = client;
+        let AdmittedClient { session, address, is_client_named, token } = client;
         let outbox = Outbox::new(id.clone(), session.player, io, disconnector, closed);
         Self {
             id,
             session,
             address,
-            chosen,
+            is_client_named,
             token,
             spectating: Mutex::new(Spectating::No),
             has_queued: AtomicBool::new(false),
@@ -208,8 +208,8 @@ impl LocalSocket {
         debug!(player.id = %self.session.player, socket.id = %self.id, event = push.name(), "sent an event");
     }
 
-    /// Tells the client that it is no longer queued. The web page only stops searching on `roomClosed`, whose room id it
-    /// ignores.
+    /// Tells the client that it is no longer queued. The web page only stops searching on `roomClosed`, whose room id
+    /// it ignores.
     pub(crate) fn stop_search(&self) {
         self.room_closed(RoomId(serverv2_base::system::random::nano_id()));
     }

@@ -29,7 +29,7 @@ pub struct OpenSession {
     /// The client's IP address, without a port.
     pub address: Arc<str>,
     /// Whether the client chose its session id, and can therefore reconnect with it.
-    pub chosen: bool,
+    pub is_client_named: bool,
     /// Whether the player authenticated with a token.
     pub authenticated: bool,
 }
@@ -81,7 +81,7 @@ impl OpenSession {
             socket: self.socket.clone(),
             node: ctx.request.node,
             address: truncated(&self.address, ADDRESS_LEN_MAX),
-            chosen: self.chosen,
+            is_client_named: self.is_client_named,
             authenticated: self.authenticated,
             opened: before.as_ref().map_or(ctx.wall, |before| before.opened),
             name,

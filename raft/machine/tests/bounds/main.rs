@@ -84,7 +84,7 @@ impl Fixture {
                 session: key.clone(),
                 socket: "k".parse().unwrap(),
                 address: "home".into(),
-                chosen: true,
+                is_client_named: true,
                 authenticated: false,
             });
         }

@@ -29,7 +29,7 @@ pub(crate) enum Step {
         actor: Actor,
         socket: u8,
         address: u8,
-        chosen: bool,
+        is_client_named: bool,
         authenticated: bool,
     },
     /// Closes the session's current socket, or one that may be older.
@@ -158,8 +158,8 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         1 => (1..=NODES, 1..=NODES).prop_map(|(by, node)| Step::Gone { by, node }),
         1 => (0..5u8).prop_map(|player| Step::Create { player }),
         12 => (actor(), 0..3u8, 0..2u8, any::<bool>(), any::<bool>()).prop_map(
-            |(actor, socket, address, chosen, authenticated)| {
-                Step::Open { actor, socket, address, chosen, authenticated }
+            |(actor, socket, address, is_client_named, authenticated)| {
+                Step::Open { actor, socket, address, is_client_named, authenticated }
             }
         ),
         5 => (actor(), prop::option::weighted(0.3, 0..3u8), grace())
@@ -221,8 +221,13 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<TimedStep>> {
 
 /// Generates steps in which most players are connected and most activity is in queues and private rooms.
 pub(crate) fn matchmaking_steps() -> impl Strategy<Value = Vec<TimedStep>> {
-    let open =
-        |actor| Step::Open { actor, socket: 0, address: 0, chosen: true, authenticated: false };
+    let open = |actor| Step::Open {
+        actor,
+        socket: 0,
+        address: 0,
+        is_client_named: true,
+        authenticated: false,
+    };
     let step = prop_oneof![
         6 => step(),
         6 => actor().prop_map(open),

@@ -149,7 +149,7 @@ impl World {
                     session,
                     socket,
                     address,
-                    chosen: !flags.contains(&"made-up"),
+                    is_client_named: !flags.contains(&"made-up"),
                     authenticated: flags.contains(&"token"),
                 }
                 .into()

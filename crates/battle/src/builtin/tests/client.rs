@@ -17,7 +17,7 @@ use crate::patch::patch;
 use crate::view::{BattleView, Category, Element, Multihit, PetView, SkillView};
 
 pub(super) const VIEWERS: [Viewer; 3] =
-    [Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Observer];
+    [Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Unrestricted];
 
 /// How thoroughly the clients check each message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,7 +104,7 @@ impl Clients {
 
     /// Checks the initial state and records what is visible from the start: both active pets.
     pub(super) fn check_initial_state(&mut self, state: &dyn Visible) {
-        let view = state.view(Viewer::Observer).into_pets().unwrap();
+        let view = state.view(Viewer::Unrestricted).into_pets().unwrap();
         assert_eq!(view.sequence_id, None);
         self.revealed.extend(view.players.iter().map(|player| player.active_pet));
         for (seat, player) in Seat::BOTH.into_iter().zip(&view.players) {
@@ -127,7 +127,7 @@ impl Clients {
 
     fn check_hidden(&self, viewer: Viewer, view: &BattleView) {
         for (seat, player) in Seat::BOTH.into_iter().zip(&view.players) {
-            let own = viewer == Viewer::Observer || viewer == Viewer::Player(seat);
+            let own = viewer == Viewer::Unrestricted || viewer == Viewer::Player(seat);
             assert_eq!(player.modifier_state.is_some(), own);
             for pet in &player.team {
                 let may_see = own || self.revealed.contains(&pet.id);

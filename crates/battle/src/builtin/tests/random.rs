@@ -80,7 +80,7 @@ impl BattleRng {
                 picked => picked,
             };
         }
-        let view = battle.view(Viewer::Observer).into_pets().unwrap();
+        let view = battle.view(Viewer::Unrestricted).into_pets().unwrap();
         let pets: Vec<_> = view.players.iter().flat_map(|side| &side.team).collect();
         let pet = self.below(pets.len());
         let skills = pets[pet].skills.as_deref().unwrap_or_default();
@@ -172,7 +172,7 @@ fn play(seed: u64, check_level: CheckLevel) -> BattleSummary {
     BattleSummary {
         outcome: progress.result.expect("the loop ended"),
         inputs: input,
-        turns: battle.view(Viewer::Observer).into_pets().unwrap().current_turn,
+        turns: battle.view(Viewer::Unrestricted).into_pets().unwrap().current_turn,
         messages: clients.messages,
         digest: clients.digest(),
     }
@@ -188,7 +188,7 @@ fn is_listed(battle: &dyn Battle, seat: Seat, selection: &Selection) -> bool {
 
 fn check_between_calls(battle: &dyn Battle, progress: &Progress, now_ms: u64) {
     assert_eq!(battle.progress(), *progress);
-    let status = battle.view(Viewer::Observer).into_pets().unwrap().status;
+    let status = battle.view(Viewer::Unrestricted).into_pets().unwrap().status;
     assert_eq!(
         status == Status::On,
         !progress.pending.is_empty(),
@@ -298,5 +298,5 @@ fn sensible_battle(seed: u64) -> u32 {
         input += 1;
         (_, progress) = battle.submit(seat, &available[choice], call(0, input), &mut clients);
     }
-    battle.view(Viewer::Observer).into_pets().unwrap().current_turn
+    battle.view(Viewer::Unrestricted).into_pets().unwrap().current_turn
 }

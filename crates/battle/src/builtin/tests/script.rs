@@ -99,7 +99,7 @@ impl ScriptBattle {
 
     /// Assigns short names to players, pets and skills, and returns a legend.
     fn assign_short_names(&mut self) -> String {
-        let view = self.battle.view(Viewer::Observer).into_pets().unwrap();
+        let view = self.battle.view(Viewer::Unrestricted).into_pets().unwrap();
         let mut output = String::new();
         for (seat, side) in Seat::BOTH.into_iter().zip(&view.players) {
             self.names.insert(side.id.to_string(), seat.to_string());
@@ -133,7 +133,7 @@ impl ScriptBattle {
     fn selection(&self, seat: Seat, words: &[&str]) -> Outcome<Selection> {
         Ok(match words {
             ["use", skill] => {
-                let view = self.battle.view(Viewer::Observer).into_pets().unwrap();
+                let view = self.battle.view(Viewer::Unrestricted).into_pets().unwrap();
                 let active = self.short(view.players[seat.index()].active_pet.as_str());
                 let skill = if skill.contains('.') {
                     (*skill).to_owned()

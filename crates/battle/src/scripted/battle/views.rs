@@ -23,7 +23,7 @@ const USUAL_START: u32 = 2;
 pub(super) fn rules_viewer(viewer: Viewer) -> RulesViewer {
     match viewer {
         Viewer::Player(seat) => RulesViewer::Seat(seat.index()),
-        Viewer::Observer => RulesViewer::Report,
+        Viewer::Unrestricted => RulesViewer::Report,
         Viewer::Spectator => RulesViewer::Spectator,
     }
 }
@@ -150,7 +150,7 @@ impl ScriptedBattle {
         let hidden_count = match viewer {
             Viewer::Player(seat) => self.hidden_counts[seat.index()],
             Viewer::Spectator => self.hidden_counts.iter().sum(),
-            Viewer::Observer => 0,
+            Viewer::Unrestricted => 0,
         };
         View::Own(ScriptedView {
             state,

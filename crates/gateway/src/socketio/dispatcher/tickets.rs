@@ -1,7 +1,7 @@
 //! Notifies a player that their ticket was dropped: it is not valid with a newly activated pack, or they were away for
 //! too long.
 
-use serverv2_battle::host::is_busy;
+use serverv2_battle::host::is_queued_or_in_battle;
 use serverv2_machine::{Departure, SessionKey};
 
 use super::Dispatcher;
@@ -23,7 +23,7 @@ impl Dispatcher {
     pub(super) fn notify_ticket_expired(&self, local: &LocalSocket) {
         let has_expired = self.cluster.read(|machine, _| {
             machine.departure_of(&local.session) == Some(&Departure::Queue)
-                && !is_busy(machine, &local.session)
+                && !is_queued_or_in_battle(machine, &local.session)
         });
         if has_expired.value && !local.record_departure_notice() {
             local.stop_search();

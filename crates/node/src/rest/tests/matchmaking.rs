@@ -53,7 +53,13 @@ impl RestTestNode {
         if cluster.read(|machine, _| machine.session(&session).is_none()).value {
             let (session, address) = (session.clone(), Arc::from("::1"));
             let socket = Clone::clone(&socket);
-            let open = OpenSession { session, socket, address, chosen: true, authenticated: true };
+            let open = OpenSession {
+                session,
+                socket,
+                address,
+                is_client_named: true,
+                authenticated: true,
+            };
             cluster.propose(open, None).await.unwrap();
         }
         let clocks = Clocks { turn_s: 60, total_s: 600, animation_max_ms: 1_000 };

@@ -124,7 +124,7 @@ async fn fetch_state(
     let (sender, receiver) = oneshot::channel();
     host.with_replica(room, move |replica| {
         let state = replica.and_then(|replica| {
-            let view = replica.battle().view(Viewer::Observer);
+            let view = replica.battle().view(Viewer::Unrestricted);
             let (turn, has_started) = match &view {
                 View::Pets(view) => (view.current_turn, view.status != Status::Unstarted),
                 View::Own(view) => (replica.last_input(), view.sequence_id.is_some()),
