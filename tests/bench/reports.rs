@@ -126,7 +126,7 @@ async fn open(cluster: &Cluster, session: &SessionKey) {
         session: session.clone(),
         socket: "k".parse().unwrap(),
         address: "bench".into(),
-        is_client_named: true,
+        client_chose_id: true,
         authenticated: false,
     };
     cluster.propose(open, None).await.unwrap();

@@ -62,7 +62,7 @@ pub trait BattleSubscriber: Send + Sync {
 pub enum InputResult {
     /// The player was marked as ready.
     Ready,
-    /// The engine's result on a choice.
+    /// The engine's response to a choice.
     Choice(ChoiceResult),
     /// The engine's reply to the start of an animation.
     Animation(AnimationStart),

@@ -58,7 +58,7 @@ impl Fixture {
             session: session.clone(),
             socket: "k".parse().unwrap(),
             address: "home".into(),
-            is_client_named: true,
+            client_chose_id: true,
             authenticated: false,
         });
         session

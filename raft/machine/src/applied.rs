@@ -198,7 +198,7 @@ pub enum Rejection {
     NameInvalid,
     /// The session is not connected, or is now connected through another socket.
     #[error("the session is not connected through this socket")]
-    SessionNotConnected,
+    NotConnected,
     /// The session limit has been reached.
     #[error("too many sessions")]
     SessionsFull,
@@ -320,7 +320,7 @@ impl Rejection {
             Self::PlayerExists => "PLAYER_EXISTS",
             Self::PlayersFull => "PLAYERS_FULL",
             Self::NameInvalid => "NAME_INVALID",
-            Self::SessionNotConnected => "SESSION_GONE",
+            Self::NotConnected => "SESSION_GONE",
             Self::SessionsFull => "SESSIONS_FULL",
             Self::QueueFull => "QUEUE_FULL",
             Self::TeamTooLarge => "TEAM_TOO_LARGE",

@@ -25,7 +25,7 @@
 //! | 6 | 0.1.0 | [`PutBan`](crate::PutBan): bans |
 //! | 6 | 0.1.0 | [`ErasePlayer`](crate::ErasePlayer): erases a player's data |
 //! | 7 | 0.3.0 | [`SaveCheckpoint`](crate::SaveCheckpoint), [`PauseClocks`](crate::PauseClocks): scripted battles are rebuilt quickly and without using up clock time |
-//! | 7 | 0.3.0 | [`EndBattleWithReason`](crate::EndBattleBecause), and reports store their [`ReportDetails`](crate::ReportDetails) |
+//! | 7 | 0.3.0 | [`EndBattleWithReason`](crate::EndBattleWithReason), and reports store their [`ReportDetails`](crate::ReportDetails) |
 //! | 7 | 0.3.0 | [`JoinChecked`](crate::JoinChecked), [`RecheckTicket`](crate::RecheckTicket), [`StartCheckedPrivateRoom`](crate::StartCheckedPrivateRoom); activating a pack puts all tickets on hold ([`CHECKS_LEVEL`]) |
 //! | 8 | 0.3.0 | [`Spectate`](crate::Spectate); tickets and spectators survive a disconnect, and absent members leave their private room ([`PRESENCE_LEVEL`]) |
 //! | 8 | 0.3.0 | [`Input::Surrender`](crate::Input::Surrender); a battle has no winner if both players stay away, or if a ready player leaves before the start |

@@ -275,13 +275,13 @@ pub enum PrivateRoomRejection {
     Unknown,
     /// The session is not in a private room.
     #[error("the session is not in a private room")]
-    NotAMember,
+    NotMember,
     /// The session is in another private room.
     #[error("the session is in another private room")]
     InAnotherRoom,
     /// The player is already in this private room.
     #[error("the player is already in this private room")]
-    AlreadyAMember,
+    AlreadyMember,
     /// The session is queued for matchmaking.
     #[error("the session is in the queue")]
     Queued,
@@ -340,9 +340,9 @@ impl PrivateRoomRejection {
     pub fn code(self) -> &'static str {
         match self {
             Self::Unknown => "PARTY_NOT_FOUND",
-            Self::NotAMember => "NOT_IN_PARTY",
+            Self::NotMember => "NOT_IN_PARTY",
             Self::InAnotherRoom => "IN_OTHER_PARTY",
-            Self::AlreadyAMember => "IN_PARTY",
+            Self::AlreadyMember => "IN_PARTY",
             Self::Queued => "IN_QUEUE",
             Self::InBattle => "IN_BATTLE",
             Self::NotWaiting => "PARTY_FIGHTS",

@@ -32,7 +32,7 @@ pub struct SessionView<'a> {
     /// The client's IP address.
     pub address: &'a str,
     /// Whether the client chose its session id.
-    pub is_client_named: bool,
+    pub client_chose_id: bool,
     /// Whether the client authenticated as a registered player by token.
     pub authenticated: bool,
     /// Wall time at which the first socket connected, for display.
@@ -384,7 +384,7 @@ impl Machine {
             socket: &session.socket,
             node: session.node,
             address: &session.address,
-            is_client_named: session.is_client_named,
+            client_chose_id: session.client_chose_id,
             authenticated: session.authenticated,
             opened: session.opened,
             older_sockets: self.sessions.older.of_session(key).len(),

@@ -170,7 +170,7 @@ impl SimPlayer {
                 session: connection.session.clone(),
                 socket,
                 address: format!("10.0.0.{}", self.number).into(),
-                is_client_named: true,
+                client_chose_id: true,
                 authenticated: true,
             };
             let scope = KeyScope::Player(connection.session.player);
@@ -249,7 +249,7 @@ impl SimPlayer {
             let answer = self.submit_as(connection, append.into()).await;
             match answer.map(|answer| answer.outcome) {
                 Some(Ok(_)) => {}
-                Some(Err(Rejection::SessionNotConnected)) if !self.shared.is_over() => {
+                Some(Err(Rejection::NotConnected)) if !self.shared.is_over() => {
                     if !self.reconnect(connection).await {
                         return;
                     }

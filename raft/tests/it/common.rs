@@ -57,7 +57,7 @@ pub(crate) fn connect(number: u8) -> OpenSession {
         session: session(number),
         socket: socket(number),
         address: "127.0.0.1".into(),
-        is_client_named: true,
+        client_chose_id: true,
         authenticated: false,
     }
 }

@@ -292,7 +292,7 @@ async fn replicated(fixture: &HostFixture, inputs: &[NumberedInput]) -> (RoomId,
             session: session.clone(),
             socket: socket.clone(),
             address: "::1".into(),
-            is_client_named: true,
+            client_chose_id: true,
             authenticated: false,
         };
         cluster.propose(open, None).await.unwrap();

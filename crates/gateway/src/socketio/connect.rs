@@ -144,7 +144,7 @@ impl Gateway {
             visitor: AdmittedClient {
                 session,
                 address,
-                is_client_named: requested_id.is_some(),
+                client_chose_id: requested_id.is_some(),
                 token,
             },
             pulse,
@@ -223,7 +223,7 @@ impl Gateway {
             session: socket.session.clone(),
             socket: socket.id.clone(),
             address: socket.address.clone(),
-            is_client_named: socket.is_client_named,
+            client_chose_id: socket.client_chose_id,
             authenticated: socket.token.is_some(),
         };
         let command = self.records.open_session_command(open, account);

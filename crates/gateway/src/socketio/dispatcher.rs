@@ -278,7 +278,7 @@ impl Dispatcher {
     ) {
         let Some(local) = self.sessions.current(session) else { return };
         Span::current().record("room.id", display(room));
-        if local.is_client_named && !local.has_queued() {
+        if local.client_chose_id && !local.has_queued() {
             let cluster = self.cluster.clone();
             self.host.with_replica(room, move |replica| {
                 replica.into_iter().for_each(|replica| replica.remind(seat, cluster.log_time()));

@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn all_enqueue_failures_use_the_protocol_error_text() {
-        for rejection in [Rejection::QueueFull, Rejection::SessionNotConnected, Rejection::NoPack] {
+        for rejection in [Rejection::QueueFull, Rejection::NotConnected, Rejection::NoPack] {
             let text =
                 serde_json::to_value(rejection_ack(Event::JoinMatchmaking, &rejection)).unwrap();
             assert_eq!(text["code"], "VALIDATION_ERROR");

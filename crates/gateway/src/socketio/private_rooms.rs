@@ -212,7 +212,7 @@ impl Gateway {
     ) -> Result<Arc<PrivateRoom>, AckError> {
         let private_room =
             self.cluster.read(|machine, _| machine.private_room_of(session).cloned()).value;
-        private_room.ok_or_else(|| from_rejection(event, &PrivateRoomRejection::NotAMember.into()))
+        private_room.ok_or_else(|| from_rejection(event, &PrivateRoomRejection::NotMember.into()))
     }
 
     /// Proposes a command and waits until its effects have been delivered to the local sockets.
@@ -316,7 +316,7 @@ impl Gateway {
             _ => {
                 self.guesses.record_miss(address, session.player, &code);
                 // A former member is unknown if the room closed long ago, or below feature level 8.
-                if req.socket.is_client_named
+                if req.socket.client_chose_id
                     && req.socket.is_resumed()
                     && self.current_room_of(event, session).is_err()
                 {

@@ -217,7 +217,7 @@ impl Gateway {
         let is_change = self.cluster.read(|machine, _| {
             machine.level() >= PRESENCE_LEVEL && machine.last_spectated_by(&session) != room
         });
-        if !is_change.value || !req.socket.is_client_named {
+        if !is_change.value || !req.socket.client_chose_id {
             return true;
         }
         let (request, command) = (self.cluster.next_request(), Spectate { session, room }.into());

@@ -45,7 +45,7 @@ pub(crate) struct AdmittedClient {
     /// The client's IP address.
     pub(crate) address: Arc<str>,
     /// Whether the client chose its session ID.
-    pub(crate) is_client_named: bool,
+    pub(crate) client_chose_id: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
 }
@@ -68,7 +68,7 @@ pub(crate) struct LocalSocket {
     /// The client's IP address.
     pub(crate) address: Arc<str>,
     /// Whether the client chose its session ID.
-    pub(crate) is_client_named: bool,
+    pub(crate) client_chose_id: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
     /// Locked while a spectator's messages are sent, so that none follows a change.
@@ -124,13 +124,13 @@ impl LocalSocket {
     ) -> Self {
         let id: SocketId =
             io.id.to_string().parse().expect("the library's ids are short and printable");
-        let AdmittedClient { session, address, is_client_named, token } = client;
+        let AdmittedClient { session, address, client_chose_id, token } = client;
         let outbox = Outbox::new(id.clone(), session.player, io, disconnector, closed);
         Self {
             id,
             session,
             address,
-            is_client_named,
+            client_chose_id,
             token,
             spectating: Mutex::new(Spectating::No),
             has_queued: AtomicBool::new(false),

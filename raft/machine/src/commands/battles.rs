@@ -46,7 +46,7 @@ impl CommandHandler for AbandonBattle {
     ) -> Result<Abandoned, Rejection> {
         let older = || machine.sessions.older.find(&self.session, &self.socket);
         let current = machine.sessions.by_socket(&self.session, &self.socket);
-        let session = current.or_else(older).ok_or(Rejection::SessionNotConnected)?;
+        let session = current.or_else(older).ok_or(Rejection::NotConnected)?;
         let found = machine.inherited_seat(&self.session, session);
         if let Some((id, seat)) = found {
             machine.leave_battle(ctx, id, seat, LeaveReason::QueuedAgain);

@@ -91,7 +91,7 @@ impl CommandHandler for JoinPrivateRoom {
     ) -> Result<InPrivateRoom, Rejection> {
         let private_room = machine.private_rooms.get(&self.code);
         if private_room.is_some_and(|private_room| private_room.member(&self.session).is_some()) {
-            return Err(PrivateRoomRejection::AlreadyAMember.into());
+            return Err(PrivateRoomRejection::AlreadyMember.into());
         }
         machine.check_free(&self.session)?;
         self.check(private_room.ok_or(PrivateRoomRejection::Unknown)?)?;
@@ -122,7 +122,7 @@ impl JoinPrivateRoom {
         } else if !config.password.as_ref().is_none_or(matches_password) {
             Err(PrivateRoomRejection::WrongPassword)
         } else if private_room.member_of(self.session.player).is_some() {
-            Err(PrivateRoomRejection::AlreadyAMember)
+            Err(PrivateRoomRejection::AlreadyMember)
         } else {
             Ok(())
         }
@@ -203,8 +203,7 @@ impl CommandHandler for ChangePrivateRoom {
                 return machine.leave_private_room(ctx, session, None).map(|()| Done);
             }
             PrivateRoomChange::Return if machine.private_rooms.of_session(session).is_none() => {
-                let opened =
-                    machine.sessions.get(session).ok_or(Rejection::SessionNotConnected)?.clone();
+                let opened = machine.sessions.get(session).ok_or(Rejection::NotConnected)?.clone();
                 return machine.rejoin_private_room(ctx, session, &opened).map(|()| Done);
             }
             PrivateRoomChange::GetReady { team: Some(team), .. }
@@ -217,7 +216,7 @@ impl CommandHandler for ChangePrivateRoom {
             _ => {}
         }
         let private_room =
-            machine.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotAMember)?;
+            machine.private_rooms.of_session(session).ok_or(PrivateRoomRejection::NotMember)?;
         let code = private_room.code.clone();
         if let PrivateRoomChange::Kick { player: kicked } = change {
             check_host(private_room, player)?;
@@ -383,7 +382,7 @@ impl StartPrivateRoom {
         let private_room = machine
             .private_rooms
             .of_session(&self.session)
-            .ok_or(PrivateRoomRejection::NotAMember)?;
+            .ok_or(PrivateRoomRejection::NotMember)?;
         let (code, host) = (private_room.code.clone(), self.session.player);
         check_host(private_room, host)?;
         check_waiting(private_room)?;

@@ -60,8 +60,7 @@ impl JoinQueue {
     ) -> Result<Queued, Rejection> {
         // Any socket of the session may join, because older ones stay connected alongside the newest (docs/protocol
         // §3.8).
-        let opened =
-            machine.sessions.get(&self.session).ok_or(Rejection::SessionNotConnected)?.opened;
+        let opened = machine.sessions.get(&self.session).ok_or(Rejection::NotConnected)?.opened;
         if machine.playable_pack(ctx.records).is_none() {
             return Err(Rejection::NoPack);
         }

@@ -29,7 +29,7 @@ pub struct OpenSession {
     /// The client's IP address, without a port.
     pub address: Arc<str>,
     /// Whether the client chose its session id, and can therefore reconnect with it.
-    pub is_client_named: bool,
+    pub client_chose_id: bool,
     /// Whether the player authenticated with a token.
     pub authenticated: bool,
 }
@@ -81,7 +81,7 @@ impl OpenSession {
             socket: self.socket.clone(),
             node: ctx.request.node,
             address: truncated(&self.address, ADDRESS_LEN_MAX),
-            is_client_named: self.is_client_named,
+            client_chose_id: self.client_chose_id,
             authenticated: self.authenticated,
             opened: before.as_ref().map_or(ctx.wall, |before| before.opened),
             name,

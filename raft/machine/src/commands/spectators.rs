@@ -31,7 +31,7 @@ impl CommandHandler for Spectate {
             machine.spectators.remove(&self.session);
             return Ok(Done);
         };
-        machine.sessions.get(&self.session).ok_or(Rejection::SessionNotConnected)?;
+        machine.sessions.get(&self.session).ok_or(Rejection::NotConnected)?;
         live_battle(machine, room)?;
         if machine.rooms.live_seat(&self.session).is_some() {
             return Err(PrivateRoomRejection::InBattle.into());

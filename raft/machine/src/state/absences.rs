@@ -55,7 +55,7 @@ impl Machine {
         let has_absences = self.level >= PRESENCE_LEVEL;
         let deadline = ctx.now.plus_ms(grace_ms.max(ABSENCE_MIN_MS));
         let keeps_ticket = match cause {
-            CloseCause::Disconnected => has_absences && closed.is_client_named,
+            CloseCause::Disconnected => has_absences && closed.client_chose_id,
             CloseCause::Ended => false,
             CloseCause::NodeLost => true,
         };
@@ -68,7 +68,7 @@ impl Machine {
         if !has_absences {
             return;
         }
-        if !closed.is_client_named || cause == CloseCause::Ended || self.spectated_by(key).is_none()
+        if !closed.client_chose_id || cause == CloseCause::Ended || self.spectated_by(key).is_none()
         {
             self.spectators.remove(key);
         }

@@ -149,7 +149,7 @@ impl Machine {
     /// Checks that a session may join a private room.
     pub(crate) fn check_free(&self, session: &SessionKey) -> Result<(), Rejection> {
         if self.sessions.get(session).is_none() {
-            return Err(Rejection::SessionNotConnected);
+            return Err(Rejection::NotConnected);
         }
         let rejection = if self.private_rooms.of_session(session).is_some() {
             PrivateRoomRejection::InAnotherRoom
@@ -259,7 +259,7 @@ impl Machine {
         let code = self
             .private_rooms
             .of_session(session)
-            .ok_or(PrivateRoomRejection::NotAMember)?
+            .ok_or(PrivateRoomRejection::NotMember)?
             .code
             .clone();
         let player = session.player;
@@ -340,8 +340,7 @@ impl Machine {
         let Some(private_room) = self.private_rooms.of_session(session) else { return };
         let code = private_room.code.clone();
         let result = self.change_private_room(ctx, &code, None, |private_room| {
-            let member =
-                private_room.member_mut(session).ok_or(PrivateRoomRejection::NotAMember)?;
+            let member = private_room.member_mut(session).ok_or(PrivateRoomRejection::NotMember)?;
             if member.away == disconnected_from {
                 return Ok(EditResult::Unchanged);
             }
@@ -369,7 +368,7 @@ impl Machine {
             let member = private_room.members().find(|member| can_replace(member))?;
             Some((private_room.code.clone(), member.session.clone()))
         });
-        let (code, former_member) = lost.ok_or(PrivateRoomRejection::NotAMember)?;
+        let (code, former_member) = lost.ok_or(PrivateRoomRejection::NotMember)?;
         if self.queue.get(key).is_some() {
             return Err(PrivateRoomRejection::Queued.into());
         }
@@ -380,7 +379,7 @@ impl Machine {
         }
         self.change_private_room(ctx, &code, None, |private_room| {
             let member =
-                private_room.member_mut(&former_member).ok_or(PrivateRoomRejection::NotAMember)?;
+                private_room.member_mut(&former_member).ok_or(PrivateRoomRejection::NotMember)?;
             (member.session, member.away) = (key.clone(), None);
             Ok(EditResult::Changed(Vec::new()))
         })?;

@@ -187,7 +187,7 @@ impl Machine {
                 let bound = self.rooms.get(id).is_some_and(|room| room.seat(seat).bound);
                 bound.then_some((id, seat))
             }
-            None if !session.is_client_named => self.newest_lost_seat(key, |lost| {
+            None if !session.client_chose_id => self.newest_lost_seat(key, |lost| {
                 !lost.is_sibling(key) && lost.is_same_address(session)
             }),
             None => None,

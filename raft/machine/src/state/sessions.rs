@@ -35,7 +35,7 @@ pub(crate) struct Session {
     pub(crate) socket: SocketId,
     pub(crate) node: NodeId,
     pub(crate) address: Arc<str>,
-    pub(crate) is_client_named: bool,
+    pub(crate) client_chose_id: bool,
     pub(crate) authenticated: bool,
     /// Wall time at which the session's first socket connected, for display.
     pub(crate) opened: WallTime,

@@ -84,7 +84,7 @@ impl Fixture {
                 session: key.clone(),
                 socket: "k".parse().unwrap(),
                 address: "home".into(),
-                is_client_named: true,
+                client_chose_id: true,
                 authenticated: false,
             });
         }

@@ -36,7 +36,7 @@ fn open(key: &SessionKey) -> OpenSession {
         session: key.clone(),
         socket: "k".parse().unwrap(),
         address: "home".into(),
-        is_client_named: true,
+        client_chose_id: true,
         authenticated: false,
     }
 }

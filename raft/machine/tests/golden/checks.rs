@@ -57,7 +57,7 @@ pub(crate) fn state_with_held_ticket() -> (Machine, MemoryRecords) {
             session: session(name, "1"),
             socket: name.parse().unwrap(),
             address: "192.0.2.7".into(),
-            is_client_named: true,
+            client_chose_id: true,
             authenticated: false,
         };
         let create = CreatePlayer { player: player(name), name: name.into() };

@@ -42,7 +42,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
                 session: ann.clone(),
                 socket: socket(),
                 address: "192.0.2.7".into(),
-                is_client_named: true,
+                client_chose_id: true,
                 authenticated: false,
             }
             .into(),
@@ -129,7 +129,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
                     session: session("ann", "tab-1"),
                     socket: socket(),
                     address: "192.0.2.7".into(),
-                    is_client_named: false,
+                    client_chose_id: false,
                     authenticated: true,
                 },
                 name: "Änn".into(),

@@ -157,9 +157,9 @@ fn scripted_state_with(
     for name in ["ann", "bob"] {
         apply(CreatePlayer { player: player(name), name: name.into() }.into());
         let (session, socket) = (session(name, "1"), format!("{name}-1").parse().unwrap());
-        let (is_client_named, authenticated) = (true, false);
+        let (client_chose_id, authenticated) = (true, false);
         let address = "192.0.2.7".into();
-        apply(OpenSession { session, socket, address, is_client_named, authenticated }.into());
+        apply(OpenSession { session, socket, address, client_chose_id, authenticated }.into());
     }
     for name in ["ann", "bob"] {
         let (session, socket) = (session(name, "1"), format!("{name}-1").parse().unwrap());
@@ -182,7 +182,7 @@ fn state_with_two_sockets() -> (Machine, MemoryRecords) {
     let open = |socket: &str| -> Command {
         let (session, socket) = (session("ann", "1"), socket.parse().unwrap());
         let address = "192.0.2.7".into();
-        OpenSession { session, socket, address, is_client_named: true, authenticated: false }.into()
+        OpenSession { session, socket, address, client_chose_id: true, authenticated: false }.into()
     };
     let commands: [Command; 5] = [
         NodeUp { packs: Vec::new(), level: 3, grace_ms: 0 }.into(),
@@ -283,7 +283,7 @@ fn populated_state() -> (Machine, MemoryRecords) {
             session: session(name, "1"),
             socket: format!("{name}-1").parse().unwrap(),
             address: "192.0.2.7".into(),
-            is_client_named: true,
+            client_chose_id: true,
             authenticated: false,
         };
         apply(node, None, open.into());

@@ -140,7 +140,7 @@ impl World {
             session: session(name, "1"),
             socket: socket.parse().unwrap(),
             address: "192.0.2.7".into(),
-            is_client_named: true,
+            client_chose_id: true,
             authenticated: false,
         });
     }

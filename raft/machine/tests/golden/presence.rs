@@ -78,7 +78,7 @@ fn connect(name: &str) -> [Command; 2] {
         session: session(name, "1"),
         socket: name.parse().unwrap(),
         address: "192.0.2.7".into(),
-        is_client_named: true,
+        client_chose_id: true,
         authenticated: false,
     };
     [CreatePlayer { player: player(name), name: name.into() }.into(), open.into()]

@@ -150,7 +150,7 @@ fn animation(by: Seat, length: usize) -> Input {
 /// The address consists of two-byte characters, to check that truncation does not split one.
 fn open(session: SessionKey, socket: SocketId, length: usize) -> OpenSession {
     let address = format!("x{}", "\u{e9}".repeat(length)).into();
-    OpenSession { session, socket, address, is_client_named: true, authenticated: true }
+    OpenSession { session, socket, address, client_chose_id: true, authenticated: true }
 }
 
 fn packs(selector: u8) -> Vec<PackRef> {

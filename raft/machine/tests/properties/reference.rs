@@ -107,10 +107,10 @@ impl Reference {
             Step::Create { player } => {
                 (self.live(1), CreatePlayer { player: player_id(player), name: "p".into() }.into())
             }
-            Step::Open { actor, socket, address, is_client_named, authenticated } => {
+            Step::Open { actor, socket, address, client_chose_id, authenticated } => {
                 let address = format!("10.0.0.{address}").as_str().into();
                 let (session, socket) = (session(actor), socket_id(socket));
-                let open = OpenSession { session, socket, address, is_client_named, authenticated };
+                let open = OpenSession { session, socket, address, client_chose_id, authenticated };
                 let node = if actor.stray { actor.node } else { self.live(actor.node) };
                 (node, open.into())
             }

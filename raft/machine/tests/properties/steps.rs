@@ -29,7 +29,7 @@ pub(crate) enum Step {
         actor: Actor,
         socket: u8,
         address: u8,
-        is_client_named: bool,
+        client_chose_id: bool,
         authenticated: bool,
     },
     /// Closes the session's current socket, or one that may be older.
@@ -158,8 +158,8 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         1 => (1..=NODES, 1..=NODES).prop_map(|(by, node)| Step::Gone { by, node }),
         1 => (0..5u8).prop_map(|player| Step::Create { player }),
         12 => (actor(), 0..3u8, 0..2u8, any::<bool>(), any::<bool>()).prop_map(
-            |(actor, socket, address, is_client_named, authenticated)| {
-                Step::Open { actor, socket, address, is_client_named, authenticated }
+            |(actor, socket, address, client_chose_id, authenticated)| {
+                Step::Open { actor, socket, address, client_chose_id, authenticated }
             }
         ),
         5 => (actor(), prop::option::weighted(0.3, 0..3u8), grace())
@@ -225,7 +225,7 @@ pub(crate) fn matchmaking_steps() -> impl Strategy<Value = Vec<TimedStep>> {
         actor,
         socket: 0,
         address: 0,
-        is_client_named: true,
+        client_chose_id: true,
         authenticated: false,
     };
     let step = prop_oneof![

@@ -149,7 +149,7 @@ impl World {
                     session,
                     socket,
                     address,
-                    is_client_named: !flags.contains(&"made-up"),
+                    client_chose_id: !flags.contains(&"made-up"),
                     authenticated: flags.contains(&"token"),
                 }
                 .into()

@@ -32,7 +32,7 @@ impl World {
                     session: self.session(text)?,
                     socket: text.replace('/', "-").parse()?,
                     address: "home".into(),
-                    is_client_named: true,
+                    client_chose_id: true,
                     authenticated: false,
                 };
                 OpenExternalSession { open, name: positional(args)?.into() }.into()

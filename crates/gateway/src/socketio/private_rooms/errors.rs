@@ -10,9 +10,9 @@ pub(super) fn from_rejection(event: Event, rejection: &Rejection) -> AckError {
     let Rejection::PrivateRoom(reason) = rejection else { return other(event, rejection) };
     let (code, details) = match reason {
         PrivateRoomRejection::Unknown => ("ROOM_NOT_FOUND", "房间不存在"),
-        PrivateRoomRejection::NotAMember => ("NOT_IN_ROOM", "该会话不在任何房间中"),
+        PrivateRoomRejection::NotMember => ("NOT_IN_ROOM", "该会话不在任何房间中"),
         PrivateRoomRejection::InAnotherRoom => ("ALREADY_IN_ROOM", "该会话已在其他房间中"),
-        PrivateRoomRejection::AlreadyAMember => ("ALREADY_IN_ROOM", "该会话已在房间中"),
+        PrivateRoomRejection::AlreadyMember => ("ALREADY_IN_ROOM", "该会话已在房间中"),
         PrivateRoomRejection::Queued => ("INVALID_STATE", "当前在匹配队列中，请先取消匹配"),
         PrivateRoomRejection::InBattle => ("INVALID_STATE", "当前在战斗中"),
         PrivateRoomRejection::NotWaiting => ("INVALID_STATE", not_waiting(event)),
@@ -69,7 +69,7 @@ fn not_host(event: Event) -> AckError {
 
 fn other(event: Event, rejection: &Rejection) -> AckError {
     match rejection {
-        Rejection::SessionNotConnected => AckError::new("AUTHENTICATION_REQUIRED", "需要认证"),
+        Rejection::NotConnected => AckError::new("AUTHENTICATION_REQUIRED", "需要认证"),
         Rejection::NoPack => no_engine(),
         Rejection::TeamTooLarge => AckError::new("INVALID_TEAM", "队伍数据过大"),
         // A node in the cluster runs an older build.

@@ -57,7 +57,7 @@ impl RestTestNode {
                 session,
                 socket,
                 address,
-                is_client_named: true,
+                client_chose_id: true,
                 authenticated: true,
             };
             cluster.propose(open, None).await.unwrap();

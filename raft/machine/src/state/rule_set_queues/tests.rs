@@ -18,7 +18,7 @@ fn add_ticket(machine: &mut Machine, name: &str, position: u64, search_at: Optio
         socket: "k".parse().unwrap(),
         node: NodeId(1),
         address: "home".into(),
-        is_client_named: true,
+        client_chose_id: true,
         authenticated: false,
         opened: WallTime(0),
         name: None,
