@@ -109,7 +109,7 @@ pub(super) async fn run(
         _ => BanSubject { player: None, network: named },
     };
     let done: ActionResult = if verb.starts_with("lift") {
-        target.ask(flags, Method::POST, "/v1/bans/lift", &subject).await?
+        target.request(flags, Method::POST, "/v1/bans/lift", &subject).await?
     } else {
         put(target, flags, subject).await?
     };
@@ -130,7 +130,7 @@ async fn put(
         seconds: flags.get_one(FOR).copied(),
         keep_longer: is_terminal && !flags.get_flag(YES) && !is_json(flags),
     };
-    let longer = match target.ask(flags, Method::POST, "/v1/bans/put", &wanted).await {
+    let longer = match target.request(flags, Method::POST, "/v1/bans/put", &wanted).await {
         Err(ControlError::Rejected(error)) if error.code == "BAN_IS_LONGER" => error.message,
         result => return result,
     };
@@ -138,7 +138,7 @@ async fn put(
         return Err(ControlError::Failed("the existing ban was kept".to_owned()));
     }
     wanted.keep_longer = false;
-    target.ask(flags, Method::POST, "/v1/bans/put", &wanted).await
+    target.request(flags, Method::POST, "/v1/bans/put", &wanted).await
 }
 
 /// Asks a question on the terminal. Anything but a yes is a no.
@@ -157,7 +157,8 @@ async fn all(target: &Target, flags: &ArgMatches) -> Result<Bans, ControlError> 
             let kind = if last.network.is_some() { "network" } else { "player" };
             format!("?{kind}={}", last.target())
         });
-        let page: Bans = target.ask(flags, Method::GET, &format!("/v1/bans{after}"), &()).await?;
+        let page: Bans =
+            target.request(flags, Method::GET, &format!("/v1/bans{after}"), &()).await?;
         all.bans.extend(page.bans);
         all.more = page.more;
     }

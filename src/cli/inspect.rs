@@ -179,7 +179,7 @@ async fn show<T: DeserializeOwned + Serialize>(
     path: &str,
     describe: impl Fn(&T) -> String,
 ) -> Result<(), ControlError> {
-    let answer: T = target.ask(flags, Method::GET, path, &()).await?;
+    let answer: T = target.request(flags, Method::GET, path, &()).await?;
     print_reply(flags, &answer, describe);
     Ok(())
 }
@@ -199,15 +199,15 @@ async fn post_action(
     verb: &str,
 ) -> Result<(), ControlError> {
     let done: ActionResult =
-        target.ask(flags, Method::POST, &format!("{path}/{verb}"), &()).await?;
+        target.request(flags, Method::POST, &format!("{path}/{verb}"), &()).await?;
     print_success(flags, &done.message);
     Ok(())
 }
 
 async fn show_player_tickets(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let path = player::path("/v1/players", flags);
-    let about: PlayerDetails = target.ask(flags, Method::GET, &path, &()).await?;
-    let mut all: QueueList = target.ask(flags, Method::GET, "/v1/queue", &()).await?;
+    let about: PlayerDetails = target.request(flags, Method::GET, &path, &()).await?;
+    let mut all: QueueList = target.request(flags, Method::GET, "/v1/queue", &()).await?;
     all.tickets.retain(|ticket| ticket.player_id == about.player_id);
     if all.tickets.is_empty() {
         let why = match (&about.ticket, &about.room_id) {

@@ -3,7 +3,7 @@
 //!
 //! Results are printed to standard output in human-readable form. Errors go to standard error, with exit code 1.
 //!
-//! Any string in a response about players or battles may have been chosen by a player. [`Target::ask`] escapes them
+//! Any string in a response about players or battles may have been chosen by a player. [`Target::request`] escapes them
 //! all, so the code that formats a response need not know which.
 
 use std::cell::OnceCell;
@@ -80,7 +80,7 @@ impl Target {
 
     /// Sends a request whose response will be printed. Without `--json`, every string in the response or error is
     /// escaped by [`one_line`].
-    pub(super) async fn ask<T: DeserializeOwned>(
+    pub(super) async fn request<T: DeserializeOwned>(
         &self,
         flags: &ArgMatches,
         method: Method,

@@ -47,7 +47,7 @@ pub(super) fn commands(player: &[Arg]) -> [Command; 2] {
 /// Writes the player's data to a file.
 pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let path = player::path("/v1/players", flags);
-    let player: PlayerDetails = target.ask(flags, Method::GET, &path, &()).await?;
+    let player: PlayerDetails = target.request(flags, Method::GET, &path, &()).await?;
     let file = flags.get_one::<PathBuf>(OUTPUT).cloned();
     let file = file.unwrap_or_else(|| PathBuf::from(format!("{}.json", player.player_id)));
     let failed =
@@ -74,7 +74,7 @@ pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), Co
 pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let path = player::path("/v1/players", flags);
     if !flags.get_flag(YES) {
-        let player: PlayerDetails = target.ask(flags, Method::GET, &path, &()).await?;
+        let player: PlayerDetails = target.request(flags, Method::GET, &path, &()).await?;
         let battles = player.stats.as_ref().map_or(0, |stats| stats.battles);
         return Err(ControlError::Failed(format!(
             "{} ({}), created {}, {battles} battles, would be erased permanently: confirm with --yes",
@@ -82,7 +82,7 @@ pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), Con
         )));
     }
     let path = format!("{path}/erase");
-    let erased: EraseResult = target.ask(flags, Method::POST, &path, &()).await?;
+    let erased: EraseResult = target.request(flags, Method::POST, &path, &()).await?;
     if is_json(flags) {
         print_json(&erased);
     } else {

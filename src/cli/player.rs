@@ -61,7 +61,8 @@ pub(super) async fn block(
 ) -> Result<(), ControlError> {
     let path = format!("{}/{verb}", path("/v1/players", flags));
     let other = reference(flags, flags.get_one::<String>(OTHER).map_or("", String::as_str));
-    let done: ActionResult = target.ask(flags, Method::POST, &path, &OtherPlayer { other }).await?;
+    let done: ActionResult =
+        target.request(flags, Method::POST, &path, &OtherPlayer { other }).await?;
     print_success(flags, &done.message);
     Ok(())
 }

@@ -43,7 +43,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// A socket that has been admitted but whose connection is not yet confirmed.
 struct AdmittedSocket {
     account: Player,
-    visitor: AdmittedClient,
+    client: AdmittedClient,
     pulse: Arc<HeartbeatTracker>,
     inbox: Inbox,
     closed: CancellationToken,
@@ -141,7 +141,7 @@ impl Gateway {
         let admitted = AdmittedSocket {
             account,
             arrival: self.sessions.register_pending(&session),
-            visitor: AdmittedClient {
+            client: AdmittedClient {
                 session,
                 address,
                 client_chose_id: requested_id.is_some(),
@@ -171,10 +171,10 @@ impl Gateway {
     async fn activate_socket(&self, io: SocketRef) -> Option<ActiveSocket> {
         let handover = io.extensions.remove::<Handover>();
         let admitted = handover.and_then(|handover| handover.0.lock().take())?;
-        let AdmittedSocket { account, visitor, pulse, mut inbox, closed, arrival, permit } =
+        let AdmittedSocket { account, client, pulse, mut inbox, closed, arrival, permit } =
             admitted;
         let disconnector = self.disconnector.clone();
-        let socket = Arc::new(LocalSocket::new(io, visitor, pulse, disconnector, closed.clone()));
+        let socket = Arc::new(LocalSocket::new(io, client, pulse, disconnector, closed.clone()));
         self.sessions.connected(&socket);
         self.heartbeat.register(&socket);
         let mut first = None;

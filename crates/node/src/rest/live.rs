@@ -29,13 +29,14 @@ struct LiveBattle {
     #[schema(nullable = false)]
     rule_set_id: Option<String>,
     /// The players, in the order in which they joined.
-    players: [Fighter; 2],
+    players: [LivePlayer; 2],
     started_at: String,
 }
 
 /// One side of a battle.
 #[derive(Serialize, ToSchema)]
-struct Fighter {
+#[schema(as = Fighter)]
+struct LivePlayer {
     id: String,
     name: String,
 }
@@ -72,14 +73,14 @@ fn is_public(room: &RoomView<'_>) -> bool {
 }
 
 fn live_battle(room: &RoomView<'_>) -> LiveBattle {
-    let fighter = |seat: &SetupSeat| Fighter {
+    let live_player = |seat: &SetupSeat| LivePlayer {
         id: seat.player.as_str().to_owned(),
         name: seat.name.to_string(),
     };
     LiveBattle {
         battle_room_id: room.id,
         rule_set_id: room.mode.map(|mode| mode.rule_set.as_str().to_owned()),
-        players: room.setup.players.each_ref().map(fighter),
+        players: room.setup.players.each_ref().map(live_player),
         started_at: iso_timestamp(room.setup.wall),
     }
 }
