@@ -379,10 +379,8 @@ impl StartPrivateRoom {
         if self.team.as_ref().is_some_and(|team| team.len() > TEAM_BYTES_MAX) {
             return Err(Rejection::TeamTooLarge);
         }
-        let private_room = machine
-            .private_rooms
-            .of_session(&self.session)
-            .ok_or(PrivateRoomRejection::NotMember)?;
+        let private_room = machine.private_rooms.of_session(&self.session);
+        let private_room = private_room.ok_or(PrivateRoomRejection::NotMember)?;
         let (code, host) = (private_room.code.clone(), self.session.player);
         check_host(private_room, host)?;
         check_waiting(private_room)?;
