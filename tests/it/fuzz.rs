@@ -10,7 +10,9 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Duel, Http, RawSocket, Server, codec, connected_guest, guest, team};
+use crate::harness::{
+    Client, Http, RawSocket, Server, TestBattle, codec, connected_guest, guest, team,
+};
 
 /// Events that are always acknowledged.
 const ACKED_EVENTS: &[&str] = &[
@@ -41,11 +43,11 @@ async fn battle_finishes_while_other_clients_send_random_input() {
     println!("FUZZ_SEED={seed}");
     let server = Server::start().await;
     // Start the battle before any fuzzing client can queue.
-    let duel = Duel::started(&server).await;
+    let battle = TestBattle::started(&server).await;
     let rng = |part: u64| StdRng::seed_from_u64(seed.wrapping_add(part));
     let fuzzers = futures::future::join_all((0..CLIENTS).map(|n| payloads(&server, rng(n))));
     let (ends, ..) = tokio::join!(
-        duel.play(seed, -1, false),
+        battle.play(seed, -1, false),
         fuzzers,
         frames(&server, rng(100)),
         polling(&server, rng(101)),
@@ -94,8 +96,8 @@ async fn assert_acked(client: &Client, event: &str, args: &[Value]) {
 fn payload(id: &str, rng: &mut StdRng) -> Value {
     let other = "V1StGXR8_Z5jdHi6B-myT";
     let mut value = match rng.random_range(0..6) {
-        0 => team::schema(rng.random_range(0..4), id),
-        1 => json!({"playerSchema": team::schema(0, id), "ruleSetId": "standard"}),
+        0 => team::player_schema(rng.random_range(0..4), id),
+        1 => json!({"playerSchema": team::player_schema(0, id), "ruleSetId": "standard"}),
         2 => json!({"type": "use-skill", "player": id, "skill": other, "target": "opponent"}),
         3 => json!({"type": "switch-pet", "player": id, "pet": other}),
         4 => json!({"source": other, "expectedDuration": 800, "ownerId": id}),
@@ -192,7 +194,7 @@ fn mutate_text(text: &str, rng: &mut StdRng) -> String {
     chars.into_iter().collect()
 }
 
-/// Sends mutated frames, and checks that every frame received is valid under the contract. Disconnects are allowed.
+/// Sends mutated frames, and checks that every frame received is valid under the protocol. Disconnects are allowed.
 async fn frames(server: &Server, mut rng: StdRng) {
     let id = guest(server).await;
     for _ in 0..WEBSOCKETS {

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::relay::SmtpRelay;
-use crate::harness::{Duel, Http, Server, eventually, guest};
+use crate::harness::{Http, Server, TestBattle, eventually, guest};
 use crate::reports::surrender;
 use crate::tokens::{GuestTokens, require_tokens};
 
@@ -156,15 +156,15 @@ impl RouteTester<'_> {
         };
         let none = expect_status(200, "/battles").await;
         assert_eq!(none["total"], 0);
-        let duel = Duel::started(&server).await;
+        let battle = TestBattle::started(&server).await;
         expect_status(200, "/battles").await;
-        let id = &duel.a.id;
+        let id = &battle.a.id;
         expect_status(200, &format!("/players/{id}")).await;
         expect_status(404, &format!("/players/{id}/stats")).await;
-        surrender(&duel.a, &duel.b).await;
+        surrender(&battle.a, &battle.b).await;
         let battles = expect_status(200, &format!("/players/{id}/battles")).await;
-        let battle = battles["data"][0]["id"].as_str().unwrap();
-        expect_status(200, &format!("/battles/{battle}")).await;
+        let report = battles["data"][0]["id"].as_str().unwrap();
+        expect_status(200, &format!("/battles/{report}")).await;
         expect_status(200, "/battles?limit=1&offset=0").await;
         expect_status(200, &format!("/players/{id}/stats")).await;
         self.check_rating_routes(&server, id).await;
@@ -366,12 +366,12 @@ async fn responses_outside_cluster_mode_match_document() {
 
 #[tokio::test]
 async fn responses_without_quorum_match_document() {
-    let mut trio = TestCluster::start().await;
-    let document = OpenApiDocument::fetch(&trio.nodes[0]).await;
-    let id = guest(&trio.nodes[0]).await;
-    trio.nodes[1].kill9();
-    trio.nodes[2].kill9();
-    let server = &trio.nodes[0];
+    let mut cluster = TestCluster::start().await;
+    let document = OpenApiDocument::fetch(&cluster.nodes[0]).await;
+    let id = guest(&cluster.nodes[0]).await;
+    cluster.nodes[1].kill9();
+    cluster.nodes[2].kill9();
+    let server = &cluster.nodes[0];
     let create = || document.send_and_validate(server, POST, "/api/v1/auth/create-guest", bare());
     eventually("503 response to guest creation", create, |it| it.status == 503).await;
     for path in ["/health", "/cluster/status"] {

@@ -22,8 +22,8 @@ use serverv2_machine::{
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
 use super::engine::{
-    AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ClockSnapshot, Progress,
-    Selection, SetupError, TimerState, Verdict, Viewer,
+    AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ChoiceResult,
+    ClockSnapshot, Progress, Selection, SetupError, TimerState, Viewer,
 };
 use super::message::WireMessage;
 use super::view::View;
@@ -62,8 +62,8 @@ pub trait BattleSubscriber: Send + Sync {
 pub enum InputResult {
     /// The player was marked as ready.
     Ready,
-    /// The engine's verdict on a choice.
-    Choice(Verdict),
+    /// The engine's response to a choice.
+    Choice(ChoiceResult),
     /// The engine's reply to the start of an animation.
     Animation(AnimationStart),
     /// The input has no result.
@@ -126,7 +126,7 @@ impl Replica {
 
     /// Attaches an observer to a battle that has not started.
     pub fn observe(&mut self, on_message: OnMessage) {
-        self.observe_as(Viewer::Observer, on_message);
+        self.observe_as(Viewer::Unrestricted, on_message);
     }
 
     /// Attaches an observer with this viewer's perspective, starting from the current state.
@@ -134,7 +134,8 @@ impl Replica {
         self.fanout.observe(viewer, on_message, self.battle.as_ref());
     }
 
-    /// Sets whether the observer's prompts carry the full state as their delta, for clients that may have lost messages.
+    /// Sets whether the observer's prompts carry the full state as their delta, for clients that may have lost
+    /// messages.
     pub fn observe_full_prompts(&mut self, is_enabled: bool) {
         self.fanout.observe_full_prompts(is_enabled);
     }
@@ -257,11 +258,11 @@ impl Replica {
                 if !self.progress.pending.contains(seat) {
                     self.optional[seat.index()] += 1;
                 }
-                let verdict = match self.battle.parse_selection(text) {
+                let result = match self.battle.parse_selection(text) {
                     Some(selection) => self.battle.submit(*seat, &selection, call, fanout).0,
-                    None => Verdict::NotLegal,
+                    None => ChoiceResult::NotLegal,
                 };
-                InputResult::Choice(verdict)
+                InputResult::Choice(result)
             }
             Input::StartAnimation { by, source, expected_ms, owner } => {
                 self.optional[by.index()] += 1;
@@ -281,7 +282,7 @@ impl Replica {
             }
             Input::Surrender(seat) => {
                 self.battle.surrender(*seat, call, fanout);
-                InputResult::Choice(Verdict::Accepted)
+                InputResult::Choice(ChoiceResult::Accepted)
             }
             Input::Pause { seat, ms } => {
                 self.battle.pause(*seat, *ms, call);
@@ -314,8 +315,8 @@ impl Replica {
     }
 
     /// Returns the error that stopped the battle, if its scripted rules have failed.
-    pub fn fault(&self) -> Option<&str> {
-        self.battle.fault()
+    pub fn error(&self) -> Option<&str> {
+        self.battle.error()
     }
 
     /// Sets the multiplier for the compute limit of scripted rules.

@@ -128,7 +128,7 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// Reason for which a battle ended (contract 5.6 `BATTLE_END`).
+/// Reason for which a battle ended (docs/protocol §5.6 `BATTLE_END`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EndReason {
     /// A side has no living pet.
@@ -188,7 +188,7 @@ pub struct PackRef {
 impl PackRef {
     /// Returns whether this is a pack of scripted rules. Such a pack is stored in the cluster's records, so a node that
     /// lacks it can load it from there.
-    pub fn is_stored(&self) -> bool {
+    pub fn is_scripted(&self) -> bool {
         !self.engine.starts_with("builtin/")
     }
 }

@@ -41,8 +41,8 @@ fn request() -> impl Strategy<Value = PeerRequest> {
         1 => (change(), number())
             .prop_map(|(change, timeout_ms)| PeerRequest::Change { change, timeout_ms }),
         1 => vec(any::<u8>(), 0..200).prop_map(PeerRequest::Notice),
-        1 => (vote(), vec(any::<u8>(), 0..200), head())
-            .prop_map(|(vote, meta, head)| PeerRequest::Snapshot { vote, meta, head }),
+        1 => (vote(), vec(any::<u8>(), 0..200), header())
+            .prop_map(|(vote, meta, header)| PeerRequest::Snapshot { vote, meta, header }),
     ]
 }
 
@@ -56,7 +56,7 @@ fn change() -> impl Strategy<Value = MembershipChange> {
     ]
 }
 
-fn verdict() -> impl Strategy<Value = ChangeResponse> {
+fn change_response() -> impl Strategy<Value = ChangeResponse> {
     prop_oneof![
         (any::<bool>(), ".{0,40}").prop_map(|(already, message)| ChangeResponse::Done(
             ChangeApplied { already, message }
@@ -96,7 +96,7 @@ fn view() -> impl Strategy<Value = MembersView> {
     })
 }
 
-fn head() -> impl Strategy<Value = CheckpointHeader> {
+fn header() -> impl Strategy<Value = CheckpointHeader> {
     (number(), number(), number(), number()).prop_map(
         |(generation, from, machine_bytes, changes)| CheckpointHeader {
             generation,
@@ -121,7 +121,7 @@ fn response() -> impl Strategy<Value = PeerResponse> {
         prop::option::of(number()).prop_map(PeerResponse::ReadIndex),
         any::<bool>().prop_map(PeerResponse::Applied),
         view().prop_map(PeerResponse::Members),
-        verdict().prop_map(PeerResponse::Change),
+        change_response().prop_map(PeerResponse::Change),
         vote().prop_map(|vote| PeerResponse::Snapshot(SnapshotResponse::new(vote))),
         ".{0,200}".prop_map(PeerResponse::Failed),
     ]

@@ -1,9 +1,9 @@
 //! Rolling upgrades: raising the feature level and activating a pack.
 //!
 //! Nodes are replaced one at a time while the feature level stays unchanged, so any node can be rolled back until the
-//! level is raised. The operator raises it ([`RaftNode::upgrade`]), after which older builds are rejected. This requires
-//! every *member* to be live and to support the level. The state machine can only check live nodes, and a member that
-//! is down with an older build could never rejoin.
+//! level is raised. The operator raises it ([`RaftNode::upgrade`]), after which older builds are rejected. This
+//! requires every *member* to be live and to support the level. The state machine can only check live nodes, and a
+//! member that is down with an older build could never rejoin.
 //!
 //! A new cluster has nothing to roll back to, so the node that initialised it raises the level as soon as all members
 //! support it.
@@ -81,7 +81,7 @@ pub enum UpgradeError {
 impl RaftNode {
     /// Returns the feature levels according to this node's state.
     pub(crate) fn levels(&self) -> FeatureLevels {
-        let state = self.replica.read();
+        let state = self.shared_state.read();
         let live: BTreeMap<NodeId, u32> = state
             .machine
             .nodes()
@@ -118,10 +118,10 @@ impl RaftNode {
     /// Makes this pack the one used for new battles.
     pub(crate) async fn activate_pack(&self, pack: PackRef) -> Result<(), UpgradeError> {
         // A pack stored in the Raft log needs no check: nodes load it from there.
-        let error = if pack.is_stored() {
+        let error = if pack.is_scripted() {
             None
         } else {
-            let state = self.replica.read();
+            let state = self.shared_state.read();
             let members = state.members.membership();
             let mut members = members.nodes().map(|(id, _)| NodeId(*id));
             let nodes: BTreeMap<_, _> = state

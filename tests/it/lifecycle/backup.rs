@@ -13,8 +13,8 @@ use crate::harness::guests::{GuestCreators, missing};
 use crate::harness::jwt::{SECRET, access};
 use crate::harness::ports::Port;
 use crate::harness::process::{Options, run_to_exit};
-use crate::harness::{Duel, Http, Server, TestPlayer, eventually, guest};
-use crate::members::{cluster, wait_until_listening};
+use crate::harness::{Http, Server, TestBattle, TestPlayer, eventually, guest};
+use crate::members::{run_cluster_command, wait_until_listening};
 use crate::reports::surrender;
 use crate::tokens::{request_with_token, verify};
 
@@ -46,40 +46,40 @@ async fn restored(file: &Path, node: u64, options: Options) -> Server {
 
 #[tokio::test]
 async fn backup_of_running_cluster_restores_with_battles_intact() {
-    let trio = TestCluster::start().await;
-    let a = TestPlayer::new(&trio.nodes[0], 0).await;
-    let b = TestPlayer::new(&trio.nodes[1], 1).await;
-    let mut duel = Duel::pair(a, b).await;
-    duel.ready().await;
-    duel.attack_once(-1).await;
-    duel.a.attack().await;
-    let mut waiting = TestPlayer::new(&trio.nodes[2], 2).await;
+    let cluster = TestCluster::start().await;
+    let a = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let b = TestPlayer::new(&cluster.nodes[1], 1).await;
+    let mut battle = TestBattle::pair(a, b).await;
+    battle.ready().await;
+    battle.attack_once(-1).await;
+    battle.a.attack().await;
+    let mut waiting = TestPlayer::new(&cluster.nodes[2], 2).await;
     waiting.join().await;
-    let before = duel.b.state().await;
-    wait_until_applied(&trio.nodes).await;
+    let before = battle.b.state().await;
+    wait_until_applied(&cluster.nodes).await;
 
     // Back up under load, through a follower. The backup must contain everything acknowledged before it started.
-    let callers = GuestCreators::start(&trio.nodes, 1);
+    let callers = GuestCreators::start(&cluster.nodes, 1);
     callers.wait_for_more(100).await;
     let early = callers.stop().await;
-    let callers = GuestCreators::start(&trio.nodes, 4);
+    let callers = GuestCreators::start(&cluster.nodes, 4);
     callers.wait_for_more(50).await;
     let temp_dir = tempfile::tempdir().expect("create a temporary directory");
     let file = temp_dir.path().join("one.backup");
     let backup = ["backup", "--to", path(&file)];
-    let node = (trio.leader(0).await + 1) % 3;
-    let text = success_output(&run_cli(&trio.nodes[node], &backup).await);
+    let node = (cluster.leader(0).await + 1) % 3;
+    let text = success_output(&run_cli(&cluster.nodes[node], &backup).await);
     assert!(text.contains("cluster \"serverv2\" as of"), "{text}");
     callers.wait_for_more(50).await;
     let acknowledged = callers.stop().await;
     assert_eq!(
-        missing(&trio.nodes, &acknowledged).await,
+        missing(&cluster.nodes, &acknowledged).await,
         Vec::<String>::new(),
         "the backup must not affect concurrent writes"
     );
     assert_eq!(fs::metadata(&file).expect("the backup file exists").mode() & 0o777, 0o600);
     let size = fs::metadata(&file).expect("the backup file exists").len();
-    let again = failure_output(&run_cli(&trio.nodes[0], &backup).await);
+    let again = failure_output(&run_cli(&cluster.nodes[0], &backup).await);
     assert!(again.contains("the file already exists"), "{again}");
     assert_eq!(
         fs::metadata(&file).expect("the backup file exists").len(),
@@ -95,14 +95,14 @@ async fn backup_of_running_cluster_restores_with_battles_intact() {
     // Restore with the id of an original member, while the original cluster keeps running.
     let mut server = restored(&file, 2, standalone(2)).await;
     server.restart().await;
-    duel.a.reconnect(&server).await;
-    duel.b.reconnect(&server).await;
-    assert_eq!(duel.b.client.resume().await, before, "the battle state must be unchanged");
-    duel.a.client.resume().await;
-    duel.b.attack().await;
-    let turn = duel.b.message("TURN_END").await.sequence;
-    let prompt = duel.b.wait_for_prompt(turn).await;
-    duel.a.wait_for_prompt(turn).await;
+    battle.a.reconnect(&server).await;
+    battle.b.reconnect(&server).await;
+    assert_eq!(battle.b.client.resume().await, before, "the battle state must be unchanged");
+    battle.a.client.resume().await;
+    battle.b.attack().await;
+    let turn = battle.b.message("TURN_END").await.sequence;
+    let prompt = battle.b.wait_for_prompt(turn).await;
+    battle.a.wait_for_prompt(turn).await;
     waiting.reconnect(&server).await;
     waiting.join().await;
     let late = TestPlayer::new(&server, 3).await;
@@ -112,37 +112,38 @@ async fn backup_of_running_cluster_restores_with_battles_intact() {
 
     server.kill9();
     server.restart().await;
-    duel.a.reconnect(&server).await;
-    duel.b.reconnect(&server).await;
-    duel.a.client.resume().await;
-    duel.b.client.resume().await;
-    duel.a.attack().await;
-    duel.b.attack().await;
-    duel.a.message_after(prompt, "TURN_END").await;
-    Duel::paired(&trio.nodes[0]).await.ready().await;
+    battle.a.reconnect(&server).await;
+    battle.b.reconnect(&server).await;
+    battle.a.client.resume().await;
+    battle.b.client.resume().await;
+    battle.a.attack().await;
+    battle.b.attack().await;
+    battle.a.message_after(prompt, "TURN_END").await;
+    TestBattle::paired(&cluster.nodes[0]).await.ready().await;
 }
 
 #[tokio::test]
 async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
-    let trio = TestCluster::start().await;
-    let id = guest(&trio.nodes[0]).await;
+    let cluster = TestCluster::start().await;
+    let id = guest(&cluster.nodes[0]).await;
     let [left, stayed] = ["left", "stayed"].map(|token| access(&id, token));
-    let logout =
-        request_with_token(&left, &trio.nodes[0], Method::POST, "/api/v1/auth/logout").send().await;
+    let logout = request_with_token(&left, &cluster.nodes[0], Method::POST, "/api/v1/auth/logout")
+        .send()
+        .await;
     assert_eq!(logout.status, 200);
-    let duel = Duel::paired(&trio.nodes[1]).await;
-    duel.ready().await;
-    duel.attack_once(-1).await;
-    surrender(&duel.a, &duel.b).await;
-    wait_until_applied(&trio.nodes).await;
-    let battles = format!("/api/v1/players/{}/battles", duel.a.id);
-    let report = Http::get(&trio.nodes[0], &battles).send().await.json()["data"][0].clone();
+    let battle = TestBattle::paired(&cluster.nodes[1]).await;
+    battle.ready().await;
+    battle.attack_once(-1).await;
+    surrender(&battle.a, &battle.b).await;
+    wait_until_applied(&cluster.nodes).await;
+    let battles = format!("/api/v1/players/{}/battles", battle.a.id);
+    let report = Http::get(&cluster.nodes[0], &battles).send().await.json()["data"][0].clone();
     assert_eq!(report["battle_result"], "player_b_wins", "{report}");
 
     let backups = tempfile::tempdir().expect("create a temporary directory");
     let file = backups.path().join("one.backup");
-    success_output(&run_cli(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
-    drop(trio);
+    success_output(&run_cli(&cluster.nodes[0], &["backup", "--to", path(&file)]).await);
+    drop(cluster);
     let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
     // The old nodes' ids cannot be reused, except for the one that the directory is restored for.
     let at = |id: usize| format!("127.0.0.1:{}", ports[id % 3].number);
@@ -154,9 +155,9 @@ async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
     for (joining, id) in nodes.iter_mut().zip(5..) {
         let peer = format!("{id}={}", at(id));
         wait_until_listening(&peer).await;
-        cluster(&first, &["add", &peer]).await;
+        run_cluster_command(&first, &["add", &peer]).await;
         joining.until_ready().await;
-        cluster(&first, &["promote", &id.to_string()]).await;
+        run_cluster_command(&first, &["promote", &id.to_string()]).await;
     }
     first.kill9();
     for node in &nodes {
@@ -167,7 +168,7 @@ async fn restored_cluster_keeps_revocations_and_reports_and_can_grow() {
         .await;
         assert_eq!(Http::get(node, &battles).send().await.json()["data"][0], report);
     }
-    Duel::paired(&nodes[0]).await.ready().await;
+    TestBattle::paired(&nodes[0]).await.ready().await;
 }
 
 #[tokio::test]
@@ -235,10 +236,10 @@ async fn truncated_or_corrupt_backup_creates_no_dir() {
 #[tokio::test]
 async fn departed_nodes_are_removed_only_after_manual_upgrade() {
     let old = |_, options: Options| options.env("SERVERV2_PRETEND_LEVEL", "1");
-    let trio = TestCluster::start_with(old).await;
+    let cluster = TestCluster::start_with(old).await;
     let temp_dir = tempfile::tempdir().expect("create a temporary directory");
     let file = temp_dir.path().join("one.backup");
-    success_output(&run_cli(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
+    success_output(&run_cli(&cluster.nodes[0], &["backup", "--to", path(&file)]).await);
     let options =
         standalone(7).env("NODE_GONE_AFTER_MS", "1500").env("FAILPOINTS", "crowded=return");
     let mut server = restored(&file, 7, options).await;

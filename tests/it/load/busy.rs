@@ -11,7 +11,7 @@ use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::{ClientBuilder, DEADLINE, Http, TestPlayer, eventually, guest};
 
-/// Without a quorum, every request gets a response within 5 s (contract 3.3). The rest is a margin for transport.
+/// Without a quorum, every request gets a response within 5 s (docs/protocol §3.3). The rest is a margin for transport.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The smallest queue size that can be configured.
 const WAITING_MAX: usize = 16;
@@ -33,20 +33,20 @@ async fn burst_without_quorum(at_leader: bool) {
             .env("WAITING_PROPOSALS_MAX", &WAITING_MAX.to_string())
             .env("NODE_GONE_AFTER_MS", "600000")
     };
-    let trio = TestCluster::start_with(small).await;
-    let leader = trio.leader(0).await;
+    let cluster = TestCluster::start_with(small).await;
+    let leader = cluster.leader(0).await;
     let target = if at_leader { leader } else { (leader + 1) % 3 };
-    let node = &trio.nodes[target];
-    let fighter = TestPlayer::new(node, 0).await;
-    fighter.client.settle().await;
-    let paused = [(target + 1) % 3, (target + 2) % 3].map(|at| &trio.nodes[at]);
+    let node = &cluster.nodes[target];
+    let player = TestPlayer::new(node, 0).await;
+    player.client.settle().await;
+    let paused = [(target + 1) % 3, (target + 2) % 3].map(|at| &cluster.nodes[at]);
 
     paused.iter().for_each(|node| node.pause());
     let create = || Http::post(node, "/api/v1/auth/create-guest").send();
-    let join = fighter.client.emit_for_ack("joinMatchmaking", std::slice::from_ref(&fighter.team));
+    let join = player.client.emit_for_ack("joinMatchmaking", std::slice::from_ref(&player.team));
     let join = join.await;
     let burst = timeout(RESPONSE_TIMEOUT, join_all((0..BURST).map(|_| create())));
-    let joined = fighter.client.ack_within(RESPONSE_TIMEOUT, join, "joinMatchmaking");
+    let joined = player.client.ack_within(RESPONSE_TIMEOUT, join, "joinMatchmaking");
     let (responses, joined) = tokio::join!(burst, joined);
     for response in responses.expect("every request of the burst gets a response in time") {
         response.assert_error(503, "CLUSTER_UNAVAILABLE", None);
@@ -61,7 +61,7 @@ async fn burst_without_quorum(at_leader: bool) {
     // The queue has drained. Use only half of it, because the node makes its own requests, such as `CloseSession`.
     let wave = timeout(DEADLINE, join_all((0..WAITING_MAX / 2).map(|_| guest(node))));
     wave.await.expect("the node serves again");
-    fighter.client.settle().await;
+    player.client.settle().await;
 }
 
 #[tokio::test]
@@ -71,19 +71,19 @@ async fn node_rejects_sockets_while_too_many_session_closes_are_pending() {
         let options = options.env("CONNECTIONS_MAX", &CONNECTIONS_MAX.to_string());
         options.env("NODE_GONE_AFTER_MS", "600000")
     };
-    let trio = TestCluster::start_with(small).await;
-    let node = &trio.nodes[0];
+    let cluster = TestCluster::start_with(small).await;
+    let node = &cluster.nodes[0];
     let player = guest(node).await;
-    trio.nodes[1].pause();
-    trio.nodes[2].pause();
+    cluster.nodes[1].pause();
+    cluster.nodes[2].pause();
     let connect_error = || async { ClientBuilder::player(node, &player).try_open().await.err() };
     let rejected = Some("AUTHENTICATION_ERROR".to_owned());
     eventually("rejection of a new socket", connect_error, |rejection| *rejection == rejected)
         .await;
     assert_eq!(Http::get(node, "/health").send().await.status, 200);
 
-    trio.nodes[1].unpause();
-    trio.nodes[2].unpause();
+    cluster.nodes[1].unpause();
+    cluster.nodes[2].unpause();
     let connect_error = || async { ClientBuilder::player(node, &player).try_open().await.err() };
     eventually("accepted socket", connect_error, Option::is_none).await;
     eventually(

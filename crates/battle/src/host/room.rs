@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serverv2_machine::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX};
 use serverv2_machine::{
-    AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleBecause, FailBattle,
+    AbortBattle, Blob, Checkpoint, Command, Digest, EndBattle, EndBattleWithReason, FailBattle,
     LogTime, NodeId, RoomId, SCRIPTED_LEVEL, SaveCheckpoint, SocketId, TickBattle,
 };
 use serverv2_raft::log_limited;
@@ -83,7 +83,7 @@ impl HostedRoom {
     /// Returns the time until a proposal is due, or `None` if none is expected.
     pub(super) fn time_until_due(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
         let after = self.replica.last_input();
-        let has_failed = self.replica.end().is_none() && self.replica.fault().is_some();
+        let has_failed = self.replica.end().is_none() && self.replica.error().is_some();
         // Only the coordinator decides that scripted rules have failed. On this node they may merely have been too
         // slow.
         if self.ended || has_failed && rank > 0 {
@@ -125,12 +125,12 @@ impl HostedRoom {
                     Some(reason) => {
                         let reason =
                             reason[..reason.floor_char_boundary(END_REASON_BYTES_MAX)].into();
-                        EndBattleBecause { end, reason }.into()
+                        EndBattleWithReason { end, reason }.into()
                     }
                     None => end.into(),
                 }
             }
-            None => match self.replica.fault() {
+            None => match self.replica.error() {
                 Some(why) => FailBattle { room, after, why: why.into() }.into(),
                 None if self.replica.ready_deadline().is_some() => abort(room, after),
                 None => TickBattle { room, after }.into(),

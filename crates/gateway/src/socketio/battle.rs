@@ -1,4 +1,4 @@
-//! Handlers for events about the session's battle (contract 3.5.4-3.5.9).
+//! Handlers for events about the session's battle (docs/protocol §3.5.4-3.5.9).
 //!
 //! Queries are served by the replica on its worker, in order with the battle's messages. Inputs are first validated
 //! there, then proposed, and acked with their actual result once this node's replica has applied them. An input that
@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 use serverv2_base::events::Event;
 use serverv2_battle::engine::{
-    AnimationStart, Selection, TimerConfig, TimerState, Verdict, Viewer,
+    AnimationStart, ChoiceResult, Selection, TimerConfig, TimerState, Viewer,
 };
 use serverv2_battle::host::BattleHost;
 use serverv2_battle::replica::{AfterReady, InputResult, Replica};
@@ -45,8 +45,9 @@ struct StartAnimation {
 }
 
 impl Gateway {
-    /// Returns the room and seat of the socket's session, preferring live rooms, then newer ones. A room that was aborted
-    /// or ended because a player left is ignored (contract 3.8); other ended rooms stay readable for a while.
+    /// Returns the room and seat of the socket's session, preferring live rooms, then newer ones. A room that was
+    /// aborted or ended because a player left is ignored (docs/protocol §3.8); other ended rooms stay readable for a
+    /// while.
     fn room_of(&self, socket: &LocalSocket) -> Option<(RoomId, Seat)> {
         let found = self.cluster.read(|machine, _| {
             let (id, seat) = machine.seat_of(&socket.session)?;
@@ -85,7 +86,7 @@ impl Gateway {
             Ok(Some(true)) => {
                 // The page needs the ack before its clocks.
                 req.responder.success(Status::READY);
-                self.host.visit(room, move |replica| replica.into_iter().for_each(loaded));
+                self.host.with_replica(room, move |replica| replica.into_iter().for_each(loaded));
             }
             Ok(Some(false)) => self.propose_input(req, room, Input::Ready(seat)).await,
             Ok(None) => reject_too_late(req.responder),
@@ -117,7 +118,7 @@ impl Gateway {
             // Replacing an earlier choice is an optional input, which the replica may decline.
             let resolved = match progress.pending.contains(&seat) || replica.admits_optional(seat) {
                 true => battle.resolve(seat, selection),
-                false => Err(Verdict::NotLegal),
+                false => Err(ChoiceResult::NotLegal),
             };
             Some(resolved.map(|selection| Input::Select(seat, selection.to_log().into())))
         });
@@ -125,8 +126,8 @@ impl Gateway {
             Err(WorkerBusy) => self.reject(req, unavailable_error(event)).await,
             Ok(None) => self.reject(req, rejection_with(TOO_LATE)).await,
             Ok(Some(Ok(input))) => self.propose_input(req, room, input).await,
-            Ok(Some(Err(verdict))) => {
-                self.reject(req, rejection_with(verdict_details(verdict))).await;
+            Ok(Some(Err(result))) => {
+                self.reject(req, rejection_with(choice_error_details(result))).await;
             }
         }
     }
@@ -134,7 +135,7 @@ impl Gateway {
     /// Returns whether the battle uses scripted rules, in which case only the rules define the format of a choice.
     fn has_scripted_rules(&self, room: RoomId) -> bool {
         let has =
-            |machine: &Machine| machine.room(room).is_some_and(|it| it.setup.pack.is_stored());
+            |machine: &Machine| machine.room(room).is_some_and(|it| it.setup.pack.is_scripted());
         self.cluster.read(|machine, _| has(machine)).value
     }
 
@@ -217,7 +218,8 @@ impl Gateway {
                 return ack_without_battle(responder);
             }
             self.spectators.replicas.state(room, responder);
-            // Waiting for the ack bounds the spectator replicas' queue by the number of sockets, and keeps acks in order.
+            // Waiting for the ack bounds the spectator replicas' queue by the number of sockets, and keeps acks in
+            // order.
             let _ = acked.await;
             return;
         }
@@ -280,7 +282,7 @@ pub(super) fn ack_retry(host: &BattleHost, responder: Responder, reply: &Reply) 
     }
 }
 
-/// Sends the ack that contract 3.5 specifies for a session without a room.
+/// Sends the ack that docs/protocol §3.5 specifies for a session without a room.
 fn ack_without_battle(responder: Responder) {
     match responder.event() {
         Event::IsTimerEnabled => responder.success(false),
@@ -298,8 +300,10 @@ fn ack_input(responder: Responder, result: &InputResult) {
     match (responder.event(), result) {
         (Event::Ready, _) => responder.success(Status::READY),
         (Event::EndAnimation | Event::ReportAnimationEnd, _) => responder.no_ack(),
-        (_, InputResult::Choice(Verdict::Accepted)) => responder.success(Status::ACTION_ACCEPTED),
-        (_, InputResult::Choice(verdict)) => responder.error(verdict_details(*verdict)),
+        (_, InputResult::Choice(ChoiceResult::Accepted)) => {
+            responder.success(Status::ACTION_ACCEPTED)
+        }
+        (_, InputResult::Choice(choice)) => responder.error(choice_error_details(*choice)),
         (_, InputResult::Animation(AnimationStart::Started { id })) => responder.success(id),
         (_, InputResult::Animation(AnimationStart::Disabled)) => responder.success(NO_ANIMATION),
         // The request id was used for a different kind of input.
@@ -307,13 +311,13 @@ fn ack_input(responder: Responder, result: &InputResult) {
     }
 }
 
-fn verdict_details(verdict: Verdict) -> &'static str {
-    match verdict {
-        Verdict::Accepted => "ACTION_ACCEPTED",
-        Verdict::NotLegal => "INVALID_SELECTION",
-        Verdict::UnknownSkill => "Unknown skill",
-        Verdict::UnknownPet => "Unknown pet",
-        Verdict::Malformed => "INVALID_SELECTION_DATA",
+fn choice_error_details(result: ChoiceResult) -> &'static str {
+    match result {
+        ChoiceResult::Accepted => "ACTION_ACCEPTED",
+        ChoiceResult::NotLegal => "INVALID_SELECTION",
+        ChoiceResult::UnknownSkill => "Unknown skill",
+        ChoiceResult::UnknownPet => "Unknown pet",
+        ChoiceResult::Malformed => "INVALID_SELECTION_DATA",
     }
 }
 
@@ -330,16 +334,16 @@ fn reject_too_late(responder: Responder) {
 }
 
 fn unavailable(responder: Responder) {
-    let refusal = unavailable_error(responder.event());
-    responder.reject(refusal);
+    let error = unavailable_error(responder.event());
+    responder.reject(error);
 }
 
 fn wall_time() -> WallTime {
     WallTime(serverv2_base::system::random::wall_ms())
 }
 
-/// Parses the payload of `startAnimation`. All three fields are required and must not be empty or zero (contract
-/// 3.5.9).
+/// Parses the payload of `startAnimation`. All three fields are required and must not be empty or zero (docs/protocol
+/// §3.5.9).
 pub(super) fn parse_animation(payload: &Json) -> Option<(Arc<str>, u32, PlayerId)> {
     // Without this check, serde would also accept an array of the three values.
     let payload = payload.as_object()?;

@@ -43,7 +43,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// A socket that has been admitted but whose connection is not yet confirmed.
 struct AdmittedSocket {
     account: Player,
-    visitor: AdmittedClient,
+    client: AdmittedClient,
     pulse: Arc<HeartbeatTracker>,
     inbox: Inbox,
     closed: CancellationToken,
@@ -122,11 +122,12 @@ impl Gateway {
         if bans::find(&self.cluster, None, address).is_some() {
             return Err(HandshakeError::Banned);
         }
-        let Identity { account, session: chosen, token } = self.identify(socket, auth).await?;
+        let Identity { account, session: requested_id, token } =
+            self.identify(socket, auth).await?;
         if bans::find(&self.cluster, Some(account.id), None).is_some() {
             return Err(HandshakeError::Banned);
         }
-        let session = match &chosen {
+        let session = match &requested_id {
             Some(id) => id.parse().map_err(|_| HandshakeError::AuthenticationError)?,
             None => generate_session_id(),
         };
@@ -140,7 +141,12 @@ impl Gateway {
         let admitted = AdmittedSocket {
             account,
             arrival: self.sessions.register_pending(&session),
-            visitor: AdmittedClient { session, address, chosen: chosen.is_some(), token },
+            client: AdmittedClient {
+                session,
+                address,
+                client_chose_id: requested_id.is_some(),
+                token,
+            },
             pulse,
             inbox,
             closed: inlet.closed.clone(),
@@ -165,10 +171,10 @@ impl Gateway {
     async fn activate_socket(&self, io: SocketRef) -> Option<ActiveSocket> {
         let handover = io.extensions.remove::<Handover>();
         let admitted = handover.and_then(|handover| handover.0.lock().take())?;
-        let AdmittedSocket { account, visitor, pulse, mut inbox, closed, arrival, permit } =
+        let AdmittedSocket { account, client, pulse, mut inbox, closed, arrival, permit } =
             admitted;
         let disconnector = self.disconnector.clone();
-        let socket = Arc::new(LocalSocket::new(io, visitor, pulse, disconnector, closed.clone()));
+        let socket = Arc::new(LocalSocket::new(io, client, pulse, disconnector, closed.clone()));
         self.sessions.connected(&socket);
         self.heartbeat.register(&socket);
         let mut first = None;
@@ -217,7 +223,7 @@ impl Gateway {
             session: socket.session.clone(),
             socket: socket.id.clone(),
             address: socket.address.clone(),
-            chosen: socket.chosen,
+            client_chose_id: socket.client_chose_id,
             authenticated: socket.token.is_some(),
         };
         let command = self.records.open_session_command(open, account);

@@ -1,4 +1,4 @@
-//! `joinMatchmaking` and `cancelMatchmaking` (contract 3.5.2, 3.5.3, 4).
+//! `joinMatchmaking` and `cancelMatchmaking` (docs/protocol §3.5.2, 3.5.3, 4).
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use serverv2_base::events::Event;
 use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose};
 use serverv2_machine::{
-    AbandonBattle, Abandoned, Command, Input, JoinChecked, JoinLine, JoinQueue, LeaveQueue,
+    AbandonBattle, Abandoned, Command, Input, JoinChecked, JoinQueue, JoinRuleSetQueue, LeaveQueue,
     Machine, PrivateRoomRejection, Rejection, RoomId,
 };
 use tokio::sync::oneshot;
@@ -44,9 +44,9 @@ impl Gateway {
         let (session, socket) = (socket.session.clone(), socket.id.clone());
         let known = self.reports.ratings.stored_rating(session.player, &queue_key.rule_set).await;
         let join = JoinQueue { session, socket, team: admitted.team, clocks };
-        let join_line = JoinLine { join: join.clone(), line: queue_key, known };
-        let checked = JoinChecked { join: join_line.clone(), pack: active.pack, choice };
-        let command = self.newest_supported([checked.into(), join_line.into()], join.into());
+        let join_queue = JoinRuleSetQueue { join: join.clone(), queue: queue_key, known };
+        let checked = JoinChecked { join: join_queue.clone(), pack: active.pack, choice };
+        let command = self.newest_supported([checked.into(), join_queue.into()], join.into());
         let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {
             Ok(_) => responder.success(Status::QUEUED),
             Err(failure) => ack_failure(responder, &failure),
@@ -117,7 +117,7 @@ impl Gateway {
             }
         }
         let (done_tx, done_rx) = oneshot::channel();
-        self.host.visit(room, move |_| {
+        self.host.with_replica(room, move |_| {
             let _ = done_tx.send(());
         });
         let _ = done_rx.await;
@@ -137,16 +137,16 @@ fn ack_failure(responder: Responder, failure: &ProposalFailure) {
     let event = responder.event();
     match failure {
         ProposalFailure::Unavailable => responder.reject(unavailable_error(event)),
-        ProposalFailure::Rejected(rejection) => responder.reject(refusal(event, rejection)),
+        ProposalFailure::Rejected(rejection) => responder.reject(rejection_ack(event, rejection)),
     }
 }
 
-/// Maps a rejection to an error ack. The contract has a single text for all failures to enqueue, so the actual cause is
+/// Maps a rejection to an error ack. The protocol has a single text for all failures to enqueue, so the actual cause is
 /// logged.
-fn refusal(event: Event, rejection: &Rejection) -> AckError {
+fn rejection_ack(event: Event, rejection: &Rejection) -> AckError {
     debug!(event = event.name(), %rejection, "refused");
     match event {
-        Event::JoinMatchmaking if *rejection == PrivateRoomRejection::Elsewhere.into() => {
+        Event::JoinMatchmaking if *rejection == PrivateRoomRejection::InAnotherRoom.into() => {
             AckError::new("STATE_CONFLICT", "当前在私人房间中，请先离开房间")
         }
         Event::JoinMatchmaking => unavailable_error(event),
@@ -159,9 +159,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_enqueue_failures_use_the_contract_error_text() {
-        for rejection in [Rejection::QueueFull, Rejection::SessionGone, Rejection::NoPack] {
-            let text = serde_json::to_value(refusal(Event::JoinMatchmaking, &rejection)).unwrap();
+    fn all_enqueue_failures_use_the_protocol_error_text() {
+        for rejection in [Rejection::QueueFull, Rejection::NotConnected, Rejection::NoPack] {
+            let text =
+                serde_json::to_value(rejection_ack(Event::JoinMatchmaking, &rejection)).unwrap();
             assert_eq!(text["code"], "VALIDATION_ERROR");
             assert_eq!(text["details"], "Failed to add to matchmaking queue");
         }

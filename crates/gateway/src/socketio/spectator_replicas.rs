@@ -39,8 +39,8 @@ pub const SPECTATORS_MAX: usize = 200;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Time slice for which one replica replays before the others get their turn.
 const TIME_SLICE: Duration = Duration::from_millis(20);
-/// Time for which prompts carry the full state after a private room's spectator has requested it. The web page loses the
-/// messages that arrive while it loads, and does not report when it has finished.
+/// Time for which prompts carry the full state after a private room's spectator has requested it. The web page loses
+/// the messages that arrive while it loads, and does not report when it has finished.
 const PAGE_LOAD_MAX: Duration = Duration::from_secs(120);
 
 /// The view that a battle's spectators get.
@@ -274,11 +274,11 @@ impl SpectatorReplica {
                 let last = state.inputs.iter().find(|input| input.number == checkpoint.after);
                 last.is_some_and(|input| now.ms_since(input.at) >= view.delay_ms)
             };
-            let rule_set = state.terms.map(|terms| terms.rule_set.clone());
+            let rule_set = state.mode.map(|mode| mode.rule_set.clone());
             Some((state.setup.clone(), rule_set, Checkpoint::load(records, room).filter(is_due)))
         });
         let (setup, rule_set, checkpoint) = found.value?;
-        if setup.pack.is_stored() {
+        if setup.pack.is_scripted() {
             view.viewer = Viewer::Spectator;
         }
         let engine = engines.get(&setup.pack)?;

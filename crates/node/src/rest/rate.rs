@@ -1,4 +1,4 @@
-//! Per-client rate limits (contract 1.5): a fixed window per router and IP address, which starts with the first
+//! Per-client rate limits (docs/protocol §1.5): a fixed window per router and IP address, which starts with the first
 //! request. Unlike in the Node server, each router has its own counters.
 //!
 //! The default limits are high enough for hundreds of players behind one IP address, so narrower limits on new guests
@@ -156,13 +156,13 @@ impl RateLimits {
 
     fn reject(&self, retry_after: u64) -> Response {
         self.rejected.fetch_add(1, Ordering::Relaxed);
-        let refusal = TooMany {
+        let body = TooMany {
             success: false,
             message: "请求过于频繁，请稍后重试",
             code: "RATE_LIMIT_EXCEEDED",
             retry_after,
         };
-        json(StatusCode::TOO_MANY_REQUESTS, &refusal)
+        json(StatusCode::TOO_MANY_REQUESTS, &body)
     }
 }
 

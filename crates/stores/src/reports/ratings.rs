@@ -14,7 +14,8 @@ use std::time::Duration;
 
 use serverv2_machine::limits::RATINGS_SYNCED_MAX;
 use serverv2_machine::{
-    Command, KeepRatings, Machine, PlayerId, RatedGame, Rating, RatingsView, Records, RuleSetId,
+    Command, Machine, MarkRatingsStored, PlayerId, RatedGame, Rating, RatingsView, Records,
+    RuleSetId,
 };
 use serverv2_raft::Cluster;
 use tokio::time::timeout;
@@ -203,8 +204,8 @@ impl Ratings {
     }
 
     /// Returns the database's rating for a player who has none in the cluster, for
-    /// [`JoinLine::known`](serverv2_machine::JoinLine::known). Also returns `None` if the database does not respond in
-    /// time.
+    /// [`JoinRuleSetQueue::known`](serverv2_machine::JoinRuleSetQueue::known). Also returns `None` if the database does
+    /// not respond in time.
     pub async fn stored_rating(&self, player: PlayerId, rule_set: &RuleSetId) -> Option<Rating> {
         let database = self.database.as_ref().filter(|database| !database.is_unreachable())?;
         let needed = self.cluster.read(|machine, records| {
@@ -279,7 +280,7 @@ fn unwritten(
 /// Returns whether the cluster rates battles. Ratings start at the same feature level as the command that records their
 /// write to the database.
 fn is_rated(machine: &Machine) -> bool {
-    let keep = Command::from(KeepRatings { stored: Vec::new(), found: Vec::new() });
+    let keep = Command::from(MarkRatingsStored { stored: Vec::new(), found: Vec::new() });
     machine.level() >= keep.since_level()
 }
 

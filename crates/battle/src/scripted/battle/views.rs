@@ -23,7 +23,7 @@ const USUAL_START: u32 = 2;
 pub(super) fn rules_viewer(viewer: Viewer) -> RulesViewer {
     match viewer {
         Viewer::Player(seat) => RulesViewer::Seat(seat.index()),
-        Viewer::Observer => RulesViewer::Report,
+        Viewer::Unrestricted => RulesViewer::Report,
         Viewer::Spectator => RulesViewer::Spectator,
     }
 }
@@ -150,7 +150,7 @@ impl ScriptedBattle {
         let hidden_count = match viewer {
             Viewer::Player(seat) => self.hidden_counts[seat.index()],
             Viewer::Spectator => self.hidden_counts.iter().sum(),
-            Viewer::Observer => 0,
+            Viewer::Unrestricted => 0,
         };
         View::Own(ScriptedView {
             state,
@@ -217,7 +217,7 @@ impl Visible for ScriptedBattle {
         }
         let empty_view = || Arc::new(json!({}));
         let has_started = self.last != (0, 0);
-        if self.fault.is_some() || !(has_started || self.has_battle_wire()) {
+        if self.error.is_some() || !(has_started || self.has_battle_wire()) {
             return self.wrap_view(viewer, empty_view());
         }
         let state = match has_started {
@@ -226,9 +226,9 @@ impl Visible for ScriptedBattle {
                 .map(|mut it| it.views.remove(rules_viewer.name())),
             false => self.preview(rules_viewer),
         };
-        let state = state.unwrap_or_else(|fault| {
-            let fault = describe_error(&fault, self.pool.bundle());
-            log_limited!(warn, rules_viewer.name(); fault, viewer = rules_viewer.name(), "the rules' view() failed");
+        let state = state.unwrap_or_else(|error| {
+            let error = describe_error(&error, self.pool.bundle());
+            log_limited!(warn, rules_viewer.name(); fault = error, viewer = rules_viewer.name(), "the rules' view() failed");
             None
         });
         let state = state.map_or_else(empty_view, Arc::new);
