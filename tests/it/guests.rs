@@ -69,7 +69,7 @@ async fn only_the_first_claim_of_a_guest_succeeds(store: AccountStorage) {
     let (_, token) = credentials(&keyed(&ann).await);
     socket.closed_within(DEADLINE).await;
     assert_eq!(credentials(&keyed(&ann).await).1, token, "a retry");
-    assert_eq!(keyed(&bob).await.json()["code"], "IDEMPOTENCY_KEY_REUSED");
+    assert_eq!(keyed(&bob).await.json()["code"], "KEY_REUSED");
     assert_protected(&server, &ann, &token).await;
     ClientBuilder::player(&server, &bob).open().await.settle().await;
 }

@@ -75,13 +75,6 @@ impl RouteTester<'_> {
         };
         self.expect_status(400, POST, create, encoded("gzip")).await;
         self.expect_status(415, POST, create, encoded("zstd")).await;
-        let claim = "/api/v1/auth/claim-guest";
-        let created = self.expect_status(200, POST, create, bare()).await;
-        let guest = json!({"playerId": created["data"]["playerId"]});
-        self.expect_status(200, POST, claim, with_json(&guest)).await;
-        self.expect_status(401, POST, claim, with_json(&guest)).await;
-        self.expect_status(400, POST, claim, with_json(&json!({}))).await;
-        self.expect_status(404, POST, claim, with_json(&json!({"playerId": UNKNOWN_ID}))).await;
         let check = |id: &str| format!("/api/v1/auth/check-player/{id}");
         self.expect_status(200, GET, &check(&self.ann.id), bare()).await;
         self.expect_status(404, GET, &check(UNKNOWN_ID), bare()).await;
@@ -302,6 +295,16 @@ impl RouteTester<'_> {
     }
 }
 
+/// Needs its own server, because guests can be claimed only with `GUEST_AUTH=open`.
+async fn check_claims(document: &OpenApiDocument) {
+    let server = Server::start().await;
+    let id = crate::harness::guest(&server).await;
+    for (status, id) in [(200, &*id), (401, &*id), (400, ""), (404, UNKNOWN_ID)] {
+        let (path, body) = ("/api/v1/auth/claim-guest", with_json(&json!({"playerId": id})));
+        assert_eq!(document.send_and_validate(&server, POST, path, body).await.status, status);
+    }
+}
+
 #[tokio::test]
 async fn all_responses_match_openapi_document() {
     let relay = SmtpRelay::start().await;
@@ -326,6 +329,7 @@ async fn all_responses_match_openapi_document() {
     tester.check_personal_data().await;
     tester.check_unbinding(&token).await;
     tester.check_tokens().await;
+    check_claims(&document).await;
     assert_eq!(
         document.observed(200),
         document.operations(),

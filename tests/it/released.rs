@@ -57,7 +57,13 @@ fn as_in_javascript(value: Value) -> Value {
 /// Asserts that all stored data is present and that its battles can continue.
 async fn assert_intact(server: &Server, expected: &Value) {
     for (path, response) in expected["answers"].as_object().expect("expected responses by path") {
-        let now = Http::get(server, path).send().await;
+        let mut request = Http::get(server, path);
+        if path.contains("/check-player/") {
+            // Only its owner is told the whole email address.
+            let token = text(&expected["kept"]["auth"]["accessToken"]);
+            request = request.header("authorization", &format!("Bearer {token}"));
+        }
+        let now = request.send().await;
         assert_eq!(now.status.as_u16(), response["status"], "{path}");
         assert_eq!(
             as_in_javascript(now.json()),

@@ -39,7 +39,7 @@ async fn existing_schema_is_adopted_with_all_its_rows() {
         ann["data"],
         json!({
             "playerId": ANN, "playerName": "Ann", "isRegistered": true, "requiresAuth": true,
-            "email": "ann@game.example", "createdAt": ann["data"]["createdAt"],
+            "email": "a***@g***", "createdAt": ann["data"]["createdAt"],
         })
     );
     assert_eq!(ann["data"]["createdAt"], "2025-06-20T08:00:00.000+00:00");

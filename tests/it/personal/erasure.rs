@@ -111,7 +111,7 @@ async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (TestBattle, TestPlayer) 
     let TestBattle { a: mut ann, b: bob, .. } = first;
 
     let path = format!("/api/v1/players/{}/blocks/{}", bob.id, ann.id);
-    assert_eq!(Http::put(&nodes[1], &path).send().await.status, 200);
+    assert_eq!(Http::put(&nodes[1], &path).with_token_of(&bob.id).send().await.status, 200);
     let room = bob.client.ok("createPrivateRoom", &[json!({"config": {}})]).await;
     ann.client.ok("joinPrivateRoom", &[json!({"roomCode": room["roomCode"]})]).await;
     bob.client.ok("kickPlayerFromPrivateRoom", &[json!({"targetPlayerId": ann.id})]).await;

@@ -184,7 +184,7 @@ mod tests {
     fn client_by(header: Option<&str>, peer: &str, lines: &[(&'static str, &str)]) -> String {
         let mut headers = HeaderMap::new();
         for (name, line) in lines {
-            headers.append(*name, line.parse().unwrap());
+            headers.append(*name, axum::http::HeaderValue::from_bytes(line.as_bytes()).unwrap());
         }
         let mut trusted = AuthSettings::trusting("10.0.0.0/8,192.0.2.1,fd00::/8").trusted_proxies;
         trusted.header = header.map(str::to_owned);

@@ -301,7 +301,7 @@ fn ack_input(responder: Responder, result: &InputResult) {
         (Event::Ready, _) => responder.success(Status::READY),
         (Event::EndAnimation | Event::ReportAnimationEnd, _) => responder.no_ack(),
         (_, InputResult::Choice(ChoiceResult::Accepted)) => {
-            responder.success(Status::ACTION_ACCEPTED)
+            responder.success(Status::ACTION_ACCEPTED);
         }
         (_, InputResult::Choice(choice)) => responder.error(choice_error_details(*choice)),
         (_, InputResult::Animation(AnimationStart::Started { id })) => responder.success(id),

@@ -47,14 +47,17 @@ function wrongSearch(tab, { tickets }) {
 }
 
 /** The parts of a PrivateRoomInfo that the page shows. */
-function outline(room) {
+function outline(room, world) {
   if (!room) return null
   const { config, status, battleRoomId, players, spectators, lastBattleResult } = room
   // A `roomUpdate` during a battle would make the page start it again, so none is sent for a change of presence.
   const member = ({ playerId, isReady, connectionStatus }) =>
     status === 'started' ? playerId : { playerId, isReady, connectionStatus }
   const members = { players: players.map(member), spectators: spectators.map(member) }
-  return { config, status, battleRoomId, lastBattleResult, ...members }
+  // The server replaces an erased winner's id without telling the members, who already know it.
+  const isErased = id => id?.startsWith('deleted_player') || (id && world.playerById(id)?.isErased)
+  const result = isErased(lastBattleResult?.winner) ? { ...lastBattleResult, winner: 'erased' } : lastBattleResult
+  return { config, status, battleRoomId, lastBattleResult: result, ...members }
 }
 
 /** @param {Tab} tab */
@@ -62,7 +65,7 @@ async function wrongRoom(tab) {
   if (tab.isLegacy) return
   const { status, data: room } = await tab.link.ask('getCurrentPrivateRoom')
   if (status !== 'SUCCESS') return wrong('unanswered', `${tab.name} cannot query its private room`)
-  const [shown, real] = [outline(tab.room), outline(room)]
+  const [shown, real] = [outline(tab.room, tab.world), outline(room, tab.world)]
   if (!isDeepStrictEqual(shown, real)) return wrong('room', `${tab.name}'s private room: ${difference(shown, real)}`)
   for (const { playerId, sessionId, connectionStatus } of room ? [...room.players, ...room.spectators] : []) {
     const player = tab.world.playerById(playerId)

@@ -95,8 +95,8 @@ async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), 
     for (player, pending) in batch {
         check_database(app)?;
         if pending.deleted.is_none() && now.ms_since(pending.since) >= TAKEOVER_MS {
-            let deleted = delete(app, *player, Duration::ZERO).await;
-            result = result.and(deleted.map(drop));
+            let deleted = delete(app, *player, Duration::ZERO).await.map(drop);
+            result = result.and(deleted);
         } else if pending.can_finish(now) && !has_unwritten_report(app, *player) {
             due.push(*player);
             has_old_games |= pending.has_old_games;
