@@ -114,7 +114,7 @@ impl RaftNode {
     }
 
     fn applied_index(&self) -> u64 {
-        self.replica.read().applied.map_or(0, |applied| applied.index)
+        self.shared_state.read().applied.map_or(0, |applied| applied.index)
     }
 
     /// Returns the stores. Holding them delays a shutdown.
@@ -127,5 +127,5 @@ impl RaftNode {
 fn is_received_before(file: &SnapshotFile, current: u64) -> bool {
     let Ok(meta) = codec::decode_snapshot_meta(file.meta()) else { return false };
     let at = position(&meta);
-    at < current && CheckpointReader::open(file).is_ok_and(|opened| opened.head.from == at)
+    at < current && CheckpointReader::open(file).is_ok_and(|opened| opened.header.from == at)
 }

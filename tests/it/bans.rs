@@ -12,7 +12,7 @@ use crate::harness::jwt::{self, SECRET};
 use crate::harness::process::Options;
 use crate::harness::relay::SmtpRelay;
 use crate::harness::{
-    ClientBuilder, DEADLINE, Duel, Http, HttpResponse, Server, TestPlayer, eventually, guest,
+    ClientBuilder, DEADLINE, Http, HttpResponse, Server, TestBattle, TestPlayer, eventually, guest,
 };
 
 const ADMIN: &str = "admin@game.example";
@@ -33,13 +33,13 @@ async fn rename(server: &Server, player: &str) -> HttpResponse {
 
 async fn banned_player_forfeits_the_battle_and_is_rejected(storage: AccountStorage) {
     let server = storage.start().await;
-    let duel = Duel::started(&server).await;
-    let ann = duel.a.id.clone();
+    let battle = TestBattle::started(&server).await;
+    let ann = battle.a.id.clone();
     let command = ["ban", "player", &ann, "--for", "7d", "--reason", "a bot\u{7}\nis free"];
     let banned = success_output(&run_cli(&server, &command).await);
     assert!(banned.contains("is banned for 7 days; one connection was closed"), "{banned}");
-    duel.a.client.closed_within(DEADLINE).await;
-    duel.b.message("BATTLE_END").await;
+    battle.a.client.closed_within(DEADLINE).await;
+    battle.b.message("BATTLE_END").await;
 
     assert_eq!(rejection(ClientBuilder::player(&server, &ann)).await, "BANNED");
     let reply = rename(&server, &ann).await;
@@ -63,29 +63,29 @@ async fn banned_player_forfeits_the_battle_and_is_rejected(storage: AccountStora
 
 #[tokio::test]
 async fn ban_applies_on_every_node_even_without_a_majority() {
-    let mut trio = TestCluster::start().await;
-    let ann = TestPlayer::new(&trio.nodes[0], 0).await;
-    let bob = TestPlayer::new(&trio.nodes[1], 1).await;
-    let banned = success_output(&run_cli(&trio.nodes[2], &["ban", "player", &ann.id]).await);
+    let mut cluster = TestCluster::start().await;
+    let ann = TestPlayer::new(&cluster.nodes[0], 0).await;
+    let bob = TestPlayer::new(&cluster.nodes[1], 1).await;
+    let banned = success_output(&run_cli(&cluster.nodes[2], &["ban", "player", &ann.id]).await);
     assert!(banned.contains("until the ban is lifted"), "{banned}");
     ann.client.closed_within(DEADLINE).await;
     assert!(!bob.client.is_closed());
-    for node in &trio.nodes {
+    for node in &cluster.nodes {
         let dialled = async || rejection(ClientBuilder::player(node, &ann.id)).await;
         eventually("a rejection", dialled, |reply| reply == "BANNED").await;
     }
-    trio.nodes[0].kill9();
-    trio.nodes[1].kill9();
-    let dialled = async || rejection(ClientBuilder::player(&trio.nodes[2], &ann.id)).await;
+    cluster.nodes[0].kill9();
+    cluster.nodes[1].kill9();
+    let dialled = async || rejection(ClientBuilder::player(&cluster.nodes[2], &ann.id)).await;
     eventually("a rejection without a majority", dialled, |reply| reply == "BANNED").await;
-    trio.nodes[2].kill9();
-    for node in &mut trio.nodes {
+    cluster.nodes[2].kill9();
+    for node in &mut cluster.nodes {
         node.start_again();
     }
-    for node in &mut trio.nodes {
+    for node in &mut cluster.nodes {
         node.until_ready().await;
     }
-    assert_eq!(rejection(ClientBuilder::player(&trio.nodes[0], &ann.id)).await, "BANNED");
+    assert_eq!(rejection(ClientBuilder::player(&cluster.nodes[0], &ann.id)).await, "BANNED");
 }
 
 #[tokio::test]

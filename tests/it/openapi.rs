@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::harness::cluster::TestCluster;
 use crate::harness::process::Options;
 use crate::harness::relay::SmtpRelay;
-use crate::harness::{Duel, Http, Server, eventually, guest};
+use crate::harness::{Http, Server, TestBattle, eventually, guest};
 use crate::reports::surrender;
 use crate::tokens::{GuestTokens, require_tokens};
 
@@ -75,13 +75,6 @@ impl RouteTester<'_> {
         };
         self.expect_status(400, POST, create, encoded("gzip")).await;
         self.expect_status(415, POST, create, encoded("zstd")).await;
-        let claim = "/api/v1/auth/claim-guest";
-        let created = self.expect_status(200, POST, create, bare()).await;
-        let guest = json!({"playerId": created["data"]["playerId"]});
-        self.expect_status(200, POST, claim, with_json(&guest)).await;
-        self.expect_status(401, POST, claim, with_json(&guest)).await;
-        self.expect_status(400, POST, claim, with_json(&json!({}))).await;
-        self.expect_status(404, POST, claim, with_json(&json!({"playerId": UNKNOWN_ID}))).await;
         let check = |id: &str| format!("/api/v1/auth/check-player/{id}");
         self.expect_status(200, GET, &check(&self.ann.id), bare()).await;
         self.expect_status(404, GET, &check(UNKNOWN_ID), bare()).await;
@@ -156,15 +149,15 @@ impl RouteTester<'_> {
         };
         let none = expect_status(200, "/battles").await;
         assert_eq!(none["total"], 0);
-        let duel = Duel::started(&server).await;
+        let battle = TestBattle::started(&server).await;
         expect_status(200, "/battles").await;
-        let id = &duel.a.id;
+        let id = &battle.a.id;
         expect_status(200, &format!("/players/{id}")).await;
         expect_status(404, &format!("/players/{id}/stats")).await;
-        surrender(&duel.a, &duel.b).await;
+        surrender(&battle.a, &battle.b).await;
         let battles = expect_status(200, &format!("/players/{id}/battles")).await;
-        let battle = battles["data"][0]["id"].as_str().unwrap();
-        expect_status(200, &format!("/battles/{battle}")).await;
+        let report = battles["data"][0]["id"].as_str().unwrap();
+        expect_status(200, &format!("/battles/{report}")).await;
         expect_status(200, "/battles?limit=1&offset=0").await;
         expect_status(200, &format!("/players/{id}/stats")).await;
         self.check_rating_routes(&server, id).await;
@@ -302,6 +295,16 @@ impl RouteTester<'_> {
     }
 }
 
+/// Needs its own server, because guests can be claimed only with `GUEST_AUTH=open`.
+async fn check_claims(document: &OpenApiDocument) {
+    let server = Server::start().await;
+    let id = crate::harness::guest(&server).await;
+    for (status, id) in [(200, &*id), (401, &*id), (400, ""), (404, UNKNOWN_ID)] {
+        let (path, body) = ("/api/v1/auth/claim-guest", with_json(&json!({"playerId": id})));
+        assert_eq!(document.send_and_validate(&server, POST, path, body).await.status, status);
+    }
+}
+
 #[tokio::test]
 async fn all_responses_match_openapi_document() {
     let relay = SmtpRelay::start().await;
@@ -326,6 +329,7 @@ async fn all_responses_match_openapi_document() {
     tester.check_personal_data().await;
     tester.check_unbinding(&token).await;
     tester.check_tokens().await;
+    check_claims(&document).await;
     assert_eq!(
         document.observed(200),
         document.operations(),
@@ -366,12 +370,12 @@ async fn responses_outside_cluster_mode_match_document() {
 
 #[tokio::test]
 async fn responses_without_quorum_match_document() {
-    let mut trio = TestCluster::start().await;
-    let document = OpenApiDocument::fetch(&trio.nodes[0]).await;
-    let id = guest(&trio.nodes[0]).await;
-    trio.nodes[1].kill9();
-    trio.nodes[2].kill9();
-    let server = &trio.nodes[0];
+    let mut cluster = TestCluster::start().await;
+    let document = OpenApiDocument::fetch(&cluster.nodes[0]).await;
+    let id = guest(&cluster.nodes[0]).await;
+    cluster.nodes[1].kill9();
+    cluster.nodes[2].kill9();
+    let server = &cluster.nodes[0];
     let create = || document.send_and_validate(server, POST, "/api/v1/auth/create-guest", bare());
     eventually("503 response to guest creation", create, |it| it.status == 503).await;
     for path in ["/health", "/cluster/status"] {

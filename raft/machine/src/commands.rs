@@ -89,9 +89,9 @@ table::commands! {
         RecoverPlayer => Issued,
         UnbindEmail => Done,
         SetRecords => Done,
-        OpenSessionOutside => Opened,
+        OpenExternalSession => Opened,
         IssueTokens => Issued,
-        RefreshTokensOutside => Issued,
+        RefreshExternalTokens => Issued,
         SetReports => Done,
         StoreReport => Done,
         ExpireReports => Swept,
@@ -101,9 +101,9 @@ table::commands! {
         ForgetNode => Done,
         StorePack => Done,
         FailBattle => Done,
-        JoinLine => Queued,
+        JoinRuleSetQueue => Queued,
         BlockPlayer => Done,
-        KeepRatings => Done,
+        MarkRatingsStored => Done,
         OpenPrivateRoom => InPrivateRoom,
         JoinPrivateRoom => InPrivateRoom,
         ChangePrivateRoom => Done,
@@ -111,7 +111,7 @@ table::commands! {
         PutBan => Ended,
         LiftBan => Done,
         ErasePlayer => Swept,
-        EndBattleBecause => Done,
+        EndBattleWithReason => Done,
         SaveCheckpoint => Done,
         PauseClocks => Done,
         JoinChecked => Queued,
@@ -180,7 +180,7 @@ impl Command {
     ) -> Result<Reply, Rejection> {
         // Proposers check the feature level first. Checking it again here keeps the result the same on every node.
         if self.since_level() > machine.level {
-            return Err(Rejection::NotEverywhere);
+            return Err(Rejection::UnsupportedByNode);
         }
         let is_wrong_storage = match self.accounts() {
             AccountRequirement::Any => false,
@@ -188,7 +188,7 @@ impl Command {
             AccountRequirement::External => !machine.uses_external_database(),
         };
         if is_wrong_storage {
-            return Err(Rejection::RecordsElsewhere);
+            return Err(Rejection::WrongAccountStore);
         }
         self.dispatch(machine, ctx)
     }

@@ -12,7 +12,7 @@ use crate::ids::{
     Incarnation, NodeId, PlayerId, RequestId, RoomId, Seat, SessionKey, SocketId, TokenId,
 };
 use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef};
-use crate::queues::{BattleTerms, QueueConfig};
+use crate::queues::{BattleMode, QueueConfig};
 use crate::state::Machine;
 use crate::state::dedup::ScopedKey;
 use crate::state::nodes::{Node, ProcessStatus};
@@ -32,7 +32,7 @@ pub struct SessionView<'a> {
     /// The client's IP address.
     pub address: &'a str,
     /// Whether the client chose its session id.
-    pub chosen: bool,
+    pub client_chose_id: bool,
     /// Whether the client authenticated as a registered player by token.
     pub authenticated: bool,
     /// Wall time at which the first socket connected, for display.
@@ -56,8 +56,8 @@ pub struct RoomView<'a> {
     pub seats: [SeatView<'a>; 2],
     /// `None` while the room is live.
     pub end: Option<EndView>,
-    /// The battle's terms; `None` if it started below feature level 5.
-    pub terms: Option<&'a BattleTerms>,
+    /// The battle's mode; `None` if it started below feature level 5.
+    pub mode: Option<&'a BattleMode>,
 }
 
 impl<'a> RoomView<'a> {
@@ -74,7 +74,7 @@ impl<'a> RoomView<'a> {
 
     /// Returns whether the battle belongs to a private room.
     pub fn is_private(&self) -> bool {
-        self.terms.is_some_and(|terms| terms.private_room.is_some())
+        self.mode.is_some_and(|mode| mode.private_room.is_some())
     }
 
     /// Returns one seat.
@@ -125,7 +125,7 @@ pub struct TicketView<'a> {
     /// Whether the ticket is suspended until its session returns.
     pub suspended: bool,
     /// The ticket's queue configuration and the player's rating in that rule set, from feature level 5 on.
-    pub line: Option<(&'a QueueConfig, u32)>,
+    pub queue: Option<(&'a QueueConfig, u32)>,
 }
 
 /// A node that has announced itself.
@@ -145,7 +145,7 @@ pub struct NodeView<'a> {
     pub level: u32,
 }
 
-/// Cluster-wide counts (contract 3.5.1).
+/// Cluster-wide counts (docs/protocol §3.5.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClusterCounts {
     /// Players with at least one connected session.
@@ -358,7 +358,7 @@ impl Machine {
                 at: end.at,
                 remove_at: end.remove_at,
             }),
-            terms: self.rooms.terms.get(&id),
+            mode: self.rooms.modes.get(&id),
         }
     }
 
@@ -375,7 +375,7 @@ impl Machine {
             team: &ticket.team,
             clocks: ticket.clocks,
             suspended: ticket.suspended.is_some(),
-            line: entry.map(|entry| (&entry.config, entry.rating)),
+            queue: entry.map(|entry| (&entry.config, entry.rating)),
         }
     }
 
@@ -384,7 +384,7 @@ impl Machine {
             socket: &session.socket,
             node: session.node,
             address: &session.address,
-            chosen: session.chosen,
+            client_chose_id: session.client_chose_id,
             authenticated: session.authenticated,
             opened: session.opened,
             older_sockets: self.sessions.older.of_session(key).len(),

@@ -94,7 +94,7 @@ async fn connect(
     let players = side.players(count).await.into_iter().enumerate();
     let dial = |(at, id): (usize, String)| async move {
         let player = Player::connect(side.address(at), &id, None, book).await.ok()?;
-        Some((player, team::schema(at, &id)))
+        Some((player, team::player_schema(at, &id)))
     };
     let connected = futures::stream::iter(players).map(dial).buffer_unordered(CONCURRENT_CONNECTS);
     connected.filter_map(std::future::ready).collect().await
@@ -164,8 +164,8 @@ async fn fight(
         ([side.address(at), side.address(at + 1)], [(first, None), (second, None)]);
     // The lost connection has already been counted.
     let Ok(mut duo) = PlayerPair::connect(nodes, &players, book).await else { return };
-    let manner = BattlePacing { think_ms: (TURN_MS, TURN_MS), turns_max: u32::MAX };
-    let fighting = async { while duo.fight(queue, manner, &mut rng).await.is_ok() {} };
+    let style = BattlePacing { think_ms: (TURN_MS, TURN_MS), turns_max: u32::MAX };
+    let fighting = async { while duo.fight(queue, style, &mut rng).await.is_ok() {} };
     let ended = async {
         while !stop.load(Ordering::Relaxed) {
             sleep(Duration::from_millis(100)).await;

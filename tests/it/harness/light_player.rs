@@ -21,7 +21,7 @@ use super::codec::{self, Frame};
 use super::raw::{Stream, try_dial};
 use super::{Server, team};
 
-/// Timeout for an ack. It is far above the contract's limit, so that it only detects hangs.
+/// Timeout for an ack. It is far above the protocol's limit, so that it only detects hangs.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const ANIMATION_DURATION: Duration = Duration::from_millis(300);
 
@@ -156,7 +156,7 @@ impl LightPlayer {
         stats: &PlayStats,
     ) -> Result<(), Disconnected> {
         let mut rng = StdRng::seed_from_u64(team as u64);
-        let team = team::schema(team, &self.player);
+        let team = team::player_schema(team, &self.player);
         (self.matched, self.is_prompted, self.end, self.room_closed) = (false, false, None, false);
         self.emit_with_ack("joinMatchmaking", &[team], stats).await?;
         while !self.matched {
@@ -176,7 +176,7 @@ impl LightPlayer {
         stats: &PlayStats,
     ) -> Result<Infallible, Disconnected> {
         let mut rng = StdRng::seed_from_u64(team as u64);
-        let team = team::schema(team, &self.player);
+        let team = team::player_schema(team, &self.player);
         loop {
             let state = self.emit_with_ack("getState", &[], stats).await?;
             let status = state["data"]["status"].as_str().filter(|status| *status != "Ended");

@@ -14,7 +14,9 @@ use crate::harness::postgres::Database;
 use crate::harness::process::{Options, run_to_exit};
 use crate::harness::redis::Redis;
 use crate::harness::relay::SmtpRelay;
-use crate::harness::{ClientBuilder, Duel, Http, Server, TestPlayer, eventually, guest, team};
+use crate::harness::{
+    ClientBuilder, Http, Server, TestBattle, TestPlayer, eventually, guest, team,
+};
 use crate::redis::erased::keys_mentioning;
 use crate::reports::surrender;
 use crate::tokens::request_with_token;
@@ -91,8 +93,9 @@ async fn rejection(server: &Server, player: &str) -> Option<String> {
     ClientBuilder::player(server, player).try_open().await.err()
 }
 
-/// Creates a registered player who has a battle with Bob, whom Bob has blocked and kicked, and who is in another battle.
-async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (Duel, TestPlayer) {
+/// Creates a registered player who has a battle with Bob, whom Bob has blocked and kicked, and who is in another
+/// battle.
+async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (TestBattle, TestPlayer) {
     let (id, bound) = register(&nodes[0], relay, EMAIL).await;
     let token = access_token(&bound);
     let rename =
@@ -101,41 +104,41 @@ async fn plant(nodes: &[Server], relay: &SmtpRelay) -> (Duel, TestPlayer) {
     assert_eq!(rename.json(&json!({"playerId": id, "name": NAME})).send().await.status, 200);
     let session = "session-of-ann".to_owned();
     let client = ClientBuilder::player(&nodes[0], &id).session(&session).token(token).open().await;
-    let ann = TestPlayer { team: team::schema(0, &id), id, session, client };
-    let first = Duel::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
+    let ann = TestPlayer { team: team::player_schema(0, &id), id, session, client };
+    let first = TestBattle::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
     first.ready().await;
     surrender(&first.a, &first.b).await;
-    let Duel { a: mut ann, b: bob, .. } = first;
+    let TestBattle { a: mut ann, b: bob, .. } = first;
 
     let path = format!("/api/v1/players/{}/blocks/{}", bob.id, ann.id);
-    assert_eq!(Http::put(&nodes[1], &path).send().await.status, 200);
+    assert_eq!(Http::put(&nodes[1], &path).with_token_of(&bob.id).send().await.status, 200);
     let room = bob.client.ok("createPrivateRoom", &[json!({"config": {}})]).await;
     ann.client.ok("joinPrivateRoom", &[json!({"roomCode": room["roomCode"]})]).await;
     bob.client.ok("kickPlayerFromPrivateRoom", &[json!({"targetPlayerId": ann.id})]).await;
 
     let dial = ClientBuilder::player(&nodes[0], &ann.id).session(&ann.session);
     ann.client = dial.token(token).open().await;
-    let second = Duel::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
+    let second = TestBattle::pair(ann, TestPlayer::new(&nodes[1], 1).await).await;
     second.ready().await;
     (second, bob)
 }
 
 async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
     let (relay, redis) = (SmtpRelay::start().await, Redis::start().await);
-    let mut trio = TestCluster::start_with(|_, options| {
+    let mut cluster = TestCluster::start_with(|_, options| {
         store.configure(relay.configure(options)).env("REDIS_URL", redis.url())
     })
     .await;
-    let (duel, bob) = plant(&trio.nodes, &relay).await;
-    let planted = [NAME, EMAIL, duel.a.id.as_str()];
+    let (battle, bob) = plant(&cluster.nodes, &relay).await;
+    let planted = [NAME, EMAIL, battle.a.id.as_str()];
     let backups = tempfile::tempdir().expect("create a temporary directory");
-    for (at, node) in trio.nodes.iter().enumerate() {
+    for (at, node) in cluster.nodes.iter().enumerate() {
         // A backup takes a snapshot, which writes the records to disk.
         let file = backups.path().join(at.to_string());
         cli(node, &["backup", "--to", text_of(&file)]).await;
         let failed = node.dir().join("failed-battles");
         std::fs::create_dir_all(&failed).expect("create a directory");
-        for (file, id, name) in [("ann.json", &duel.a.id, NAME), ("bob.json", &bob.id, "Bob")] {
+        for (file, id, name) in [("ann.json", &battle.a.id, NAME), ("bob.json", &bob.id, "Bob")] {
             let record = json!({"players": [{"id": id, "name": name}]}).to_string();
             std::fs::write(failed.join(file), record).expect("write a failed battle");
         }
@@ -144,23 +147,23 @@ async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
         }
     }
     // This node misses the erasure, and the entries that the others then purge.
-    trio.nodes[2].kill9();
-    let erase = ["player", "erase", duel.a.id.as_str(), "--yes"];
+    cluster.nodes[2].kill9();
+    let erase = ["player", "erase", battle.a.id.as_str(), "--yes"];
     eventually(
         "a leader",
-        || run_cli(&trio.nodes[0], &["erasure", "status"]),
+        || run_cli(&cluster.nodes[0], &["erasure", "status"]),
         |it| it.status.success(),
     )
     .await;
-    cli(&trio.nodes[0], &erase).await;
+    cli(&cluster.nodes[0], &erase).await;
     let waits_for_one = |it: &Value| it["unfinished"] == 0 && it["unscrubbedNodes"] == json!([3]);
-    eventually("two scrubbed nodes", || status(&trio.nodes[0]), waits_for_one).await;
-    let acknowledged = guest(&trio.nodes[0]).await;
-    trio.nodes[2].restart().await;
-    wait_until_complete(&trio.nodes[0], 1).await;
+    eventually("two scrubbed nodes", || status(&cluster.nodes[0]), waits_for_one).await;
+    let acknowledged = guest(&cluster.nodes[0]).await;
+    cluster.nodes[2].restart().await;
+    wait_until_complete(&cluster.nodes[0], 1).await;
 
     for value in planted {
-        for node in &trio.nodes {
+        for node in &cluster.nodes {
             assert_eq!(files_with(node.dir(), value), Vec::<PathBuf>::new(), "{value}");
         }
         if let AccountStorage::Postgres(database) = &store {
@@ -169,9 +172,9 @@ async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
         eventually("no Redis keys", async || keys_mentioning(&redis, value), Vec::is_empty).await;
     }
     // The scrubbed directories are valid, and have lost nothing else.
-    trio.nodes.iter_mut().for_each(Server::kill9);
-    trio.restart_dead().await;
-    for node in &trio.nodes {
+    cluster.nodes.iter_mut().for_each(Server::kill9);
+    cluster.restart_dead().await;
+    for node in &cluster.nodes {
         assert!(node.dir().join("failed-battles/bob.json").exists());
         for player in [&bob.id, &acknowledged] {
             eventually("a connection", || rejection(node, player), Option::is_none).await;
@@ -196,8 +199,8 @@ async fn erasure_finishes_by_itself_after_a_database_outage_and_a_restart() {
     let database = Database::fresh().await;
     let proxy = FaultProxy::to(database.port).await;
     let mut server = database.through(proxy.port).configure(Options::default()).start().await;
-    let duel = Duel::started(&server).await;
-    let ann = duel.a.id.as_str();
+    let battle = TestBattle::started(&server).await;
+    let ann = battle.a.id.as_str();
     proxy.reject_with(Some(Vec::new()));
     proxy.close_all();
     let error = failure_output(&run_cli(&server, &["player", "erase", ann, "--yes"]).await);
@@ -217,8 +220,8 @@ async fn erasure_finishes_by_itself_after_a_database_outage_and_a_restart() {
 async fn restored_cluster_does_not_write_an_erased_player_back() {
     let database = Database::fresh().await;
     let server = database.configure(Options::default()).start().await;
-    let duel = Duel::started(&server).await;
-    let ann = duel.a.id.as_str();
+    let battle = TestBattle::started(&server).await;
+    let ann = battle.a.id.as_str();
     let dir = tempfile::tempdir().expect("create a temporary directory");
     let backup = dir.path().join("backup");
     cli(&server, &["backup", "--to", text_of(&backup)]).await;

@@ -78,7 +78,7 @@ pub(super) fn build(
 impl Worker {
     /// Returns the id of a room's rule set.
     pub(super) fn rule_set(&self, id: RoomId) -> Option<RuleSetId> {
-        self.cluster.read(|machine, _| Some(machine.room(id)?.terms?.rule_set.clone())).value
+        self.cluster.read(|machine, _| Some(machine.room(id)?.mode?.rule_set.clone())).value
     }
 
     /// Feeds inputs to a replica. An engine panic affects only that battle, not the worker.
@@ -91,7 +91,7 @@ impl Worker {
         let me = self.cluster.node();
         let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.needs_replay) else { return };
         // The coordinator uses the normal limit. Other nodes allow more, but not so much that their other battles
-        // stall: the verdict reaches them through the Raft log anyway.
+        // stall: the decision reaches them through the Raft log anyway.
         let cpu_factor = match (room.coordinator == me, room.rebuilt) {
             (true, _) => 1,
             (false, false) => NON_COORDINATOR_CPU_FACTOR,
@@ -101,7 +101,7 @@ impl Worker {
         if room.coordinator != me
             && !room.rebuilt
             && room.replica.end().is_none()
-            && room.replica.fault().is_some()
+            && room.replica.error().is_some()
             && inputs.iter().any(is_new)
         {
             // The coordinator continued the battle, so the rules were merely too slow on this node.

@@ -4,7 +4,7 @@
 //! that clients of any game need: `BATTLE_START`, `TURN_ACTION` whenever a player is prompted, and `BATTLE_END`. Rules
 //! whose `wire` is `battle` emit the first two themselves.
 //!
-//! If the rules fail, the error is stored ([`Battle::fault`]) and the battle stops advancing. The host then ends it.
+//! If the rules fail, the error is stored ([`Battle::error`]) and the battle stops advancing. The host then ends it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,8 +29,8 @@ use super::call_log::CallLog;
 use super::describe_error;
 use crate::clocks::Clocks;
 use crate::engine::{
-    ActualEnd, AnimationRequest, AnimationStart, Battle, CallContext, ClockSnapshot, DISCONNECT,
-    Progress, Selection, SetupError, Sink, Verdict, reason_on_wire,
+    ActualEnd, AnimationRequest, AnimationStart, Battle, CallContext, ChoiceResult, ClockSnapshot,
+    DISCONNECT, Progress, Selection, SetupError, Sink, reason_on_wire,
 };
 use crate::rulesets::RuleSet;
 
@@ -64,7 +64,7 @@ pub(super) struct ScriptedBattle {
     outcome: Option<Outcome>,
     /// The actual end reason, from the rules or from the server.
     end_reason: Option<String>,
-    fault: Option<String>,
+    error: Option<String>,
     next_sequence: u64,
     /// Number of messages so far that each player did not receive.
     hidden_counts: [u64; 2],
@@ -105,7 +105,7 @@ impl ScriptedBattle {
             chosen: [0; 2],
             outcome: None,
             end_reason: None,
-            fault: None,
+            error: None,
             next_sequence: 0,
             hidden_counts: [0; 2],
             last: (0, 0),
@@ -124,7 +124,7 @@ impl ScriptedBattle {
 
     /// Returns the seats that have to choose.
     fn pending(&self) -> impl Iterator<Item = Seat> {
-        let is_active = self.status == Lifecycle::On && self.fault.is_none();
+        let is_active = self.status == Lifecycle::On && self.error.is_none();
         Seat::BOTH
             .into_iter()
             .filter(move |seat| is_active && !self.offers[seat.index()].is_empty())
@@ -146,11 +146,11 @@ impl ScriptedBattle {
         let outcome = Outcome { winner: Some(seat.opponent()), reason };
         sink.ending(ActualEnd {
             reason: actual_reason,
-            contract_reasons_only: self.has_battle_wire(),
+            protocol_reasons_only: self.has_battle_wire(),
         });
         if !started {
             self.clear_previews();
-        } else if self.pool.info().leave && self.fault.is_none() {
+        } else if self.pool.info().leave && self.error.is_none() {
             self.play(
                 &RulesCommand::Leave { seat: seat.index(), reason: actual_reason },
                 call,
@@ -160,8 +160,8 @@ impl ScriptedBattle {
         }
         self.end_reason = Some(actual_reason.to_owned());
         // The player has lost, regardless of how the rules react and of any earlier failure.
-        if let Some(fault) = self.fault.take() {
-            tracing::warn!(fault, "the rules were in a failed state when a player lost");
+        if let Some(error) = self.error.take() {
+            tracing::warn!(fault = error, "the rules were in a failed state when a player lost");
         }
         self.status = Lifecycle::Ended;
         self.clocks.stop();
@@ -195,24 +195,24 @@ impl Battle for ScriptedBattle {
         selection: &Selection,
         call: CallContext,
         sink: &mut dyn Sink,
-    ) -> (Verdict, Progress) {
+    ) -> (ChoiceResult, Progress) {
         self.clocks.settle(call.now);
-        let verdict = match self.validate_choice(seat, selection) {
+        let result = match self.validate_choice(seat, selection) {
             Ok(Some(offer)) => {
                 self.chosen[seat.index()] += 1;
                 if let Ok(choice) = RawValue::from_string(offer.to_string()) {
                     let command = RulesCommand::Choose { seat: seat.index(), choice: &choice };
                     self.play(&command, call, Some((seat, false)), sink);
                 }
-                Verdict::Accepted
+                ChoiceResult::Accepted
             }
             Ok(None) => {
                 self.lose(seat, (EndReason::Surrender, SURRENDER), call, sink);
-                Verdict::Accepted
+                ChoiceResult::Accepted
             }
-            Err(verdict) => verdict,
+            Err(result) => result,
         };
-        (verdict, self.progress())
+        (result, self.progress())
     }
 
     fn tick(&mut self, call: CallContext, sink: &mut dyn Sink) -> Progress {
@@ -288,7 +288,7 @@ impl Battle for ScriptedBattle {
     }
 
     fn progress(&self) -> Progress {
-        let is_running = self.status == Lifecycle::On && self.fault.is_none();
+        let is_running = self.status == Lifecycle::On && self.error.is_none();
         let wake_at = self.clocks.wake_at().filter(|_| is_running);
         Progress { pending: self.pending().collect(), wake_at, result: self.outcome }
     }
@@ -297,8 +297,9 @@ impl Battle for ScriptedBattle {
         self.offers[seat.index()].iter().cloned().map(Selection::Own).collect()
     }
 
-    fn check(&self, seat: Seat, selection: &Selection) -> Verdict {
-        self.validate_choice(seat, selection).map_or_else(|verdict| verdict, |_| Verdict::Accepted)
+    fn check(&self, seat: Seat, selection: &Selection) -> ChoiceResult {
+        self.validate_choice(seat, selection)
+            .map_or_else(|result| result, |_| ChoiceResult::Accepted)
     }
 
     fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2] {
@@ -313,13 +314,13 @@ impl Battle for ScriptedBattle {
         Some(Selection::Own(text.into()))
     }
 
-    fn fault(&self) -> Option<&str> {
-        self.fault.as_deref()
+    fn error(&self) -> Option<&str> {
+        self.error.as_deref()
     }
 
     fn record(&self) -> Option<String> {
         let mut record =
-            self.call_log.record(&self.pool, &self.seed, &self.setup, self.fault.as_deref())?;
+            self.call_log.record(&self.pool, &self.seed, &self.setup, self.error.as_deref())?;
         record.rule_set = serde_json::from_str(self.rule_set.get()).ok();
         let mut record = serde_json::to_value(record).ok()?;
         if let Some(Outcome { winner, .. }) = self.outcome {
@@ -336,7 +337,7 @@ impl Battle for ScriptedBattle {
         self.rule_set = to_raw_value(&rule_set.for_rules()).unwrap_or_default();
     }
 
-    fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, Verdict> {
+    fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, ChoiceResult> {
         self.resolve_choice(seat, selection)
     }
 
@@ -363,13 +364,13 @@ impl Battle for ScriptedBattle {
     }
 
     fn is_cold(&self) -> bool {
-        self.fault.is_none() && self.battle_handle.lock().is_cold()
+        self.error.is_none() && self.battle_handle.lock().is_cold()
     }
 
     fn warm_up(&mut self) {
-        if let Err(fault) = self.battle_handle.get_mut().warm_up() {
-            let fault = describe_error(&fault, self.pool.bundle());
-            self.fault = Some(format!("{fault}\nwhen the battle was replayed in a new process"));
+        if let Err(error) = self.battle_handle.get_mut().warm_up() {
+            let error = describe_error(&error, self.pool.bundle());
+            self.error = Some(format!("{error}\nwhen the battle was replayed in a new process"));
             self.clocks.stop();
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serverv2_base::system::random;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::limits::BAN_TEXT_BYTES_MAX;
 use serverv2_machine::{
     Ban, BanTarget, BansView, LiftBan, Network, PlayerId, PutBan, Rejection, WallTime,
@@ -98,13 +98,13 @@ impl BanError {
 
     /// Whether the ban was rejected because the cluster's feature level is too low.
     pub fn needs_feature_level(&self) -> bool {
-        matches!(self, Self::Proposal(ProposeError::Rejected(Rejection::NotEverywhere)))
+        matches!(self, Self::Proposal(ProposeError::Rejected(Rejection::UnsupportedByNode)))
     }
 }
 
 /// Bans a player or network. Returns the number of sessions closed.
-pub async fn put(cluster: &Cluster, order: BanRequest) -> Result<u32, BanError> {
-    let BanRequest { target, duration, reason, by } = order;
+pub async fn put(cluster: &Cluster, ban_request: BanRequest) -> Result<u32, BanError> {
+    let BanRequest { target, duration, reason, by } = ban_request;
     if let BanTarget::Network(network) = target {
         let (is_ipv4, bits) = network.family_and_prefix();
         if bits < if is_ipv4 { PREFIX_BITS_MIN.0 } else { PREFIX_BITS_MIN.1 } {
@@ -187,8 +187,8 @@ impl BanRow {
             network,
             reason: ban.reason.to_string(),
             by: ban.by.to_string(),
-            since: zulu(ban.since),
-            until: ban.until.map(zulu),
+            since: iso_timestamp(ban.since),
+            until: ban.until.map(iso_timestamp),
         }
     }
 

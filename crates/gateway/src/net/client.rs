@@ -45,7 +45,7 @@ pub fn rejection(connection: &Connection, headers: &HeaderMap) -> Option<Respons
     static REJECTING: OngoingCondition = OngoingCondition::new();
     let connections = connection.0.registry.upgrade()?;
     let proxy = connection.address();
-    let why = resolve_client(proxy, headers, &connections.entrance()?.proxies).err()?;
+    let why = resolve_client(proxy, headers, &connections.accept_config()?.proxies).err()?;
     if let Some(times) = REJECTING.occurred(&"unknown client") {
         warn!(%proxy, %why, times, "rejected a request whose client address is unclear");
     }
@@ -184,7 +184,7 @@ mod tests {
     fn client_by(header: Option<&str>, peer: &str, lines: &[(&'static str, &str)]) -> String {
         let mut headers = HeaderMap::new();
         for (name, line) in lines {
-            headers.append(*name, line.parse().unwrap());
+            headers.append(*name, axum::http::HeaderValue::from_bytes(line.as_bytes()).unwrap());
         }
         let mut trusted = AuthSettings::trusting("10.0.0.0/8,192.0.2.1,fd00::/8").trusted_proxies;
         trusted.header = header.map(str::to_owned);

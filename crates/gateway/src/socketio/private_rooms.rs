@@ -1,4 +1,4 @@
-//! Handlers for private room events (contract 3.11), which turn them into commands.
+//! Handlers for private room events (docs/protocol §3.11), which turn them into commands.
 //!
 //! Clients rely on all members being notified of a change before its requester is acked. An ack therefore waits until
 //! this node has delivered the command's effects, and a read never returns a room state that the local members have not
@@ -66,7 +66,7 @@ impl Gateway {
             let (event, pack) = (req.responder.event(), active_pack());
             let command = match self.private_room_command(event, &req).await {
                 Ok(command) => command,
-                Err(refusal) => return self.reject(req, refusal).await,
+                Err(error) => return self.reject(req, error).await,
             };
             if matches!(command, Command::OpenPrivateRoom(_) | Command::JoinPrivateRoom(_)) {
                 self.drop_inherited_ticket(&req).await;
@@ -82,7 +82,7 @@ impl Gateway {
                 }
                 // The change was validated against rules that have since changed, so retry.
                 Err(ProposeError::Rejected(Rejection::PrivateRoom(
-                    PrivateRoomRejection::OtherRules,
+                    PrivateRoomRejection::RulesChanged,
                 ))) => {}
                 Err(ProposeError::Rejected(rejection)) => {
                     return req.responder.reject(from_rejection(event, &rejection));
@@ -91,7 +91,7 @@ impl Gateway {
             }
         }
         let event = req.responder.event();
-        req.responder.reject(from_rejection(event, &PrivateRoomRejection::OtherRules.into()));
+        req.responder.reject(from_rejection(event, &PrivateRoomRejection::RulesChanged.into()));
     }
 
     /// Validates an event and builds the command to propose.
@@ -212,7 +212,7 @@ impl Gateway {
     ) -> Result<Arc<PrivateRoom>, AckError> {
         let private_room =
             self.cluster.read(|machine, _| machine.private_room_of(session).cloned()).value;
-        private_room.ok_or_else(|| from_rejection(event, &PrivateRoomRejection::NotIn.into()))
+        private_room.ok_or_else(|| from_rejection(event, &PrivateRoomRejection::NotMember.into()))
     }
 
     /// Proposes a command and waits until its effects have been delivered to the local sockets.
@@ -316,7 +316,7 @@ impl Gateway {
             _ => {
                 self.guesses.record_miss(address, session.player, &code);
                 // A former member is unknown if the room closed long ago, or below feature level 8.
-                if req.socket.chosen
+                if req.socket.client_chose_id
                     && req.socket.is_resumed()
                     && self.current_room_of(event, session).is_err()
                 {
@@ -369,14 +369,14 @@ impl Gateway {
         let event = req.responder.event();
         let private_room = match self.current_room_of(event, &req.socket.session) {
             Ok(private_room) => private_room,
-            Err(refusal) => return req.responder.reject(refusal),
+            Err(error) => return req.responder.reject(error),
         };
         if !private_room.config.is_among_peers {
             return req.responder.reject(errors::no_signals());
         }
         let target = match target(event, req.payload()) {
             Ok(target) => target,
-            Err(refusal) => return req.responder.reject(refusal),
+            Err(error) => return req.responder.reject(error),
         };
         let target_session = req.payload().get("targetSessionId").and_then(Json::as_str);
         let is_target = |session: &SessionKey| {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use serde::Serialize;
-use serverv2_base::text::time::zulu;
+use serverv2_base::text::time::iso_timestamp;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{RoomId, RoomView, SetupSeat};
 use utoipa::ToSchema;
@@ -29,13 +29,14 @@ struct LiveBattle {
     #[schema(nullable = false)]
     rule_set_id: Option<String>,
     /// The players, in the order in which they joined.
-    players: [Fighter; 2],
+    players: [LivePlayer; 2],
     started_at: String,
 }
 
 /// One side of a battle.
 #[derive(Serialize, ToSchema)]
-struct Fighter {
+#[schema(as = Fighter)]
+struct LivePlayer {
     id: String,
     name: String,
 }
@@ -67,19 +68,19 @@ pub(super) async fn live(State(app): State<Arc<App>>) -> Response {
 }
 
 fn is_public(room: &RoomView<'_>) -> bool {
-    let is_private = room.terms.is_some_and(|terms| terms.private_room.is_some());
-    room.is_live() && !is_private && !room.setup.pack.is_stored()
+    let is_private = room.mode.is_some_and(|mode| mode.private_room.is_some());
+    room.is_live() && !is_private && !room.setup.pack.is_scripted()
 }
 
 fn live_battle(room: &RoomView<'_>) -> LiveBattle {
-    let fighter = |seat: &SetupSeat| Fighter {
+    let live_player = |seat: &SetupSeat| LivePlayer {
         id: seat.player.as_str().to_owned(),
         name: seat.name.to_string(),
     };
     LiveBattle {
         battle_room_id: room.id,
-        rule_set_id: room.terms.map(|terms| terms.rule_set.as_str().to_owned()),
-        players: room.setup.players.each_ref().map(fighter),
-        started_at: zulu(room.setup.wall),
+        rule_set_id: room.mode.map(|mode| mode.rule_set.as_str().to_owned()),
+        players: room.setup.players.each_ref().map(live_player),
+        started_at: iso_timestamp(room.setup.wall),
     }
 }

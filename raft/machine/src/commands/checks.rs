@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{CommandHandler, JoinLine, StartPrivateRoom};
+use super::{CommandHandler, JoinRuleSetQueue, StartPrivateRoom};
 use crate::applied::{Done, InPrivateRoom, Queued, Rejection};
 use crate::effect::Effect;
 use crate::ids::{PlayerId, SessionKey};
@@ -24,7 +24,7 @@ use crate::state::{ApplyContext, Machine};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinChecked {
     /// The session, its team and the queue.
-    pub join: JoinLine,
+    pub join: JoinRuleSetQueue,
     /// The pack against which the team was validated, and which defines the queue.
     pub pack: PackRef,
     /// The rule set that the client requested.
@@ -70,7 +70,7 @@ pub struct RecheckTicket {
     /// The pack against which it was validated.
     pub pack: PackRef,
     /// The ticket's new values, or the message for the player if it is dropped.
-    pub verdict: Result<Readmission, Arc<str>>,
+    pub result: Result<Readmission, Arc<str>>,
 }
 
 /// A ticket's values under a new pack.
@@ -81,8 +81,8 @@ pub struct Readmission {
     /// The clocks of its rule set in that pack.
     pub clocks: Clocks,
     /// The queue of that rule set.
-    pub line: QueueConfig,
-    /// See [`JoinLine::known`].
+    pub queue: QueueConfig,
+    /// See [`JoinRuleSetQueue::known`].
     pub known: Option<Rating>,
 }
 
@@ -92,7 +92,7 @@ impl RecheckTicket {
         session: SessionKey,
         position: u64,
         pack: PackRef,
-        verdict: Result<Readmission, String>,
+        result: Result<Readmission, String>,
     ) -> Self {
         let truncate = |mut text: String| {
             while text.len() > REJECTION_BYTES_MAX {
@@ -100,7 +100,7 @@ impl RecheckTicket {
             }
             text.into()
         };
-        Self { session, position, pack, verdict: verdict.map_err(truncate) }
+        Self { session, position, pack, result: result.map_err(truncate) }
     }
 }
 
@@ -110,29 +110,29 @@ impl CommandHandler for RecheckTicket {
     const LEVEL: u32 = CHECKS_LEVEL;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let Self { session, position, pack, verdict } = self;
+        let Self { session, position, pack, result } = self;
         let is_current = machine.queue.at_position(*position) == Some(session)
             && machine.queue.checks.is_held(*position)
             && machine.active_pack() == Some(pack);
         if !is_current {
             return Ok(Done);
         }
-        match verdict {
+        match result {
             Ok(Readmission { team, .. }) if team.len() > TEAM_BYTES_MAX => {
                 return Err(Rejection::TeamTooLarge);
             }
-            Ok(Readmission { team, clocks, line, known }) => {
+            Ok(Readmission { team, clocks, queue, known }) => {
                 let choice = machine.rule_set_choice(session);
                 machine.queue.checks.put(session, *position, choice, false);
                 machine.queue.replace_team(session, Arc::clone(team), *clocks);
                 let known = known.as_ref().filter(|_| machine.uses_external_database());
-                super::queue::import_rating(ctx.records, session.player, line, known);
-                let rating = machine.rating_in(ctx.records, session.player, line);
-                machine.enqueue(session, line.clone(), rating);
+                super::queue::import_rating(ctx.records, session.player, queue, known);
+                let rating = machine.rating_in(ctx.records, session.player, queue);
+                machine.enqueue(session, queue.clone(), rating);
             }
             Err(_) => machine.lose_ticket(ctx, session),
         }
-        let rejection = verdict.as_ref().err().cloned();
+        let rejection = result.as_ref().err().cloned();
         ctx.emit(Effect::TicketRechecked { session: session.clone(), rejection });
         Ok(Done)
     }
@@ -141,8 +141,8 @@ impl CommandHandler for RecheckTicket {
 impl fmt::Display for RecheckTicket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "recheck-ticket {} for={} ", self.session, self.pack)?;
-        match &self.verdict {
-            Ok(Readmission { line, .. }) => write!(f, "line={}", line.rule_set),
+        match &self.result {
+            Ok(Readmission { queue, .. }) => write!(f, "line={}", queue.rule_set),
             Err(_) => f.write_str("refused"),
         }
     }
@@ -194,7 +194,7 @@ impl CommandHandler for StartCheckedPrivateRoom {
             return Err(Rejection::TeamTooLarge);
         }
         if machine.active_pack() != Some(&self.pack) {
-            return Err(PrivateRoomRejection::OtherRules.into());
+            return Err(PrivateRoomRejection::RulesChanged.into());
         }
         self.start.start(machine, ctx, |member: &Member, stored| {
             let is_match = |it: &&CheckedTeam| {

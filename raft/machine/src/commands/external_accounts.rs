@@ -1,7 +1,7 @@
 //! Commands for accounts in an external database. Each command carries the account data that the state machine needs.
 //!
 //! A cluster's first [`SetRecords`] permanently decides where it stores accounts, so that all its nodes have the same
-//! players. After that, commands for the other kind of storage are rejected (`RecordsElsewhere`), as is a node with
+//! players. After that, commands for the other kind of storage are rejected (`WrongAccountStore`), as is a node with
 //! different settings. Until then, the cluster stores accounts itself. Once it has any, it cannot switch to an external
 //! database.
 
@@ -37,9 +37,9 @@ impl CommandHandler for SetRecords {
         let is_internal = self.coordinator == RecordsLocation::Cluster;
         match machine.records_location {
             Some(decided) if decided == self.coordinator => {}
-            Some(_) => return Err(Rejection::RecordsElsewhere),
+            Some(_) => return Err(Rejection::WrongAccountStore),
             None if !is_internal && ctx.records.player_count() > 0 => {
-                return Err(Rejection::RecordsElsewhere);
+                return Err(Rejection::WrongAccountStore);
             }
             None => machine.records_location = Some(self.coordinator),
         }
@@ -55,14 +55,14 @@ impl fmt::Display for SetRecords {
 
 /// [`OpenSession`] for a player who was found in the external database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OpenSessionOutside {
+pub struct OpenExternalSession {
     /// The session.
     pub open: OpenSession,
     /// The player's display name, for their opponents.
     pub name: Arc<str>,
 }
 
-impl CommandHandler for OpenSessionOutside {
+impl CommandHandler for OpenExternalSession {
     const POSITION: u32 = 26;
     const KIND: u8 = 31;
     const LEVEL: u32 = 1;
@@ -77,7 +77,7 @@ impl CommandHandler for OpenSessionOutside {
     }
 }
 
-impl fmt::Display for OpenSessionOutside {
+impl fmt::Display for OpenExternalSession {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of an outside player", self.open)
     }
@@ -118,14 +118,14 @@ impl fmt::Display for IssueTokens {
 
 /// [`RefreshTokens`] for a player who was found in the external database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RefreshTokensOutside {
+pub struct RefreshExternalTokens {
     /// The refresh request.
     pub refresh: RefreshTokens,
     /// The account, as stored in the database.
     pub player: Player,
 }
 
-impl CommandHandler for RefreshTokensOutside {
+impl CommandHandler for RefreshExternalTokens {
     const POSITION: u32 = 28;
     const KIND: u8 = 33;
     const LEVEL: u32 = 1;
@@ -145,7 +145,7 @@ impl CommandHandler for RefreshTokensOutside {
     }
 }
 
-impl fmt::Display for RefreshTokensOutside {
+impl fmt::Display for RefreshExternalTokens {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, an outside player", self.refresh)
     }

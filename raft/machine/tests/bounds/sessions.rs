@@ -10,7 +10,7 @@ fn open(key: &SessionKey) -> OpenSession {
         session: key.clone(),
         socket: "k".parse().unwrap(),
         address: "home".into(),
-        chosen: true,
+        client_chose_id: true,
         authenticated: false,
     }
 }

@@ -3,8 +3,8 @@
 use serverv2_machine::{
     ActivatePack, Applied, BlockPlayer, ChangePrivateRoom, Clocks, CloseSession, Command,
     CreatePlayer, Digest, Effect, EndBattle, EndReason, Entry, GlickoState, HashedPassword,
-    JoinLine, JoinPrivateRoom, JoinQueue, KeepRatings, Machine, MemoryRecords, NodeUp,
-    OpenPrivateRoom, OpenSession, Outcome, Pairing, PrivateRoomChange, PrivateRoomCode,
+    JoinPrivateRoom, JoinQueue, JoinRuleSetQueue, Machine, MarkRatingsStored, MemoryRecords,
+    NodeUp, OpenPrivateRoom, OpenSession, Outcome, Pairing, PrivateRoomChange, PrivateRoomCode,
     PrivateRoomConfig, QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow, Reply, RoomId,
     Seat, StartPrivateRoom, WallTime,
 };
@@ -30,7 +30,7 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
         ("unblock-player", block(false).into()),
         (
             "keep-ratings",
-            KeepRatings {
+            MarkRatingsStored {
                 stored: vec![(player("ann"), "ranked".parse().unwrap(), 300)],
                 found: vec![(player("bob"), "ranked".parse().unwrap(), known(None))],
             }
@@ -140,7 +140,7 @@ impl World {
             session: session(name, "1"),
             socket: socket.parse().unwrap(),
             address: "192.0.2.7".into(),
-            chosen: true,
+            client_chose_id: true,
             authenticated: false,
         });
     }
@@ -182,7 +182,7 @@ fn opened(applied: &Applied) -> Option<RoomId> {
     })
 }
 
-fn join(name: &str, rule_set: &str, known: Option<Rating>) -> JoinLine {
+fn join(name: &str, rule_set: &str, known: Option<Rating>) -> JoinRuleSetQueue {
     let window = RatingWindow { initial: 10, per_second: 1, max: 400, timeout_s: 180 };
     let (pairing, rating, battles_at_once) = match rule_set {
         "ranked" => (Pairing::ByRating(window), Some(RatingSystem::Elo), 1),
@@ -193,7 +193,11 @@ fn join(name: &str, rule_set: &str, known: Option<Rating>) -> JoinLine {
     let (session, socket) = (session(name, "1"), name.parse().unwrap());
     let join = JoinQueue { session, socket, team: "[1]".into(), clocks: CLOCKS };
     let rule_set = rule_set.parse().unwrap();
-    JoinLine { join, line: QueueConfig { rule_set, pairing, rating, battles_at_once }, known }
+    JoinRuleSetQueue {
+        join,
+        queue: QueueConfig { rule_set, pairing, rating, battles_at_once },
+        known,
+    }
 }
 
 const SPREAD: GlickoState = GlickoState { exact: 1_250_400, deviation: 80_000, volatility: 60_000 };

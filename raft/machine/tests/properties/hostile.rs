@@ -7,8 +7,8 @@ use serverv2_machine::limits::{
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, Blob, BlockPlayer, Clocks, CloseSession,
     Command, CreatePlayer, Digest, DrainNode, EndBattle, EndReason, FailBattle, ForgetNode,
-    GlickoState, Incarnation, Input, JoinLine, JoinQueue, KeepRatings, LeaveReason, NanoId,
-    NodeGone, NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, PackRef, Pairing,
+    GlickoState, Incarnation, Input, JoinQueue, JoinRuleSetQueue, LeaveReason, MarkRatingsStored,
+    NanoId, NodeGone, NodeId, NodeUp, OpenExternalSession, OpenSession, Outcome, PackRef, Pairing,
     PauseClocks, PlayerId, QueueConfig, RaiseLevel, Rating, RatingSystem, RatingWindow,
     RecordsLocation, RenamePlayer, RoomId, SaveCheckpoint, Seat, SessionKey, SetRecords, SocketId,
     StartPrivateRoom, StateDigest, StorePack, TickBattle, WallTime,
@@ -62,7 +62,7 @@ pub(crate) fn command(
         // These test clusters store their players in the records.
         23 => {
             let open = open(SessionKey { player: unknown_player, ..session }, socket, 1);
-            OpenSessionOutside { open, name: "x".into() }.into()
+            OpenExternalSession { open, name: "x".into() }.into()
         }
         24 => SetRecords { coordinator: RecordsLocation::Database([selector; 16]) }.into(),
         25 => {
@@ -92,21 +92,25 @@ pub(crate) fn command(
             let outcome = Outcome { winner: None, reason: EndReason::Rules };
             EndBattle { room, after: u32::MAX, outcome, digest: Digest([9; 32]) }.into()
         }
-        31 => {
-            JoinLine { join: join(2), line: extreme_queue_config(), known: Some(extreme_rating()) }
-                .into()
+        31 => JoinRuleSetQueue {
+            join: join(2),
+            queue: extreme_queue_config(),
+            known: Some(extreme_rating()),
         }
-        32 => {
-            JoinLine { join: join(TEAM_BYTES_MAX + 1), line: extreme_queue_config(), known: None }
-                .into()
+        .into(),
+        32 => JoinRuleSetQueue {
+            join: join(TEAM_BYTES_MAX + 1),
+            queue: extreme_queue_config(),
+            known: None,
         }
+        .into(),
         33 => BlockPlayer { by: session.player, target: session.player, blocked: true }.into(),
         34 => BlockPlayer { by: unknown_player, target: session.player, blocked: true }.into(),
         35 => {
             let stored = (session.player, extreme_queue_config().rule_set, u32::MAX);
             let stored = vec![stored; RATINGS_SYNCED_MAX + usize::from(selector / 40 % 2)];
             let found = vec![(session.player, extreme_queue_config().rule_set, extreme_rating())];
-            KeepRatings { stored, found }.into()
+            MarkRatingsStored { stored, found }.into()
         }
         36 => {
             let rule_set = extreme_queue_config().rule_set;
@@ -146,7 +150,7 @@ fn animation(by: Seat, length: usize) -> Input {
 /// The address consists of two-byte characters, to check that truncation does not split one.
 fn open(session: SessionKey, socket: SocketId, length: usize) -> OpenSession {
     let address = format!("x{}", "\u{e9}".repeat(length)).into();
-    OpenSession { session, socket, address, chosen: true, authenticated: true }
+    OpenSession { session, socket, address, client_chose_id: true, authenticated: true }
 }
 
 fn packs(selector: u8) -> Vec<PackRef> {
