@@ -57,6 +57,11 @@ export class World {
     return this.tabs.filter(tab => tab.isOnline)
   }
 
+  /** Whether this tab's player has ever opened another one. @param {Tab} tab */
+  hasSibling(tab) {
+    return [...this.#tabs.values()].some(other => other !== tab && other.player === tab.player)
+  }
+
   /** @param {Player} player */
   onlineTabsOf(player) {
     return this.onlineTabs.filter(tab => tab.player === player)

@@ -62,7 +62,8 @@ function outline(room, world) {
 
 /** @param {Tab} tab */
 async function wrongRoom(tab) {
-  if (tab.isLegacy) return
+  // Asking would make this tab take the place of a sibling that is away.
+  if (tab.isLegacy || (!tab.room && tab.world.hasSibling(tab))) return
   const { status, data: room } = await tab.link.ask('getCurrentPrivateRoom')
   if (status !== 'SUCCESS') return wrong('unanswered', `${tab.name} cannot query its private room`)
   const [shown, real] = [outline(tab.room, tab.world), outline(room, tab.world)]
@@ -86,7 +87,7 @@ async function wrongRoom(tab) {
 
 /** Other members see only an alias of a session, so each of the player's tabs is asked for its room. */
 async function isMemberOnline(world, player, roomId) {
-  const tabs = world.onlineTabsOf(player).filter(({ isLegacy }) => !isLegacy)
+  const tabs = world.onlineTabsOf(player).filter(({ room }) => room)
   const answers = await Promise.all(tabs.map(({ link }) => link.ask('getCurrentPrivateRoom')))
   return answers.some(({ data }) => data?.id === roomId)
 }
