@@ -61,7 +61,7 @@ const connections = (idlers, players) => [...idlers.map(idler => idler.connects)
 
 /** Waits until the condition holds. */
 async function until(condition) {
-  while (!(await condition())) await new Promise(resolve => setTimeout(resolve, 50))
+  while (!(await condition())) await new Promise(resolve => setTimeout(resolve, 50).unref())
 }
 
 /** How many nodes this one knows to be alive. */
@@ -127,6 +127,7 @@ test('a rolling restart behind a balancer loses nothing and costs one reconnect 
     }
   })
   const writer = new Writer()
+  t.after(() => writer.stop())
   const writing = writer.run(url)
 
   const most = {}

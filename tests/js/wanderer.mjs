@@ -200,6 +200,8 @@ export class Wanderer {
 
   /** Where the battle stands; what is heard from here on changes it. */
   async #resume() {
+    // The state covers what was heard before, or it is the repeated end of an earlier battle.
+    this.#unapplied = []
     const { data } = this.#success(await this.#ask('getState'))
     this.#state = data
     if (data.status === 'Unstarted') this.#success(await this.#ask('ready'))

@@ -492,7 +492,7 @@ export type PrivateBattleResult = {
   winner?: NanoIdText | null
 }
 
-/** A private room, as visible to one of its members. */
+/** A private room. If it has a password, only its members are told who is in it. */
 export type PrivateRoom = {
   battleHost?: PrivateRoomSession
   /** The battle's room, if the server runs the battle. */
@@ -515,7 +515,8 @@ export type PrivateRoom = {
 export type PrivateRoomConfig = {
   /** `server`, or `p2p` if a client requested it. */
   battleMode: string
-  hostPlayerId: NanoIdText
+  /** Absent if the room has a password and the recipient is not a member. */
+  hostPlayerId?: NanoIdText
   isPrivate: boolean
   maxPlayers: number
   p2pTransport: string
@@ -536,6 +537,7 @@ export type PrivateRoomMember = {
   joinedAt: number
   playerId: NanoIdText
   playerName: string
+  /** The recipient's own session id, or an alias for another member's. */
   sessionId: string
   /** Visible only to its owner, or to all members during a peer-to-peer battle. */
   team?: Array<Record<string, unknown>>
@@ -641,6 +643,7 @@ export type PrivateRoomNews =
 /** A player's session. */
 export type PrivateRoomSession = {
   playerId: NanoIdText
+  /** The recipient's own session id, or an alias for another member's. */
   sessionId: string
 }
 
