@@ -26,7 +26,7 @@ mod worker;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use serverv2_machine::{NodeId, NumberedInput, RoomId, Seat, SocketId};
+use serverv2_machine::{NodeId, NumberedInput, RoomId, Seat, SessionKey, SocketId};
 use serverv2_raft::Cluster;
 
 use self::mailbox::{Mailbox, WORK_ITEMS_MAX};
@@ -114,10 +114,20 @@ impl BattleHost {
         self.mailbox(room).write(room, |work| work.end(end));
     }
 
-    /// Sends the end of a battle to a socket that has connected since. Call this after [`Self::ended`].
-    pub fn repeat_end(&self, room: RoomId, seat: Seat, client: Arc<dyn BattleSubscriber>) {
+    /// Sends the end of a battle to a socket that has connected since, unless its session has moved on. Call this after
+    /// [`Self::ended`].
+    pub fn repeat_end(
+        &self,
+        (room, seat): (RoomId, Seat),
+        session: SessionKey,
+        client: Arc<dyn BattleSubscriber>,
+    ) {
         let (cluster, runtime) = (self.cluster.clone(), self.runtime.clone());
         self.with_replica(room, move |replica| {
+            // The battle may have taken a while to rebuild, and clients apply an end to whatever they are doing.
+            if cluster.read(|machine, _| is_queued_or_in_battle(machine, &session)).value {
+                return;
+            }
             if replica.is_some_and(|replica| replica.resend_end(seat, client.as_ref())) {
                 repeat_close::close_again(&cluster, &runtime, (room, seat), &client, None);
             }

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use serverv2_battle::host::{CommittedEnd, SeatSocket, is_queued_or_in_battle};
+use serverv2_battle::host::{CommittedEnd, SeatSocket};
 use serverv2_machine::{BattleSetup, Digest, Input, Machine, PlayerId, RoomId, Seat, SessionKey};
 
 use super::{Dispatcher, NO_SOCKETS, SeatSockets, single_seat};
@@ -32,8 +32,6 @@ pub(super) struct SeatInfo {
     ended: Option<Option<Digest>>,
     /// Whether the player was matched and has not sent `ready`, and so may not know about this room.
     is_unconfirmed: bool,
-    /// Whether the session is queued, or plays or watches a battle.
-    is_queued_or_in_battle: bool,
     /// The opponent's remaining grace period in milliseconds, or `None` if the opponent is connected.
     grace_left_ms: Option<u64>,
     /// Whether the opponent has disconnected and returned during this battle.
@@ -92,9 +90,8 @@ impl Dispatcher {
             return self.notify_presence_in_order(session, room, opponent, info.grace_left_ms);
         };
         self.host.ended(room, CommittedEnd { digest, audience: Vec::new(), before: None });
-        // Clients apply an end to whatever they are doing, so it is not sent to a session that has moved on.
-        if returned && is_new && !info.is_queued_or_in_battle {
-            self.host.repeat_end(room, seat, local.clone());
+        if returned && is_new {
+            self.host.repeat_end((room, seat), session.clone(), local.clone());
         }
     }
 
@@ -139,7 +136,6 @@ pub(super) fn seat_info(machine: &Machine, session: &SessionKey) -> Option<SeatI
         opponent_name: opponent.name.clone(),
         ended: room.end.map(|end| end.result.map(|(_, digest)| digest)),
         is_unconfirmed: !was_ready && !room.is_private(),
-        is_queued_or_in_battle: is_queued_or_in_battle(machine, session),
         grace_left_ms: lost_until.map(|until| until.ms_since(machine.last_at())),
         has_opponent_returned: opponent_session.is_some_and(|it| it.opened > room.setup.wall),
     })
