@@ -5,6 +5,7 @@
 
 mod bans;
 mod document;
+mod guests;
 mod matchmaking;
 
 use document::{OpenApiDocument, RequestExtras, bare, with_json, with_text, with_token};
@@ -295,16 +296,6 @@ impl RouteTester<'_> {
     }
 }
 
-/// Needs its own server, because guests can be claimed only with `GUEST_AUTH=open`.
-async fn check_claims(document: &OpenApiDocument) {
-    let server = Server::start().await;
-    let id = crate::harness::guest(&server).await;
-    for (status, id) in [(200, &*id), (401, &*id), (400, ""), (404, UNKNOWN_ID)] {
-        let (path, body) = ("/api/v1/auth/claim-guest", with_json(&json!({"playerId": id})));
-        assert_eq!(document.send_and_validate(&server, POST, path, body).await.status, status);
-    }
-}
-
 #[tokio::test]
 async fn all_responses_match_openapi_document() {
     let relay = SmtpRelay::start().await;
@@ -329,7 +320,7 @@ async fn all_responses_match_openapi_document() {
     tester.check_personal_data().await;
     tester.check_unbinding(&token).await;
     tester.check_tokens().await;
-    check_claims(&document).await;
+    guests::check_claims(&document).await;
     assert_eq!(
         document.observed(200),
         document.operations(),

@@ -17,9 +17,10 @@ async function fights([host, guest, ...watchers]) {
   const everybody = [host, guest, ...watchers]
   const started = await host.starts()
   const told = await all(everybody, 'roomUpdate')
-  for (const [room] of told) {
+  for (const [at, [room]] of told.entries()) {
     assert.deepEqual([room.status, room.battleRoomId], ['started', started.battleRoomId])
-    assert.deepEqual(room.battleHost, started.battleHost)
+    const alias = { playerId: host.id, sessionId: `member-${host.id}` }
+    assert.deepEqual(room.battleHost, at === 0 ? started.battleHost : alias)
   }
   await Promise.all(everybody.map(page => page.follows()))
   const ends = await Promise.all([host.play(), guest.play()])

@@ -10,7 +10,7 @@ import { COMPETITIVE, Page } from '../support/page.mjs'
 import { claimsOf, registered, sign } from '../support/players.mjs'
 import { Roommate } from '../support/rooms.mjs'
 import { Connection, until } from '../support/socket.mjs'
-import { complete } from '../support/teams.mjs'
+import { complete, steady } from '../support/teams.mjs'
 
 const RESTART_MS = 30_000
 const readiness = node =>
@@ -55,7 +55,7 @@ export function tests() {
     { skip: without.restarts || without.secretAndMailbox },
     async () => {
       const { id, accessToken: token } = await registered()
-      const fight = await duel({ a: { node: nodes[0] }, b: { node: nodes[1] } })
+      const fight = await duel({ a: { ...steady.a, node: nodes[0] }, b: { ...steady.b, node: nodes[1] } })
       let asked = fight.asked
       for (const at of nodes.keys()) {
         const away = nodes[(at + 1) % nodes.length]
