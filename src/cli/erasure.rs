@@ -70,7 +70,9 @@ pub(super) async fn run(
 
 /// Reads a list of erasures.
 pub(super) fn read_list(file: &Path) -> Result<Vec<ErasedId>, String> {
-    let text = fs::read_to_string(file).map_err(|error| error.to_string());
+    // Enough for ten million hashes.
+    let bytes_max = 1 << 30;
+    let text = serverv2_base::text::file::read(file, bytes_max);
     text.and_then(|text| parse_erasures(&text)).map_err(|error| {
         format!("read {}: {error}; use a file from `serverv2 erasure export`", file.display())
     })

@@ -276,7 +276,7 @@ async fn bind_returns_player_and_tokens_and_consumes_code() {
     assert_plain_error(&post(&node, BIND, &bind(&other)).await, 400, CODE_INVALID);
     let checked = node.get(&format!("/api/v1/auth/check-player/{id}")).await.json();
     assert_eq!(checked["data"]["requiresAuth"], true);
-    assert_eq!(checked["data"]["email"], "a@x.co");
+    assert_eq!(checked["data"]["email"], "a***@x***");
 }
 
 /// Covers rejections by the state machine after the guard has accepted the caller.
