@@ -22,12 +22,13 @@ use self::votes::VoteTracker;
 use crate::harness::cluster::TestCluster;
 use crate::harness::guests::missing;
 use crate::harness::process::Options;
-use crate::harness::{Server, TestBattle, TestPlayer};
+use crate::harness::{Server, TestBattle, TestPlayer, cpu_permit};
 
 const CYCLES: usize = 3;
 
 #[tokio::test]
 async fn single_node_keeps_acknowledged_data_across_power_cuts() {
+    let _permit = cpu_permit().await;
     let pack = LongPack::new();
     let mut node = [on_volatile_disk(Options::default(), &pack).start().await];
     let outcome = run_power_cuts(&mut node, |_, _| vec![0], restart_alone).await;
@@ -36,6 +37,7 @@ async fn single_node_keeps_acknowledged_data_across_power_cuts() {
 
 #[tokio::test]
 async fn cluster_keeps_acknowledged_data_across_power_cuts() {
+    let _permit = cpu_permit().await;
     let pack = LongPack::new();
     let mut cluster = TestCluster::start_with(|_, options| on_volatile_disk(options, &pack)).await;
     let outcome = run_power_cuts(&mut cluster.nodes, pick_victims, restart_three).await;
@@ -45,6 +47,7 @@ async fn cluster_keeps_acknowledged_data_across_power_cuts() {
 
 #[tokio::test]
 async fn data_loss_is_detected_when_disks_ignore_fsync() {
+    let _permit = cpu_permit().await;
     let pack = LongPack::new();
     let lying = |_, options| on_volatile_disk(options, &pack).env("POWERCUT_LIES", "1");
     let mut cluster = TestCluster::start_with(lying).await;

@@ -32,8 +32,10 @@ const LATE_GROUPS: usize = 4;
 const LATE_GROUP_SIZE: usize = 4;
 /// Duration of each fsync. A crowd's requests fill an entry only if they arrive within one fsync.
 const FSYNC_MS: u32 = 60;
-/// Interval at which that duration grows by [`FSYNC_MS`] while an entry size is missing, as on a busy host.
+/// Interval at which that duration doubles while an entry size is missing. A busy host validates only about ten teams a
+/// second, so it takes two seconds to fill an entry.
 const SLOW_DOWN_EVERY_S: u32 = 5;
+const DOUBLINGS_MAX: u32 = 6;
 
 /// Entry counts by size class: 200 B, 24 KiB and 256 KiB.
 pub(super) type EntryCounts = [u64; 3];
@@ -135,7 +137,7 @@ impl Workload {
         let new = || async {
             let due = started.elapsed().as_secs() as u32 / SLOW_DOWN_EVERY_S;
             if steps.replace(due) != due {
-                set_fsync(FSYNC_MS * (1 + due));
+                set_fsync(FSYNC_MS << due.min(DOUBLINGS_MAX));
             }
             let now = join_all(nodes.iter().map(sizes)).await;
             let grown = now.iter().zip(&self.before);
