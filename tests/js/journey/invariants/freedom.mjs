@@ -56,8 +56,9 @@ async function giveUpForgottenBattles(world, rooms) {
     const seats = rooms.filter(({ players }) => players.some(seat => seat.playerId === playerId)).length
     if (state === 'gone' || tabs.filter(tab => tab.isSeated).length >= seats) continue
     for (const tab of tabs.filter(tab => tab.isLegacy && !tab.isSeated)) {
-      await tab.queue()
-      await tab.cancel()
+      const { status } = await tab.queue()
+      // A player whose team the active pack rejects cannot leave the battle this way, and closes the client.
+      await (status === 'ERROR' ? tab.drop() : tab.cancel())
     }
   }
 }
