@@ -66,14 +66,18 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> TestCluster {
 async fn raise_level_and_reject_old_node(cluster: &mut TestCluster) {
     let text = success_output(&run_cli(&cluster.nodes[0], &["cluster", "upgrade"]).await);
     assert!(text.contains("raised the feature level") && text.contains(" to 8:"), "{text}");
+    // A node that supports less than its own data directory needs would stop without contacting the others.
+    let former =
+        text.split(' ').find_map(|word| word.parse::<u32>().ok()).expect("the former level");
+    let supported = former.max(2).to_string();
     // Kill the node: a graceful shutdown would write a command that the older build cannot decode from its own Raft
     // log.
     cluster.nodes[1].kill9();
-    cluster.nodes[1].set_env(PRETEND, "2");
+    cluster.nodes[1].set_env(PRETEND, &supported);
     cluster.nodes[1].start_again();
-    let is_rejected = || async {
-        [0, 2].map(|at| cluster.nodes[at].has_logged("it supports feature level 2")).contains(&true)
-    };
+    let rejection = format!("it supports feature level {supported}");
+    let is_rejected =
+        || async { [0, 2].map(|at| cluster.nodes[at].has_logged(&rejection)).contains(&true) };
     eventually("rejection of the old node", is_rejected, |logged| *logged).await;
     assert!(cluster.nodes[1].log().find(|line| line.starts_with("READY")).is_none());
     TestBattle::paired(&cluster.nodes[0]).await.ready().await;
