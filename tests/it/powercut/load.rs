@@ -1,14 +1,13 @@
 //! The workload that runs when the power is cut. Guests are created one by one, and players queue with large teams
 //! singly, in pairs and in crowds, so that entries of all sizes are written.
 //!
-//! Simultaneous requests are batched into one entry while the previous entry is in flight, which slow disks guarantee.
-//! Two teams make an entry of 26 KiB, and a crowd fills one of 256 KiB. The Raft log's entry size histogram confirms
-//! that they were written.
+//! Simultaneous requests are batched into one entry while earlier entries are in flight, which slow disks guarantee. Two
+//! teams make an entry of 26 KiB, and a crowd fills one of 256 KiB. The Raft log's entry size histogram confirms that
+//! they were written.
 
-use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::Duration;
 
 use futures::future::join_all;
 use serde_json::json;
@@ -30,12 +29,11 @@ const CROWD: usize = 34;
 const LATE_GROUPS: usize = 4;
 /// Number of players in such a group.
 const LATE_GROUP_SIZE: usize = 4;
-/// Duration of each fsync. A crowd's requests fill an entry only if they arrive within one fsync.
+/// Duration of each fsync during the workload.
 const FSYNC_MS: u32 = 60;
-/// Interval at which that duration doubles while an entry size is missing. A busy host validates only about ten teams a
-/// second, so it takes two seconds to fill an entry.
-const SLOW_DOWN_EVERY_S: u32 = 5;
-const DOUBLINGS_MAX: u32 = 6;
+/// Durations for which all disks stall while the crowd queues, in successive attempts to fill an entry. A busy host
+/// validates only about ten teams a second. The longest is below the timeout of a proposal.
+const STALLS_MS: [u32; 12] = [400, 800, 1600, 2400, 3200, 4000, 4000, 4000, 4000, 4000, 4000, 4000];
 
 /// Entry counts by size class: 200 B, 24 KiB and 256 KiB.
 pub(super) type EntryCounts = [u64; 3];
@@ -89,6 +87,28 @@ async fn joiners(node: &Server, count: usize) -> Vec<Joiner> {
     join_all((0..count).map(|_| Joiner::new(node))).await
 }
 
+fn set_fsync(nodes: &[Server], ms: u32) {
+    nodes.iter().for_each(|node| node.disk().set_condition(DiskCondition::Slow(ms)));
+}
+
+/// Lets the crowd queue while no entry can be committed, until its node has written a full entry.
+async fn fill_entry(nodes: &[Server], crowded: usize, crowd: &mut [Joiner]) {
+    let full_entries = async || sizes(&nodes[crowded]).await[2];
+    let before = full_entries().await;
+    for ms in STALLS_MS {
+        set_fsync(nodes, ms);
+        let stall = async {
+            tokio::time::sleep(Duration::from_millis(u64::from(ms) / 2)).await;
+            // A sync that has begun still takes the whole time.
+            set_fsync(nodes, FSYNC_MS);
+        };
+        tokio::join!(stall, join_all(crowd.iter_mut().map(Joiner::join)));
+        if full_entries().await > before {
+            return;
+        }
+    }
+}
+
 /// The running workload.
 pub(super) struct Workload {
     guest_creators: GuestCreators,
@@ -109,43 +129,29 @@ impl Workload {
         }
         let (late, stop) = (watch::Sender::new(false), Arc::<AtomicBool>::default());
         let mut joining = JoinSet::new();
-        let crowd = joiners(&nodes[crowded], CROWD).await;
+        let mut crowd = joiners(&nodes[crowded], CROWD).await;
         let pair = joiners(&nodes[crowded], 2).await;
         let rows = nodes.iter().flat_map(|node| [node; LATE_GROUPS]);
         let rows = join_all(rows.map(|node| joiners(node, LATE_GROUP_SIZE))).await;
         let before = join_all(nodes.iter().map(sizes)).await;
-        nodes.iter().for_each(|node| node.disk().set_condition(DiskCondition::Slow(FSYNC_MS)));
+        let guest_creators = GuestCreators::start(nodes, GUEST_TASKS);
+        fill_entry(nodes, crowded, &mut crowd).await;
         joining.spawn(join_together([crowd, pair], stop.clone()));
         for row in rows {
             joining.spawn(join_one_by_one(row, late.subscribe(), stop.clone()));
         }
-        Self {
-            guest_creators: GuestCreators::start(nodes, GUEST_TASKS),
-            joining,
-            late,
-            stop,
-            before,
-        }
+        Self { guest_creators, joining, late, stop, before }
     }
 
     /// Waits until every node has written entries of every size, then starts the late groups.
     pub(super) async fn wait_for_all_sizes(&self, nodes: &[Server]) -> EntryCounts {
-        let started = Instant::now();
-        let set_fsync =
-            |ms| nodes.iter().for_each(|node| node.disk().set_condition(DiskCondition::Slow(ms)));
-        let steps = Cell::new(0);
         let new = || async {
-            let due = started.elapsed().as_secs() as u32 / SLOW_DOWN_EVERY_S;
-            if steps.replace(due) != due {
-                set_fsync(FSYNC_MS << due.min(DOUBLINGS_MAX));
-            }
             let now = join_all(nodes.iter().map(sizes)).await;
             let grown = now.iter().zip(&self.before);
             grown.map(|(now, before)| [0, 1, 2].map(|at| now[at] - before[at])).collect::<Vec<_>>()
         };
         let has_all_sizes = |new: &Vec<EntryCounts>| new.iter().flatten().all(|count| *count > 0);
         let written = eventually("entries of all sizes on all nodes", new, has_all_sizes).await;
-        set_fsync(FSYNC_MS);
         self.late.send_replace(true);
         [0, 1, 2].map(|at| written.iter().map(|sizes| sizes[at]).sum())
     }
