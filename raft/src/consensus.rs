@@ -1,8 +1,8 @@
 //! Consensus: openraft with this crate's storage and transport, and the tasks that drive it.
 //!
-//! Proposals enter through `batcher.rs`, and followers forward them with `forward.rs`. `reads.rs` tracks how fresh this
-//! node's state is. `timers.rs` and `failover.rs` decide when a node starts an election, `snapshots.rs` decides when
-//! the Raft log is purged, and `status.rs` reports the status.
+//! Proposals enter through `batcher.rs`, followers forward them with `forward.rs`, and the leader merges them into entries
+//! in `sequencer.rs`. `reads.rs` tracks how fresh this node's state is. `timers.rs` and `failover.rs` decide when a node
+//! starts an election, `snapshots.rs` decides when the Raft log is purged, and `status.rs` reports the status.
 
 pub(crate) mod batcher;
 pub(crate) mod detached;
@@ -10,8 +10,8 @@ pub(crate) mod failover;
 pub(crate) mod forward;
 pub(crate) mod network;
 pub(crate) mod reads;
+pub(crate) mod sequencer;
 pub(crate) mod snapshots;
-pub(crate) mod stamp;
 pub(crate) mod status;
 mod throttle;
 pub(crate) mod timers;
@@ -20,14 +20,13 @@ use std::sync::Arc;
 
 use openraft::Config;
 use openraft::errors::Fatal;
-use tokio::sync::mpsc;
 
 use self::network::Network;
 use crate::disk::Disk;
 use crate::disk::log::LogAdapter;
 use crate::disk::state_machine::StateMachine;
 use crate::state::SharedState;
-use crate::state::applier::ApplierWork;
+use crate::state::applier::ApplierHandle;
 use crate::types::TypeConfig;
 
 /// Handle to the running openraft instance.
@@ -40,7 +39,7 @@ pub(crate) async fn start(
     config: Config,
     network: Network,
     shared_state: SharedState,
-    applier: mpsc::Sender<ApplierWork>,
+    applier: ApplierHandle,
 ) -> Result<Raft, Fatal<TypeConfig>> {
     let config = Arc::new(config);
     let state_machine = StateMachine::new(shared_state.clone(), applier, disk.clone());

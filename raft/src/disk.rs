@@ -15,10 +15,9 @@ use std::io;
 use std::sync::{Arc, Weak};
 
 use serverv2_storage::{SnapshotFile, StorageError};
-use tokio::sync::mpsc;
 
 use self::stores::Stores;
-use crate::state::applier::{Applier, ApplierWork};
+use crate::state::applier::{Applier, ApplierHandle};
 use crate::state::metrics::Counters;
 use crate::state::records::{OverlayRecords, ReadFailure};
 
@@ -88,11 +87,11 @@ impl Disk {
     }
 
     /// Starts the applier on its own thread, or as a task in the single-threaded simulation.
-    pub(crate) fn start_applier(&self, applier: Applier) -> io::Result<mpsc::Sender<ApplierWork>> {
+    pub(crate) fn start_applier(&self, applier: Applier) -> io::Result<ApplierHandle> {
         match self {
             Self::Dir(_) => applier.start(),
             #[cfg(feature = "simulation")]
-            Self::Simulated(disk) => Ok(disk.start_applier(applier)),
+            Self::Simulated(_) => Ok(applier.start_simulated()),
         }
     }
 }

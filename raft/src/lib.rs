@@ -80,6 +80,7 @@ pub use state::feed::{EffectFeed, FeedItem};
 pub use state::metrics::{ConsensusMetrics, ProposalCounts};
 pub use state::requests::RequestGuard;
 pub use transport::notices::{NOTICE_BYTES_MAX, NoticeHandler};
+pub use transport::sent::peer_messages_sent;
 pub use transport::tls::PeerEncryption;
 pub use types::error::{ProposeError, StartError, StopReason, UnmetRequirement};
 pub use types::members::{ChangeApplied, ChangeError, MemberView, MembersView, MembershipChange};

@@ -47,6 +47,7 @@ use crate::consensus::failover::Failover;
 use crate::consensus::forward::Forwarder;
 use crate::consensus::network::Network;
 use crate::consensus::reads::ReadFreshness;
+use crate::consensus::sequencer::Sequencer;
 use crate::consensus::snapshots::SnapshotScheduler;
 use crate::consensus::timers::{ConsensusTimer, LeaderContacts};
 use crate::consensus::{self, Raft};
@@ -64,6 +65,7 @@ use crate::state::requests::RequestTracker;
 use crate::transport::handshake::NodeIdentity;
 use crate::transport::notices::Notices;
 use crate::transport::peers::Peers;
+use crate::transport::probe::probe_voters;
 use crate::transport::removal::{RemovalFlag, wait_until_removed};
 use crate::transport::rtt::PeerRtts;
 use crate::transport::tls::TlsNet;
@@ -115,7 +117,12 @@ impl RaftNode {
     pub(crate) async fn start(config: &NodeConfig) -> Result<(Self, FeedGate), StartError> {
         let openraft_config = config.openraft()?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(RUNTIME_THREADS)
+            .worker_threads(
+                std::env::var("T_THREADS")
+                    .ok()
+                    .and_then(|it| it.parse().ok())
+                    .unwrap_or(RUNTIME_THREADS),
+            )
             .thread_name("raft")
             .enable_all()
             .build()
@@ -339,6 +346,7 @@ async fn build(
         election: config.election(),
     };
     tokio::spawn(timer.run(stop.clone()));
+    let sequencer = Sequencer::start(raft.clone(), Arc::clone(&clock));
     if let Some((changer, listener)) = changer.clone().zip(listener) {
         let (clock, notices) = (Arc::clone(&clock), Arc::clone(&notices));
         let peers = changer.peers.clone();
@@ -349,6 +357,7 @@ async fn build(
             tls: config.tls,
             disk,
             clock,
+            sequencer: sequencer.clone(),
             failover,
             changer,
             notices,
@@ -360,6 +369,7 @@ async fn build(
     }
     if let Some(changer) = &changer {
         tokio::spawn(membership::report_address_if_moved(changer.clone(), stop.clone()));
+        tokio::spawn(probe_voters(changer.peers.clone(), stop.clone()));
     }
     let freshness =
         Arc::new(ReadFreshness::new(raft.clone(), id, peers.clone(), shared_state.clone()));
@@ -375,7 +385,7 @@ async fn build(
         shared_state: shared_state.clone(),
         raft: raft.clone(),
         requests: Arc::clone(&requests),
-        clock: Arc::clone(&clock),
+        sequencer,
         stop: stop.clone(),
     };
     tokio::spawn(batcher.run(proposals));

@@ -1,7 +1,7 @@
 //! Peer transport: persistent TCP connections with length-delimited binary frames.
 //!
 //! Each node listens on its own address. A connection starts with a handshake in which both sides identify themselves
-//! and prove that they know the cluster secret. Requests on it are then handled one at a time, in order. Log
+//! and prove that they know the cluster secret. Requests on it are then answered in order. Log
 //! replication, heartbeats and votes, snapshots and forwarded proposals use separate connections, so that they do not
 //! block each other.
 //!
@@ -21,6 +21,9 @@ pub(crate) mod message;
 pub(crate) mod notices;
 pub(crate) mod peers;
 mod pipeline;
+pub(crate) mod probe;
 pub(crate) mod removal;
+pub(crate) mod responses;
 pub(crate) mod rtt;
+pub(crate) mod sent;
 pub(crate) mod tls;

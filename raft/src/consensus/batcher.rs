@@ -1,9 +1,9 @@
-//! Group commit: batches many proposals into one entry.
+//! Batches this node's proposals and submits the batches to the leader's sequencer (`sequencer.rs`).
 //!
-//! Proposals wait in a bounded queue. Up to [`IN_FLIGHT_MAX`] entries are in flight at a time. When one is applied, the
-//! waiting proposals become the next entry, up to the state machine's entry limits. A single proposal is sent
-//! immediately unless it is part of a burst of session commands (`throttle.rs`), and under load the entries grow
-//! automatically. Entries are sent in proposal order, but a retried entry may be committed after later ones.
+//! Proposals wait in a bounded queue. Up to [`IN_FLIGHT_MAX`] batches are in flight at a time. When one is committed, the
+//! waiting proposals become the next batch, up to the state machine's entry limits. A single proposal is sent
+//! immediately unless it is part of a burst of session commands (`throttle.rs`), and under load the batches grow
+//! automatically. Batches are sent in proposal order, but a retried batch may be committed after later ones.
 //!
 //! Once queued, a proposal is independent of its caller. Dropping the caller does not withdraw it, and its request
 //! stays open until this node knows the outcome. A new leader briefly rejects entries with "no leader known". An entry
@@ -18,25 +18,23 @@ use std::time::Duration;
 
 use futures::poll;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use openraft::errors::{ClientWriteError, RaftError};
 use serverv2_machine::limits::{ENTRY_BYTES_MAX, ENTRY_PROPOSALS_MAX, PROPOSAL_BYTES_MAX};
 use serverv2_machine::{Command, Entry, LogTime, Proposal, ScopedKey, WallTime, encoded_len};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use super::Raft;
-use super::forward::{ForwardOutcome, Forwarder, leader, leader_changes};
-use super::stamp::stamp;
+use super::forward::{Forwarder, leader, leader_changes};
+use super::sequencer::{Sequencer, WriteOutcome};
 use super::throttle::{self, BatchThrottle};
 use crate::state::SharedState;
-use crate::state::log_clock::LogClock;
 use crate::state::requests::{RequestGuard, RequestTracker};
 use crate::types::error::{ProposeError, StopReason};
 
 /// Space reserved for an entry's overhead: the format version, lengths, and this node's floor (its lowest open request
 /// number, see `state/requests.rs`).
 const ENTRY_OVERHEAD_BYTES: usize = 256;
-/// Maximum number of entries in flight: enough that proposals do not wait under light load, and few enough that entries
+/// Maximum number of batches in flight: enough that proposals do not wait under light load, and few enough that batches
 /// are large under heavy load.
 const IN_FLIGHT_MAX: usize = 4;
 const RETRY_FIRST: Duration = Duration::from_millis(2);
@@ -134,7 +132,7 @@ impl PendingProposal {
 pub(crate) struct Batcher {
     pub(crate) raft: Raft,
     pub(crate) requests: Arc<RequestTracker>,
-    pub(crate) clock: Arc<LogClock>,
+    pub(crate) sequencer: Sequencer,
     pub(crate) stop: watch::Receiver<Option<StopReason>>,
     pub(crate) forwarder: Forwarder,
     pub(crate) shared_state: SharedState,
@@ -143,9 +141,11 @@ pub(crate) struct Batcher {
 impl Batcher {
     /// Runs until all senders of the queue are dropped or consensus stops.
     pub(crate) async fn run(self, queue: mpsc::Receiver<PendingProposal>) {
+        let t_max =
+            std::env::var("T_BATCH").ok().and_then(|it| it.parse().ok()).unwrap_or(IN_FLIGHT_MAX);
         let (mut in_flight, mut waiting) = (FuturesUnordered::new(), ProposalQueue::new(queue));
         loop {
-            let has_room = in_flight.len() < IN_FLIGHT_MAX;
+            let has_room = in_flight.len() < t_max;
             let batch = tokio::select! {
                 biased;
                 Some(is_running) = in_flight.next() => {
@@ -187,44 +187,36 @@ impl Batcher {
                 return true;
             }
             let previous_leader = leader(&self.raft);
-            if let Some(leader) = self.forwarder.other_leader(&self.raft) {
-                match self.forwarder.forward(&self.raft, leader, self.entry(&batch)).await {
-                    ForwardOutcome::Committed(index) => {
-                        // Keep the requests open until this node has applied the entry, which is what the callers wait
-                        // for.
-                        let shared_state = self.shared_state.clone();
-                        tokio::spawn(async move {
-                            shared_state.applied_at_least(index).await;
-                            drop(batch);
-                        });
-                        return true;
-                    }
-                    // The entry may still be committed. The request ids make a duplicate harmless.
-                    ForwardOutcome::Unknown => {}
-                    ForwardOutcome::Rejected => {
-                        batch.iter().for_each(|pending| pending.phase.mark_unsent());
-                    }
+            let entry = self.entry(&batch);
+            let outcome = match self.forwarder.other_leader(&self.raft) {
+                Some(leader) => self.forwarder.forward(&self.raft, leader, entry).await,
+                None => self.sequencer.submit(entry).await,
+            };
+            match outcome {
+                WriteOutcome::Committed(index) => {
+                    self.hold_until_applied(batch, index);
+                    return true;
                 }
-                self.backoff(&mut pause, previous_leader).await;
-                continue;
-            }
-            match self.raft.client_write(stamp(self.entry(&batch), &self.clock)).await {
-                Ok(_) => return true,
-                Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_))) => {
-                    // Another leader may still commit the entry. The request ids make a duplicate harmless.
-                }
-                Err(RaftError::APIError(rejected)) => {
-                    tracing::debug!(refused = %rejected, "an entry was rejected before it was appended");
+                // The batch may still be committed. The request ids make a duplicate harmless.
+                WriteOutcome::Unknown => {}
+                WriteOutcome::Rejected => {
                     batch.iter().for_each(|pending| pending.phase.mark_unsent());
-                }
-                Err(RaftError::Fatal(fatal)) => {
-                    tracing::debug!(%fatal, "consensus has stopped");
-                    batch.into_iter().for_each(|pending| pending.reject(ProposeError::Unknown));
-                    return false;
                 }
             }
             self.backoff(&mut pause, previous_leader).await;
         }
+    }
+
+    /// Keeps the requests open until this node has applied their entry, which is what the callers wait for.
+    fn hold_until_applied(&self, batch: Vec<PendingProposal>, index: u64) {
+        if self.shared_state.read().applied.is_some_and(|applied| applied.index >= index) {
+            return;
+        }
+        let shared_state = self.shared_state.clone();
+        tokio::spawn(async move {
+            shared_state.applied_at_least(index).await;
+            drop(batch);
+        });
     }
 
     /// Waits before the next attempt with exponential backoff, and returns early if the leader changes.

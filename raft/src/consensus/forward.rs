@@ -1,7 +1,7 @@
 //! Forwards a follower's proposals and read index requests to the leader.
 //!
-//! A batch is sent unchanged, with its request ids and the node's floor (`state/requests.rs`), and the leader stamps
-//! and proposes it. The leader's reply only reports whether the entry was committed; callers get their results from
+//! A batch is sent unchanged, with its request ids and the node's floor (`state/requests.rs`), and the leader's
+//! sequencer writes it. The leader's reply only reports whether the entry was committed; callers get their results from
 //! this node's own applier. If no reply arrives or the leader changes, the outcome is unknown and the same ids are sent
 //! again. The state machine applies each only once.
 
@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use serverv2_machine::Entry;
 
 use super::Raft;
+use super::sequencer::WriteOutcome;
 use crate::transport::link::PeerLink;
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::peers::Peers;
@@ -20,17 +21,6 @@ use crate::transport::peers::Peers;
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for the leader's reply to a read index request.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Outcome of forwarding a batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ForwardOutcome {
-    /// The batch was committed at this index.
-    Committed(u64),
-    /// The batch was not accepted.
-    Rejected,
-    /// The batch may have been accepted.
-    Unknown,
-}
 
 /// Sends requests from this node to the current leader.
 pub(crate) struct Forwarder {
@@ -53,16 +43,16 @@ impl Forwarder {
     }
 
     /// Sends a batch to the leader.
-    pub(crate) async fn forward(&self, raft: &Raft, leader: u64, entry: Entry) -> ForwardOutcome {
+    pub(crate) async fn forward(&self, raft: &Raft, leader: u64, entry: Entry) -> WriteOutcome {
         let sending = self.call(leader, PeerRequest::Forward(entry), FORWARD_TIMEOUT);
         tokio::select! {
             reply = sending => match reply {
-                Some(PeerResponse::Forward(Some(index))) => ForwardOutcome::Committed(index),
-                Some(PeerResponse::Forward(None)) => ForwardOutcome::Rejected,
-                Some(_) | None => ForwardOutcome::Unknown,
+                Some(PeerResponse::Forward(Some(index))) => WriteOutcome::Committed(index),
+                Some(PeerResponse::Forward(None)) => WriteOutcome::Rejected,
+                Some(_) | None => WriteOutcome::Unknown,
             },
             // The old leader's reply is no longer useful.
-            () = leader_changes(raft, Some(leader)) => ForwardOutcome::Unknown,
+            () = leader_changes(raft, Some(leader)) => WriteOutcome::Unknown,
         }
     }
 

@@ -35,8 +35,6 @@ use crate::types::{LogId, Member, TypeConfig, Vote};
 
 /// Timeout for a follower to store entries. It is long so that a slow disk is not mistaken for a lost peer.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
-/// Timeout for a heartbeat reply, on top of twice the round-trip time. It allows for a busy peer.
-const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(150);
 /// Timeout for a peer to confirm that it has applied a snapshot.
 const HAS_APPLIED_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -126,13 +124,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let is_heartbeat = request.entries.is_empty();
-        let result = if is_heartbeat {
-            self.send_heartbeat(&PeerRequest::Append(request)).await
-        } else {
-            self.call(&PeerRequest::Append(request), APPEND_TIMEOUT).await
-        };
-        match result {
+        match self.call(&PeerRequest::Append(request), APPEND_TIMEOUT).await {
             Ok(PeerResponse::Append(response)) => Ok(response),
             Ok(_) => Err(unexpected_reply().into()),
             Err(error) => Err(self.to_rpc_error(RPCTypes::AppendEntries, &error, &option)),
@@ -301,23 +293,6 @@ impl PeerClient {
     ) -> Result<PeerResponse, CallError> {
         let result = self.link.call(request, timeout).await;
         self.reachability.log_result(self.link.peer(), &result);
-        result
-    }
-
-    /// Sends a heartbeat. The reply costs the peer no work, so it arrives within about one round trip or is lost.
-    async fn send_heartbeat(&mut self, request: &PeerRequest) -> Result<PeerResponse, CallError> {
-        let connected = self.link.ensure_connected().await;
-        if connected.is_err() {
-            self.reachability.log_result(self.link.peer(), &connected);
-        }
-        connected?;
-        let (peer, rtts) = (self.link.peer(), &self.link.own().rtts);
-        let timeout = HEARTBEAT_TIMEOUT + 2 * rtts.rtt(peer);
-        let sent_at = Instant::now();
-        let result = self.call(request, timeout).await;
-        if result.is_ok() {
-            self.link.own().rtts.record(peer, sent_at.elapsed());
-        }
         result
     }
 

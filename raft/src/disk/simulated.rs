@@ -25,7 +25,6 @@ use super::checkpoint::{self, CheckpointHeader};
 use super::state_machine::{BuiltSnapshot, StateCopy};
 use super::transfer::{OutgoingSnapshot, SnapshotPart};
 use crate::state::ReplicatedState;
-use crate::state::applier::{Applier, ApplierWork, WORK_QUEUE_CAPACITY};
 use crate::state::records::OverlayRecords;
 use crate::types::codec;
 use crate::types::status::SavedVote;
@@ -219,12 +218,6 @@ impl Disk {
 
     pub(crate) fn id(&self) -> [u8; 16] {
         self.0.id
-    }
-
-    pub(crate) fn start_applier(&self, applier: Applier) -> mpsc::Sender<ApplierWork> {
-        let (sender, work) = mpsc::channel(WORK_QUEUE_CAPACITY);
-        tokio::spawn(applier.run_async(work));
-        sender
     }
 
     pub(crate) fn current_snapshot(&self) -> Option<BuiltSnapshot> {

@@ -18,12 +18,11 @@ use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot as OpenraftSn
 use openraft::{OptionalSend, RaftSnapshotBuilder};
 use serverv2_machine::Snapshot;
 use serverv2_storage::{RecordBase, SnapshotFile, StorageError};
-use tokio::sync::{mpsc, oneshot};
 
 use super::checkpoint::{self, CheckpointHeader, CheckpointReader};
 use super::stores::Stores;
 use super::{Disk, DiskSnapshot};
-use crate::state::applier::{ApplierWork, EntryToApply};
+use crate::state::applier::{ApplierHandle, ApplierWork, EntryToApply};
 use crate::state::records::{self, Layer, OverlayRecords, ReadFailure, RecordWrite};
 use crate::state::{ReplicatedState, SharedState};
 use crate::types::codec;
@@ -38,7 +37,7 @@ pub(crate) type BuiltSnapshot = openraft::alias::SnapshotOf<TypeConfig, DiskSnap
 /// The state machine that openraft owns.
 pub(crate) struct StateMachine {
     shared_state: SharedState,
-    applier: mpsc::Sender<ApplierWork>,
+    applier: ApplierHandle,
     disk: Disk,
 }
 
@@ -65,22 +64,8 @@ pub(crate) struct StateCopy {
 }
 
 impl StateMachine {
-    pub(crate) fn new(
-        shared_state: SharedState,
-        applier: mpsc::Sender<ApplierWork>,
-        disk: Disk,
-    ) -> Self {
+    pub(crate) fn new(shared_state: SharedState, applier: ApplierHandle, disk: Disk) -> Self {
         Self { shared_state, applier, disk }
-    }
-
-    async fn send_to_applier(
-        &self,
-        work: impl FnOnce(oneshot::Sender<()>) -> ApplierWork,
-    ) -> Result<(), io::Error> {
-        let stopped = || io::Error::other("the applier has stopped");
-        let (done, is_done) = oneshot::channel();
-        self.applier.send(work(done)).await.map_err(|_| stopped())?;
-        is_done.await.map_err(|_| stopped())
     }
 }
 
@@ -108,7 +93,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             if chunk.is_empty() {
                 return Ok(());
             }
-            self.send_to_applier(|done| ApplierWork::Apply { entries: chunk, done }).await?;
+            self.applier.run(ApplierWork::Apply(chunk)).await?;
         }
     }
 
@@ -146,7 +131,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             #[cfg(feature = "simulation")]
             Disk::Simulated(disk) => disk.load_snapshot(meta, snapshot).await?,
         };
-        self.send_to_applier(|done| ApplierWork::Install { state: Box::new(state), done }).await?;
+        self.applier.run(ApplierWork::Install(Box::new(state))).await?;
         if !is_own {
             tracing::info!(raft.index = position(meta), "installed a snapshot from a peer");
         }

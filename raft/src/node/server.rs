@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::ReadPolicy;
+use openraft::raft::AppendEntriesResponse;
 use parking_lot::Mutex;
 use serverv2_machine::Entry;
 use tokio::io::{BufStream, split};
@@ -16,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::snapshot_receiver::SnapshotReceiver;
 use crate::consensus::Raft;
 use crate::consensus::failover::Failover;
-use crate::consensus::stamp::stamp;
+use crate::consensus::sequencer::{Sequencer, WriteOutcome};
 use crate::consensus::status;
 use crate::consensus::timers::LeaderContacts;
 use crate::disk::Disk;
@@ -28,6 +29,7 @@ use crate::transport::handshake::{self, HandshakeError, NodeIdentity};
 use crate::transport::keep_alive::{self, with_keep_alive};
 use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::notices::Notices;
+use crate::transport::responses::Responses;
 use crate::transport::tls::{self, PeerEncryption};
 use crate::types::error::StopReason;
 use crate::types::versions::{self, SupportedVersions};
@@ -57,6 +59,7 @@ pub(crate) struct PeerServer {
     pub(crate) tls: Option<Arc<dyn PeerEncryption>>,
     pub(crate) disk: Disk,
     pub(crate) clock: Arc<LogClock>,
+    pub(crate) sequencer: Sequencer,
     pub(crate) failover: Failover,
     pub(crate) changer: MembershipChanger,
     pub(crate) notices: Arc<Notices>,
@@ -183,44 +186,58 @@ impl PeerServer {
         last_received: &LastReceived,
         appends: &mut bool,
     ) -> io::Result<()> {
-        let (mut reader, mut writer) = split(stream);
+        let (mut reader, writer) = split(stream);
+        let mut responses = Responses::new(writer);
         let mut versions = SupportedVersions::legacy();
-        let mut sends_keep_alives = false;
+        // Whether the peer has sent entries here, and sends further appends without waiting for responses.
+        let mut is_replicating = false;
         loop {
-            let (kind, bytes) = {
-                let reading = frame::read(&mut reader, FRAME_BYTES_MAX);
-                tokio::pin!(reading);
-                loop {
-                    match timeout(IDLE_TIMEOUT, &mut reading).await {
-                        Ok(read) => break read?,
-                        // Keep replication connections open, so that the next entries need not wait for a reconnect.
-                        Err(_) if *appends => {}
-                        Err(_) => return Ok(()),
-                    }
-                }
+            let reading = responses.send_until(frame::read(&mut reader, FRAME_BYTES_MAX));
+            // Keep replication connections open, so that the next entries need not wait for a reconnect.
+            let (kind, bytes) = if *appends {
+                reading.await??
+            } else {
+                let Ok(read) = timeout(IDLE_TIMEOUT, reading).await else { return Ok(()) };
+                read??
             };
             *last_received.lock() = Instant::now();
             if kind != FrameKind::Request {
                 return Err(frame::invalid("expected a request frame"));
             }
-            let response = match PeerRequest::decode(&bytes) {
+            let level = versions.check_level(self.identity.shared_state.level());
+            let request = match PeerRequest::decode(&bytes) {
+                Ok(PeerRequest::Append(append)) if level.is_ok() => {
+                    *appends = true;
+                    let can_wait = is_replicating && append.entries.is_empty();
+                    is_replicating |= responses.sends_keep_alives && !append.entries.is_empty();
+                    // Unconstrained, so that its first poll passes the append to openraft before any later one.
+                    responses.push(task::unconstrained(async move {
+                        let response = self.handle_request(peer, PeerRequest::Append(append)).await;
+                        let is_success =
+                            matches!(&response, PeerResponse::Append(it) if it.is_success());
+                        (response, can_wait && is_success)
+                    }));
+                    continue;
+                }
+                request => request,
+            };
+            responses.drain().await?;
+            let sends_keep_alives = responses.sends_keep_alives;
+            let response = match request {
                 Ok(PeerRequest::Introduce(theirs)) if versions::negotiation_enabled() => {
                     let own = SupportedVersions::own();
                     match own.negotiate(&theirs, self.identity.shared_state.level()) {
                         Ok(protocol) => {
                             versions = theirs;
-                            sends_keep_alives = protocol >= keep_alive::SINCE_PROTOCOL;
+                            responses.sends_keep_alives = protocol >= keep_alive::SINCE_PROTOCOL;
                             PeerResponse::Introduced(own)
                         }
                         Err(why) => PeerResponse::Refused(why),
                     }
                 }
                 // Reply with `Failed`, which every build can decode.
-                Ok(_)
-                    if let Err(why) = versions.check_level(self.identity.shared_state.level()) =>
-                {
-                    let response = PeerResponse::Failed(why.clone());
-                    frame::write(&mut writer, FrameKind::Response, &response.encode()).await?;
+                Ok(_) if let Err(why) = level => {
+                    responses.send(&PeerResponse::Failed(why.clone())).await?;
                     crate::log_limited!(warn, why; peer, why, "rejected a peer");
                     return Ok(());
                 }
@@ -228,23 +245,18 @@ impl PeerServer {
                     tracing::info!(peer, "receiving a snapshot");
                     let (to, what) = ((&self.raft, &self.disk), (vote, meta, header));
                     let receiving = self.snapshot_receiver.receive(&mut reader, to, what);
-                    with_keep_alive(&mut writer, sends_keep_alives, receiving).await?
+                    with_keep_alive(&mut responses.writer, sends_keep_alives, receiving).await?
                 }
                 Ok(request) => {
-                    *appends |= matches!(request, PeerRequest::Append(_));
-                    with_keep_alive(
-                        &mut writer,
-                        sends_keep_alives,
-                        self.handle_request(peer, request),
-                    )
-                    .await
+                    let handling = self.handle_request(peer, request);
+                    with_keep_alive(&mut responses.writer, sends_keep_alives, handling).await
                 }
                 Err(why) => PeerResponse::Failed(why),
             };
             if let PeerResponse::Failed(why) = &response {
                 crate::log_limited!(warn, why; peer, why, "peer request failed");
             }
-            frame::write(&mut writer, FrameKind::Response, &response.encode()).await?;
+            responses.send(&response).await?;
             if let PeerResponse::Refused(why) = response {
                 crate::log_limited!(warn, why; peer, why, "rejected a peer");
                 return Ok(());
@@ -260,8 +272,7 @@ impl PeerServer {
                 let _heartbeat_guard = self.election_timer.record_message(peer, received_at);
                 match self.raft.append_entries(request).await {
                     Ok(response) => {
-                        if !matches!(response, openraft::raft::AppendEntriesResponse::HigherVote(_))
-                        {
+                        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
                             self.clock.record_leader_contact(received_at);
                         }
                         PeerResponse::Append(response)
@@ -279,7 +290,7 @@ impl PeerServer {
                 .pre_vote(request)
                 .await
                 .map_or_else(|error| failed(&error), PeerResponse::Vote),
-            PeerRequest::Forward(entry) => PeerResponse::Forward(self.propose(entry).await),
+            PeerRequest::Forward(entry) => self.propose(entry).await,
             PeerRequest::ReadIndex => {
                 let index = self.raft.get_read_log_id(ReadPolicy::ReadIndex).await;
                 PeerResponse::ReadIndex(index.ok().map(|(index, _)| index.log_id().index))
@@ -317,9 +328,12 @@ impl PeerServer {
         }
     }
 
-    /// Proposes another node's batch as a separate entry. Returns its index, or `None` if this node is not the leader.
-    async fn propose(&self, entry: Entry) -> Option<u64> {
-        let written = self.raft.client_write(stamp(entry, &self.clock)).await;
-        written.ok().map(|written| written.log_id.index)
+    /// Writes another node's batch. The response has the index of its entry, or none if it was not appended.
+    async fn propose(&self, batch: Entry) -> PeerResponse {
+        match self.sequencer.submit(batch).await {
+            WriteOutcome::Committed(index) => PeerResponse::Forward(Some(index)),
+            WriteOutcome::Rejected => PeerResponse::Forward(None),
+            WriteOutcome::Unknown => PeerResponse::Failed("leadership was lost".to_owned()),
+        }
     }
 }

@@ -1,19 +1,23 @@
-//! The applier: the only thread that modifies the replicated state.
+//! The applier: the only component that modifies the replicated state.
 //!
 //! For each entry it takes the write lock, applies the entry to the state machine, records its index and publishes the
 //! effects. It then releases the lock and completes the waiting requests. A reader holding the read lock therefore sees
 //! the state at one index, with the feed published exactly up to that index.
 //!
-//! The applier does no I/O and never blocks on consumers: the feed is bounded and drops on overflow, and waiters are
-//! notified without blocking. A panic in the state machine is a bug. It ends the thread, openraft receives an error,
-//! and the node stops instead of continuing with a partly applied entry.
+//! It runs on its own thread, because a command may read records from the disk or take long. A few battle inputs do
+//! neither, so they are applied on openraft's task instead, which saves two thread switches per entry.
+//!
+//! The applier never blocks on consumers: the feed is bounded and drops on overflow, and waiters are notified without
+//! blocking. A panic in the state machine is a bug. openraft then receives an error, and the node stops instead of
+//! continuing with a partly applied entry.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use openraft::EntryPayload;
 use openraft::storage::ApplyResponder;
-use serverv2_machine::{AppliedEntry, Effect, Machine};
+use serverv2_machine::{AppliedEntry, Command, Effect, Machine};
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::feed::FeedSender;
@@ -26,15 +30,56 @@ use crate::types::outcome::CommandOutcome;
 use crate::types::{Batch, LogEntry, LogId, StoredMembership, TypeConfig};
 
 /// Capacity of the applier's work queue. It can be small because openraft waits for each item.
-pub(crate) const WORK_QUEUE_CAPACITY: usize = 16;
+const WORK_QUEUE_CAPACITY: usize = 16;
+
+/// Maximum number of battle inputs that are applied without the thread.
+const INLINE_INPUTS_MAX: usize = 64;
 
 /// An entry, and the responder that notifies openraft once it is applied.
 pub(crate) type EntryToApply = (LogEntry, Option<ApplyResponder<TypeConfig>>);
 
-/// Work item for the applier thread. `done` signals completion.
+/// Work for the applier.
 pub(crate) enum ApplierWork {
-    Apply { entries: Vec<EntryToApply>, done: oneshot::Sender<()> },
-    Install { state: Box<ReplicatedState>, done: oneshot::Sender<()> },
+    Apply(Vec<EntryToApply>),
+    Install(Box<ReplicatedState>),
+}
+
+impl ApplierWork {
+    /// Returns whether the work is only a few battle inputs.
+    fn is_light(&self) -> bool {
+        let Self::Apply(entries) = self else { return false };
+        let mut inputs = 0;
+        entries.iter().all(|(entry, _)| {
+            let EntryPayload::Normal(batch) = &entry.payload else { return false };
+            let proposals = &batch.0.proposals;
+            inputs += proposals.len();
+            inputs <= INLINE_INPUTS_MAX
+                && proposals.iter().all(|it| matches!(it.command, Command::AppendInput(_)))
+        })
+    }
+}
+
+/// Work for the thread, and the sender that signals its completion.
+type QueuedWork = (ApplierWork, oneshot::Sender<()>);
+
+/// Handle to the running applier, which stops when the handle is dropped.
+pub(crate) struct ApplierHandle {
+    applier: Arc<Applier>,
+    thread: mpsc::Sender<QueuedWork>,
+}
+
+impl ApplierHandle {
+    /// Does the work and waits for it, so the thread is idle between calls.
+    pub(crate) async fn run(&mut self, work: ApplierWork) -> Result<(), io::Error> {
+        let stopped = || io::Error::other("the applier has stopped");
+        if work.is_light() {
+            return catch_unwind(AssertUnwindSafe(|| self.applier.work(work)))
+                .map_err(|_| stopped());
+        }
+        let (done, is_done) = oneshot::channel();
+        self.thread.send((work, done)).await.map_err(|_| stopped())?;
+        is_done.await.map_err(|_| stopped())
+    }
 }
 
 pub(crate) struct Applier {
@@ -50,47 +95,50 @@ pub(crate) struct Applier {
 }
 
 impl Applier {
-    /// Starts the thread, which exits when the returned sender is dropped.
-    pub(crate) fn start(self) -> Result<mpsc::Sender<ApplierWork>, io::Error> {
+    /// Starts the thread.
+    pub(crate) fn start(self) -> Result<ApplierHandle, io::Error> {
         #[cfg(feature = "failpoints")]
         crate::failpoints::arm();
-        let (sender, receiver) = mpsc::channel(WORK_QUEUE_CAPACITY);
-        std::thread::Builder::new().name("applier".into()).spawn(move || self.run(receiver))?;
-        Ok(sender)
+        let (thread, mut queue) = mpsc::channel(WORK_QUEUE_CAPACITY);
+        let handle = ApplierHandle { applier: Arc::new(self), thread };
+        let applier = Arc::clone(&handle.applier);
+        std::thread::Builder::new().name("applier".into()).spawn(move || {
+            while let Some((work, done)) = queue.blocking_recv() {
+                applier.work(work);
+                // openraft drops the receiver during shutdown.
+                let _ = done.send(());
+            }
+        })?;
+        Ok(handle)
     }
 
-    fn run(self, mut work: mpsc::Receiver<ApplierWork>) {
-        while let Some(work) = work.blocking_recv() {
-            self.work(work);
-        }
-    }
-
-    /// Async version of `run`, for a single-threaded runtime.
+    /// Like `start`, but with a task on a single-threaded runtime.
     #[cfg(feature = "simulation")]
-    pub(crate) async fn run_async(self, mut work: mpsc::Receiver<ApplierWork>) {
-        while let Some(work) = work.recv().await {
-            self.work(work);
-        }
+    pub(crate) fn start_simulated(self) -> ApplierHandle {
+        let (thread, mut queue) = mpsc::channel(WORK_QUEUE_CAPACITY);
+        let handle = ApplierHandle { applier: Arc::new(self), thread };
+        let applier = Arc::clone(&handle.applier);
+        tokio::spawn(async move {
+            while let Some((work, done)) = queue.recv().await {
+                applier.work(work);
+                let _ = done.send(());
+            }
+        });
+        handle
     }
 
     fn work(&self, work: ApplierWork) {
-        let done = match work {
-            ApplierWork::Apply { entries, done } => {
+        match work {
+            ApplierWork::Apply(entries) => {
                 for (entry, responder) in entries {
                     self.apply(entry);
                     if let Some(responder) = responder {
                         responder.send(());
                     }
                 }
-                done
             }
-            ApplierWork::Install { state, done } => {
-                self.install(*state);
-                done
-            }
-        };
-        // openraft drops the receiver during shutdown.
-        let _ = done.send(());
+            ApplierWork::Install(state) => self.install(*state),
+        }
     }
 
     fn apply(&self, entry: LogEntry) {

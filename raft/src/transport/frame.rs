@@ -57,13 +57,22 @@ pub(crate) async fn write(
     kind: FrameKind,
     body: &[u8],
 ) -> io::Result<()> {
+    buffer(stream, kind, body).await?;
+    stream.flush().await
+}
+
+/// Writes one frame without flushing the stream.
+pub(crate) async fn buffer(
+    stream: &mut (impl AsyncWrite + Unpin),
+    kind: FrameKind,
+    body: &[u8],
+) -> io::Result<()> {
     let length = u32::try_from(body.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
     let mut header = [0; 5];
     header[..4].copy_from_slice(&length.to_be_bytes());
     header[4] = kind as u8;
     stream.write_all(&header).await?;
-    stream.write_all(body).await?;
-    stream.flush().await
+    stream.write_all(body).await
 }
 
 /// Reads one frame of at most `max` bytes.

@@ -14,7 +14,7 @@ use super::frame::{self, FrameKind};
 /// The peer protocol version that introduced keep-alives.
 pub(crate) const SINCE_PROTOCOL: u32 = 3;
 /// Interval between keep-alives.
-const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs `work` to completion, meanwhile sending keep-alives to `to` if the peer supports them.
 pub(crate) async fn with_keep_alive<T>(

@@ -230,6 +230,7 @@ impl PeerLink {
     ) -> Result<u64, CallError> {
         let peer = self.peer;
         let message = request.encode().map_err(|why| CallError::Failed(peer, why))?;
+        super::sent::count(request.into());
         let bytes = message.len() as u64;
         let deadline = deadline + Duration::from_millis(bytes / MIN_BYTES_PER_MS);
         let sent = timeout_at(deadline, frame::write(stream, FrameKind::Request, &message)).await;

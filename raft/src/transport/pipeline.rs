@@ -1,6 +1,6 @@
 //! Request pipelining: sends requests on one connection without waiting for earlier responses, which arrive in order.
 //!
-//! Every build supports this, because a server reads a request only after responding to the previous one.
+//! Every build supports this, because a server responds in the order of the requests.
 
 use std::future::ready;
 use std::pin::Pin;
@@ -17,7 +17,7 @@ use super::link::{CONNECT_TIMEOUT, CallError, MIN_BYTES_PER_MS, PeerLink};
 use super::message::{PeerRequest, PeerResponse};
 
 /// Maximum number of requests in flight. Further requests wait.
-const IN_FLIGHT_MAX: usize = 16;
+pub(super) const IN_FLIGHT_MAX: usize = 16;
 
 impl PeerLink {
     /// Sends the requests and returns a stream of responses. The first error is final. Each response's timeout starts

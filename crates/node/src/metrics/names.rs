@@ -23,6 +23,10 @@ pub(super) const ELECTIONS: MetricName =
     ("serverv2_raft_elections", "Leader elections observed by this node");
 pub(super) const ENTRIES: MetricName =
     ("serverv2_raft_entries_applied", "Raft log entries applied by this node");
+pub(super) const PEER_MESSAGES: MetricName = (
+    "serverv2_peer_messages_sent",
+    "Messages sent to other nodes; a heartbeat is an append without entries",
+);
 pub(super) const COMMANDS: MetricName =
     ("serverv2_raft_commands_applied", "Commands applied by this node, from any proposer");
 pub(super) const PROPOSALS: MetricName = (

@@ -186,6 +186,7 @@ impl NodeSample {
         page.gauges(names::INDEX, "upto", indexes)?;
         page.counter(names::ELECTIONS, metrics.elections)?;
         page.counter(names::ENTRIES, metrics.entries_applied)?;
+        page.counters(names::PEER_MESSAGES, "kind", serverv2_raft::peer_messages_sent())?;
         page.counter(names::COMMANDS, metrics.commands_applied)?;
         let outcomes = [
             ("acknowledged", metrics.proposals.acknowledged),

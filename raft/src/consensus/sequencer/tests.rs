@@ -1,0 +1,103 @@
+//! Tests of merging and pacing, in paused time.
+
+use futures::future::join_all;
+use parking_lot::Mutex;
+use serverv2_machine::limits::REPORT_BYTES_MAX;
+use serverv2_machine::{
+    Blob, Command, DedupFloor, Incarnation, NodeId, Proposal, Rendered, RequestId, StoreReport,
+    Tick, encode_entry,
+};
+use tokio::time::sleep;
+
+use super::*;
+
+/// The entries that were written, each with its time.
+type Written = Arc<Mutex<Vec<(Instant, Entry)>>>;
+
+/// Starts a sequencer whose entries take `commit` to be applied.
+fn start(commit: Duration) -> (Sequencer, Written) {
+    let (sender, queue) = mpsc::channel(WAITING_MAX);
+    let written = Written::default();
+    let log = written.clone();
+    tokio::spawn(run(queue, move |entry| {
+        encode_entry(&entry).unwrap();
+        log.lock().push((Instant::now(), entry));
+        let index = log.lock().len() as u64;
+        async move {
+            sleep(commit).await;
+            WriteOutcome::Committed(index)
+        }
+    }));
+    (Sequencer(sender), written)
+}
+
+fn batch(node: u64, command: &Command, count: usize) -> Entry {
+    let (node, incarnation) = (NodeId(node), Incarnation(1));
+    let proposal = Proposal {
+        request: RequestId { node, incarnation, sequence: 1 },
+        client_key: None,
+        at: LogTime(0),
+        wall: WallTime(0),
+        seed: [0; 16],
+        command: command.clone(),
+    };
+    let floor = DedupFloor { node, incarnation, lowest_open: 1 };
+    Entry { floors: vec![floor], proposals: vec![proposal; count] }
+}
+
+fn tick(node: u64) -> Entry {
+    batch(node, &Tick.into(), 1)
+}
+
+const MS: Duration = Duration::from_millis(1);
+
+#[tokio::test(start_paused = true)]
+async fn batches_that_do_not_overlap_are_never_delayed() {
+    let (sequencer, written) = start(Duration::ZERO);
+    let started = Instant::now();
+    for index in 1..=20 {
+        assert_eq!(sequencer.submit(tick(1)).await, WriteOutcome::Committed(index));
+    }
+    assert!(written.lock().iter().all(|(at, _)| *at == started));
+}
+
+#[tokio::test(start_paused = true)]
+async fn batches_of_all_nodes_share_the_next_entry_in_order() {
+    let (sequencer, written) = start(3 * MS);
+    let later = async |node| {
+        sleep(MS).await;
+        sequencer.submit(tick(node)).await
+    };
+    let (_, second, third) = tokio::join!(biased; sequencer.submit(tick(1)), later(2), later(3));
+    assert_eq!([second, third], [WriteOutcome::Committed(2); 2]);
+    let entry = &written.lock()[1].1;
+    let floors = Vec::from_iter(entry.floors.iter().map(|floor| floor.node.0));
+    let proposals = Vec::from_iter(entry.proposals.iter().map(|it| it.request.node.0));
+    assert_eq!((floors, proposals), (vec![2, 3], vec![2, 3]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_commit_delays_the_next_entry_only_briefly() {
+    let (sequencer, written) = start(200 * MS);
+    tokio::join!(sequencer.submit(tick(1)), async {
+        sleep(MS).await;
+        sequencer.submit(tick(2)).await
+    });
+    let written = written.lock();
+    assert_eq!(written[1].0 - written[0].0, WAIT_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn merged_entries_respect_the_entry_limits() {
+    let (sequencer, written) = start(MS);
+    let report = |bytes| {
+        let rendered = Rendered::Messages(Blob(vec![7; bytes].into()));
+        let room = "room-________________".parse().unwrap();
+        batch(1, &StoreReport { room, rendered }.into(), 1)
+    };
+    let half = || batch(2, &Tick.into(), ENTRY_PROPOSALS_MAX / 2);
+    let batches = [report(REPORT_BYTES_MAX), report(10_000), half(), half(), tick(3)];
+    join_all(batches.map(|batch| sequencer.submit(batch))).await;
+    let sizes = Vec::from_iter(written.lock().iter().map(|(_, entry)| entry.proposals.len()));
+    assert_eq!(sizes, [1, ENTRY_PROPOSALS_MAX / 2 + 1, ENTRY_PROPOSALS_MAX / 2 + 1]);
+}

@@ -1,0 +1,62 @@
+//! Measures the round-trip time to each voter continuously, so that timeouts follow a link that changes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use super::link::PeerLink;
+use super::message::PeerRequest;
+use super::peers::Peers;
+use crate::types::error::StopReason;
+
+/// Pause between probes.
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+/// Timeout for a probe. A longer round trip is an outage, not a slow link.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Probes one peer.
+struct Prober {
+    link: PeerLink,
+    /// The latest round-trip times. Their minimum is the sample, so that a pause of either process is not mistaken for a
+    /// slow link.
+    latest: [Duration; 3],
+}
+
+impl Prober {
+    async fn probe(&mut self) {
+        if self.link.ensure_connected().await.is_err() {
+            return;
+        }
+        let sent_at = Instant::now();
+        // Every version answers this request at once.
+        if self.link.call(&PeerRequest::AwaitApplied(0), PROBE_TIMEOUT).await.is_ok() {
+            let [_, second, third] = self.latest;
+            self.latest = [second, third, sent_at.elapsed()];
+            let sample = second.min(third).min(self.latest[2]);
+            if !sample.is_zero() {
+                self.link.own().rtts.record(self.link.peer(), sample);
+            }
+        }
+    }
+}
+
+/// Probes the other voters until the node stops.
+pub(crate) async fn probe_voters(peers: Peers, mut stop: watch::Receiver<Option<StopReason>>) {
+    let mut probers = BTreeMap::new();
+    loop {
+        if timeout(PROBE_INTERVAL, stop.wait_for(Option::is_some)).await.is_ok() {
+            return;
+        }
+        let voters: Vec<u64> =
+            peers.own.shared_state.read().members.membership().voter_ids().collect();
+        probers.retain(|id, _| voters.contains(id));
+        for id in voters.into_iter().filter(|id| *id != peers.own.node) {
+            let new = || Prober { link: peers.lazy_link(id), latest: Default::default() };
+            probers.entry(id).or_insert_with(new);
+        }
+        join_all(probers.values_mut().map(Prober::probe)).await;
+    }
+}
