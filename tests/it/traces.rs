@@ -66,7 +66,15 @@ impl MockCollector {
                 of_trace.cloned().collect::<Vec<_>>()
             });
             let mut traces = traces.collect::<Vec<_>>().into_iter();
-            traces.find(|spans| named(spans, "told").count() >= min_deliveries)
+            // A parent can arrive in a later batch than its child.
+            let has_parent = |span: &Value, spans: &[Value]| {
+                span["parentSpanId"] == ""
+                    || spans.iter().any(|it| it["spanId"] == span["parentSpanId"])
+            };
+            traces.find(|spans| {
+                named(spans, "told").count() >= min_deliveries
+                    && spans.iter().all(|span| has_parent(span, spans))
+            })
         };
         eventually("a complete trace", find, Option::is_some).await.expect("the trace was found")
     }

@@ -69,6 +69,7 @@ pub(super) fn read(path: &Path, problems: &mut Vec<SettingError>) -> FileSetting
             toml::Value::Array(parts) if parts.iter().all(toml::Value::is_str) => {
                 parts.iter().filter_map(toml::Value::as_str).collect::<Vec<_>>().join(",")
             }
+            other if setting.ignores_invalid_values() => other.to_string(),
             other => {
                 problems.push(SettingError::text(format!(
                     "{} is a {} (from the file): expected {}",

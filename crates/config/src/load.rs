@@ -30,8 +30,17 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
         Some(path) => file::read(path, &mut problems),
     };
     let mut settings = Settings::blank(mode);
-    let mut given = BTreeSet::new();
+    let (mut given, mut ignored) = (BTreeSet::new(), Vec::new());
     for setting in SETTINGS {
+        let problems = if setting.ignores_invalid_values() {
+            // The default stays in place if the value is invalid.
+            if let Some(default) = setting.default.for_mode(mode) {
+                let _ = setting.set(&mut settings, default);
+            }
+            &mut ignored
+        } else {
+            &mut problems
+        };
         let found = match find(setting, sources, &file) {
             Ok(found) => found,
             Err(problem) => {
@@ -61,6 +70,8 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
             }
         }
     }
+    let ignored = ignored.into_iter().map(|problem: SettingError| problem.0).collect();
+    settings.warnings.extend(settings.traces.warnings(ignored, sources));
     settings.warnings.extend(legacy::warnings(sources.env));
     settings.warnings.extend(super::proxies::warning(&settings.auth.trusted_proxies));
     settings.merge_packs_dirs();

@@ -52,6 +52,11 @@ pub const SECRET_FILES: &[SecretFile] = &[
         "OTEL_EXPORTER_OTLP_HEADERS_FILE",
         "otel-exporter-otlp-headers-file",
     ),
+    named(
+        "OTEL_EXPORTER_OTLP_TRACES_HEADERS",
+        "OTEL_EXPORTER_OTLP_TRACES_HEADERS_FILE",
+        "otel-exporter-otlp-traces-headers-file",
+    ),
     named("SMTP_PASS", "SMTP_PASS_FILE", "smtp-pass-file"),
 ];
 

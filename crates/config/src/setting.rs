@@ -126,6 +126,12 @@ impl Setting {
         self.help.split(". ").next().unwrap_or(self.help).trim_end_matches('.')
     }
 
+    /// Returns whether an invalid value is ignored with a warning. OpenTelemetry's specification requires this, because
+    /// its variables are often set for many programs at once.
+    pub(super) fn ignores_invalid_values(&self) -> bool {
+        self.name.starts_with("OTEL_")
+    }
+
     pub(super) fn file_key(&self) -> String {
         self.name.to_ascii_lowercase()
     }

@@ -11,6 +11,7 @@ mod page;
 mod ranges;
 mod raw_values;
 mod secrets;
+mod traces;
 
 /// Loads settings from the given flags, environment and file contents.
 fn load_with(

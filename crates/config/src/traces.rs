@@ -1,21 +1,49 @@
 //! Tracing settings, under the standard OpenTelemetry variable names.
 
-use hyper::Uri;
-use hyper::header::{HeaderName, HeaderValue};
+use std::path::PathBuf;
+use std::time::Duration;
 
-use super::Secret;
+use hyper::header::{HeaderName, HeaderValue};
+use hyper::{HeaderMap, Uri};
+
 use super::setting::InvalidValue;
+use super::{Secret, Sources, normalise};
+
+/// The specification's default URL. It applies only if `OTEL_TRACES_EXPORTER` asks for OTLP.
+const DEFAULT_URL: &str = "http://localhost:4318/v1/traces";
+/// The largest number that the specification requires a setting to accept.
+pub(super) const NUMBER_MAX: u64 = i32::MAX as u64;
+/// Variables that name a declarative configuration file.
+const CONFIG_FILES: [&str; 2] = ["OTEL_CONFIG_FILE", "OTEL_EXPERIMENTAL_CONFIG_FILE"];
 
 /// Tracing settings.
 #[derive(Clone, Debug, Default)]
 pub struct TraceSettings {
+    /// Whether tracing is disabled, regardless of the other settings.
+    pub disabled: bool,
+    /// Whether `OTEL_TRACES_EXPORTER` selects OTLP, if it is set.
+    pub otlp: Option<bool>,
     /// Base URL of the collector. Traces are sent to its `/v1/traces`.
     pub endpoint: Option<Uri>,
     /// Full URL for traces. Overrides `endpoint`.
     pub traces_endpoint: Option<Uri>,
     /// Request headers, as comma-separated `name=value` pairs.
     pub headers: Option<Secret>,
-    /// The service name.
+    /// Whether to send protobuf instead of JSON.
+    pub protobuf: bool,
+    /// Whether to compress requests.
+    pub gzip: bool,
+    /// The exporter's timeout for a batch, in milliseconds. 0 means no limit.
+    pub exporter_timeout_ms: u64,
+    /// The batch processor's timeout for a batch, in milliseconds. 0 means no limit.
+    pub processor_timeout_ms: u64,
+    /// File of the certificates to trust instead of the default ones.
+    pub certificate: Option<PathBuf>,
+    /// File of the client's certificate chain.
+    pub client_certificate: Option<PathBuf>,
+    /// File of the client's private key.
+    pub client_key: Option<PathBuf>,
+    /// The service name. Overrides `service.name` in `resource`.
     pub service: Option<String>,
     /// Additional resource attributes.
     pub resource: Vec<(String, String)>,
@@ -23,8 +51,16 @@ pub struct TraceSettings {
     pub sampler: Sampler,
     /// The sampler's argument: the fraction of requests to trace.
     pub ratio: Option<f64>,
-    /// Whether tracing is disabled, regardless of the other settings.
-    pub disabled: bool,
+    /// Interval between exports.
+    pub schedule_delay: Duration,
+    /// Maximum number of spans that wait for export.
+    pub queue_size: usize,
+    /// Maximum number of spans in one request.
+    pub batch_size: usize,
+    /// Maximum number of attributes of a span.
+    pub attributes_max: usize,
+    /// Maximum length of a span attribute's value, in characters.
+    pub attribute_length_max: Option<usize>,
 }
 
 /// Strategy for selecting the requests to trace.
@@ -43,7 +79,8 @@ impl Sampler {
     /// Parses an OpenTelemetry sampler name. Events have no parent span, so a `parentbased_` sampler behaves like its
     /// root sampler.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        match text.strip_prefix("parentbased_").unwrap_or(text) {
+        let text = text.to_ascii_lowercase();
+        match text.strip_prefix("parentbased_").unwrap_or(&text) {
             "always_on" => Some(Self::AlwaysOn),
             "always_off" => Some(Self::AlwaysOff),
             "traceidratio" => Some(Self::Ratio),
@@ -53,24 +90,27 @@ impl Sampler {
 }
 
 impl TraceSettings {
-    /// Returns the URL to send traces to and the request headers, or `None` if tracing is disabled.
-    pub fn collector(&self) -> Option<(Uri, Vec<(HeaderName, HeaderValue)>)> {
-        if self.disabled || self.sampler == Sampler::AlwaysOff {
+    /// Returns the URL to send traces to, or `None` if tracing is disabled.
+    pub fn url(&self) -> Option<Uri> {
+        if self.disabled || self.otlp == Some(false) || self.sampler == Sampler::AlwaysOff {
             return None;
         }
-        let address = match (&self.traces_endpoint, &self.endpoint) {
-            (Some(traces_url), _) => traces_url.clone(),
+        match (&self.traces_endpoint, &self.endpoint) {
+            (Some(url), _) => Some(url.clone()),
             // Tolerate a base URL that already ends in `/v1/traces`.
             (None, Some(base)) => {
-                let base = base.to_string();
+                let text = base.to_string();
+                let (base, query) = text.split_at(text.find('?').unwrap_or(text.len()));
                 let base = base.trim_end_matches('/').trim_end_matches("/v1/traces");
-                let text = format!("{base}/v1/traces");
-                text.parse().ok()?
+                format!("{base}/v1/traces{query}").parse().ok()
             }
-            (None, None) => return None,
-        };
-        let headers = self.headers.iter().flat_map(|it| headers(it.reveal()).unwrap_or_default());
-        Some((address, headers.collect()))
+            (None, None) => self.otlp.map(|_| Uri::from_static(DEFAULT_URL)),
+        }
+    }
+
+    /// Returns the headers to send with each request.
+    pub fn headers(&self) -> HeaderMap {
+        self.headers.as_ref().and_then(|it| headers(it.reveal())).unwrap_or_default()
     }
 
     /// Returns the fraction of requests to trace.
@@ -78,74 +118,86 @@ impl TraceSettings {
         if self.sampler == Sampler::Ratio { self.ratio.unwrap_or(1.0) } else { 1.0 }
     }
 
-    /// Returns the service name.
-    pub fn service_name(&self) -> &str {
-        self.service.as_deref().unwrap_or("serverv2")
+    /// Returns the time limit for exporting one batch, including retries.
+    pub fn timeout(&self) -> Duration {
+        let limits = [self.exporter_timeout_ms, self.processor_timeout_ms];
+        Duration::from_millis(limits.into_iter().filter(|ms| *ms > 0).min().unwrap_or(NUMBER_MAX))
+    }
+
+    /// Returns a warning for each problem with the tracing settings, given the errors of their `invalid` values.
+    pub(super) fn warnings(&self, invalid: Vec<String>, sources: &Sources<'_>) -> Vec<String> {
+        if self.disabled {
+            return Vec::new();
+        }
+        let mut warnings: Vec<String> =
+            invalid.into_iter().map(|error| format!("{error}; it is ignored")).collect();
+        if self.client_certificate.is_some() != self.client_key.is_some() {
+            warnings.push(
+                "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY go together: set both; \
+                 one alone is ignored"
+                    .into(),
+            );
+        }
+        for name in CONFIG_FILES {
+            if (sources.env)(name).is_some_and(|path| !path.is_empty()) {
+                warnings.push(format!("{name} is ignored: use the other OTEL_ variables instead"));
+            }
+        }
+        warnings
     }
 }
 
 /// Parses an HTTP or HTTPS URL that has a host.
 pub(super) fn address(text: &str) -> Option<Uri> {
+    // `Uri` accepts a port that is out of range.
+    url::Url::parse(text).ok()?;
     let address: Uri = text.parse().ok()?;
     let is_http = matches!(address.scheme_str(), Some("http" | "https"));
     (is_http && address.host().is_some_and(|host| !host.is_empty())).then_some(address)
 }
 
-/// Parses `name=value,name=value` with percent-encoded values.
-pub(super) fn headers(text: &str) -> Option<Vec<(HeaderName, HeaderValue)>> {
-    let header = |part: &str| {
-        let (name, value) = pair(part)?;
-        Some((name.parse().ok()?, HeaderValue::from_str(&value).ok()?))
-    };
-    text.split(',').filter(|part| !part.trim().is_empty()).map(header).collect()
+/// Parses a choice between two keywords, in any case. Returns whether it is the second.
+pub(super) fn choice(text: &str, keywords: [&str; 2]) -> Option<bool> {
+    keywords.iter().position(|it| it.eq_ignore_ascii_case(text)).map(|at| at == 1)
 }
 
-/// Parses resource attributes, given as `name=value` with percent-encoded values.
-pub(super) fn attributes(parts: &[&str]) -> Result<Vec<(String, String)>, InvalidValue> {
-    parts.iter().map(|part| pair(part).ok_or_else(|| InvalidValue::part(part))).collect()
+/// Returns whether a list contains the keyword, in any case.
+pub(super) fn contains(items: &[&str], keyword: &str) -> bool {
+    items.iter().any(|it| it.eq_ignore_ascii_case(keyword))
+}
+
+/// Checks that a list contains only these keywords.
+pub(super) fn only(items: &[&str], keywords: &[&str]) -> Result<(), InvalidValue> {
+    let other = items.iter().find(|item| !contains(keywords, item));
+    other.map_or(Ok(()), |item| Err(InvalidValue::part(item)))
+}
+
+/// Parses `name=value,name=value` with percent-encoded values.
+pub(super) fn headers(text: &str) -> Option<HeaderMap> {
+    let mut headers = HeaderMap::new();
+    for (name, value) in pairs(text.split(','))? {
+        let (name, value) = (name.parse::<HeaderName>().ok()?, HeaderValue::from_str(&value).ok()?);
+        headers.try_append(name, value).ok()?;
+    }
+    Some(headers)
+}
+
+/// Parses resource attributes, given as `name=value` with percent-encoded values. They may be separated like any other
+/// list, but a value can contain spaces and semicolons if only commas separate them.
+pub(super) fn attributes(text: &str) -> Option<Vec<(String, String)>> {
+    let list = normalise::trim_around_equals(text);
+    pairs(normalise::split_list(&list).into_iter()).or_else(|| pairs(text.split(',')))
+}
+
+fn pairs<'a>(parts: impl Iterator<Item = &'a str>) -> Option<Vec<(String, String)>> {
+    parts.filter(|part| !part.trim().is_empty()).map(pair).collect()
 }
 
 fn pair(part: &str) -> Option<(String, String)> {
+    let decode = |text: &str| {
+        let decoded = percent_encoding::percent_decode_str(text.trim()).decode_utf8();
+        decoded.ok().map(|it| it.into_owned())
+    };
     let (name, value) = part.split_once('=')?;
-    let value = percent_encoding::percent_decode_str(value.trim()).decode_utf8().ok()?;
-    (!name.trim().is_empty()).then(|| (name.trim().to_owned(), value.into_owned()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn collector_url_follows_otel_variables() {
-        let to = |endpoint: &str, traces_url: Option<&str>| {
-            let settings = TraceSettings {
-                endpoint: address(endpoint),
-                traces_endpoint: traces_url.and_then(address),
-                headers: Some(Secret::new("api-key=a%20b, x=1")),
-                ..TraceSettings::default()
-            };
-            settings.collector().map(|(to, headers)| (to.to_string(), headers.len()))
-        };
-        let found = |text: &str| Some((text.to_owned(), 2));
-        assert_eq!(to("http://c:4318", None), found("http://c:4318/v1/traces"));
-        assert_eq!(to("http://c:4318/otel/", None), found("http://c:4318/otel/v1/traces"));
-        assert_eq!(to("http://c:4318/v1/traces", None), found("http://c:4318/v1/traces"));
-        assert_eq!(to("http://c:4318", Some("https://d/x")), found("https://d/x"));
-        assert_eq!(to("c:4318", None), None);
-        assert_eq!(headers("api-key=a%20b").unwrap()[0].1, "a b");
-        assert!(headers("no value").is_none());
-    }
-
-    #[test]
-    fn samplers_parse_from_opentelemetry_names() {
-        for (name, sampler) in [
-            ("always_on", Some(Sampler::AlwaysOn)),
-            ("parentbased_always_on", Some(Sampler::AlwaysOn)),
-            ("always_off", Some(Sampler::AlwaysOff)),
-            ("parentbased_traceidratio", Some(Sampler::Ratio)),
-            ("jaeger_remote", None),
-        ] {
-            assert_eq!(Sampler::parse(name), sampler, "{name}");
-        }
-    }
+    Some((decode(name).filter(|name| !name.is_empty())?, decode(value)?))
 }

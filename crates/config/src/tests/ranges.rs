@@ -73,8 +73,16 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
         ("OTEL_EXPORTER_OTLP_ENDPOINT" | "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", _) => {
             &["http://collector:4318", "https://collector.example/v1/traces"]
         }
-        ("OTEL_EXPORTER_OTLP_PROTOCOL", _) => &["http/json", "http/protobuf", "grpc"],
-        ("OTEL_EXPORTER_OTLP_HEADERS", _) => &["api-key=a%20secret", "a=1,b=2"],
+        ("OTEL_EXPORTER_OTLP_PROTOCOL" | "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", _) => {
+            &["http/json", "http/protobuf"]
+        }
+        ("OTEL_EXPORTER_OTLP_HEADERS" | "OTEL_EXPORTER_OTLP_TRACES_HEADERS", _) => {
+            &["api-key=a%20secret", "a=1,b=2"]
+        }
+        (_, allowed) if allowed == "none or gzip" => &["none", "gzip"],
+        (name, allowed) if name.starts_with("OTEL_") && allowed == "a file path" => DIRS,
+        ("OTEL_TRACES_EXPORTER", _) => &["otlp", "none"],
+        ("OTEL_PROPAGATORS", _) => &["tracecontext,baggage", "none"],
         ("OTEL_SERVICE_NAME", _) => &["battles"],
         ("OTEL_RESOURCE_ATTRIBUTES", _) => return many(&|at| format!("key{at}=a%20value"), 20),
         ("OTEL_TRACES_SAMPLER", _) => &["always_on", "always_off", "parentbased_traceidratio"],
@@ -125,7 +133,8 @@ fn boundary_values_are_accepted_from_every_source() {
                 load_with(Mode::Run, &[], &env, Some(&file)),
             ];
             for result in results {
-                assert!(result.is_ok(), "{own:?}: {}", result.unwrap_err());
+                let warnings = result.unwrap_or_else(|error| panic!("{own:?}: {error}")).warnings;
+                assert!(!warnings.iter().any(|it| it.contains("): expected ")), "{warnings:?}");
             }
         }
     }
@@ -133,7 +142,7 @@ fn boundary_values_are_accepted_from_every_source() {
 
 #[test]
 fn numbers_just_out_of_range_are_rejected() {
-    for setting in SETTINGS {
+    for setting in SETTINGS.iter().filter(|it| !it.ignores_invalid_values()) {
         let SettingKind::Number { min, max, .. } = setting.kind else { continue };
         for value in [min.checked_sub(1), max.checked_add(1)].into_iter().flatten() {
             let value = value.to_string();

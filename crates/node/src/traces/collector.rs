@@ -1,98 +1,193 @@
-//! HTTP client for an OTLP collector. Uses TLS for `https` URLs.
+//! The HTTP client through which the OTLP exporter reaches the collector.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::io::Write as _;
+use std::pin::pin;
+use std::time::Instant;
 
 use bytes::Bytes;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use futures::future::{Either, select};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::client::conn::http1;
-use hyper::header::{CONTENT_TYPE, HOST, HeaderName, HeaderValue};
-use hyper::{Request, Uri};
+use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HOST, HeaderValue, USER_AGENT};
+use hyper::{Request, Response, Uri};
 use hyper_util::rt::TokioIo;
+use opentelemetry_http::{HttpClient, HttpError};
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceResponse;
+use parking_lot::Mutex;
+use prost::Message as _;
+use rustls_pki_types::ServerName;
+use serde_json::Value as Json;
+use serverv2_config::TraceSettings;
+use serverv2_raft::log_limited;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-/// Timeout for an export request.
-const TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum size of a response body, in bytes.
+/// Maximum size of a response body, in bytes. A larger one is ignored.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024;
+/// Maximum number of characters of a response that are logged.
+const EXCERPT_CHARS_MAX: usize = 200;
 
 /// An OTLP collector endpoint.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Collector {
     /// The full URL, including the path.
-    pub(super) address: Uri,
-    pub(super) headers: Vec<(HeaderName, HeaderValue)>,
+    url: Uri,
+    options: TraceSettings,
+    /// Provides timers and I/O readiness. Requests run on the exporter's thread.
+    runtime: Handle,
+    /// The start of the current batch's first attempt.
+    batch_started: Mutex<Instant>,
+    /// The reason why the current batch's latest attempt failed.
+    last_error: Mutex<Option<String>>,
 }
-
-type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 impl Collector {
+    pub(super) fn new(url: Uri, options: TraceSettings, runtime: Handle) -> Self {
+        let batch_started = Mutex::new(Instant::now());
+        Self { url, options, runtime, batch_started, last_error: Mutex::new(None) }
+    }
+
     /// Returns the URL without its credentials and query, which may be secret.
     pub(super) fn redacted_url(&self) -> String {
-        let authority = self.address.authority().map(|it| it.as_str()).unwrap_or_default();
-        let host = authority.rsplit('@').next().unwrap_or_default();
-        format!("{}://{host}{}", self.address.scheme_str().unwrap_or_default(), self.address.path())
+        let scheme = self.url.scheme_str().unwrap_or_default();
+        format!("{scheme}://{}{}", self.host_and_port(), self.url.path())
     }
 
-    /// Sends an export request. The error is a human-readable message.
-    pub(super) async fn send(&self, message: String) -> Result<(), String> {
-        let sent = tokio::time::timeout(TIMEOUT, self.exchange(message)).await;
-        let sent = sent.map_err(|_| format!("no response within {} s", TIMEOUT.as_secs()))?;
-        sent.map_err(|error| error.to_string())
+    /// Starts the timeout that all attempts to send the next batch share.
+    pub(super) fn begin_batch(&self) {
+        *self.batch_started.lock() = Instant::now();
+        *self.last_error.lock() = None;
     }
 
-    async fn exchange(&self, message: String) -> Result<(), BoxError> {
-        let host = self.address.host().unwrap_or_default();
-        let is_tls = self.address.scheme_str() == Some("https");
-        let port = self.address.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
-        let stream = TcpStream::connect((host.trim_matches(['[', ']']), port)).await?;
-        if is_tls {
-            let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
-            self.post(connector()?.connect(name, stream).await?, message).await
-        } else {
-            self.post(stream, message).await
+    /// Returns the reason why the latest attempt to send the current batch failed.
+    pub(super) fn last_error(&self) -> Option<String> {
+        self.last_error.lock().clone()
+    }
+
+    /// Returns a TLS connector if the URL requires one.
+    pub(super) fn connector(&self) -> Result<Option<TlsConnector>, String> {
+        let is_tls = self.url.scheme_str() == Some("https");
+        is_tls.then(|| super::tls::connector(&self.options)).transpose()
+    }
+
+    fn host_and_port(&self) -> &str {
+        let authority = self.url.authority().map(|it| it.as_str()).unwrap_or_default();
+        authority.rsplit('@').next().unwrap_or_default()
+    }
+
+    /// Builds the request for the exporter's message. The headers come from the settings, because the exporter takes
+    /// its own from the environment even if a flag overrides them.
+    fn request(&self, message: &Request<Bytes>) -> Result<Request<Full<Bytes>>, HttpError> {
+        let mut body = message.body().clone();
+        let path = self.url.path_and_query().map_or("/", |it| it.as_str());
+        let mut request = Request::post(path).header(HOST, self.host_and_port());
+        if let Some(agent) = message.headers().get(USER_AGENT) {
+            request = request.header(USER_AGENT, agent);
+        }
+        if self.options.gzip {
+            let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+            encoder.write_all(&body)?;
+            body = Bytes::from(encoder.finish()?);
+            request = request.header(CONTENT_ENCODING, "gzip");
+        }
+        let mut request = request.body(Full::new(body))?;
+        request.headers_mut().extend(self.options.headers());
+        let format =
+            if self.options.protobuf { "application/x-protobuf" } else { "application/json" };
+        request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(format));
+        Ok(request)
+    }
+
+    async fn exchange(&self, message: &Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let (request, connector) = (self.request(message)?, self.connector()?);
+        let host = self.url.host().unwrap_or_default().trim_matches(['[', ']']);
+        let port = self.url.port_u16().unwrap_or(if connector.is_some() { 443 } else { 80 });
+        let stream = TcpStream::connect((host, port)).await?;
+        stream.set_nodelay(true)?;
+        match connector {
+            Some(connector) => {
+                let name = ServerName::try_from(host.to_owned())?;
+                Box::pin(post(connector.connect(name, stream).await?, request)).await
+            }
+            None => Box::pin(post(stream, request)).await,
         }
     }
 
-    async fn post<S>(&self, stream: S, message: String) -> Result<(), BoxError>
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        // Connection errors surface through the response.
-        let connection = tokio::spawn(async move { drop(connection.await) });
-        let path = self.address.path_and_query().map_or("/", |it| it.as_str());
-        let authority = self.address.authority().map(|it| it.as_str()).unwrap_or_default();
-        let mut request = Request::post(path)
-            .header(HOST, authority.rsplit('@').next().unwrap_or_default())
-            .header(CONTENT_TYPE, "application/json");
-        for (name, value) in &self.headers {
-            request = request.header(name, value);
+    /// Makes one attempt, within the rest of the batch's timeout. Blocks the calling thread.
+    fn attempt(&self, message: &Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let timeout = self.options.timeout();
+        let left = timeout.saturating_sub(self.batch_started.lock().elapsed());
+        let sent = self
+            .runtime
+            .block_on(async { tokio::time::timeout(left, Box::pin(self.exchange(message))).await });
+        sent.map_err(|_| format!("no response within {} ms", timeout.as_millis()))?
+    }
+
+    /// Returns the number of rejected spans and the collector's explanation, from a successful response.
+    fn partial_success(&self, body: &[u8]) -> Option<(i64, String)> {
+        if self.options.protobuf {
+            let partial = ExportTraceServiceResponse::decode(body).ok()?.partial_success?;
+            return Some((partial.rejected_spans, partial.error_message));
         }
-        let response = sender.send_request(request.body(Full::new(Bytes::from(message)))?).await?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await?;
-        connection.abort();
-        if status.is_success() {
-            return Ok(());
-        }
-        let body = String::from_utf8_lossy(&body.to_bytes()).chars().take(200).collect::<String>();
-        Err(format!("the collector responded with {status}: {body}").into())
+        let response: Json = serde_json::from_slice(body).ok()?;
+        let partial = response.get("partialSuccess")?;
+        // OTLP allows a 64-bit integer as a number or as a string.
+        let count = &partial["rejectedSpans"];
+        let count = count.as_i64().or_else(|| count.as_str()?.parse().ok());
+        Some((count.unwrap_or(0), partial["errorMessage"].as_str().unwrap_or_default().to_owned()))
     }
 }
 
-/// Builds a TLS connector that trusts the system's root certificates and the bundled public ones.
-fn connector() -> Result<TlsConnector, BoxError> {
-    let mut roots = RootCertStore::from_iter(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let config =
-        ClientConfig::builder_with_provider(serverv2_base::certificates::crypto_provider())
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-    Ok(Arc::new(config).into())
+#[async_trait::async_trait]
+impl HttpClient for Collector {
+    async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let result = self.attempt(&request);
+        match &result {
+            Ok(response) if response.status().is_success() => {
+                let (rejected, reason) = self.partial_success(response.body()).unwrap_or_default();
+                if rejected > 0 || !reason.is_empty() {
+                    let reason = excerpt(reason.as_bytes());
+                    log_limited!(warn, ""; rejected, %reason, "the collector rejected spans or sent a warning");
+                }
+            }
+            Ok(response) => {
+                let (status, body) = (response.status(), excerpt(response.body()));
+                let error = format!("the collector responded with {status}: {body}");
+                *self.last_error.lock() = Some(error);
+            }
+            Err(error) => *self.last_error.lock() = Some(error.to_string()),
+        }
+        result
+    }
+}
+
+async fn post<S>(stream: S, request: Request<Full<Bytes>>) -> Result<Response<Bytes>, HttpError>
+where
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
+    let (mut sender, connection) = http1::handshake::<_, Full<Bytes>>(TokioIo::new(stream)).await?;
+    let response = pin!(async move {
+        let (head, body) = sender.send_request(request).await?.into_parts();
+        // The status alone decides whether to retry.
+        let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
+        let body = body.map(|body| body.to_bytes()).unwrap_or_default();
+        Ok::<_, HttpError>(Response::from_parts(head, body))
+    });
+    // Connection errors surface through the response, once the connection has been dropped.
+    let connection = pin!(async move { connection.await.is_ok() });
+    match select(response, connection).await {
+        Either::Left((response, _)) => response,
+        Either::Right((_, response)) => response.await,
+    }
+}
+
+/// Returns the printable start of a response body.
+fn excerpt(body: &[u8]) -> String {
+    let text = String::from_utf8_lossy(body);
+    let is_printable = |it: &char| !it.is_control() && *it != char::REPLACEMENT_CHARACTER;
+    text.chars().filter(is_printable).take(EXCERPT_CHARS_MAX).collect()
 }
