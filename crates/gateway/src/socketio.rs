@@ -284,6 +284,9 @@ impl Gateway {
     }
 
     async fn serve(&self, req: EventRequest) {
+        if req.responder.event() == Event::JoinMatchmaking {
+            req.socket.set_listens_late(matchmaking::is_wrapped(req.payload()));
+        }
         // A retry gets the same ack as the first attempt, even if the state has changed since.
         let Some(req) = self.replay_if_retry(req).await else { return };
         match req.responder.event() {

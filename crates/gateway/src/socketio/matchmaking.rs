@@ -29,8 +29,7 @@ impl Gateway {
         let whole = req.whole_team.take();
         let (socket, payload) = (&req.socket, req.payload());
         let rule_set_id = payload.get("ruleSetId").and_then(Json::as_str);
-        let choice =
-            active.engine.rule_sets().choice(rule_set_id, payload.get("playerSchema").is_some());
+        let choice = active.engine.rule_sets().choice(rule_set_id, is_wrapped(payload));
         let candidate = SubmittedTeam::queued(socket.session.player, req.payload.as_ref(), whole);
         let admitted = match active.admit(candidate, &choice, TeamPurpose::Battle).await {
             Ok(admitted) => admitted,
@@ -131,6 +130,11 @@ impl Gateway {
         });
         self.commit(Command::LeaveQueue(command), req, on_outcome).await;
     }
+}
+
+/// Whether the payload of `joinMatchmaking` has the form that newer clients send (docs/protocol §10.1).
+pub(super) fn is_wrapped(payload: &Json) -> bool {
+    payload.get("playerSchema").is_some()
 }
 
 fn ack_failure(responder: Responder, failure: &ProposalFailure) {

@@ -6,7 +6,7 @@
 //!
 //! Newer clients start listening for a match only after they have processed the ack that they are queued, and miss a
 //! match that arrives at the same time. A short pause separates the two, during which events are held and acks are
-//! still sent.
+//! still sent. Other clients listen from the start, and get no pause.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -165,7 +165,7 @@ impl Outbox {
         }
     }
 
-    /// Records that the client has just been sent its queue ack.
+    /// Records that a newer client has just been sent its queue ack.
     pub(super) fn queued(&self) {
         let pause = match self.io.transport_type() {
             TransportType::Polling => PAUSE_POLLING,
@@ -174,7 +174,7 @@ impl Outbox {
         self.buffer.lock().pause_until = Some(Instant::now() + pause);
     }
 
-    /// Holds all further events until the client has processed its queue ack.
+    /// Holds all further events until a newer client has processed its queue ack.
     pub(super) fn pause(self: &Arc<Self>) {
         if !self.try_buffer(|| Some(OutboxMessage::Pause)) {
             let mut buffer = self.buffer.lock();

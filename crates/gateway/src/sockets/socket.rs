@@ -75,6 +75,8 @@ pub(crate) struct LocalSocket {
     pub(crate) spectating: Mutex<Spectating>,
     /// Whether the client has asked to join the queue over this socket.
     has_queued: AtomicBool,
+    /// Whether the last such request came from a newer client, which listens for a match only after its queue ack.
+    listens_late: AtomicBool,
     /// Whether the client has asked for its current private room, as the web page does whenever it is loaded.
     has_loaded_page: AtomicBool,
     /// Whether the client has been told what its session lost while it was disconnected.
@@ -134,6 +136,7 @@ impl LocalSocket {
             token,
             spectating: Mutex::new(Spectating::No),
             has_queued: AtomicBool::new(false),
+            listens_late: AtomicBool::new(false),
             has_loaded_page: AtomicBool::new(false),
             knows_departure: AtomicBool::new(false),
             was_matched: AtomicBool::new(false),
@@ -161,6 +164,11 @@ impl LocalSocket {
     /// Returns whether the client has reconnected to an existing battle without being reloaded.
     pub(crate) fn is_resumed(&self) -> bool {
         !self.has_loaded_page.load(Ordering::Acquire) && !self.was_matched.load(Ordering::Acquire)
+    }
+
+    /// Records whether the client that is joining the queue listens for a match only after its queue ack.
+    pub(crate) fn set_listens_late(&self, listens_late: bool) {
+        self.listens_late.store(listens_late, Ordering::Release);
     }
 
     /// Records a request to join the queue, and returns whether there was an earlier one.
@@ -199,7 +207,7 @@ impl LocalSocket {
         self.heartbeat.silent_ms()
     }
 
-    /// Sends an event with one argument. A match notification is delayed until shortly after the queue ack.
+    /// Sends an event with one argument. A newer client's match is delayed until shortly after its queue ack.
     pub(crate) fn push<T: Serialize>(&self, push: Push, argument: &T) {
         if push == Push::MatchSuccess {
             self.outbox.pause();
@@ -302,8 +310,11 @@ impl Responder {
 
     /// Sends a success ack.
     pub(crate) fn success<T: Serialize>(mut self, data: T) {
+        // Read before the ack is sent, which lets the socket's next event change it.
+        let needs_pause = self.event == Event::JoinMatchmaking
+            && self.socket.listens_late.load(Ordering::Acquire);
         self.send(&Envelope::Success { data: Some(data) });
-        if self.event == Event::JoinMatchmaking {
+        if needs_pause {
             self.socket.outbox.queued();
         }
     }
