@@ -12,7 +12,10 @@ use serverv2_base::events::{Event, PONG, Push};
 use serverv2_machine::{CloseSession, OpenSession, Player, Rejection, SessionId, SessionKey};
 use serverv2_raft::{ProposeError, log_limited};
 use socketioxide::SocketIo;
+use socketioxide::adapter::LocalAdapter;
 use socketioxide::extract::{AckSender, Event as Name, SocketRef, TryData};
+use socketioxide::handler::{FromMessageParts as _, MessageHandler, Value};
+use socketioxide::socket::Socket;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
@@ -321,17 +324,21 @@ async fn reject_expired(
     }
 }
 
-/// Attaches one handler for all events. Its body runs synchronously in order of arrival, so the tasks that the library
-/// spawns have nothing left to do. Unknown events count towards the rate limit and are dropped.
-fn subscribe(
-    socket: &SocketRef,
-    inlet: &Arc<InboxSender>,
-    disconnector: &Disconnector,
-    counters: &Arc<SocketCounters>,
-) {
-    let context = Arc::new((inlet.clone(), disconnector.clone(), counters.clone()));
-    socket.on_fallback(move |io: SocketRef, Name(name): Name, raw: RawEvent, ack: AckSender| {
-        let (inlet, disconnector, counters) = &*context;
+/// The handler of all events of one socket. It runs synchronously in order of arrival. It is not a closure, because the
+/// library would then spawn a task for each event. Unknown events count towards the rate limit and are dropped.
+struct EventHandler {
+    inlet: Arc<InboxSender>,
+    disconnector: Disconnector,
+    counters: Arc<SocketCounters>,
+}
+
+impl MessageHandler<LocalAdapter, EventHandler> for EventHandler {
+    fn call(&self, socket: Arc<Socket<LocalAdapter>>, mut value: Value, ack_id: Option<i64>) {
+        let Self { inlet, disconnector, counters } = self;
+        // The library has already read the name once, and calls no handler if that fails.
+        let Ok(Name(name)) = Name::from_message_parts(&socket, &mut value, &ack_id) else { return };
+        let Ok(ack) = AckSender::<LocalAdapter>::from_message_parts(&socket, &mut value, &ack_id);
+        let (io, raw) = (SocketRef::<LocalAdapter>::from(socket), RawEvent(value));
         if let Some(event) = Event::from_name(&name) {
             counters.received(event);
             let inbound = InboundEvent { event, raw, ack, received: Instant::now() };
@@ -344,7 +351,20 @@ fn subscribe(
                 disconnect_flooder(inlet, disconnector, &io);
             }
         }
-        std::future::ready(())
+    }
+}
+
+/// Attaches the handlers for a socket's events and for its disconnection.
+fn subscribe(
+    socket: &SocketRef,
+    inlet: &Arc<InboxSender>,
+    disconnector: &Disconnector,
+    counters: &Arc<SocketCounters>,
+) {
+    socket.on_fallback::<EventHandler, EventHandler>(EventHandler {
+        inlet: inlet.clone(),
+        disconnector: disconnector.clone(),
+        counters: counters.clone(),
     });
     let inlet = inlet.clone();
     socket.on_disconnect(move || {

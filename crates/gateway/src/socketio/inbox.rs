@@ -1,12 +1,11 @@
 //! A per-socket queue that preserves the order of a client's events.
 //!
-//! The library runs each event's handler in its own task, but calls the handler's body in order of arrival. The body
-//! therefore only pushes the event into the socket's bounded inbox, and one task per socket consumes it. Payloads stay
-//! unparsed until then: the library would silently drop an event whose payload fails to deserialise, and the client
-//! would wait for its ack forever.
+//! The library calls a socket's handler in order of arrival, and the handler must not wait. It therefore only pushes the
+//! event into the socket's bounded inbox, and one task per socket consumes it. Payloads stay unparsed until then: the
+//! library would silently drop an event whose payload fails to deserialise, and the client would wait for its ack
+//! forever.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,10 +13,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serverv2_base::events::Event;
 use serverv2_machine::PlayerId;
-use socketioxide::adapter::Adapter;
 use socketioxide::extract::AckSender;
-use socketioxide::handler::{FromMessageParts, Value};
-use socketioxide::socket::Socket;
+use socketioxide::handler::Value;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -40,19 +37,7 @@ pub const BYTES_PER_TOKEN: usize = 128 * 1024;
 pub const UNHANDLED_PER_TOKEN: u32 = 10;
 
 /// The raw text of an event, `["name", argument…]`.
-pub(crate) struct RawEvent(Value);
-
-impl<A: Adapter> FromMessageParts<A> for RawEvent {
-    type Error = Infallible;
-
-    fn from_message_parts(
-        _: &Arc<Socket<A>>,
-        value: &mut Value,
-        _: &Option<i64>,
-    ) -> Result<Self, Infallible> {
-        Ok(Self(value.clone()))
-    }
-}
+pub(crate) struct RawEvent(pub(super) Value);
 
 impl RawEvent {
     /// Returns the event's rate limit cost.
