@@ -89,6 +89,11 @@ impl BattleHost {
         })
     }
 
+    /// Runs `send`, and wakes each worker only once for all the work that it sends. `send` must not wait for a worker.
+    pub fn batched(&self, send: impl FnOnce()) {
+        mailbox::batched(self.workers.iter().map(|worker| &*worker.mailbox), send);
+    }
+
     /// Builds the room's replica unless it exists, then attaches the given sockets.
     pub fn open(&self, room: RoomId, request: OpenReplica) {
         self.mailbox(room).write(room, |work| work.open(request));

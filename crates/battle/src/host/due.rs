@@ -12,8 +12,10 @@ use super::repair::count;
 use super::room::{PROPOSAL_RETRY_INTERVAL, abort};
 use super::worker::{IDLE_SLEEP, Worker};
 
-/// Maximum interval between polls of a room. Log time may drift from the local clock, and the coordinator may change.
+/// Interval between periodic polls of a room. Log time may drift from the local clock, and the coordinator may change.
 const POLL_PERIOD: Duration = Duration::from_secs(1);
+/// Time by which a periodic poll may be postponed to coincide with those of other rooms.
+const POLL_SLACK: Duration = Duration::from_millis(50);
 
 impl Worker {
     /// Polls the rooms that have changed or whose timer has expired: proposes due commands and resends states. Returns
@@ -57,7 +59,7 @@ impl Worker {
                 *rank.get_or_insert_with(|| rank_of(&self.cluster))
             };
             let wait = match room.time_until_due(now, rank) {
-                None => POLL_PERIOD,
+                None => Duration::MAX,
                 Some(wait) if wait.is_zero() => {
                     let previous =
                         room.proposed.replace((room.replica.last_input(), Instant::now()));
@@ -81,9 +83,15 @@ impl Worker {
                     }
                     PROPOSAL_RETRY_INTERVAL
                 }
-                Some(wait) => wait.min(POLL_PERIOD),
+                Some(wait) => wait,
             };
-            room.poll_at = Instant::now() + wait;
+            let polled = Instant::now();
+            if self.periodic_poll < polled + POLL_PERIOD {
+                self.periodic_poll = polled + POLL_PERIOD + POLL_SLACK;
+            }
+            // An outdated entry would wake the worker for nothing.
+            self.poll_schedule.remove(&(room.poll_at, id));
+            room.poll_at = polled + wait.min(self.periodic_poll - polled);
             self.poll_schedule.insert((room.poll_at, id));
         }
         due.extend(broken.into_iter().filter_map(|id| Some(abort(id, self.last_number(id)?))));

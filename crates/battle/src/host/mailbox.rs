@@ -11,7 +11,9 @@
 //! the input at which it joined, a query is answered after the messages that its reply reflects, and callbacks run
 //! after the room's last message.
 
+use std::cell::Cell;
 use std::collections::HashMap;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
@@ -35,6 +37,22 @@ const LEAVERS_MAX: usize = 8;
 /// Maximum number of work items per worker: one for each room that can exist at once, and as many again for rooms that
 /// have come and gone.
 pub(super) const WORK_ITEMS_MAX: usize = 2 * ROOMS_MAX;
+
+thread_local! {
+    /// Whether this thread is inside [`batched`].
+    static IS_BATCHING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs `write`, and only then wakes the workers of the mailboxes to which it has written.
+pub(super) fn batched<'a>(mailboxes: impl Iterator<Item = &'a Mailbox>, write: impl FnOnce()) {
+    IS_BATCHING.set(true);
+    let written = catch_unwind(AssertUnwindSafe(write));
+    IS_BATCHING.set(false);
+    mailboxes.filter(|it| it.is_wake_due.swap(false, Ordering::AcqRel)).for_each(Mailbox::wake);
+    if let Err(panic) = written {
+        resume_unwind(panic);
+    }
+}
 
 /// A closure to run on a replica. It receives `None` if there is no replica.
 pub(super) type ReplicaQuery = Box<dyn FnOnce(Option<&mut Replica>) + Send>;
@@ -278,13 +296,15 @@ pub(super) struct Mailbox {
     /// The worker's thread, once known, and whether it is parked.
     worker: OnceLock<Thread>,
     is_parked: AtomicBool,
+    /// Whether a wake-up is deferred to the end of a batch.
+    is_wake_due: AtomicBool,
 }
 
 impl Mailbox {
     /// Creates an empty mailbox.
     pub(super) fn new(capacity: usize) -> Self {
-        let (worker, is_parked) = (OnceLock::new(), AtomicBool::new(false));
-        Self { capacity, waiting: Mutex::default(), worker, is_parked }
+        let (worker, is_parked, is_wake_due) = Default::default();
+        Self { capacity, waiting: Mutex::default(), worker, is_parked, is_wake_due }
     }
 
     /// Applies `add` to a room's work item and returns its result. Returns `None` if the mailbox is full.
@@ -359,7 +379,9 @@ impl Mailbox {
     }
 
     fn wake(&self) {
-        if self.is_parked.swap(false, Ordering::AcqRel)
+        if IS_BATCHING.get() {
+            self.is_wake_due.store(true, Ordering::Release);
+        } else if self.is_parked.swap(false, Ordering::AcqRel)
             && let Some(worker) = self.worker.get()
         {
             worker.unpark();

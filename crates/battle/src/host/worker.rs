@@ -22,6 +22,8 @@ use crate::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
 
 /// Nice value of the workers, which gives sockets and Raft priority over battles.
 const WORKER_NICENESS: i32 = 5;
+/// Number of rooms whose messages are flushed together, if that many have work.
+const ROOMS_PER_FLUSH: usize = 8;
 /// Maximum sleep of an idle worker.
 pub(super) const IDLE_SLEEP: Duration = Duration::from_secs(5);
 
@@ -39,9 +41,10 @@ pub(super) struct Worker {
     /// Rooms that are being replayed, and the job queue of the replay thread.
     pub(super) replaying: HashMap<RoomId, ReplayInProgress>,
     pub(super) replays: Option<Sender<Job>>,
-    /// Rooms ordered by their next poll time. A rescheduled room appears more than once, and its outdated entries are
-    /// skipped.
+    /// Rooms ordered by their next poll time. Entries of rooms that are gone or were replaced are skipped.
     pub(super) poll_schedule: BTreeSet<(Instant, RoomId)>,
+    /// Time of the latest periodic poll that is scheduled. Rooms share it, so that one wake-up serves many.
+    pub(super) periodic_poll: Instant,
 }
 
 impl Worker {
@@ -68,6 +71,7 @@ impl Worker {
             replaying: HashMap::new(),
             replays: None,
             poll_schedule: BTreeSet::new(),
+            periodic_poll: Instant::now(),
         }
     }
 
@@ -92,20 +96,30 @@ impl Worker {
                 let mut replayed = Some(replayed);
                 batcher(&mut || replayed.take().into_iter().for_each(|it| self.finish_replay(it)));
             }
-            for (room, work) in delivery.work_items {
-                let mut work = Some(work);
+            let reconcile = delivery.reconcile;
+            let mut items = delivery.work_items.into_iter().peekable();
+            while items.peek().is_some() {
                 batcher(&mut || {
-                    if let Some(work) = work.take() {
-                        self.process(room, work, delivery.reconcile);
+                    for position in 0..ROOMS_PER_FLUSH {
+                        // Scripted rules may take long, so the messages of earlier rooms are flushed before they run.
+                        let next = items
+                            .next_if(|(id, work)| position == 0 || !self.is_scripted(*id, work));
+                        let Some((id, work)) = next else { break };
+                        self.process(id, work, reconcile);
+                        touched.push(id);
                     }
                 });
-                touched.push(room);
             }
-            if delivery.reconcile {
+            if reconcile {
                 batcher(&mut || self.reconcile());
                 touched.extend(self.rooms.keys());
             }
         }
+    }
+
+    fn is_scripted(&self, id: RoomId, work: &RoomWork) -> bool {
+        let setup = self.rooms.get(&id).map(|room| room.replica.setup()).or(work.setup.as_ref());
+        setup.is_some_and(|setup| setup.pack.is_scripted())
     }
 
     /// Processes a work item, unless its room needs a replay first.

@@ -94,7 +94,9 @@ impl Dispatcher {
         let mut reconciled_index = 0;
         while let Some(item) = feed.recv().await {
             match item {
-                FeedItem::Applied(entry) => self.deliver(&entry, entry.index > reconciled_index),
+                FeedItem::Applied(entry) => {
+                    self.host.batched(|| self.deliver(&entry, entry.index > reconciled_index));
+                }
                 FeedItem::Reset { index } => {
                     warn!(
                         raft.index = index,

@@ -21,6 +21,7 @@ use serverv2_machine::{PlayerId, SocketId};
 use socketioxide::extract::{AckSender, SocketRef};
 use socketioxide::{SendError, SocketError, TransportType};
 use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info};
@@ -40,10 +41,29 @@ thread_local! {
     static BATCHED_OUTBOXES: RefCell<Option<Vec<Arc<Outbox>>>> = const { RefCell::new(None) };
 }
 
+/// An ack that has not been sent yet.
+pub(super) struct PendingAck {
+    sender: AckSender,
+    /// Dropped with the ack, which wakes the socket's task. For a buffered ack, that happens on the task's own runtime.
+    _sent: oneshot::Sender<()>,
+}
+
+impl PendingAck {
+    /// The returned receiver completes once the ack has been sent or dropped.
+    pub(super) fn new(sender: AckSender) -> (Self, oneshot::Receiver<()>) {
+        let (sent, receiver) = oneshot::channel();
+        (Self { sender, _sent: sent }, receiver)
+    }
+
+    fn send<T: Serialize>(self, answer: &T) -> Result<(), SendError> {
+        self.sender.send(answer)
+    }
+}
+
 /// A buffered message.
 enum OutboxMessage {
     Event(Event),
-    Ack(AckSender, Box<RawValue>),
+    Ack(PendingAck, Box<RawValue>),
     /// Marks the start of events that must wait until the client has processed its queue ack.
     Pause,
 }
@@ -151,7 +171,7 @@ impl Outbox {
     }
 
     /// Sends the ack for an event.
-    pub(super) fn send_ack<T: Serialize>(self: &Arc<Self>, ack: AckSender, answer: &T) {
+    pub(super) fn send_ack<T: Serialize>(self: &Arc<Self>, ack: PendingAck, answer: &T) {
         let mut ack = Some(ack);
         if self.try_buffer(|| Some(OutboxMessage::Ack(ack.take()?, to_raw_json(answer)?))) {
             return;

@@ -23,7 +23,7 @@ use tracing::debug;
 
 use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
-use super::outbox::Outbox;
+use super::outbox::{Outbox, PendingAck};
 use super::wire::{
     AckError, BattleReconnect, Envelope, ReconnectTest, RoomClosed, Status, TimerSnapshot,
     unavailable_error,
@@ -283,8 +283,7 @@ pub(crate) const NO_ANIMATION: &str = "disabled";
 pub(crate) struct Responder {
     socket: Arc<LocalSocket>,
     event: Event,
-    ack: Option<AckSender>,
-    done: Option<oneshot::Sender<()>>,
+    ack: Option<PendingAck>,
 }
 
 impl Responder {
@@ -294,8 +293,8 @@ impl Responder {
         event: Event,
         ack: AckSender,
     ) -> (Self, oneshot::Receiver<()>) {
-        let (done, answered) = oneshot::channel();
-        (Self { socket, event, ack: Some(ack), done: Some(done) }, answered)
+        let (ack, answered) = PendingAck::new(ack);
+        (Self { socket, event, ack: Some(ack) }, answered)
     }
 
     /// Returns the event to which this responds.
@@ -350,10 +349,6 @@ impl Responder {
     fn send<T: Serialize>(&mut self, envelope: &Envelope<T>) {
         if let Some(ack) = self.ack.take() {
             self.socket.outbox.send_ack(ack, envelope);
-        }
-        if let Some(done) = self.done.take() {
-            // The socket's task may have ended and dropped the receiver.
-            let _ = done.send(());
         }
     }
 }
