@@ -9,6 +9,7 @@ mod checkpoint;
 mod clients;
 mod fanout;
 mod frozen;
+mod offer;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -21,6 +22,7 @@ use serverv2_machine::{
 
 use self::fanout::Fanout;
 pub use self::frozen::AfterReady;
+pub use self::offer::Offer;
 use super::engine::{
     AnimationRequest, AnimationStart, Battle, BattleEngine, CallContext, ChoiceResult,
     ClockSnapshot, Progress, Selection, SetupError, TimerState, Viewer,
@@ -55,6 +57,8 @@ pub trait BattleSubscriber: Send + Sync {
     fn state(&self, room: RoomId, state: &View);
     /// Like `state`, but with both players' clocks, for a socket that rejoins an existing battle.
     fn rejoined(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot; 2]);
+    /// Replaces the player's offer after an input. Nothing is sent to the client.
+    fn offered(&self, _offer: Option<Box<Offer>>) {}
 }
 
 /// Result of applying an input to this replica.
@@ -232,6 +236,7 @@ impl Replica {
         self.progress = self.battle.progress();
         if self.is_watched() {
             self.fanout.finish_input(input, self.battle.clocks(input.at, input.wall));
+            self.publish_offers();
         }
         if input.number.is_multiple_of(DIGEST_EVERY) {
             if self.digests.len() == DIGESTS_KEPT {

@@ -265,6 +265,12 @@ impl Fanout {
         end.for_seat(seat, delta.as_ref()).inspect(|end| client.battle_event(end)).is_some()
     }
 
+    /// Returns the attached sockets.
+    pub(super) fn subscribers(&self) -> impl Iterator<Item = (Seat, &Arc<dyn BattleSubscriber>)> {
+        let subscriptions = Seat::BOTH.into_iter().zip(&self.subscriptions);
+        subscriptions.filter_map(|(seat, it)| Some((seat, &it.as_ref()?.subscriber)))
+    }
+
     /// Returns the clients that may be frozen.
     pub(super) fn frozen(&self) -> impl Iterator<Item = (Seat, &Arc<dyn BattleSubscriber>)> {
         let subscriptions = Seat::BOTH.into_iter().zip(&self.subscriptions);

@@ -1,8 +1,9 @@
 //! Handlers for events about the session's battle (docs/protocol §3.5.4-3.5.9).
 //!
 //! Queries are served by the replica on its worker, in order with the battle's messages. Inputs are first validated
-//! there, then proposed, and acked with their actual result once this node's replica has applied them. An input that
-//! was legal when validated but is illegal when applied is therefore reported as an error.
+//! there, unless the replica has just offered them. They are then proposed, and acked with their actual result once
+//! this node's replica has applied them. An input that was legal when validated but is illegal when applied is
+//! therefore reported as an error.
 //!
 //! Newer clients leave their battle if `getState` fails, or if any event reports that there is no battle. So while a
 //! battle is live, handlers wait for its replica, and queries or choices that arrive too late get an ack that the
@@ -108,6 +109,14 @@ impl Gateway {
         let Ok(selection) = selection else {
             return req.responder.error("INVALID_SELECTION_DATA");
         };
+        let last_input = self.cluster.read(|machine, _| {
+            machine.room(room).filter(|it| it.is_live()).map(|it| it.last_number())
+        });
+        let is_offered = |last| req.socket.is_offered((room, seat), last, &selection);
+        if last_input.value.is_some_and(is_offered) {
+            let input = Input::Select(seat, selection.to_log().into());
+            return self.propose_input(req, room, input).await;
+        }
         let can_surrender = self.cluster.read(|machine, _| machine.level()).value >= PRESENCE_LEVEL;
         let resolved = self.query_replica(room, worker_deadline(), move |replica| {
             let replica = replica?;

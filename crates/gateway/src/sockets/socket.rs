@@ -11,11 +11,12 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_base::events::{Event, Push};
-use serverv2_battle::engine::ClockSnapshot;
+use serverv2_battle::engine::{ClockSnapshot, Selection};
 use serverv2_battle::host::BattleSubscriber;
 use serverv2_battle::message::WireMessage;
+use serverv2_battle::replica::Offer;
 use serverv2_battle::view::View;
-use serverv2_machine::{RoomId, SessionKey, SocketId, TokenId};
+use serverv2_machine::{RoomId, Seat, SessionKey, SocketId, TokenId};
 use socketioxide::extract::{AckSender, SocketRef};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -83,6 +84,8 @@ pub(crate) struct LocalSocket {
     knows_departure: AtomicBool,
     /// Whether the socket was connected when a battle of its session was created.
     was_matched: AtomicBool,
+    /// The choices that the battle's replica last offered.
+    offer: Mutex<Option<Box<Offer>>>,
     outbox: Arc<Outbox>,
     heartbeat: Arc<HeartbeatTracker>,
 }
@@ -140,6 +143,7 @@ impl LocalSocket {
             has_loaded_page: AtomicBool::new(false),
             knows_departure: AtomicBool::new(false),
             was_matched: AtomicBool::new(false),
+            offer: Mutex::new(None),
             outbox,
             heartbeat,
         }
@@ -180,6 +184,16 @@ impl LocalSocket {
     /// from an earlier connection, and a page that was reloaded since does not know about it.
     pub(crate) fn has_queued(&self) -> bool {
         self.has_queued.load(Ordering::Acquire)
+    }
+
+    /// See [`Offer::contains`].
+    pub(crate) fn is_offered(
+        &self,
+        seat: (RoomId, Seat),
+        last_input: u32,
+        choice: &Selection,
+    ) -> bool {
+        self.offer.lock().as_ref().is_some_and(|offer| offer.contains(seat, last_input, choice))
     }
 
     /// Runs `send` if the socket still watches this battle, and returns whether it does.
@@ -254,6 +268,10 @@ impl BattleSubscriber for LocalSocket {
 
     fn room_closed(&self, room: RoomId) {
         self.push(Push::RoomClosed, &RoomClosed { room_id: room });
+    }
+
+    fn offered(&self, offer: Option<Box<Offer>>) {
+        *self.offer.lock() = offer;
     }
 
     fn clocks(&self, snapshots: &[ClockSnapshot]) {
