@@ -4,6 +4,7 @@
 //! A revocation cannot be missed: a connecting socket checks for revocations after it is added to the session table,
 //! and applying a revocation scans that table. At least one of the two sees the other.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use axum::extract::Query;
 use serde::Deserialize;
 use serverv2_base::system::random;
+use serverv2_config::TrustedProxies;
 use serverv2_machine::{Player, PlayerId};
 use serverv2_raft::Cluster;
 use socketioxide::extract::SocketRef;
@@ -19,6 +21,7 @@ use tracing::warn;
 
 use super::Gateway;
 use crate::auth::access::{self, TokenRejection};
+use crate::net::client;
 use crate::sockets::counters::DisconnectReason;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::{HeldToken, LocalSocket};
@@ -33,16 +36,35 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// attempt.
 pub const CONNECT_ATTEMPTS_MAX: u32 = 16;
 
-/// Counter of CONNECT attempts, stored in the extensions of the request that opened the connection.
-#[derive(Clone, Default)]
-pub(super) struct ConnectAttempts(Arc<AtomicU32>);
+/// What is known about the client of an Engine.IO session. It is stored in the extensions of the request that opened the
+/// session, in place of that request's headers.
+#[derive(Clone)]
+pub(super) struct Origin {
+    address: Option<IpAddr>,
+    connect_attempts: Arc<AtomicU32>,
+}
 
-impl ConnectAttempts {
-    /// Counts an attempt. Returns `false` if it exceeds the limit.
-    pub(super) fn try_record(socket: &SocketRef) -> bool {
-        let attempts = socket.req_parts().extensions.get::<Self>();
-        attempts
-            .is_none_or(|Self(count)| count.fetch_add(1, Ordering::Relaxed) < CONNECT_ATTEMPTS_MAX)
+impl Origin {
+    pub(super) fn new(address: Option<IpAddr>) -> Self {
+        Self { address, connect_attempts: Arc::default() }
+    }
+
+    /// Returns the client's IP address. A request that the library parsed more leniently than the interceptor has no
+    /// origin, but still has its headers.
+    pub(super) fn address(socket: &SocketRef, proxies: &TrustedProxies) -> Option<IpAddr> {
+        let request = socket.req_parts();
+        match request.extensions.get::<Self>() {
+            Some(origin) => origin.address,
+            None => client::address(request, proxies),
+        }
+    }
+
+    /// Counts a CONNECT attempt. Returns `false` if it exceeds the limit.
+    pub(super) fn try_record_attempt(socket: &SocketRef) -> bool {
+        let origin = socket.req_parts().extensions.get::<Self>();
+        origin.is_none_or(|it| {
+            it.connect_attempts.fetch_add(1, Ordering::Relaxed) < CONNECT_ATTEMPTS_MAX
+        })
     }
 }
 

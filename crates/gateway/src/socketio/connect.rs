@@ -21,10 +21,9 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use super::Gateway;
-use super::admission::{ConnectAttempts, Identity};
+use super::admission::{Identity, Origin};
 use super::inbox::{Admission, InboundEvent, Inbox, InboxSender, RawEvent};
 use crate::auth::bans;
-use crate::net::client;
 use crate::sockets::counters::{DisconnectReason, SocketCounters};
 use crate::sockets::disconnector::Disconnector;
 use crate::sockets::rate_limiter::RateSubject;
@@ -110,13 +109,13 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
 impl Gateway {
     /// Admits or rejects a client. On success, attaches all event handlers.
     async fn admit(&self, socket: &SocketRef, auth: HandshakeAuth) -> Result<(), HandshakeError> {
-        if !ConnectAttempts::try_record(socket) {
+        if !Origin::try_record_attempt(socket) {
             self.disconnector.disconnect(socket, DisconnectReason::Flood);
             return Err(HandshakeError::AuthenticationError);
         }
         let permit = self.socket_permits.clone().try_acquire_owned();
         let permit = permit.map_err(|_| HandshakeError::AuthenticationError)?;
-        let address = client::address(socket.req_parts(), &self.settings.trusted_proxies);
+        let address = Origin::address(socket, &self.settings.trusted_proxies);
         let from = address.map(RateSubject::Address);
         if from.is_some_and(|from| !self.rate_limiter.check(from, HANDSHAKE_TOKENS).is_served()) {
             // Clients retry after this error, and give up after any other.

@@ -16,13 +16,14 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::{Query, Request, State};
-use axum::http::header::{CONTENT_TYPE, HeaderName};
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
+use serverv2_config::TrustedProxies;
 use socketioxide::service::SocketIoService;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
@@ -30,11 +31,12 @@ use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body
 use tower::{Service, ServiceExt};
 use tracing::debug;
 
-use super::admission::ConnectAttempts;
+use super::GatewaySettings;
+use super::admission::Origin;
 use super::replay_stream::ReplayStream;
 use super::transport::retry_later;
 use super::upgrade::{Upgrades, WebSocketGuard, await_upgrade};
-use crate::net::Connection;
+use crate::net::{Connection, client};
 use crate::sockets::disconnector::Disconnector;
 
 /// Timeout for a client to complete a WebSocket upgrade.
@@ -54,6 +56,7 @@ pub(super) struct TransportFrontend {
     disconnector: Disconnector,
     /// Limits the number of sessions that start with polling.
     polling_permits: Arc<Semaphore>,
+    proxies: TrustedProxies,
 }
 
 /// Permit of one polling session, held until the library drops the session's initial request.
@@ -103,14 +106,22 @@ pub(super) async fn serve(
 }
 
 impl TransportFrontend {
-    /// `polling_max` is the maximum number of sessions that started with polling.
     pub(super) fn new(
         library: SocketIoService<Router>,
         disconnector: Disconnector,
-        polling_max: usize,
+        settings: &GatewaySettings,
     ) -> Arc<Self> {
-        let polling_permits = Arc::new(Semaphore::new(polling_max));
-        Arc::new(Self { library, upgrades: Arc::default(), disconnector, polling_permits })
+        let polling_permits = Arc::new(Semaphore::new(settings.sockets_max));
+        let proxies = settings.trusted_proxies.clone();
+        Arc::new(Self { library, upgrades: Arc::default(), disconnector, polling_permits, proxies })
+    }
+
+    /// Prepares the initial request of a session.
+    fn initial_request(&self, request: Request) -> Request {
+        let (mut parts, body) = request.into_parts();
+        let origin = Origin::new(client::address(&parts, &self.proxies));
+        parts.extensions.insert(origin);
+        without_headers(Request::from_parts(parts, body))
     }
 
     async fn library(&self, request: Request) -> Response {
@@ -133,7 +144,7 @@ impl TransportFrontend {
         let Ok(permit) = self.polling_permits.clone().try_acquire_owned() else {
             return retry_later();
         };
-        let mut request = initial_request(request);
+        let mut request = self.initial_request(request);
         request.extensions_mut().insert(PollingPermit(Arc::new(permit)));
         let (parts, body) = self.library(request).await.into_parts();
         let Ok(body) = to_bytes(body, RESPONSE_BYTES_MAX).await else { return bad_request() };
@@ -166,7 +177,7 @@ impl TransportFrontend {
             return bad_request();
         };
         let upgrade = hyper::upgrade::on(&mut request);
-        let (library, request) = (self.library.clone(), initial_request(request));
+        let (library, request) = (self.library.clone(), self.initial_request(request));
         tokio::spawn(async move {
             if let Some(stream) = stream(upgrade).await {
                 pass_to_library(library, ReplayStream::opening(stream), request).await;
@@ -196,7 +207,7 @@ impl TransportFrontend {
             None
         };
         let upgrade = hyper::upgrade::on(&mut request);
-        let (library, request) = (self.library.clone(), copy_from_read_buffer(request));
+        let (library, request) = (self.library.clone(), without_headers(request));
         tokio::spawn(async move {
             let Some(mut stream) = stream(upgrade).await else { return };
             // A session has at most one WebSocket. Any other is closed without affecting the session.
@@ -225,27 +236,11 @@ impl TransportFrontend {
     }
 }
 
-/// Prepares the initial request of a session.
-fn initial_request(request: Request) -> Request {
-    let mut request = copy_from_read_buffer(request);
-    request.extensions_mut().insert(ConnectAttempts::default());
-    request
-}
-
-/// Copies the request's URI and headers out of the connection's read buffer. The library keeps them for the life of the
-/// socket, which would otherwise keep the whole buffer alive.
-fn copy_from_read_buffer(request: Request) -> Request {
+/// Drops the request's headers, and copies its URI out of the connection's read buffer. The library keeps the request
+/// for the life of the socket, which would otherwise keep the whole buffer alive.
+fn without_headers(request: Request) -> Request {
     let (mut parts, body) = request.into_parts();
-    let mut headers = HeaderMap::with_capacity(parts.headers.len());
-    for (name, value) in &parts.headers {
-        let name = HeaderName::from_bytes(name.as_str().as_bytes());
-        let value = HeaderValue::from_bytes(value.as_bytes());
-        // Cannot fail: the bytes come from a valid header.
-        if let (Ok(name), Ok(value)) = (name, value) {
-            headers.append(name, value);
-        }
-    }
-    parts.headers = headers;
+    parts.headers = HeaderMap::new();
     if let Ok(uri) = parts.uri.to_string().parse() {
         parts.uri = uri;
     }
@@ -261,7 +256,8 @@ async fn pass_to_library(
     stream: ReplayStream<TokioIo<Upgraded>>,
     request: Request,
 ) {
-    if let Err(error) = library.call((stream, request.map(|_| ()))).await {
+    // Boxed, because the library's tasks reserve space for several copies of the stream.
+    if let Err(error) = library.call((Box::new(stream), request.map(|_| ()))).await {
         debug!(%error, "the Socket.IO library rejected a WebSocket");
     }
 }

@@ -1,9 +1,13 @@
 //! A WebSocket stream that replays its client's first frames. The library reads again whatever was exchanged before it
 //! got the stream, and its replies to that are withheld from the client.
+//!
+//! The stream also reads ahead, into a buffer that exists only until it is drained. The library's own buffer stays
+//! allocated while the socket is idle, and can thus be small without costing more system calls.
 
 use std::io;
+use std::mem::MaybeUninit;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
@@ -13,6 +17,9 @@ use super::upgrade::{PROBE_REPLY, WebSocketGuard};
 const PING: &[u8] = &[0x81, 1, b'2'];
 /// A client frame with the text `3`, a pong, masked with zeros.
 const PONG: &[u8] = &[0x81, 0x81, 0, 0, 0, 0, b'3'];
+
+/// Number of bytes read from the client at a time.
+const READ_AHEAD_BYTES: usize = 1_024;
 
 /// A stream that replays buffered client frames and drops one server frame.
 pub(super) struct ReplayStream<S> {
@@ -65,7 +72,14 @@ impl<S: AsyncRead + Unpin> AsyncRead for ReplayStream<S> {
         }
         let replay = &self.replay[self.read..];
         if replay.is_empty() {
-            return Pin::new(&mut self.stream).poll_read(context, buffer);
+            let mut chunk = [MaybeUninit::<u8>::uninit(); READ_AHEAD_BYTES];
+            let mut chunk = ReadBuf::uninit(&mut chunk);
+            ready!(Pin::new(&mut self.stream).poll_read(context, &mut chunk))?;
+            let (now, later) =
+                chunk.filled().split_at(chunk.filled().len().min(buffer.remaining()));
+            buffer.put_slice(now);
+            self.replay = later.to_vec();
+            return Poll::Ready(Ok(()));
         }
         let length = replay.len().min(buffer.remaining());
         buffer.put_slice(&replay[..length]);
@@ -101,5 +115,26 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ReplayStream<S> {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncReadExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn reads_of_any_size_return_the_replay_and_then_the_stream() {
+        let sent: Vec<u8> = (0..=u8::MAX).cycle().take(3 * READ_AHEAD_BYTES + 7).collect();
+        for size in [1, 100, READ_AHEAD_BYTES, 2 * READ_AHEAD_BYTES] {
+            let mut stream = ReplayStream::new(&sent[5..], sent[..5].to_vec(), PING, false, None);
+            let (mut received, mut buffer) = (Vec::<u8>::new(), vec![0; size]);
+            while let length @ 1.. = stream.read(&mut buffer).await.unwrap() {
+                received.extend_from_slice(&buffer[..length]);
+            }
+            assert_eq!(received, sent);
+            assert_eq!(stream.replay.capacity(), 0, "a drained stream holds no buffer");
+        }
     }
 }

@@ -11,8 +11,9 @@ use tokio::task::JoinHandle;
 use super::interceptor::{self, TransportFrontend};
 use super::{CONNECT_TIMEOUT, Gateway, UNSENT_PACKETS_MAX, connect, polling_utf8, transport};
 
-/// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. Most events fit in it.
-const READ_BUFFER_BYTES: usize = 1_024;
+/// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. It is filled from
+/// the stream's own buffer (`replay_stream.rs`).
+const READ_BUFFER_BYTES: usize = 128;
 /// Engine.IO's ping interval and ping timeout (docs/protocol §3.1).
 const ENGINE_PING: (Duration, Duration) = (Duration::from_secs(25), Duration::from_secs(60));
 
@@ -37,8 +38,7 @@ impl Gateway {
             .build_with_inner_svc(Router::new());
         connect::serve(self, &io);
         let closing = from_fn_with_state(self.clone(), transport::refuse_new_sessions);
-        let front =
-            TransportFrontend::new(library, self.disconnector.clone(), self.settings.sockets_max);
+        let front = TransportFrontend::new(library, self.disconnector.clone(), &self.settings);
         let routes = routes.layer(from_fn_with_state(front, interceptor::serve));
         routes.layer(map_request(polling_utf8::replace_invalid_utf8)).layer(closing)
     }
