@@ -9,10 +9,10 @@ use serverv2_machine::{
     BattleSetup, Input, LogTime, NumberedInput, RoomId, Seat, SocketId, WallTime,
 };
 
-use super::{AfterReady, BattleSubscriber, Replica, SEAT_OPTIONAL_INPUTS_MAX};
+use super::{AfterReady, BattleSubscriber, Offer, Replica, SEAT_OPTIONAL_INPUTS_MAX};
 use crate::Pack;
 use crate::builtin::testing::sample_setup;
-use crate::engine::{ClockSnapshot, TimerPhase, Viewer};
+use crate::engine::{ClockSnapshot, Selection, TimerPhase, Viewer};
 use crate::engines::Engines;
 use crate::message::WireMessage;
 use crate::patch::patch;
@@ -27,6 +27,7 @@ struct Client {
     /// All messages received after that.
     messages: Mutex<Vec<Value>>,
     clocks: Mutex<Vec<ClockSnapshot>>,
+    offer: Mutex<Option<Box<Offer>>>,
 }
 
 impl Client {
@@ -35,8 +36,8 @@ impl Client {
     }
 
     fn with_id(id: &str) -> Arc<Self> {
-        let (copies, skill_ends, messages, clocks) = Default::default();
-        Arc::new(Self { id: id.parse().unwrap(), copies, skill_ends, messages, clocks })
+        let (copies, skill_ends, messages, clocks, offer) = Default::default();
+        Arc::new(Self { id: id.parse().unwrap(), copies, skill_ends, messages, clocks, offer })
     }
 
     fn copies(&self) -> Vec<(i64, Value)> {
@@ -75,6 +76,10 @@ impl BattleSubscriber for Client {
     }
 
     fn room_closed(&self, _: RoomId) {}
+
+    fn offered(&self, offer: Option<Box<Offer>>) {
+        *self.offer.lock() = offer;
+    }
 
     fn clocks(&self, clocks: &[ClockSnapshot]) {
         assert_eq!(clocks.len(), 1, "only the player's own clock");
@@ -141,6 +146,31 @@ fn reference(engines: &Engines, inputs: &[NumberedInput]) -> (Arc<Client>, Repli
     replica.attach(Seat::A, client.clone(), None);
     inputs.iter().for_each(|input| replica.consume(input).unwrap());
     (client, replica)
+}
+
+#[test]
+fn offer_holds_only_what_the_replica_accepts_until_the_next_input() {
+    let engines = Engines::load(None).unwrap();
+    let (mut replica, client) = (replica(&engines), Client::new());
+    replica.attach(Seat::A, client.clone(), None);
+    let room = replica.room();
+    let is_offered = |seat: Seat, last_input: u32, choice: &Selection| {
+        client.offer.lock().as_ref().is_some_and(|it| it.contains((room, seat), last_input, choice))
+    };
+    let mut seen = vec![Selection::DoNothing, Selection::Surrender];
+    for input in whole_battle(&engines) {
+        replica.consume(&input).unwrap();
+        let available = replica.available(Seat::A);
+        let is_pending = replica.progress().pending.contains(&Seat::A);
+        seen.extend(Seat::BOTH.into_iter().flat_map(|seat| replica.available(seat)));
+        for choice in &seen {
+            let expected =
+                is_pending && available.contains(choice) && *choice != Selection::Surrender;
+            assert_eq!(is_offered(Seat::A, input.number, choice), expected, "{choice:?}");
+            assert!(!is_offered(Seat::A, input.number + 1, choice));
+            assert!(!is_offered(Seat::B, input.number, choice));
+        }
+    }
 }
 
 #[test]

@@ -11,8 +11,8 @@ use tokio::task::JoinHandle;
 use super::interceptor::{self, TransportFrontend};
 use super::{CONNECT_TIMEOUT, Gateway, UNSENT_PACKETS_MAX, connect, polling_utf8, transport};
 
-/// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. It is filled from
-/// the stream's own buffer (`replay_stream.rs`).
+/// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. It is filled from the stream's
+/// own buffer (`replay_stream.rs`).
 const READ_BUFFER_BYTES: usize = 128;
 /// Engine.IO's ping interval and ping timeout (docs/protocol §3.1).
 const ENGINE_PING: (Duration, Duration) = (Duration::from_secs(25), Duration::from_secs(60));
