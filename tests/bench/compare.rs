@@ -1,14 +1,17 @@
-//! Compares this server with a typical hand-written Node.js server: three processes of each, under the same load, on
-//! the same host, in one run.
+//! Compares this server with hand-written Node.js servers: three processes of each, under the same load, on the same
+//! host, in one run.
 //!
-//! Run it with `make bench`, or select servers and loads with `cargo bench --bench compare -- ours lock choices`. The
-//! servers are `ours`, and Node.js with Socket.IO, its Redis adapter and a Redis queue guarded by a `lock` or a `lua`
-//! script (`tests/js/plain.mjs`). The loads are `matches` and `choices`. It prints a table of ratios, and writes
-//! `compare.json` and `compare.html` to `target/bench`.
+//! Run it with `make bench`, or select servers and loads with `cargo bench --bench compare -- ours lock choices`.
 //!
-//! Absolute results depend on the hardware, so the ratios within one run are more meaningful. This server does more
-//! work per request: it keeps a durable log on three disks and runs whole battles, whereas the others only relay
-//! messages.
+//! * The servers are `ours`, `durable`, `lock` and `lua`. `durable` is the like-for-like peer (`tests/js/durable.mjs`).
+//!   The other two keep nothing on disk and only relay messages (`tests/js/plain.mjs`); they guard their queue with a
+//!   lock or a Lua script.
+//! * The loads are `matches` and `choices`.
+//! * `once` runs one round instead of three.
+//! * `SERVERV2_BIN` names another build of the server.
+//!
+//! It prints the medians of the rounds and the targets, and writes `compare.json` and `compare.html` to `target/bench`.
+//! Absolute results depend on the hardware, so the targets are ratios within one run.
 
 // The integration tests' server harness, of which this benchmark uses only a part.
 #[path = "../it/harness/mod.rs"]
@@ -28,6 +31,10 @@ mod page;
 mod sides;
 #[path = "compare/table.rs"]
 mod table;
+#[path = "compare/targets.rs"]
+mod targets;
+#[path = "compare/usage.rs"]
+mod usage;
 
 use std::path::Path;
 
@@ -35,6 +42,7 @@ use sides::ComparedServer;
 use table::Table;
 
 const LOADS: [&str; 2] = ["matches", "choices"];
+const ROUNDS: usize = 3;
 
 #[tokio::main]
 async fn main() {
@@ -46,21 +54,30 @@ async fn main() {
         let none = !selected.iter().any(|selected| kind.contains(&selected.as_str()));
         none || selected.iter().any(|selected| selected == name)
     };
+    let rounds = if selected.iter().any(|it| it == "once") { 1 } else { ROUNDS };
     let mut table = Table::default();
-    for name in sides::NAMES.into_iter().filter(|name| is_selected(name, &sides::NAMES)) {
+    // The servers take turns, so that a change in the host's speed affects all of them.
+    for round in 1..=rounds {
         for load in LOADS.into_iter().filter(|load| is_selected(load, &LOADS)) {
-            eprintln!("{name}: {load}");
-            // Start new servers for each load, because the matched players are still in their rooms.
-            let side = ComparedServer::start(name).await;
-            let values = if load == LOADS[0] {
-                loads::matches(&side).await
-            } else {
-                loads::choices(&side).await
-            };
-            table.add(name, values);
+            for name in sides::NAMES.into_iter().filter(|name| is_selected(name, &sides::NAMES)) {
+                // It relays choices with the same code as `lock`.
+                if (name, load) == (sides::LUA, LOADS[1]) {
+                    continue;
+                }
+                eprintln!("round {round} of {rounds}, {name}: {load}");
+                // Start new servers for each load, because the matched players are still in their rooms.
+                let side = ComparedServer::start(name).await;
+                let values = if load == LOADS[0] {
+                    loads::matches(&side).await
+                } else {
+                    loads::choices(&side).await
+                };
+                table.add(name, values);
+            }
         }
     }
-    println!("{table}");
+    println!("\nRounds: {rounds}. Values are medians.\n\n{table}");
+    println!("{}", targets::report(&table));
     println!("{}", disk::limits());
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../bench");
     match page::write(&dir, &table) {

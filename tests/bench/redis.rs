@@ -148,7 +148,7 @@ async fn loads(redis: &Redis, cluster: &TestCluster, span: Duration, per_minute:
             costs
         };
         let (_, mut costs) = tokio::join!(futures::future::join_all(duos), measured);
-        let WindowStats { times, matches, turns, lost, refusals } = &mut costs.player_stats;
+        let WindowStats { times, matches, turns, lost, refusals, .. } = &mut costs.player_stats;
         println!(
             "\n{:.0} matches per minute, {:.1} turns each; lost {lost}, rejected {refusals:?}",
             *matches as f64 / costs.seconds * 60.0,

@@ -15,25 +15,31 @@ use crate::harness::light_player::LightPlayer;
 use crate::harness::team;
 use crate::parts::player::{Player, PlayerEvent};
 use crate::parts::player_pair::{BattlePacing, PairGate, PlayerPair};
-use crate::parts::recorder::{LatencyKind, Recorder};
+use crate::parts::recorder::{LatencyKind, Recorder, WindowStats};
 use crate::sides::ComparedServer;
 use crate::table::{Row, ServerResults};
+use crate::usage::Usage;
 
 /// Number of idle sockets.
 const IDLE: usize = 2_000;
 /// Number of players that queue as fast as possible, and how many do so concurrently.
-const BURST_PLAYERS: usize = 8_000;
+const BURST_PLAYERS: usize = 6_000;
 const BURST_CONCURRENCY: usize = 64;
 /// Number of players that queue at a steady rate, and the interval between them.
-const STEADY: usize = 2_000;
+const STEADY: usize = 800;
 const STEADY_INTERVAL: Duration = Duration::from_millis(5);
 /// Numbers of battling pairs for the light and heavy loads, and the duration of a turn.
-const QUIET_PAIRS: usize = 50;
-const BUSY_PAIRS: usize = 500;
-const TURN_MS: u64 = 1_000;
-/// Warm-up time, and the length of the measurement after it.
-const WARM_UP: Duration = Duration::from_secs(8);
-const MEASURE_FOR: Duration = Duration::from_secs(20);
+const QUIET_PAIRS: usize = 25;
+const BUSY_PAIRS: usize = 250;
+const TURN_MS: u64 = 500;
+/// Warm-up time after the last pair is matched.
+const WARM_UP: Duration = Duration::from_secs(2);
+/// Time after which the warm-up starts even if some pairs are not matched.
+const MATCHING_TIMEOUT: Duration = Duration::from_secs(30);
+/// Lengths of the measurements, in whole ping intervals. A battle has about 25 turns, so the heavy load includes the
+/// end of each battle, its report and the next match.
+const QUIET_FOR: Duration = Duration::from_secs(5);
+const BUSY_FOR: Duration = Duration::from_secs(15);
 /// Number of concurrent connection attempts.
 const CONCURRENT_CONNECTS: usize = 64;
 
@@ -53,7 +59,7 @@ pub(crate) async fn matches(side: &ComparedServer) -> ServerResults {
     let sockets: Vec<_> =
         futures::stream::iter(idle).map(dial).buffer_unordered(CONCURRENT_CONNECTS).collect().await;
     let live: Vec<_> = sockets.into_iter().map(|socket| tokio::spawn(socket.idle())).collect();
-    sleep(Duration::from_secs(5)).await;
+    sleep(Duration::from_secs(3)).await;
     values.set(Row::IdleSocketMemory, (side.memory() - before) / IDLE as f64);
     live.iter().for_each(tokio::task::JoinHandle::abort);
 
@@ -80,7 +86,7 @@ pub(crate) async fn matches(side: &ComparedServer) -> ServerResults {
     eprintln!("  {} of {BURST_PLAYERS} players at once, lost {}", waited.len(), book.take().lost);
     let matches = waited.len() as f64 / 2.0;
     values.set(Row::Matches, matches / seconds);
-    values.set(Row::MatchCpu, cpu / matches * 10_000.0);
+    values.set(Row::MatchCpu, cpu * 1_000.0 / matches);
     values.times(Row::BurstMedian, Row::BurstP99, waited.iter().map(|(_, it)| *it).collect());
     values
 }
@@ -108,47 +114,60 @@ async fn join((mut player, team): (Player, serde_json::Value)) -> Option<(Player
     Some((player, matched_at - started_at))
 }
 
-/// Measures battles in which each pair plays one turn per second.
+/// Measures battles at 100 and at 1,000 choices per second.
 pub(crate) async fn choices(side: &ComparedServer) -> ServerResults {
     let mut values = ServerResults::default();
-    let book = Arc::<Recorder>::default();
-    let rows = [
-        (QUIET_PAIRS, [Row::QuietMedian, Row::QuietP99], None),
-        (BUSY_PAIRS, [Row::BusyMedian, Row::BusyP99], Some(Row::ChoiceCpu)),
-    ];
-    for (pairs, [median, p99], cpu_row) in rows {
-        let (queue, stop) = (PairGate::new(Duration::from_millis(4)), AtomicBool::new(false));
-        let players = side.players(2 * pairs).await;
-        let fights = players.chunks_exact(2).enumerate().map(|(at, both)| {
-            fight(side, at, [both[0].clone(), both[1].clone()], &queue, &book, &stop)
-        });
-        let measured = async {
-            sleep(WARM_UP).await;
-            drop(book.take());
-            let cpu = side.cpu();
-            sleep(MEASURE_FOR).await;
-            let (stats, cpu) = (book.take(), side.cpu() - cpu);
-            stop.store(true, Ordering::Relaxed);
-            (stats, cpu)
-        };
-        let (_, (mut stats, cpu)) = tokio::join!(join_all(fights), measured);
-        let choices = 2.0 * stats.turns as f64;
-        eprintln!(
-            "  {:.0} choices/s, lost {}, refused {:?}",
-            choices / MEASURE_FOR.as_secs_f64(),
-            stats.lost,
-            stats.refusals
-        );
-        values.times(
-            median,
-            p99,
-            stats.times.remove(&LatencyKind::EventElsewhere).unwrap_or_default(),
-        );
-        if let Some(cpu_row) = cpu_row {
-            values.set(cpu_row, cpu / choices * 10_000.0);
-        }
-    }
+    let latencies = |stats: &mut WindowStats| {
+        stats.times.remove(&LatencyKind::EventElsewhere).unwrap_or_default()
+    };
+    let (mut quiet, _) = play(side, QUIET_PAIRS, QUIET_FOR).await;
+    values.times(Row::QuietMedian, Row::QuietP99, latencies(&mut quiet));
+
+    let (mut busy, used) = play(side, BUSY_PAIRS, BUSY_FOR).await;
+    values.times(Row::BusyMedian, Row::BusyP99, latencies(&mut busy));
+    let choices = busy.choices as f64;
+    values.set(Row::ChoiceRate, choices / BUSY_FOR.as_secs_f64());
+    values.set(Row::ChoiceCpu, used.cpu * 1_000.0 / choices);
+    values.set(Row::ChoiceMessages, busy.messages as f64 / choices);
+    values.set(Row::ChoiceBytes, busy.message_bytes as f64 / choices);
+    values.costs = used.parts.into_iter().map(|(name, total)| (name, total / choices)).collect();
     values
+}
+
+/// Lets pairs battle, and returns the players' measurements and the server's usage during `span`.
+async fn play(side: &ComparedServer, pairs: usize, span: Duration) -> (WindowStats, Usage) {
+    let book = Arc::<Recorder>::default();
+    // Spread the pairs evenly over a turn.
+    let queue = PairGate::new(Duration::from_millis(TURN_MS / pairs as u64));
+    let stop = AtomicBool::new(false);
+    let players = side.players(2 * pairs).await;
+    let fights = players.chunks_exact(2).enumerate().map(|(at, both)| {
+        fight(side, at, [both[0].clone(), both[1].clone()], &queue, &book, &stop)
+    });
+    let measured = async {
+        let started_at = Instant::now();
+        while book.matches() < pairs as u64 && started_at.elapsed() < MATCHING_TIMEOUT {
+            sleep(Duration::from_millis(100)).await;
+        }
+        sleep(WARM_UP).await;
+        let before = side.usage().await;
+        let warm_up = book.take();
+        sleep(span).await;
+        let mut stats = book.take();
+        stats.lost += warm_up.lost;
+        let used = side.usage().await.since(&before);
+        stop.store(true, Ordering::Relaxed);
+        (stats, used)
+    };
+    let (_, (stats, used)) = tokio::join!(join_all(fights), measured);
+    eprintln!(
+        "  {:.0} choices/s, {:.2} ms of CPU time each, lost {}, refused {:?}",
+        stats.choices as f64 / span.as_secs_f64(),
+        used.cpu * 1_000.0 / stats.choices as f64,
+        stats.lost,
+        stats.refusals
+    );
+    (stats, used)
 }
 
 async fn fight(

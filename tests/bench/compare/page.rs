@@ -6,12 +6,11 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::sides::NAMES;
+use crate::sides::{NAMES, OURS};
 use crate::table::{Row, Table, short};
+use crate::targets::TARGETS;
 
 const STYLE: &str = include_str!("page.css");
-/// CSS class and label of each server.
-const SIDES: [(&str, &str); 3] = [("ours", "ours"), ("lock", "Node + lock"), ("lua", "Node + Lua")];
 /// Size of a plot.
 const WIDTH: f64 = 440.0;
 const HEIGHT: f64 = 150.0;
@@ -30,13 +29,17 @@ pub(crate) fn write(dir: &Path, table: &Table) -> io::Result<PathBuf> {
 fn document(table: &Table) -> Value {
     let rows = Row::ALL.map(|row| {
         let values: Value = NAMES.map(|side| table.value(side, row)).to_vec().into();
-        let ratio = table.ratio(row);
+        let rounds = NAMES.map(|side| table.rounds(side, row));
+        json!({"what": row.name(), "sides": NAMES, "values": values, "rounds": rounds})
+    });
+    let targets = TARGETS.map(|target| {
+        let ratio = target.ratio(table);
         json!({
-            "what": row.name(), "sides": NAMES, "values": values, "ratio": ratio, "goal": row.goal(),
-            "met": ratio.map(|ratio| row.is_met(ratio)),
+            "what": target.row.name(), "peer": target.peer, "ratio": ratio, "wanted": target.wanted(),
+            "met": ratio.map(|ratio| target.is_met(ratio)),
         })
     });
-    json!({"machine": describe_host(), "rows": rows.to_vec()})
+    json!({"machine": describe_host(), "rows": rows, "targets": targets, "costs": table.costs(OURS)})
 }
 
 fn describe_host() -> String {
@@ -50,25 +53,29 @@ fn page(table: &Table) -> String {
     let mut html = format!(
         "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport \
          content='width=device-width'><title>Side by side</title><style>{STYLE}</style><main><h1>Side by \
-         side</h1><p>Three processes of each server, under the same load, in one run, on {}. The ratio compares \
-         ours with Node + lock. <table><tr><th><th>ours<th>Node + lock<th>Node + Lua<th>ratio<th>goal",
-        describe_host().replace('<', "&lt;")
+         side</h1><p>Three processes of each server, under the same load, in one run, on {}. Values are medians of \
+         the rounds.<table><tr><th><th>{}<th>peer<th>ratio<th>wanted",
+        describe_host().replace('<', "&lt;"),
+        NAMES.join("<th>")
     );
     for row in Row::ALL {
-        let ratio = table.ratio(row);
-        let class = ratio.map_or("", |ratio| if row.is_met(ratio) { "met" } else { "missed" });
-        let sign = if row == Row::Matches { "≥" } else { "≤" };
+        let target = TARGETS.into_iter().find(|target| target.row == row);
+        let judged = target.and_then(|target| Some((target, target.ratio(table)?)));
+        let class = judged
+            .map_or("", |(target, ratio)| if target.is_met(ratio) { "met" } else { "missed" });
         let _ = write!(html, "<tr class='{class}'><th>{}", row.name());
         for side in NAMES {
             let value = table.value(side, row).map(short).unwrap_or_default();
             let _ = write!(html, "<td>{value}");
         }
-        let ratio = ratio.map(short).unwrap_or_default();
-        let _ = write!(html, "<td class=ratio>{ratio}<td>{sign} {}", row.goal());
+        if let Some((target, ratio)) = judged {
+            let (peer, wanted) = (target.peer, target.wanted());
+            let _ = write!(html, "<td>{peer}<td class=ratio>{ratio:.2}<td>{wanted}");
+        }
     }
     html += "</table><h2>Latency distributions</h2><p class=key>";
-    for (side, name) in SIDES {
-        let _ = write!(html, "<span class='{side}'>{name}</span> ");
+    for side in NAMES {
+        let _ = write!(html, "<span class='{side}'>{side}</span> ");
     }
     html += "<div class=plots>";
     for row in Row::ALL {
@@ -79,11 +86,8 @@ fn page(table: &Table) -> String {
 
 /// Plots each server's cumulative latency distribution.
 fn plot(table: &Table, row: Row) -> String {
-    let times_of = |side: &str| table.0.get(side).and_then(|values| values.times.get(&row));
-    let p99s = SIDES.iter().filter_map(|(side, _)| {
-        let times = times_of(side)?;
-        times.get(times.len() * 99 / 100).copied()
-    });
+    let curves = NAMES.map(|side| (side, table.times(side, row)));
+    let p99s = curves.iter().filter_map(|(_, times)| times.get(times.len() * 99 / 100).copied());
     let longest = p99s.fold(0.0, f64::max);
     if longest == 0.0 {
         return String::new();
@@ -108,8 +112,7 @@ fn plot(table: &Table, row: Row) -> String {
         let ms = short(longest * f64::from(part) / 4.0);
         let _ = write!(svg, "<text x={x} y={}>{ms} ms</text>", HEIGHT + 16.0);
     }
-    for (side, _) in SIDES {
-        let Some(times) = times_of(side).filter(|times| !times.is_empty()) else { continue };
+    for (side, times) in curves.iter().filter(|(_, times)| !times.is_empty()) {
         let mut line = String::new();
         for point in 0..=POINTS {
             let time = times[(times.len() - 1) * point / POINTS];

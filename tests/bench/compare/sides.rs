@@ -2,52 +2,95 @@
 
 use std::io::{BufRead, BufReader};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 
 use futures::StreamExt;
 
 use crate::harness::cluster::TestCluster;
-use crate::harness::guest;
+use crate::harness::process::BINARY;
 use crate::harness::redis::Redis;
+use crate::harness::{eventually, guest};
+use crate::usage::{self, Usage};
 
-/// Names of the servers, ours first.
-pub(crate) const NAMES: [&str; 3] = ["ours", "lock", "lua"];
+pub(crate) const OURS: &str = "ours";
+pub(crate) const DURABLE: &str = "durable";
+pub(crate) const LOCK: &str = "lock";
+pub(crate) const LUA: &str = "lua";
+/// Names of the servers, in table order.
+pub(crate) const NAMES: [&str; 4] = [OURS, DURABLE, LOCK, LUA];
+/// Number of the durable peer's Redis replicas.
+const REPLICAS: usize = 2;
 /// Number of guests created concurrently.
 const CONCURRENT_REQUESTS: usize = 64;
-/// Kernel clock ticks per second in CPU accounting.
-const TICKS_PER_SECOND: f64 = 100.0;
+
+/// Path of the battles that the durable peer replays. They are recorded from our server on first use.
+static TRANSCRIPT: LazyLock<PathBuf> = LazyLock::new(|| {
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("transcript.json");
+    let status = node("transcript.mjs").arg(&path).env("SERVERV2_BIN", binary()).status();
+    assert!(status.expect("Node.js is installed by `make setup`").success(), "recording failed");
+    path
+});
+
+/// Returns the build of our server to measure.
+fn binary() -> PathBuf {
+    let chosen = std::env::var_os("SERVERV2_BIN").filter(|path| !path.is_empty());
+    let path = chosen.map_or_else(|| PathBuf::from(BINARY), PathBuf::from);
+    path.canonicalize().expect("SERVERV2_BIN names a server binary")
+}
+
+/// Returns a command that runs a script in `tests/js`.
+fn node(script: &str) -> Command {
+    let mut command = Command::new("node");
+    command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/js").join(script));
+    command.env("NODE_ENV", "production");
+    command
+}
+
+/// Starts a primary and its replicas, all of which sync each write. The primary is first.
+async fn durable_redis() -> Vec<Redis> {
+    let synced = ["--appendonly", "yes", "--appendfsync", "always"];
+    let primary = [&synced[..], &["--repl-diskless-sync-delay", "0"]].concat();
+    let mut servers = vec![Redis::start_with(&primary).await];
+    let port = servers[0].port().to_string();
+    let replica = [&synced[..], &["--replicaof", "127.0.0.1", port.as_str()]].concat();
+    for _ in 0..REPLICAS {
+        servers.push(Redis::start_with(&replica).await);
+    }
+    // A replica that reports itself as online may not receive writes yet.
+    let () = servers[0].query(redis::cmd("SET").arg("started").arg(1));
+    for server in &servers {
+        let exists = redis::cmd("EXISTS").arg("started").to_owned();
+        let has_key = || async { server.try_query::<bool>(&exists).unwrap_or(false) };
+        eventually("replication", has_key, |has_key| *has_key).await;
+    }
+    servers
+}
 
 /// Three running server processes and their dependencies.
 pub(crate) enum ComparedServer {
     Ours(TestCluster),
-    Plain(Vec<Plain>, Redis),
+    Node(Vec<NodeProcess>, Vec<Redis>),
 }
 
 /// A Node.js process, killed on drop.
-pub(crate) struct Plain {
+pub(crate) struct NodeProcess {
     process: Child,
     address: SocketAddr,
 }
 
-impl Drop for Plain {
+impl Drop for NodeProcess {
     fn drop(&mut self) {
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-impl Plain {
-    fn start(redis: &Redis, queue: &str) -> Self {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/js/plain.mjs");
-        let mut process = Command::new("node")
-            .arg(script)
-            .env("REDIS_URL", redis.url())
-            .env("QUEUE", queue)
-            .env("NODE_ENV", "production")
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("Node.js is installed by `make setup`");
+impl NodeProcess {
+    fn start(command: &mut Command) -> Self {
+        let mut process =
+            command.stdout(Stdio::piped()).spawn().expect("Node.js is installed by `make setup`");
         let mut lines = BufReader::new(process.stdout.take().expect("stdout is piped")).lines();
         let ready = lines.find_map(|line| line.ok()?.strip_prefix("READY ")?.parse::<u16>().ok());
         let port =
@@ -58,19 +101,28 @@ impl Plain {
 
 impl ComparedServer {
     pub(crate) async fn start(name: &str) -> Self {
-        if name == NAMES[0] {
-            return Self::Ours(TestCluster::start().await);
+        if name == OURS {
+            let binary = binary();
+            return Self::Ours(TestCluster::start_with(|_, options| options.binary(&binary)).await);
         }
-        let redis = Redis::start().await;
-        let nodes = (0..3).map(|_| Plain::start(&redis, name)).collect();
-        Self::Plain(nodes, redis)
+        let (mut command, redis) = if name == DURABLE {
+            let mut command = node("durable.mjs");
+            command.env("TRANSCRIPT", TRANSCRIPT.as_path());
+            (command, durable_redis().await)
+        } else {
+            let mut command = node("plain.mjs");
+            command.env("QUEUE", name);
+            (command, vec![Redis::start().await])
+        };
+        command.env("REDIS_URL", redis[0].url());
+        Self::Node((0..3).map(|_| NodeProcess::start(&mut command)).collect(), redis)
     }
 
     /// Returns the address of a node, chosen round-robin by `number`.
     pub(crate) fn address(&self, number: usize) -> SocketAddr {
         match self {
             Self::Ours(cluster) => cluster.nodes[number % 3].address(),
-            Self::Plain(nodes, _) => nodes[number % 3].address,
+            Self::Node(nodes, _) => nodes[number % 3].address,
         }
     }
 
@@ -81,30 +133,33 @@ impl ComparedServer {
                 let guests = (0..count).map(|at| guest(&cluster.nodes[at % 3]));
                 futures::stream::iter(guests).buffered(CONCURRENT_REQUESTS).collect().await
             }
-            Self::Plain(..) => (0..count).map(|at| format!("{at:08}-of-plain-node")).collect(),
+            Self::Node(..) => (0..count).map(|at| format!("{at:08}-of-plain-node")).collect(),
         }
     }
 
     fn pids(&self) -> Vec<u32> {
         match self {
             Self::Ours(cluster) => cluster.nodes.iter().map(|node| node.pid()).collect(),
-            Self::Plain(nodes, redis) => {
-                nodes.iter().map(|node| node.process.id()).chain([redis.pid()]).collect()
-            }
+            Self::Node(nodes, redis) => nodes
+                .iter()
+                .map(|node| node.process.id())
+                .chain(redis.iter().map(Redis::pid))
+                .collect(),
         }
     }
 
     /// Returns the CPU time used by all processes, including Redis, in seconds.
     pub(crate) fn cpu(&self) -> f64 {
-        let ticks = self.pids().into_iter().map(|pid| {
-            let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-            // The name in parentheses can contain any characters. User and system time are the 12th and 13th fields
-            // after it.
-            let fields = stat.rsplit_once(')').map_or("", |(_, fields)| fields);
-            let times = fields.split_whitespace().skip(11).take(2);
-            times.filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>()
-        });
-        ticks.sum::<u64>() as f64 / TICKS_PER_SECOND
+        usage::cpu(&self.pids())
+    }
+
+    /// Returns what the server has used since it started.
+    pub(crate) async fn usage(&self) -> Usage {
+        let nodes = match self {
+            Self::Ours(cluster) => cluster.nodes.as_slice(),
+            Self::Node(..) => &[],
+        };
+        Usage::read(&self.pids(), nodes).await
     }
 
     /// Returns the resident memory of the first node, in KiB.

@@ -1,11 +1,11 @@
-//! The comparison table: each server's results, and how they compare with the goals.
+//! The comparison table: each server's results in each round.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
 use crate::parts::recorder::quantile;
-use crate::sides::NAMES;
+use crate::sides::{DURABLE, NAMES, OURS};
 
 /// A measured quantity. The variants are in table order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,13 +20,16 @@ pub(crate) enum Row {
     QuietP99,
     BusyMedian,
     BusyP99,
+    ChoiceRate,
     ChoiceCpu,
+    ChoiceMessages,
+    ChoiceBytes,
     IdleSocketMemory,
     EmptyNodeMemory,
 }
 
 impl Row {
-    pub(crate) const ALL: [Self; 13] = [
+    pub(crate) const ALL: [Self; 16] = [
         Self::Matches,
         Self::BurstMedian,
         Self::BurstP99,
@@ -37,7 +40,10 @@ impl Row {
         Self::QuietP99,
         Self::BusyMedian,
         Self::BusyP99,
+        Self::ChoiceRate,
         Self::ChoiceCpu,
+        Self::ChoiceMessages,
+        Self::ChoiceBytes,
         Self::IdleSocketMemory,
         Self::EmptyNodeMemory,
     ];
@@ -49,39 +55,27 @@ impl Row {
             Self::BurstP99 => "queue to match, 64 players at once, p99, ms",
             Self::SteadyMedian => "queue to match, 200 players/s, p50, ms",
             Self::SteadyP99 => "queue to match, 200 players/s, p99, ms",
-            Self::MatchCpu => "CPU time for 10,000 matches, s",
+            Self::MatchCpu => "CPU time per match, ms",
             Self::QuietMedian => "choice to opponent, 100 choices/s, p50, ms",
             Self::QuietP99 => "choice to opponent, 100 choices/s, p99, ms",
             Self::BusyMedian => "choice to opponent, 1,000 choices/s, p50, ms",
             Self::BusyP99 => "choice to opponent, 1,000 choices/s, p99, ms",
-            Self::ChoiceCpu => "CPU time for 10,000 choices, s",
+            Self::ChoiceRate => "choices/s actually made at 1,000 choices/s",
+            Self::ChoiceCpu => "CPU time per choice, 1,000 choices/s, ms",
+            Self::ChoiceMessages => "messages to clients per choice",
+            Self::ChoiceBytes => "bytes to clients per choice",
             Self::IdleSocketMemory => "memory of an idle socket, KiB",
             Self::EmptyNodeMemory => "memory of an empty node, MiB",
         }
     }
-
-    /// Returns the target ratio of ours to Node with a lock: a minimum for matches per second, and a maximum for the
-    /// rest.
-    pub(crate) fn goal(self) -> f64 {
-        match self {
-            Self::Matches => 8.0,
-            Self::BurstMedian | Self::SteadyMedian | Self::QuietMedian | Self::BusyMedian => 1.0,
-            Self::BurstP99 | Self::SteadyP99 | Self::QuietP99 | Self::BusyP99 => 0.8,
-            Self::MatchCpu | Self::ChoiceCpu => 0.4,
-            Self::IdleSocketMemory | Self::EmptyNodeMemory => 0.5,
-        }
-    }
-
-    /// Whether the ratio meets the goal.
-    pub(crate) fn is_met(self, ratio: f64) -> bool {
-        if self == Self::Matches { ratio >= self.goal() } else { ratio <= self.goal() }
-    }
 }
 
-/// The results of one server.
+/// The results of one server under one load.
 #[derive(Debug, Default)]
 pub(crate) struct ServerResults {
     pub(crate) rows: BTreeMap<Row, f64>,
+    /// A breakdown of the cost of one choice, by name.
+    pub(crate) costs: BTreeMap<String, f64>,
     /// The sorted samples behind each median, in milliseconds.
     pub(crate) times: BTreeMap<Row, Vec<f64>>,
 }
@@ -99,25 +93,52 @@ impl ServerResults {
     }
 }
 
-/// The results of all servers.
+/// The results of all servers, loads and rounds.
 #[derive(Debug, Default)]
-pub(crate) struct Table(pub(crate) BTreeMap<&'static str, ServerResults>);
+pub(crate) struct Table(BTreeMap<&'static str, Vec<ServerResults>>);
 
 impl Table {
-    pub(crate) fn add(&mut self, side: &'static str, more: ServerResults) {
-        let values = self.0.entry(side).or_default();
-        values.rows.extend(more.rows);
-        values.times.extend(more.times);
+    pub(crate) fn add(&mut self, side: &'static str, results: ServerResults) {
+        self.0.entry(side).or_default().push(results);
     }
 
+    fn results(&self, side: &str) -> &[ServerResults] {
+        self.0.get(side).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// Returns the value of each round.
+    pub(crate) fn rounds(&self, side: &str, row: Row) -> Vec<f64> {
+        self.results(side).iter().filter_map(|it| it.rows.get(&row)).copied().collect()
+    }
+
+    /// Returns the median of the rounds.
     pub(crate) fn value(&self, side: &str, row: Row) -> Option<f64> {
-        self.0.get(side)?.rows.get(&row).copied()
+        median(self.rounds(side, row))
     }
 
-    /// Returns the ratio of ours to Node with a lock.
-    pub(crate) fn ratio(&self, row: Row) -> Option<f64> {
-        Some(self.value(NAMES[0], row)? / self.value(NAMES[1], row)?)
+    /// Returns the sorted samples of all rounds.
+    pub(crate) fn times(&self, side: &str, row: Row) -> Vec<f64> {
+        let rounds = self.results(side).iter().filter_map(|it| it.times.get(&row));
+        let mut times: Vec<f64> = rounds.flatten().copied().collect();
+        times.sort_by(f64::total_cmp);
+        times
     }
+
+    /// Returns the median of each cost per choice, except those that round to zero.
+    pub(crate) fn costs(&self, side: &str) -> BTreeMap<&str, f64> {
+        let results = self.results(side);
+        let names: BTreeSet<&String> = results.iter().flat_map(|it| it.costs.keys()).collect();
+        let costs = names.into_iter().filter_map(|name| {
+            let rounds = results.iter().filter_map(|it| it.costs.get(name)).copied();
+            Some((name.as_str(), median(rounds.collect())?))
+        });
+        costs.filter(|(_, cost)| *cost >= 0.0005).collect()
+    }
+}
+
+fn median(mut values: Vec<f64>) -> Option<f64> {
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() / 2).copied()
 }
 
 /// Formats a value with about three significant digits.
@@ -131,20 +152,23 @@ pub(crate) fn short(value: f64) -> String {
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let line = ["", "ours", "Node + lock", "Node + Lua", "ratio", "goal"];
-        let print = |f: &mut fmt::Formatter<'_>, [what, a, b, c, ratio, goal]: [&str; 6]| {
-            writeln!(f, "{what:46} {a:>8} {b:>12} {c:>11} {ratio:>7} {goal:>7}")
+        let print = |f: &mut fmt::Formatter<'_>, what: &str, [a, b, c, d]: [String; 4]| {
+            writeln!(f, "{what:46} {a:>8} {b:>8} {c:>8} {d:>8}")
         };
-        print(f, line)?;
+        print(f, "", NAMES.map(str::to_owned))?;
         for row in Row::ALL {
-            let [a, b, c] = NAMES.map(|side| self.value(side, row).map(short).unwrap_or_default());
-            let ratio = self.ratio(row);
-            let mark = ratio.map(|ratio| if row.is_met(ratio) { "" } else { " *" });
-            let ratio = ratio.map(|it| format!("{it:.2}")).unwrap_or_default();
-            let sign = if row == Row::Matches { "≥" } else { "≤" };
-            let goal = format!("{sign} {}{}", row.goal(), mark.unwrap_or_default());
-            print(f, [row.name(), &a, &b, &c, &ratio, &goal])?;
+            let values = NAMES.map(|side| self.value(side, row).map(short).unwrap_or_default());
+            print(f, row.name(), values)?;
         }
-        write!(f, "ratio: ours to Node with a lock; *: goal not met")
+        for side in [OURS, DURABLE] {
+            let costs = self.costs(side);
+            if !costs.is_empty() {
+                writeln!(f, "\n{side}, per choice at 1,000 choices/s, all processes together:")?;
+            }
+            for (name, cost) in costs {
+                writeln!(f, "  {name:44} {cost:8.3}")?;
+            }
+        }
+        Ok(())
     }
 }

@@ -4,7 +4,7 @@
 pub(crate) mod costs;
 #[path = "../../it/metrics/exposition.rs"]
 #[allow(dead_code, reason = "shared with the tests")]
-mod exposition;
+pub(crate) mod exposition;
 #[allow(dead_code, reason = "not every benchmark uses every event")]
 pub(crate) mod player;
 pub(crate) mod player_pair;

@@ -215,6 +215,7 @@ async fn run_connection(
             },
         };
         let at = Instant::now();
+        recorder.record_message(text.len());
         let received = match codec::decode(&text) {
             Ok(Frame::Ping) => {
                 let _ = stream.send(Message::text(codec::PONG)).await;

@@ -86,6 +86,7 @@ impl PlayerPair {
                 // A surrender ends the battle at once, so it must be the turn's last choice.
                 choices[1] = Some(json!({"type": "surrender", "player": self.both[1].id}));
             }
+            let count = choices.iter().flatten().count();
             match choices {
                 [Some(first), Some(last)] => {
                     self.both[0].request(SUBMIT, &[first]).await?;
@@ -96,7 +97,7 @@ impl PlayerPair {
                 // The turn timer expired first.
                 [None, None] => {}
             }
-            self.recorder.record_turn();
+            self.recorder.record_turn(count);
         }
         for player in &mut self.both {
             player.until(|_, event| matches!(event, PlayerEvent::RoomClosed)).await?;

@@ -44,6 +44,9 @@ pub(crate) struct Recorder {
     times: Mutex<LatencySamples>,
     matches: AtomicU64,
     turns: AtomicU64,
+    choices: AtomicU64,
+    messages: AtomicU64,
+    message_bytes: AtomicU64,
     lost: AtomicU64,
     refusals: Mutex<BTreeMap<String, u64>>,
 }
@@ -54,6 +57,10 @@ pub(crate) struct WindowStats {
     pub(crate) times: LatencySamples,
     pub(crate) matches: u64,
     pub(crate) turns: u64,
+    pub(crate) choices: u64,
+    /// Number and total size of the messages that the players received.
+    pub(crate) messages: u64,
+    pub(crate) message_bytes: u64,
     /// Number of acks, matches, messages and connections that were lost.
     pub(crate) lost: u64,
     /// Number of rejections, by message.
@@ -69,8 +76,19 @@ impl Recorder {
         self.matches.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn record_turn(&self) {
+    /// Returns the number of matches since the last [`Self::take`].
+    pub(crate) fn matches(&self) -> u64 {
+        self.matches.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn record_turn(&self, choices: usize) {
         self.turns.fetch_add(1, Ordering::Relaxed);
+        self.choices.fetch_add(choices as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn record_message(&self, bytes: usize) {
+        self.messages.fetch_add(1, Ordering::Relaxed);
+        self.message_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
     pub(crate) fn lost(&self) {
@@ -90,6 +108,9 @@ impl Recorder {
             times,
             matches: take(&self.matches),
             turns: take(&self.turns),
+            choices: take(&self.choices),
+            messages: take(&self.messages),
+            message_bytes: take(&self.message_bytes),
             lost: take(&self.lost),
             refusals: std::mem::take(&mut *self.refusals.lock()),
         }
