@@ -1,0 +1,160 @@
+// What a choice costs on three nodes, in Raft entries, peer messages and syncs.
+//
+// Background work, retries and elections only ever add to these counts. Each test therefore repeats its load until one
+// attempt is within the limits: a slow host needs more attempts, and a regression fails all of them.
+
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { Fighter } from './fighter.mjs'
+import { startCluster } from './server.mjs'
+
+/** @typedef {Record<'entries' | 'syncs' | 'messages' | 'append' | 'heartbeat' | 'forward', number>} Counts */
+
+const NODES = 3
+const FOLLOWERS = NODES - 1
+const DEADLINE_MS = 120_000
+/** A node serves the same metrics page for 200 ms. */
+const PAGE_AGE_MS = 220
+/** @type {Counts} Upper bounds on what timers cause. A slow host does less per second, never more. */
+const IDLE_PER_SECOND = { entries: 1, syncs: 9, messages: 200, append: 2, heartbeat: 80, forward: 1 }
+const LONE_TURNS = 15
+const BURST_PAIRS = 18
+
+let cluster
+/** @type {Fighter[]} */
+const everybody = []
+
+before(async () => {
+  const limits = ['SOCKET_EVENTS_PER_SECOND', 'SOCKET_EVENTS_BURST', 'PLAYER_EVENTS_PER_SECOND']
+  cluster = await startCluster(Object.fromEntries(limits.map(name => [name, '10000'])))
+})
+after(async () => {
+  for (const fighter of everybody) fighter.close()
+  await cluster?.stop()
+})
+
+const isPrompt = (name, message) => name === 'battleEvent' && message.type === 'TURN_ACTION'
+/** Emits at once; `Fighter.ask` would spread the events over time. */
+const emit = (fighter, ...event) => fighter.socket.timeout(DEADLINE_MS).emitWithAck(...event)
+
+/** Starts a battle between players on neighbouring nodes. @param {number} number @returns {Promise<Fighter[]>} */
+async function startBattle(number) {
+  const pair = []
+  for (const seat of [0, 1]) {
+    pair.push(await Fighter.create(cluster.nodes[(number + seat) % NODES].url, seat, ['websocket']))
+    everybody.push(pair[seat])
+    await pair[seat].join()
+  }
+  await Promise.all(pair.map(fighter => fighter.matched().then(() => fighter.ok('ready'))))
+  await Promise.all(pair.map(fighter => fighter.seen('first turn', isPrompt)))
+  return pair
+}
+
+/**
+ * Plays one turn in each battle. Everybody switches pets, so that no battle ends.
+ * @param {Fighter[]} fighters @param {'together' | 'one by one'} how @returns {Promise<number>} the number of choices
+ */
+async function playTurn(fighters, how) {
+  const offers = await Promise.all(fighters.map(fighter => emit(fighter, 'getAvailableSelection')))
+  const from = fighters.map(fighter => fighter.events.length)
+  const acks = []
+  for (const [at, fighter] of fighters.entries()) {
+    acks.push(emit(fighter, 'submitPlayerSelection', offers[at].data?.find(({ type }) => type === 'switch-pet')))
+    if (how === 'one by one') await acks[at]
+  }
+  if ((await Promise.all(acks)).some(({ status }) => status !== 'SUCCESS')) throw new Interrupted()
+  await Promise.all(fighters.map((fighter, at) => fighter.seen('next turn', isPrompt, from[at])))
+  return fighters.length
+}
+
+/** A choice was rejected, for example during an election. */
+class Interrupted extends Error {}
+
+/** Returns the cluster's totals, once every node has applied the same entries. @returns {Promise<Counts>} */
+async function totals() {
+  for (const started = Date.now(); Date.now() - started < DEADLINE_MS; ) {
+    await sleep(PAGE_AGE_MS)
+    const pages = await Promise.all(cluster.nodes.map(async ({ url }) => (await fetch(`${url}/metrics`)).text()))
+    const lines = pages.flatMap(page => page.split('\n'))
+    const values = (name, label = '') =>
+      lines.filter(line => line.startsWith(`serverv2_${name}{`) && line.includes(label)).map(line => Number(line.split(' ').at(-1)))
+    const sum = (name, label) => values(name, label).reduce((a, b) => a + b, 0)
+    const applied = values('raft_index', 'upto="applied"')
+    if (new Set(applied).size > 1) continue
+    const sent = kind => sum('peer_messages_sent_total', `kind="${kind}"`)
+    return {
+      entries: applied[0],
+      syncs: sum('log_sync_duration_seconds_count'),
+      messages: sum('peer_messages_sent_total'),
+      append: sent('append'),
+      heartbeat: sent('heartbeat'),
+      forward: sent('forward'),
+    }
+  }
+  throw new Error('the nodes never applied the same entries')
+}
+
+/**
+ * Repeats a load until its counts per choice are within the limits.
+ * @param {import('node:test').TestContext} t @param {number} battles @param {Partial<Counts>} limits
+ * @param {(fighters: Fighter[]) => Promise<number>} load returns its number of choices
+ */
+async function assertPerChoice(t, battles, limits, load) {
+  let fighters
+  let last
+  const started = Date.now()
+  for (let attempt = 1; attempt <= 5 || Date.now() - started < DEADLINE_MS; attempt++) {
+    if (!fighters) {
+      fighters = []
+      for (let number = 0; number < battles; number++) fighters.push(...(await startBattle(number)))
+    }
+    const since = performance.now()
+    const before = await totals()
+    const choices = await load(fighters).catch(error => assert.ok(error instanceof Interrupted, error))
+    if (!choices) {
+      fighters = undefined
+      continue
+    }
+    const after = await totals()
+    const seconds = (performance.now() - since - PAGE_AGE_MS) / 1_000
+    last = {}
+    for (const name of Object.keys(limits)) {
+      assert.ok(after[name] > before[name], `the count of ${name} does not grow`)
+      last[name] = (after[name] - before[name] - IDLE_PER_SECOND[name] * seconds) / choices
+    }
+    if (Object.keys(limits).every(name => last[name] <= limits[name])) return t.diagnostic(`attempt ${attempt}: ${JSON.stringify(last)}`)
+  }
+  assert.fail(`per choice: ${JSON.stringify(last)}; allowed: ${JSON.stringify(limits)}`)
+}
+
+test('a lone choice costs one entry, one sync per node and one append per follower', async t => {
+  // The margin is for a few retries.
+  const entries = 1.1
+  const limits = {
+    entries,
+    syncs: NODES * entries,
+    append: FOLLOWERS * entries,
+    // Empty appends announce the commit.
+    heartbeat: FOLLOWERS * entries,
+    forward: entries,
+    messages: 10 * entries,
+  }
+  await assertPerChoice(t, 1, limits, async pair => {
+    let choices = 0
+    for (let turn = 0; turn < LONE_TURNS; turn++) choices += await playTurn(pair, 'one by one')
+    return choices
+  })
+})
+
+test('a burst of choices shares entries, syncs and peer messages', async t => {
+  const entries = 0.25
+  const limits = { entries, syncs: NODES * entries, append: FOLLOWERS * entries, messages: 12 * entries }
+  await assertPerChoice(t, BURST_PAIRS, limits, fighters => playTurn(fighters, 'together'))
+})
+
+test('choices from different nodes share an entry', async t => {
+  // The four choices come from three nodes, so batching on each node alone needs three entries.
+  await assertPerChoice(t, 2, { entries: 2 / 4 }, fighters => playTurn(fighters, 'together'))
+})
