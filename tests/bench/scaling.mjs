@@ -1,43 +1,220 @@
-// How far one consensus group goes, and what several would bring: battles are spread over groups by their room, and
-// players over nodes, at random. `docs/scaling.md` explains it.
+// Puts the same load on 3, 6 and 12 nodes (three voters, the rest learners), and prints the busiest node's CPU time,
+// including that of its rules processes. `docs/scaling.md` explains the results.
 //
-//   node tests/bench/scaling.mjs [cores of a node]
+//   make scaling
+//   SERVERV2_BIN=… node tests/bench/scaling.mjs [builtin] [showdown] [NODES…]
 
-/** Processor time of a choice, ms: on each node of its group, and once where its players are. From `make bench`. */
-const [EACH_NODE, PLAYERS] = [0.24, 0.69]
-/** The same on the one thread that writes a group's log: it is the first that can't be shared. */
-const WRITER = 0.064
-/** How much of a node may be busy, so that nobody waits long. */
-const BUSY_MAX = 0.7
-const ROOMS = 20_000
-/** Nodes of a group when there are several. */
-const REPLICAS = 3
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 
-const cores = Number(process.argv[2] ?? 8)
-/** The same numbers each time. */
-let seed = 1
-const random = below => {
-  seed = (seed * 48_271) % 2_147_483_647
-  return Math.floor((seed / 2_147_483_647) * below)
+import { open, teamOf, within } from '../js/fighter.mjs'
+import { bundle } from '../js/rules/bundles.mjs'
+import { createGuest, freePorts, Node, startCluster } from '../js/server.mjs'
+
+/**
+ * @typedef {{ battles: number, turns: number, turnMs: number, join: (id: string, seat: number) => object }} Game
+ * @typedef {{ id: string, url: string, socket: import('socket.io-client').Socket }} Player
+ * @typedef {{ total: number[], idle: number[], leader: number, choices: number, seconds: number }} Result
+ */
+
+/** @type {Record<string, Game>} The loads fit two cores, and the numbers of battles divide evenly among the nodes. */
+const GAMES = {
+  builtin: { battles: 120, turns: 12, turnMs: 600, join: (id, seat) => teamOf(seat, id) },
+  showdown: { battles: 36, turns: 8, turnMs: 2_400, join: id => ({ id, team: null }) },
 }
+const SIZES = [3, 6, 12]
+const VOTERS = 3
+/** How many times the load of 3 nodes 12 nodes should carry, with Showdown. */
+const WANTED = 3
+const IDLE_MS = 3_000
+const POLL_MS = 500
+const DEADLINE_MS = 120_000
+/** Kernel clock ticks per second in CPU accounting. */
+const TICKS_PER_SECOND = 100
 
-/** Choices a second until the first node, or the first writer, is as busy as it may be. */
-function most(nodes, groups) {
-  const [node, writer] = [new Array(nodes).fill(0), new Array(groups).fill(0)]
-  const members = groups === 1 ? nodes : Math.min(REPLICAS, nodes)
-  for (let room = 0; room < ROOMS; room++) {
-    const group = random(groups)
-    writer[group] += WRITER
-    for (let at = 0; at < members; at++) node[(group + at) % nodes] += EACH_NODE
-    for (const _player of [1, 2]) node[random(nodes)] += PLAYERS / 2
+// Each node adds a listener that kills it on exit.
+process.setMaxListeners(0)
+
+const dataDir = node => node.args[node.args.indexOf('--data-dir') + 1]
+const operate = (node, ...args) => promisify(execFile)(process.env.SERVERV2_BIN, [...args, '--data-dir', dataDir(node)])
+const get = async url => (await fetch(url)).json()
+
+/** Adds a learner to the nodes. @param {Node[]} nodes @param {string} folder */
+async function addLearner(nodes, folder) {
+  const id = nodes.length + 1
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`
+  const { AGENT_BIND: _, ...shared } = nodes[0].env
+  const env = { ...shared, NODE_ID: String(id), PEERS: `${shared.PEERS},${id}=${address}`, PEER_BIND: address }
+  const node = new Node(['run', '--port', '0', '--data-dir', join(folder, `node-${id}`)], undefined, env)
+  nodes.push(node)
+  const add = async (attempts = 20) => {
+    try {
+      await operate(nodes[0], 'cluster', 'add', `${id}=${address}`)
+    } catch (error) {
+      // The new node may not be listening yet.
+      if (attempts === 0) throw error
+      await sleep(POLL_MS)
+      await add(attempts - 1)
+    }
   }
-  // Each room makes one choice: so many milliseconds of work for so many choices.
-  const busiest = Math.max(...node.map(ms => ms / cores), ...writer)
-  return (BUSY_MAX * 1_000 * ROOMS) / busiest
+  await Promise.all([node.start(), add()])
 }
 
-console.log(`nodes of ${cores} cores   one group   as many groups as nodes   choices a second`)
-for (const nodes of [3, 5, 7, 12, 24]) {
-  const [one, many] = [most(nodes, 1), most(nodes, nodes)].map(rate => String(Math.round(rate / 100) * 100))
-  console.log(`${String(nodes).padEnd(19)}  ${one.padStart(9)}  ${many.padStart(24)}`)
+/** Returns the CPU seconds of each node and its descendants, living or not. @param {Node[]} nodes */
+function cpuSeconds(nodes) {
+  const processes = readdirSync('/proc').filter(name => /^\d+$/.test(name)).flatMap(pid => {
+    try {
+      const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1).split(' ').map(Number)
+      return { pid: Number(pid), parent: fields[1], ticks: fields[11] + fields[12] + fields[13] + fields[14] }
+    } catch {
+      // It has exited since it was listed.
+      return []
+    }
+  })
+  const ticks = ({ pid, ticks: own }) => processes.filter(it => it.parent === pid).reduce((sum, child) => sum + ticks(child), own)
+  return nodes.map(({ pid }) => ticks(processes.find(it => it.pid === pid)) / TICKS_PER_SECOND)
+}
+
+/** @param {Node[]} nodes @param {() => Promise<unknown>} work */
+async function measure(nodes, work) {
+  const [before, started] = [cpuSeconds(nodes), performance.now()]
+  await work()
+  return { cpu: cpuSeconds(nodes).map((after, at) => after - before[at]), seconds: (performance.now() - started) / 1_000 }
+}
+
+/** @param {Player} player @param {string} name */
+const next = ({ socket }, name) => new Promise(resolve => socket.once(name, resolve))
+/** @param {Player} player @param {...unknown} event */
+const ask = ({ socket }, ...event) => socket.timeout(DEADLINE_MS).emitWithAck(...event)
+
+/**
+ * Connects the players of each battle. Every node gets as many, and opponents share a node no more often than by chance.
+ * @param {Node[]} nodes @param {number} battles @returns {Promise<Player[][]>}
+ */
+function connect(nodes, battles) {
+  const player = async number => {
+    const { url } = nodes[number % nodes.length]
+    const id = (await createGuest(url)).playerId
+    const socket = open(url, { playerId: id, sessionId: `js-${id}` }, ['websocket'])
+    socket.on('ping', () => socket.emit('pong'))
+    await within('connection', next({ socket }, 'connect'))
+    return { id, url, socket }
+  }
+  const pair = (_, at) => Promise.all([at, at + 1 + Math.floor(at / nodes.length)].map(player))
+  return Promise.all(Array.from({ length: battles }, pair))
+}
+
+/** Plays a matched battle, surrenders and waits for the report. @param {Player[]} pair @param {Game} game */
+async function play(pair, { turns, turnMs }) {
+  let isOver = false
+  let choices = 0
+  const closed = next(pair[0], 'roomClosed').then(() => (isOver = true))
+  const begun = pair.map(player => next(player, 'battleEvent'))
+  await Promise.all([...pair.map(player => ask(player, 'ready')), within('start', Promise.all(begun), DEADLINE_MS)])
+  for (let turn = 0; turn < turns && !isOver; turn++) {
+    const paused = sleep(turnMs)
+    const offers = await Promise.all(pair.map(player => ask(player, 'getAvailableSelection')))
+    for (const [seat, player] of pair.entries()) {
+      const choice = offers[seat].data?.find(({ type }) => type !== 'surrender')
+      if (choice && (await ask(player, 'submitPlayerSelection', choice)).status === 'SUCCESS') choices++
+    }
+    await paused
+  }
+  if (!isOver) await ask(pair[0], 'submitPlayerSelection', { type: 'surrender', player: pair[0].id })
+  await within('end of the battle', closed, DEADLINE_MS)
+  await reported(pair[0])
+  return choices
+}
+
+/** Waits until the player's battle has a complete report. @param {Player} player */
+async function reported({ id, url }) {
+  for (const started = Date.now(); Date.now() - started < DEADLINE_MS; ) {
+    await sleep(POLL_MS)
+    const [battle] = (await get(`${url}/api/v1/players/${id}/battles`)).data ?? []
+    const report = battle && (await get(`${url}/api/v1/battles/${battle.id}`))
+    if (report?.ended_at && report.metadata.battleMessages !== 'pending') return
+  }
+  throw new Error(`no complete report within ${DEADLINE_MS} ms`)
+}
+
+/** Matches the pairs, evenly spread over one turn, and plays. Returns the number of choices. @param {Player[][]} pairs @param {Game} game */
+async function playAll(pairs, game) {
+  const battles = []
+  for (const pair of pairs) {
+    const paused = sleep(game.turnMs / pairs.length)
+    const matched = Promise.all(pair.map(player => next(player, 'matchSuccess')))
+    for (const [seat, player] of pair.entries()) {
+      const ack = await ask(player, 'joinMatchmaking', game.join(player.id, seat))
+      assert.equal(ack.status, 'SUCCESS', JSON.stringify(ack))
+    }
+    battles.push(within('match', matched).then(() => play(pair, game)))
+    await paused
+  }
+  return (await Promise.all(battles)).reduce((a, b) => a + b)
+}
+
+/** @param {string} name @param {number} size @returns {Promise<Result>} */
+async function run(name, size) {
+  const game = GAMES[name]
+  const folder = await mkdtemp(join(tmpdir(), 'serverv2-scaling-'))
+  const packs = join(folder, 'packs')
+  if (name !== 'builtin') await bundle(name, join(packs, name))
+  const cluster = await startCluster(name === 'builtin' ? {} : { PACKS_DIR: packs })
+  const nodes = [...cluster.nodes]
+  const pairs = []
+  try {
+    if (name !== 'builtin') await operate(nodes[0], 'cluster', 'activate-pack', name)
+    while (nodes.length < size) await addLearner(nodes, folder)
+    // Every node loads the rules before the measurement.
+    pairs.push(...(await connect(nodes, size)))
+    await playAll(pairs, { ...game, turns: 1, turnMs: 0 })
+    for (const { socket } of pairs.splice(0).flat()) socket.close()
+
+    pairs.push(...(await connect(nodes, game.battles)))
+    const idle = await measure(nodes, () => sleep(IDLE_MS))
+    let choices
+    const { cpu, seconds } = await measure(nodes, async () => (choices = await playAll(pairs, game)))
+    const leader = (await get(`${nodes[0].url}/cluster/status`)).raft.leader - 1
+    return { total: cpu, idle: idle.cpu.map(used => (used * seconds) / idle.seconds), leader, choices, seconds }
+  } finally {
+    for (const { socket } of pairs.flat()) socket.close()
+    await Promise.all(nodes.slice(VOTERS).map(node => node.kill()))
+    await cluster.stop()
+    await rm(folder, { recursive: true, force: true })
+  }
+}
+
+/** @param {(string | number)[]} cells */
+const print = cells => console.log(cells.map(cell => String(cell).padStart(10)).join(''))
+
+const selected = process.argv.slice(2)
+const [names, sizes] = [selected.filter(it => it in GAMES), selected.map(Number).filter(it => it >= VOTERS)]
+assert.equal(names.length + sizes.length, selected.length, `arguments: ${Object.keys(GAMES).join(', ')}, or numbers of nodes from ${VOTERS}`)
+
+console.log('CPU time per choice, ms. "carries" is the first row\'s busiest node divided by this row\'s.')
+console.log('"net" columns exclude what the same nodes use while idle.')
+for (const name of names.length > 0 ? names : Object.keys(GAMES)) {
+  console.log(`\n${name}`)
+  print(['nodes', 'choices', 'seconds', 'busiest', 'leader', 'mean', 'carries', 'net', 'net carr.'])
+  let first
+  for (const size of sizes.length > 0 ? sizes : SIZES) {
+    const { total, idle, leader, choices, seconds } = await run(name, size)
+    const perChoice = used => (used * 1_000) / choices
+    const busiest = perChoice(Math.max(...total))
+    const net = perChoice(Math.max(...total.map((used, at) => used - idle[at])))
+    const mean = perChoice(total.reduce((a, b) => a + b) / size)
+    first ??= { size, busiest, net }
+    const carries = first.busiest / busiest
+    const figures = [seconds, busiest, perChoice(total[leader]), mean, carries, net, first.net / net]
+    print([size, choices, ...figures.map(figure => figure.toFixed(2))])
+    if (name === 'showdown' && first.size === 3 && size === 12) {
+      console.log(`12 nodes carry ${carries.toFixed(2)} times what 3 do; wanted ≥ ${WANTED}: ${carries >= WANTED ? 'met' : 'NOT MET'}`)
+    }
+  }
 }

@@ -71,7 +71,7 @@ export async function startCluster(env = {}) {
 }
 
 /** A server process that can be killed and started again. */
-class Node {
+export class Node {
   url
   #child
   #ended
@@ -111,6 +111,11 @@ class Node {
       throw new Error(`the server did not start:\n${this.#log.slice(-60).join('\n')}`)
     }
     this.url = url
+  }
+
+  /** The id of its process. */
+  get pid() {
+    return this.#child.pid
   }
 
   /** Asks it to stop, and waits until it has; gives its exit code. */
