@@ -7,9 +7,9 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 /// Maximum number of durable entries to cache. Older ones are read from disk.
-pub(crate) const CACHE_ENTRIES_MAX: usize = 100_000;
-/// Maximum total encoded size of the cached entries. Older ones are read from disk.
-pub(crate) const CACHE_BYTES_MAX: usize = 32 * 1024 * 1024;
+pub(crate) const CACHE_ENTRIES_MAX: usize = 16_384;
+/// Maximum memory that the cached entries use. Older ones are read from disk.
+pub(crate) const CACHE_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Distinguishes an entry from another that reuses its index after a truncation.
 pub(crate) type EntryStamp = u64;
@@ -17,7 +17,7 @@ pub(crate) type EntryStamp = u64;
 struct CachedEntry<R> {
     record: R,
     stamp: EntryStamp,
-    /// Encoded size, set once the entry is durable.
+    /// Size in memory, set once the entry is durable.
     durable_bytes: Option<usize>,
 }
 

@@ -29,6 +29,11 @@ pub trait Record: Clone + Send + Sync + Sized + 'static {
 
     /// Decodes an entry. Must not panic. An error means that the bytes are corrupt.
     fn decode(bytes: &[u8]) -> Result<Self, String>;
+
+    /// Returns how much more memory the entry uses than its encoding does.
+    fn overhead_bytes(&self) -> usize {
+        0
+    }
 }
 
 /// The position up to which the log has been purged.
@@ -96,7 +101,9 @@ impl<R: Record> LogStore<R> {
         let mut cache = LogCache::new(range.end, cache_entries_max, cache_bytes_max);
         for index in range.clone().rev() {
             let bytes = reader.entry(index)?;
-            if !cache.push_older(index, decode(index, &bytes)?, bytes.len()) {
+            let record: R = decode(index, &bytes)?;
+            let size = bytes.len() + record.overhead_bytes();
+            if !cache.push_older(index, record, size) {
                 break;
             }
         }
@@ -309,7 +316,7 @@ impl<R: Record> WriteBackend for LogWriter<R> {
 
     fn commit(&mut self, writes: Vec<Write<R>>) -> Result<(), StorageError> {
         let (mut vote, mut has_purged) = (None, false);
-        let mut appended: Vec<(u64, EntryStamp, usize)> = Vec::new();
+        let mut appended: Vec<(u64, EntryStamp, usize, usize)> = Vec::new();
         for write in writes {
             match write {
                 Write::Vote(bytes) => {
@@ -320,7 +327,12 @@ impl<R: Record> WriteBackend for LogWriter<R> {
                     for (stamp, record) in &records {
                         let bytes = record.encode().map_err(StorageError::Stopped)?;
                         self.wal.append(record.index(), &bytes)?;
-                        appended.push((record.index(), *stamp, bytes.len()));
+                        appended.push((
+                            record.index(),
+                            *stamp,
+                            bytes.len(),
+                            record.overhead_bytes(),
+                        ));
                     }
                 }
                 Write::TruncateFrom(index) => self.wal.truncate_from(index)?,
@@ -341,8 +353,8 @@ impl<R: Record> WriteBackend for LogWriter<R> {
         if vote.is_some() {
             state.vote = vote;
         }
-        for (index, stamp, bytes) in appended {
-            state.cache.set_durable(index, stamp, bytes);
+        for (index, stamp, bytes, overhead) in appended {
+            state.cache.set_durable(index, stamp, bytes + overhead);
             self.sizes.add(bytes);
         }
         state.cache.evict();

@@ -14,6 +14,13 @@ use sled::{IVec, Tree};
 
 use crate::error::StorageError;
 
+/// An iterator looks up each key once more, and again for every so many bytes of its value.
+///
+/// sled's cache has 256 shards, and a shard evicts only after every 64 accesses to it. sled's iterator accesses each
+/// page once, so a scan would keep up to 16,384 pages of up to 64 KiB beyond the cache's size. With these lookups, the
+/// excess is at most 256 × 64 times this many bytes.
+const BYTES_PER_ACCESS: usize = 1024;
+
 /// A key and its value.
 pub(crate) type Pair = (IVec, IVec);
 
@@ -54,24 +61,28 @@ impl Table {
 
     /// Iterates over a range in key order. The iterator can be reversed.
     pub(crate) fn range<K: AsRef<[u8]>>(&self, range: impl RangeBounds<K>) -> Pairs {
-        Pairs { iter: Some(self.tree.range(range)), kind: self.kind }
+        self.pairs(self.tree.range(range))
     }
 
     /// Iterates over the pairs whose keys start with this prefix.
     pub(crate) fn prefix(&self, prefix: impl AsRef<[u8]>) -> Pairs {
-        Pairs { iter: Some(self.tree.scan_prefix(prefix)), kind: self.kind }
+        self.pairs(self.tree.scan_prefix(prefix))
     }
 
     /// Iterates over all pairs.
     pub(crate) fn iter(&self) -> Pairs {
-        Pairs { iter: Some(self.tree.iter()), kind: self.kind }
+        self.pairs(self.tree.iter())
+    }
+
+    fn pairs(&self, iter: sled::Iter) -> Pairs {
+        Pairs { iter: Some(iter), table: self.clone() }
     }
 }
 
 /// An iterator over part of a table. Ends after the first error.
 pub(crate) struct Pairs {
     iter: Option<sled::Iter>,
-    kind: DatabaseKind,
+    table: Table,
 }
 
 impl Pairs {
@@ -80,7 +91,17 @@ impl Pairs {
         step: impl FnOnce(&mut sled::Iter) -> Option<sled::Result<Pair>>,
     ) -> Option<Result<Pair, StorageError>> {
         let iter = self.iter.as_mut()?;
-        let found = self.kind.reading(|| step(iter).transpose()).transpose();
+        let Table { tree, kind } = &self.table;
+        let read = || -> sled::Result<Option<Pair>> {
+            let pair = step(iter).transpose()?;
+            if let Some((key, value)) = &pair {
+                for _ in 0..=value.len() / BYTES_PER_ACCESS {
+                    tree.get(key)?;
+                }
+            }
+            Ok(pair)
+        };
+        let found = kind.reading(read).transpose();
         if !matches!(found, Some(Ok(_))) {
             self.iter = None;
         }

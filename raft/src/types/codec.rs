@@ -12,7 +12,7 @@ use openraft::vote::leader_id_adv::LeaderId;
 use openraft::{EntryPayload, LogId as OpenraftLogId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serverv2_machine::{decode_entry, encode_entry};
+use serverv2_machine::{Proposal, decode_entry, encode_entry};
 use serverv2_storage::Record;
 
 use super::versions;
@@ -21,6 +21,8 @@ use super::{Batch, LogEntry, LogId, Member, Membership, SnapshotMeta, StoredMemb
 const FORMAT: u8 = 1;
 /// Memory limit for decoding a header. A membership is the largest.
 const DECODE_BYTES_MAX: usize = 1024 * 1024;
+/// Allowance for the headers and padding of the heap allocations of one batch or proposal.
+const ALLOCATION_OVERHEAD_BYTES: usize = 128;
 
 /// A Raft log entry, wrapped for the log store.
 #[derive(Clone)]
@@ -100,6 +102,19 @@ impl Record for LogRecord {
             StoredPayload::Membership(members) => EntryPayload::Membership(members.try_into()?),
         };
         Ok(Self(LogEntry::new(header.id.into(), payload)))
+    }
+
+    fn overhead_bytes(&self) -> usize {
+        let batch = match &self.0.payload {
+            EntryPayload::Normal(batch) => {
+                let (floors, proposals) = (&batch.0.floors, &batch.0.proposals);
+                size_of_val(floors.as_slice())
+                    + proposals.capacity() * size_of::<Proposal>()
+                    + (proposals.len() + 1) * ALLOCATION_OVERHEAD_BYTES
+            }
+            EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+        };
+        size_of::<Self>() + batch
     }
 }
 
