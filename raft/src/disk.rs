@@ -10,6 +10,7 @@ pub(crate) mod simulated;
 pub(crate) mod state_machine;
 pub(crate) mod stores;
 pub(crate) mod transfer;
+pub(crate) mod verifier;
 
 use std::io;
 use std::sync::{Arc, Weak};

@@ -24,8 +24,9 @@ use crate::header::{DataDir, LOCK_RETRY_DELAY, LOCK_TIMEOUT};
 use crate::table::{self, DatabaseKind, Table};
 use crate::{files, leftovers};
 
-/// Size of each database's page cache.
-const CACHE_BYTES: u64 = 64 * 1024 * 1024;
+/// Size of each database's page cache. sled counts a page's size on disk, and a page of small records takes about twice
+/// that in memory. Evicted pages are usually still in the operating system's cache.
+const CACHE_BYTES: u64 = 12 * 1024 * 1024;
 /// Name of sled's data file.
 const FILE: &str = "db";
 /// Name of sled's configuration file, which sled does not sync.
@@ -71,6 +72,11 @@ impl Database {
     /// blobs.
     pub(crate) fn renamed_to(self, path: &Path) -> Self {
         Self { path: path.into(), ..self }
+    }
+
+    /// Returns the database's directory.
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
     }
 
     /// Opens a table, or creates it.

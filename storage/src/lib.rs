@@ -22,7 +22,7 @@
 //! header      format, directory id, node id, checksum (text)
 //! lock        held exclusively by the running process
 //! wal/        the Raft log: append-only `<number>.wal` files, and `spare`, a file kept for reuse
-//! records/    sled: one table of records per generation, one of which is active
+//! records/    sled: one table of records per generation, one of which is active; `ranges-*` checksums
 //! records.new/, records.old/   exist only while the records are rewritten
 //! witness     high-water mark of the Raft log
 //! unfinished  marker of an offline operation; exists only until the operation finishes

@@ -13,23 +13,31 @@
 //! caller names the active generation when it opens the store, and all others are dropped as leftovers.
 //!
 //! sled recovers what it can and does not report what it lost. A checksum of all records is therefore stored with the
-//! position, and verified on opening by reading all records. A missing or stale record is reported as corruption.
+//! position. It is divided into key ranges (`ranges.rs`), each of which is verified before its first use (`verify.rs`).
+//! A missing or stale record is reported as corruption.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
 
 mod checksum;
+mod generation;
 mod progress;
+mod ranges;
 mod rewrite;
 mod stream;
+mod verify;
 
+pub use generation::GenerationWriter;
 pub use stream::RecordStream;
 
-use self::progress::{Progress, RecordsChecksum};
+use self::generation::FillPermit;
+use self::progress::Progress;
+use self::ranges::{RangeFiles, Ranges};
 use self::stream::StreamState;
+use self::verify::{AFTER_ALL_KEYS, Verification};
 use crate::chunks::{self, JoinResult};
 use crate::database::Database;
 use crate::error::StorageError;
@@ -89,6 +97,7 @@ pub struct RecordBase {
     generation: u64,
     progress: Arc<Mutex<Progress>>,
     streaming: Arc<Mutex<StreamState>>,
+    verification: Arc<Verification>,
 }
 
 impl RecordStore {
@@ -118,7 +127,7 @@ impl RecordStore {
             filling: AtomicBool::new(false),
         });
         let active = RecordBase::open(&shared, generation)?;
-        active.verify().map_err(|error| error.in_database(&path))?;
+        active.prepare_reads()?;
         let active = Mutex::new(active);
         let store = Self { shared, active };
         store.drop_inactive()?;
@@ -137,12 +146,7 @@ impl RecordStore {
         self.shared.db().drop_table(keys::generation_name(generation))?;
         self.shared.meta().remove(keys::generation_position(generation))?;
         let base = RecordBase::open(&self.shared, generation)?;
-        Ok(Some(GenerationWriter {
-            base,
-            unsynced: 0,
-            sum: RecordsChecksum::default(),
-            _permit: permit,
-        }))
+        Ok(Some(GenerationWriter::new(base, permit)))
     }
 
     /// Activates the next generation, once it has been filled. The previous generation's records stay until
@@ -155,6 +159,7 @@ impl RecordStore {
                 "generation {generation} of the records is incomplete"
             )));
         }
+        base.prepare_reads()?;
         let before = std::mem::replace(&mut *self.active.lock(), base.clone());
         before.streaming.lock().retired = true;
         Ok(base)
@@ -166,7 +171,9 @@ impl RecordStore {
         // A generation that is being filled is not a leftover.
         let Some(_permit) = FillPermit::try_acquire(&self.shared) else { return Ok(()) };
         for name in self.shared.db().table_names() {
-            if keys::parse_generation(&name).is_some_and(|generation| generation != active) {
+            if let Some(generation) = keys::parse_generation(&name).filter(|found| *found != active)
+            {
+                RangeFiles::new(self.shared.db().path(), generation).remove();
                 self.shared.db().drop_table(name)?;
             }
         }
@@ -188,6 +195,7 @@ impl RecordBase {
             generation,
             progress: Arc::new(Mutex::new(progress)),
             streaming: Arc::default(),
+            verification: Arc::new(Verification::new(progress.position, progress.sum)),
         })
     }
 
@@ -195,14 +203,11 @@ impl RecordBase {
         self.table.read().clone()
     }
 
-    /// Verifies the checksum, because the database may have lost records without reporting it.
-    fn verify(&self) -> Result<(), StorageError> {
-        let progress = *self.progress.lock();
-        // Between two positions the checksum is unknown. The next `redo` verifies it.
-        if progress.target.is_some() || self.sum()? == progress.sum {
-            return Ok(());
-        }
-        Err(StorageError::Corrupt(format!("records of position {} are missing", progress.position)))
+    /// Sets up verification, because the database may have lost records without reporting it.
+    fn prepare_reads(&self) -> Result<(), StorageError> {
+        let Progress { position, sum, target } = *self.progress.lock();
+        // Between two positions the checksums are unknown. The next `redo` loads them.
+        if target.is_some() { Ok(()) } else { self.load_ranges(position, sum) }
     }
 
     /// Returns the generation number.
@@ -217,6 +222,8 @@ impl RecordBase {
 
     /// Returns a record's value.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
+        let stored = keys::record_prefix(key);
+        self.verify(&stored, &stored)?;
         self.read(key).or_else(|_| self.read_locked(key))
     }
 
@@ -234,7 +241,8 @@ impl RecordBase {
     /// Iterates over all records, ordered by key length and then by key. While the base advances, the result is not
     /// consistent with any single position.
     pub fn iter(&self) -> impl Iterator<Item = Result<KeyValue, StorageError>> + use<> {
-        stream::records(self.table().iter(), self.rereader())
+        let records = stream::records(self.table().iter(), self.rereader());
+        self.clone().verified(records, Vec::new(), AFTER_ALL_KEYS.to_vec())
     }
 
     /// Returns a function that rereads a record whose pieces were inconsistent.
@@ -253,11 +261,14 @@ impl RecordBase {
         to: &[u8],
         backward: bool,
     ) -> Box<dyn Iterator<Item = Result<KeyValue, StorageError>>> {
-        let pieces = self.table().range(keys::record_prefix(from)..=keys::last_piece(to));
+        let (first, last) = (keys::record_prefix(from), keys::last_piece(to));
+        let pieces = self.table().range(&first[..]..=&last[..]);
         if backward {
-            Box::new(stream::records_backward(pieces.rev(), self.rereader()))
+            let records = stream::records_backward(pieces.rev(), self.rereader());
+            Box::new(self.clone().verified(records, last, first))
         } else {
-            Box::new(stream::records(pieces, self.rereader()))
+            let records = stream::records(pieces, self.rereader());
+            Box::new(self.clone().verified(records, first, last))
         }
     }
 
@@ -269,6 +280,11 @@ impl RecordBase {
         changes: impl Iterator<Item = RecordChange<'a>>,
     ) -> Result<(), StorageError> {
         let _guard = self.shared.write_lock.lock();
+        if self.streaming.lock().retired {
+            // Another generation is active now, so this one will not be read.
+            return Ok(());
+        }
+        self.verification.check()?;
         self.streaming.lock().is_advancing = true;
         // The last change to each key wins.
         let changes: BTreeMap<_, _> = changes.collect();
@@ -276,7 +292,13 @@ impl RecordBase {
         let resumed = before.target.filter(|(target, _)| *target == position);
         let sum = match resumed {
             Some((_, sum)) => sum,
-            None => self.sum_after(before.sum, &changes)?,
+            None => {
+                let ranges = self.ranges_after(&changes)?;
+                self.range_files().save_target(position, &ranges)?;
+                let sum = ranges.sum();
+                self.verification.update(position, ranges);
+                sum
+            }
         };
         // Record the target before the changes. The database preserves the order of writes.
         self.put_progress(Progress { target: Some((position, sum)), ..before })?;
@@ -295,32 +317,31 @@ impl RecordBase {
             }
         }
         self.write(&batch)?;
-        if resumed.is_some() && self.sum()? != sum {
-            return Err(StorageError::Corrupt(format!(
-                "records of position {position} are missing"
-            )));
+        if before.target.is_some() {
+            self.load_ranges(position, sum)?;
         }
         self.put_progress(Progress { position, sum, target: None })?;
         self.shared.sync()?;
         *self.progress.lock() = Progress { position, sum, target: None };
         self.streaming.lock().is_advancing = false;
-        Ok(())
+        self.rebalance(position)
     }
 
-    fn sum_after(
+    /// Returns the ranges as they are after these changes. This verifies every range that they affect.
+    fn ranges_after(
         &self,
-        mut sum: RecordsChecksum,
         changes: &BTreeMap<&[u8], Option<&[u8]>>,
-    ) -> Result<RecordsChecksum, StorageError> {
+    ) -> Result<Ranges, StorageError> {
+        let mut ranges = self.verification.ranges();
         for (key, value) in changes {
             if let Some(before) = self.get(key)? {
-                sum.remove(key, &before);
+                ranges.remove(key, &before);
             }
             if let Some(value) = value {
-                sum.add(key, value);
+                ranges.add(key, value);
             }
         }
-        Ok(sum)
+        Ok(ranges)
     }
 
     fn put_progress(&self, progress: Progress) -> Result<(), StorageError> {
@@ -331,10 +352,6 @@ impl RecordBase {
 
     fn write(&self, changes: &[RecordChange<'_>]) -> Result<(), StorageError> {
         let mut streaming = self.streaming.lock();
-        if streaming.retired {
-            // Another generation is active now, so this one will not be read.
-            return Ok(());
-        }
         for (key, value) in changes {
             let before = table::keys(self.table().prefix(keys::record_prefix(key)))?;
             if streaming.needs_old_value(key) {
@@ -352,57 +369,6 @@ impl RecordBase {
             }
         }
         Ok(())
-    }
-}
-
-/// A generation that is being filled. If it is never activated, it is a leftover.
-pub struct GenerationWriter {
-    base: RecordBase,
-    unsynced: usize,
-    sum: RecordsChecksum,
-    _permit: FillPermit,
-}
-
-impl GenerationWriter {
-    /// Returns the generation number.
-    pub fn generation(&self) -> u64 {
-        self.base.generation
-    }
-
-    /// Adds a record.
-    pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), StorageError> {
-        self.sum.add(key, value);
-        for (at, piece) in split_value(key, value)?.into_iter().enumerate() {
-            self.unsynced += piece.len();
-            self.base.table().insert(keys::record_piece(key, at), piece)?;
-        }
-        if self.unsynced > SYNC_BYTES {
-            self.unsynced = 0;
-            self.base.shared.sync()?;
-        }
-        Ok(())
-    }
-
-    /// Marks the generation as complete. It is durable when this returns.
-    pub fn finish(self, position: u64) -> Result<(), StorageError> {
-        self.base.put_progress(Progress { position, sum: self.sum, target: None })?;
-        self.base.shared.sync()
-    }
-}
-
-/// The exclusive permit to fill a generation.
-struct FillPermit(Arc<RecordsState>);
-
-impl FillPermit {
-    fn try_acquire(shared: &Arc<RecordsState>) -> Option<Self> {
-        let was_taken = shared.filling.swap(true, Ordering::AcqRel);
-        (!was_taken).then(|| Self(Arc::clone(shared)))
-    }
-}
-
-impl Drop for FillPermit {
-    fn drop(&mut self) {
-        self.0.filling.store(false, Ordering::Release);
     }
 }
 

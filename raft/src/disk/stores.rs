@@ -68,9 +68,9 @@ impl Stores {
         );
     }
 
-    /// Returns the error that stopped the Raft log or occurred while reading it.
+    /// Returns the error that stopped the Raft log, or occurred while reading it or verifying the records.
     pub(crate) fn failed(&self) -> Option<StorageError> {
-        self.failed.get().cloned().or_else(|| self.log.failed())
+        self.failed.get().cloned().or_else(|| self.log.failed()).or_else(|| self.records.failed())
     }
 
     /// Records an error and converts it for openraft.

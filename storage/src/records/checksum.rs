@@ -1,4 +1,4 @@
-//! Computes the checksum of all records in parallel, because startup waits for it.
+//! Computes checksums by reading records. All of them are read in parallel, because startup then waits for it.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::progress::RecordsChecksum;
+use super::ranges::{KeyRange, Ranges, RangesBuilder};
 use super::{RecordBase, stream};
 use crate::error::StorageError;
 use crate::keys;
@@ -18,31 +19,28 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum number of threads. More would not read the same disk any faster.
 const THREADS_MAX: usize = 8;
 
-/// A key range: its inclusive start, and its exclusive end or `None` for the end of the table.
-type KeyRange = (Vec<u8>, Option<Vec<u8>>);
-
 impl RecordBase {
-    /// Returns the order-independent checksum of all records.
-    pub(super) fn sum(&self) -> Result<RecordsChecksum, StorageError> {
+    /// Reads all records and returns their ranges. They must not change meanwhile.
+    pub(super) fn scan(&self) -> Result<Ranges, StorageError> {
         let mut parts = Vec::new();
         self.halve((Vec::new(), None), HALVINGS, &mut parts)?;
         let threads = thread::available_parallelism().map_or(1, usize::from);
         let (next, parts) = (AtomicUsize::new(0), &parts);
         // Log progress only after the first interval. Most runs finish sooner.
         let last_progress = Mutex::new(Instant::now());
-        let add = || {
-            let mut sum = RecordsChecksum::default();
+        let add = || -> Result<Vec<Ranges>, StorageError> {
+            let mut scanned = Vec::new();
             loop {
                 let at = next.fetch_add(1, Ordering::Relaxed);
                 let Some(part) = parts.get(at) else { break };
-                self.add_part(part, &mut sum)?;
+                scanned.push(self.scan_part(part, 0)?);
                 let mut last_progress = last_progress.lock();
                 if last_progress.elapsed() >= PROGRESS_INTERVAL {
                     tracing::info!(percent = 100 * at / parts.len(), "verifying records");
                     *last_progress = Instant::now();
                 }
             }
-            Ok(sum)
+            Ok(scanned)
         };
         thread::scope(|scope| {
             let workers = threads.min(THREADS_MAX).min(parts.len()).saturating_sub(1);
@@ -51,22 +49,32 @@ impl RecordBase {
                     thread::Builder::new().name("records".into()).spawn_scoped(scope, add).ok()
                 })
                 .collect();
-            let mut sum = add()?;
+            let mut scanned = add()?;
             for other in workers {
                 let stopped =
                     |_| StorageError::Stopped("a record verification thread panicked".into());
-                sum.merge(other.join().map_err(stopped)??);
+                scanned.extend(other.join().map_err(stopped)??);
             }
-            Ok(sum)
+            let mut ranges = Ranges::single(RecordsChecksum::default());
+            scanned.into_iter().for_each(|part| ranges.insert(part));
+            ranges.merge_small(|_| false);
+            Ok(ranges)
         })
     }
 
-    fn add_part(&self, part: &KeyRange, sum: &mut RecordsChecksum) -> Result<(), StorageError> {
-        for record in stream::records(self.pairs_of(part), self.rereader()) {
+    /// Reads a part of the records and returns its ranges, sized for a table of this weight. The part must not change
+    /// meanwhile.
+    pub(super) fn scan_part(
+        &self,
+        part: &KeyRange,
+        table_weight: u64,
+    ) -> Result<Ranges, StorageError> {
+        let mut ranges = RangesBuilder::new(&part.0, table_weight);
+        for record in stream::records(self.pairs_of(part), |_, error| Err(error)) {
             let (key, value) = record?;
-            sum.add(&key, &value);
+            ranges.add(&key, &value);
         }
-        Ok(())
+        Ok(ranges.finish())
     }
 
     fn pairs_of(&self, (from, to): &KeyRange) -> crate::table::Pairs {

@@ -5,8 +5,8 @@ use crate::error::StorageError;
 /// An order-independent checksum of a set of records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct RecordsChecksum {
-    records: u64,
-    hashes: u64,
+    pub(super) records: u64,
+    pub(super) hashes: u64,
 }
 
 impl RecordsChecksum {
@@ -66,8 +66,10 @@ impl Progress {
                 return None;
             };
             let target_sum = RecordsChecksum { records: target_records, hashes: target_hashes };
-            let target = (*is_advancing == 1).then_some((target, target_sum));
-            Some(Self { position, sum: RecordsChecksum { records, hashes }, target })
+            let (sum, target) = (RecordsChecksum { records, hashes }, (target, target_sum));
+            // An advance to the same state has nothing to complete.
+            let target = (*is_advancing == 1 && target != (position, sum)).then_some(target);
+            Some(Self { position, sum, target })
         };
         let damaged =
             || StorageError::Corrupt("the stored position of the records is unreadable".into());

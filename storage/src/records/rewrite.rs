@@ -3,11 +3,15 @@
 //! The copy is written to `records.new` and synced. Then `records` is renamed to `records.old`, the copy takes its
 //! place, and the old one is removed. The base does not advance meanwhile, so both hold the same state, and a start
 //! after a crash may use either. Reads continue throughout.
+//!
+//! Copying verifies all records and builds new ranges, because the old ones may start at removed keys.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use super::{FillPermit, RecordBase, RecordStore, SYNC_BYTES};
+use super::ranges::{RangeFiles, Ranges, RangesBuilder};
+use super::{FillPermit, RecordBase, RecordStore, SYNC_BYTES, split_value, stream};
 use crate::database::Database;
 use crate::error::StorageError;
 use crate::header::DataDir;
@@ -19,6 +23,7 @@ struct NewDatabase {
     db: Database,
     meta: Table,
     active: Table,
+    ranges: Ranges,
 }
 
 impl RecordStore {
@@ -36,6 +41,10 @@ impl RecordStore {
         self.shared.sync()?;
         clean_up(dir)?;
         let (base, [new, old]) = (self.active(), dir.rewrite_paths());
+        base.verification.check()?;
+        if base.streaming.lock().is_advancing {
+            return Err(StorageError::Stopped("an earlier write of the records failed".into()));
+        }
         let copy = match self.copy(dir, &base, &new, is_cancelled) {
             Ok(Some(copy)) => copy,
             unfinished => {
@@ -52,6 +61,7 @@ impl RecordStore {
         let old_table = std::mem::replace(&mut *base.table.write(), copy.active);
         let handles = (copy.db.renamed_to(&path), copy.meta);
         let old_handles = std::mem::replace(&mut *self.shared.db.write(), handles);
+        base.verification.reset(base.position(), copy.ranges, BTreeSet::new());
         drop((old_table, old_handles));
         remove(&old)?;
         files::sync_dir(dir.path())?;
@@ -71,30 +81,47 @@ impl RecordStore {
         meta.insert(keys::DIR, &dir.id().0)?;
         // A complete generation that is ahead of the active one is about to replace it.
         let next = RecordBase::open(&self.shared, base.generation + 1)?;
-        let next = (next.position() > base.position()).then_some(&next);
-        for source in std::iter::once(base).chain(next) {
-            let table = db.table(keys::generation_name(source.generation))?;
-            let mut unsynced = 0;
-            for pair in source.table().iter() {
-                let (key, value) = pair?;
-                unsynced += key.len() + value.len();
-                table.insert(key, value)?;
-                if unsynced > SYNC_BYTES {
-                    if is_cancelled() {
-                        return Ok(None);
-                    }
-                    db.sync()?;
-                    unsynced = 0;
-                }
-            }
-            let progress = source.progress.lock().encode();
-            meta.insert(keys::generation_position(source.generation), progress)?;
+        let Some(ranges) = copy_generation(base, &db, is_cancelled)? else { return Ok(None) };
+        if next.position() > base.position() && copy_generation(&next, &db, is_cancelled)?.is_none()
+        {
+            return Ok(None);
         }
         let active = db.table(keys::generation_name(base.generation))?;
         db.sync()?;
         db.sync_dir_entries(dir)?;
-        Ok(Some(NewDatabase { db, meta, active }))
+        Ok(Some(NewDatabase { db, meta, active, ranges }))
     }
+}
+
+/// Copies and verifies a generation. Returns its new ranges, or `None` if it was cancelled.
+fn copy_generation(
+    source: &RecordBase,
+    db: &Database,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<Option<Ranges>, StorageError> {
+    let table = db.table(keys::generation_name(source.generation))?;
+    let (mut ranges, mut unsynced) = (RangesBuilder::new(&[], 0), 0);
+    let progress = *source.progress.lock();
+    for record in stream::records(source.table().iter(), |_, error| Err(error)) {
+        let (key, value) = record.map_err(|error| source.fail(error))?;
+        ranges.add(&key, &value);
+        for (at, piece) in split_value(&key, &value)?.into_iter().enumerate() {
+            unsynced += key.len() + piece.len();
+            table.insert(keys::record_piece(&key, at), piece)?;
+        }
+        if unsynced > SYNC_BYTES {
+            if is_cancelled() {
+                return Ok(None);
+            }
+            db.sync()?;
+            unsynced = 0;
+        }
+    }
+    let ranges = source.expect_sum(Ok(ranges.finish()), progress.position, progress.sum)?;
+    RangeFiles::new(db.path(), source.generation).save(progress.position, &ranges)?;
+    db.table(keys::META)?
+        .insert(keys::generation_position(source.generation), progress.encode())?;
+    Ok(Some(ranges))
 }
 
 /// Undoes or completes a rewrite that was interrupted.

@@ -5,6 +5,7 @@ use std::ops::Bound;
 
 use sled::IVec;
 
+use super::verify::AFTER_ALL_KEYS;
 use super::{KeyValue, RecordBase, join_value};
 use crate::error::StorageError;
 use crate::keys;
@@ -114,6 +115,8 @@ impl RecordStream {
             Some(last) if size > bytes => Bound::Included(last),
             _ => Bound::Unbounded,
         };
+        let reached = if let Bound::Included(last) = &upto { &last[..] } else { AFTER_ALL_KEYS };
+        self.base.verify(&reader.last_key, reached)?;
         self.ended = upto == Bound::Unbounded;
         let covered = (Bound::Excluded(reader.last_key.clone()), upto.clone());
         for (stored, saved) in reader.saved.range(covered) {

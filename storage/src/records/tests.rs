@@ -1,7 +1,9 @@
 //! Tests of advancing a base, reading it concurrently, switching generations and reopening.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
+use super::progress::RecordsChecksum;
 use super::*;
 
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -111,7 +113,7 @@ fn partially_written_changes_can_be_redone() {
     let before = *base.progress.lock();
     let last: BTreeMap<_, _> =
         next.iter().map(|(key, value)| (&key[..], value.as_deref())).collect();
-    let sum = base.sum_after(before.sum, &last).unwrap();
+    let sum = base.ranges_after(&last).unwrap().sum();
     base.put_progress(Progress { target: Some((2, sum)), ..before }).unwrap();
     let part = next[..120].iter().map(|(key, value)| (&key[..], value.as_deref()));
     base.write(&part.collect::<Vec<_>>()).unwrap();
@@ -298,7 +300,7 @@ fn records_lost_by_the_database_are_detected() {
 fn checksum_counts_each_record_once_for_any_key_distribution() {
     let dir = tempfile::tempdir().unwrap();
     let base = RecordStore::open(&data_dir(dir.path()), 0).unwrap().active();
-    assert_eq!(base.sum().unwrap(), RecordsChecksum::default());
+    assert_eq!(base.scan().unwrap().sum(), RecordsChecksum::default());
     let mut position = 0;
     let mut add = |keys: Vec<Vec<u8>>| {
         position += 1;
@@ -312,7 +314,7 @@ fn checksum_counts_each_record_once_for_any_key_distribution() {
             let (key, value) = record.unwrap();
             one_by_one.add(&key, &value);
         }
-        assert_eq!(base.sum().unwrap(), one_by_one, "at {position}");
+        assert_eq!(base.scan().unwrap().sum(), one_by_one, "at {position}");
     };
     add(vec![b"a".to_vec()]);
     add((0..500_u64).map(|number| [b"numbered", &number.to_be_bytes()[..]].concat()).collect());
