@@ -4,7 +4,7 @@
 //! battle. The report is only rendered by a replay if there is no such recording, for example after a failover.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use serverv2_machine::{Digest, RoomId};
@@ -80,12 +80,30 @@ impl Recorder {
 
 /// Queue of finished recordings from the battle workers to the renderer, oldest first.
 #[derive(Default)]
-pub struct Recordings(Mutex<VecDeque<(RoomId, Digest, Recording)>>);
+pub struct Recordings {
+    finished: Mutex<VecDeque<(RoomId, Digest, Recording)>>,
+    /// The rooms that are being recorded, with their recorders' buffers.
+    running: Mutex<Vec<(RoomId, WeakBuffer)>>,
+}
+
+type WeakBuffer = Weak<Mutex<Vec<u8>>>;
 
 impl Recordings {
+    /// Notes that a room is being recorded, for as long as its recorder exists.
+    pub fn track(&self, room: RoomId, recorder: &Recorder) {
+        let mut running = self.running.lock();
+        running.retain(|(_, buffer)| buffer.strong_count() > 0);
+        running.push((room, Arc::downgrade(&recorder.messages)));
+    }
+
+    /// Returns whether a room is still being recorded. A busy worker may be behind the battle's committed end.
+    pub fn is_running(&self, room: RoomId) -> bool {
+        self.running.lock().iter().any(|(id, buffer)| *id == room && buffer.strong_count() > 0)
+    }
+
     /// Adds the recording of a battle whose messages have this digest.
     pub fn put(&self, room: RoomId, digest: Digest, recording: Recording) {
-        let mut waiting = self.0.lock();
+        let mut waiting = self.finished.lock();
         waiting.push_back((room, digest, recording));
         let size = |(_, _, it): &(RoomId, Digest, Recording)| it.messages.len() + it.state.len();
         let mut bytes: usize = waiting.iter().map(size).sum();
@@ -96,7 +114,7 @@ impl Recordings {
 
     /// Removes a room's recording, and returns it if its digest matches the committed one.
     pub fn take(&self, room: RoomId, digest: Digest) -> Option<Recording> {
-        let mut waiting = self.0.lock();
+        let mut waiting = self.finished.lock();
         let at = waiting.iter().position(|(id, ..)| *id == room)?;
         let (_, recorded_digest, recording) = waiting.remove(at)?;
         (recorded_digest == digest).then_some(recording)

@@ -19,6 +19,8 @@ pub struct AuthSettings {
     pub refresh_lifetime: Lifetime,
     /// Whether guests must also authenticate with a token.
     pub guests_need_tokens: bool,
+    /// Time without a visit after which a guest is deleted, in milliseconds; `None` to keep all guests.
+    pub guest_expiry_ms: Option<u64>,
     /// Email addresses of admins, in lower case.
     pub admin_emails: Vec<String>,
     /// Rate limit for `/auth`, in requests per client per minute. 0 means no limit.
@@ -98,6 +100,13 @@ impl Lifetime {
     }
 }
 
+/// Parses the time after which guests expire. A bare number and `m` are rejected, because reading days as milliseconds
+/// or months as minutes would delete almost every guest.
+pub(super) fn guest_expiry_ms(text: &str) -> Option<u64> {
+    let unit = text.trim_start_matches(|it: char| it.is_ascii_digit()).trim();
+    Lifetime::parse(text).filter(|_| matches!(unit, "s" | "h" | "d" | "w" | "y")).map(|it| it.ms)
+}
+
 pub(super) fn networks(parts: &[&str]) -> Result<Vec<Network>, InvalidValue> {
     let parse = |part: &&str| part.parse::<Network>().map_err(|_| InvalidValue::part(part));
     parts.iter().map(parse).collect()
@@ -114,6 +123,14 @@ pub(super) fn emails(parts: &[&str]) -> Result<Vec<String>, InvalidValue> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn guest_expiry_needs_an_unambiguous_unit() {
+        assert_eq!(guest_expiry_ms("90d"), Some(7_776_000_000));
+        for text in ["", "0", "0d", "3600", "3m", "3M", "5000ms", "101y"] {
+            assert_eq!(guest_expiry_ms(text), None, "{text}");
+        }
+    }
 
     #[test]
     fn lifetimes_parse_like_the_node_server() {

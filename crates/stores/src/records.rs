@@ -29,6 +29,7 @@ use serverv2_raft::{Cluster, ProposeError};
 use crate::credentials::CodeKey;
 
 mod embedded;
+pub mod expiry;
 pub mod postgres;
 
 pub use embedded::EmbeddedRecords;

@@ -27,6 +27,11 @@ impl Checkpoint {
         pieces.for_each(|(_, piece)| bytes.extend_from_slice(&piece));
         Some(Self { after, bytes })
     }
+
+    /// Returns the total size of all checkpoints.
+    pub fn total_bytes(records: &dyn Records) -> u64 {
+        total(records)
+    }
 }
 
 /// Replaces a room's checkpoint. Does nothing if the stored one is at least as new, or if the total size of all

@@ -23,6 +23,7 @@ mod checks;
 mod codes;
 mod erase;
 mod erasures;
+mod expiry;
 mod external_accounts;
 mod guests;
 mod nodes;
@@ -45,6 +46,7 @@ pub use checks::*;
 pub use codes::*;
 pub use erase::*;
 pub use erasures::*;
+pub use expiry::*;
 pub use external_accounts::*;
 pub use guests::*;
 pub use nodes::*;
@@ -121,6 +123,9 @@ table::commands! {
         ProtectGuest => Done,
         ClaimGuest => Issued,
         AdvanceErasure => Done,
+        SetGuestExpiry => Done,
+        RecordVisit => Done,
+        ExpireGuests => Swept,
     }
 }
 

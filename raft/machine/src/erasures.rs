@@ -89,6 +89,8 @@ pub enum MentionKind {
     Account,
     /// The marks of protected guests.
     Protection,
+    /// A player's last visit.
+    Visit,
     /// A rating names its owner.
     Rating,
     /// A block names both players.
@@ -121,7 +123,7 @@ fn scrubbed_key(node: NodeId) -> Vec<u8> {
 }
 
 /// Returns the player id at this position after a key's first byte.
-fn player_in(key: &[u8], position: usize) -> Option<PlayerId> {
+pub(crate) fn player_in(key: &[u8], position: usize) -> Option<PlayerId> {
     let from = 1 + position * PLAYER_KEY;
     std::str::from_utf8(key.get(from..from + PLAYER_KEY)?).ok()?.parse().ok()
 }
@@ -185,6 +187,7 @@ impl<'a> ErasuresView<'a> {
         let keys = match kind {
             MentionKind::Account => KeyKind::PLAYER,
             MentionKind::Protection => KeyKind::PROTECTED_GUEST,
+            MentionKind::Visit => KeyKind::LAST_VISIT,
             MentionKind::Rating => KeyKind::RATING,
             MentionKind::Block => KeyKind::BLOCK,
             MentionKind::Game => KeyKind::RATED_GAME,
@@ -192,9 +195,10 @@ impl<'a> ErasuresView<'a> {
         };
         let mention = |(key, value): KeyValue| {
             let players = match kind {
-                MentionKind::Account | MentionKind::Protection | MentionKind::Rating => {
-                    Vec::from_iter(player_in(&key, 0))
-                }
+                MentionKind::Account
+                | MentionKind::Protection
+                | MentionKind::Visit
+                | MentionKind::Rating => Vec::from_iter(player_in(&key, 0)),
                 MentionKind::Block => (0..2).filter_map(|at| player_in(&key, at)).collect(),
                 MentionKind::Game => vec![ratings::read_game(self.0, &value).opponent],
                 MentionKind::Report => self.0.decode_row::<ReportRow>(&value).players.to_vec(),

@@ -32,6 +32,8 @@
 //! | 8 | 0.3.0 | an ended room is kept for a player who is away; a kicked player cannot rejoin at once |
 //! | 8 | 0.3.0 | [`ProtectGuest`](crate::ProtectGuest), [`ClaimGuest`](crate::ClaimGuest): a guest can require a token ([`PROTECTION_LEVEL`]) |
 //! | 8 | 0.3.0 | [`AdvanceErasure`](crate::AdvanceErasure): erasures are listed, finish by themselves and leave no id behind ([`COMPLETE_ERASURE_LEVEL`]) |
+//! | 8 | 0.3.0 | [`SetGuestExpiry`](crate::SetGuestExpiry), [`RecordVisit`](crate::RecordVisit), [`ExpireGuests`](crate::ExpireGuests): inactive guests can be deleted ([`EXPIRY_LEVEL`]) |
+//! | 8 | 0.3.0 | a scripted battle is coordinated by the less busy of its players' nodes, and all nodes share overdue reports ([`SPREAD_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -77,3 +79,9 @@ pub const PRESENCE_LEVEL: u32 = 8;
 
 /// From this level on, an erasure is replicated until it is finished, and the nodes then scrub their files.
 pub const COMPLETE_ERASURE_LEVEL: u32 = 8;
+
+/// From this level on, inactive guests can expire.
+pub const EXPIRY_LEVEL: u32 = 8;
+
+/// From this level on, coordinating scripted battles and rendering overdue reports is spread over the nodes.
+pub const SPREAD_LEVEL: u32 = 8;

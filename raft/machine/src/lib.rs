@@ -44,7 +44,7 @@
 //! # Module layering
 //!
 //! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `queues`,
-//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `ratings`, `packs`, `reports`, `erasures`,
+//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `guests`, `ratings`, `packs`, `reports`, `erasures`, `visits`,
 //! `private_rooms`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # Adding a command
@@ -84,6 +84,7 @@ mod reports;
 mod snapshot;
 mod state;
 mod view;
+mod visits;
 
 pub use applied::{
     Abandoned, Applied, AppliedEntry, Done, Ended, InPrivateRoom, Issued, Numbered, Opened, Queued,
@@ -108,8 +109,8 @@ pub use input::{
     PackRef, SetupSeat,
 };
 pub use levels::{
-    COMPLETE_ERASURE_LEVEL, FIRST_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL, PROTECTION_LEVEL,
-    SCRIPTED_LEVEL,
+    COMPLETE_ERASURE_LEVEL, EXPIRY_LEVEL, FIRST_LEVEL, LATEST_LEVEL, PRESENCE_LEVEL,
+    PROTECTION_LEVEL, SCRIPTED_LEVEL, SPREAD_LEVEL,
 };
 pub use networks::{InvalidNetwork, Network};
 pub use packs::{PacksView, StoredPack};
@@ -141,3 +142,4 @@ pub use view::{
     ClusterCounts, EndView, NodeView, RoomView, SeatView, SessionView, TicketView, WaitReason,
     WaitStatus,
 };
+pub use visits::VisitsView;

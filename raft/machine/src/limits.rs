@@ -38,6 +38,8 @@ pub const NAME_CHARS_MAX: usize = 50;
 
 /// Maximum number of accounts in the records. Creating another is rejected (`PLAYERS_FULL`).
 pub const PLAYERS_MAX: u64 = 10_000_000;
+/// Number of guests examined, plus rated games and blocks deleted, after which a command stops expiring guests.
+pub const EXPIRY_WORK_MAX: u32 = 100;
 /// Maximum size of one record.
 pub const RECORD_BYTES_MAX: usize = 16 * 1024;
 /// Maximum number of connected sessions in the cluster. Opening another is rejected (`SESSIONS_FULL`).

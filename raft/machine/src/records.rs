@@ -96,13 +96,19 @@ impl KeyKind {
     pub(crate) const PENDING_ERASURE: Self = Self::new(b'P', PLAYER_KEY);
     /// The latest request to scrub that a node has carried out, by node id.
     pub(crate) const SCRUBBED: Self = Self::new(b'S', NUMBER_KEY);
+    /// The log time of each player's last visit, by player id.
+    pub(crate) const LAST_VISIT: Self = Self::new(b'L', PLAYER_KEY);
+    /// Expired guests who may still have a row in the external database, by id.
+    pub(crate) const EXPIRING_GUEST: Self = Self::new(b'X', PLAYER_KEY);
 
     /// All kinds, ordered by their first byte.
-    pub(crate) const ALL: [Self; 29] = [
+    pub(crate) const ALL: [Self; 31] = [
         Self::ERASED,
         Self::PROTECTED_GUEST,
+        Self::LAST_VISIT,
         Self::PENDING_ERASURE,
         Self::SCRUBBED,
+        Self::EXPIRING_GUEST,
         Self::REPORT_CHUNK,
         Self::PLAYER_REPORT,
         Self::COUNTER,
@@ -207,6 +213,10 @@ pub(crate) enum Counter {
     ScrubRequested = 12,
     /// Number of the latest such request that must not be postponed.
     ScrubUrgent = 13,
+    /// Time without a visit after which a guest expires, in milliseconds.
+    GuestExpiryMs = 14,
+    /// Log time since which visits have been recorded.
+    VisitsSince = 15,
 }
 
 /// Direction of a range scan.

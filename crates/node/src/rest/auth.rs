@@ -256,6 +256,7 @@ pub(super) async fn check_player(
 ) -> Result<Response, ApiError> {
     let player = guard::player(&app, &id).await?;
     rate::count_player(&app, PlayerLimit::Lookups, player.id)?;
+    guard::record_visit(&app, player.id).await?;
     // A bad token is not an error here: a client whose lookup fails replaces its account with a new guest.
     let is_owner =
         player.is_registered() && guard::check_token_owner(&app, &headers, &player).await.is_ok();

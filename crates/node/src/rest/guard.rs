@@ -21,6 +21,7 @@ use serverv2_gateway::net::client;
 use serverv2_gateway::sockets::rate_limiter::RateSubject;
 use serverv2_machine::{Player, PlayerId};
 use serverv2_stores::credentials::Claims;
+use serverv2_stores::records::expiry;
 
 use super::body::{BodyFields, FieldValue};
 use super::error::ApiError;
@@ -60,6 +61,7 @@ pub(super) async fn smart_with_proof(
         check_token_owner(app, headers, &player).await?;
     }
     check_limit_and_ban(app, player.id)?;
+    record_visit(app, player.id).await?;
     Ok((player, needs_token))
 }
 
@@ -173,10 +175,18 @@ pub(super) fn signed_claims(app: &App, headers: &HeaderMap) -> Result<Claims, Ap
 async fn verify_token(app: &App, text: &str) -> Result<Claims, ApiError> {
     let blacklist = app.blacklist.as_deref();
     let verified = access::accept_shared(&app.tokens, &app.cluster, blacklist, text).await;
-    verified.map_err(|error| match error {
+    let claims = verified.map_err(|error| match error {
         TokenRejection::Invalid | TokenRejection::Revoked => token_invalid(),
         TokenRejection::Stale => ApiError::unavailable(),
-    })
+    })?;
+    record_visit(app, claims.player).await.map_err(|_| token_invalid())?;
+    Ok(claims)
+}
+
+/// Keeps a guest from expiring. Fails if they already have.
+pub(super) async fn record_visit(app: &App, player: PlayerId) -> Result<(), ApiError> {
+    let exists = expiry::record_visit(&app.cluster, &*app.records, player).await;
+    if exists { Ok(()) } else { Err(ApiError::player_unknown()) }
 }
 
 /// Middleware that checks the token again before a successful response is sent. The process may have been paused since

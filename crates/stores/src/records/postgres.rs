@@ -23,7 +23,7 @@ use serverv2_config::addresses::postgres::PostgresTarget;
 use serverv2_machine::{
     Command, CreatePlayer, Email, ErasuresView, IssueTokens, Issued, OpenExternalSession,
     OpenSession, Player, PlayerId, RefreshExternalTokens, RefreshTokens, Rejection, RenamePlayer,
-    ScopedKey, TokenLifetimes,
+    ScopedKey, TokenLifetimes, VisitsView,
 };
 use serverv2_raft::{Cluster, log_limited};
 use tokio::sync::Semaphore;
@@ -39,6 +39,7 @@ mod codes;
 mod connect;
 pub(crate) mod erase;
 pub(crate) mod error;
+pub(super) mod expiry;
 mod migrations;
 mod players;
 pub(crate) mod pool;
@@ -201,10 +202,13 @@ impl PostgresRecords {
         self.database.query(work).await
     }
 
-    /// Returns whether a row with this id is not an account: a placeholder, or a player who is being erased.
+    /// Returns whether a row with this id is not an account: a placeholder, or a player who is being erased or has
+    /// expired.
     fn is_erased(&self, id: PlayerId) -> bool {
-        id.is_erased()
-            || self.cluster.read(|_, records| ErasuresView::new(records).contains(id)).value
+        let is_listed = self.cluster.read(|_, records| {
+            ErasuresView::new(records).contains(id) || VisitsView::new(records).is_expiring(id)
+        });
+        id.is_erased() || is_listed.value
     }
 
     /// Issues the first token pair to a client that has proved to be this player.

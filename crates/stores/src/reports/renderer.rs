@@ -1,8 +1,9 @@
 //! The low-priority thread that renders ended battles one at a time, from their recording or by replaying them.
 //!
 //! A battle's coordinator renders it. If the coordinator is dead or has not done so within [`COORDINATOR_TIMEOUT_MS`],
-//! the leader does. Both may render it, because only the first result is stored. Only a few reports are proposed at a
-//! time, and only one if it is large, so that they do not delay turns. A failure is stored as such and not retried.
+//! another node does ([`substitute`]). Both may render it, because only the first result is stored. Only a few reports
+//! are proposed at a time, and only one if it is large, so that they do not delay turns. A failure is stored as such
+//! and not retried.
 //!
 //! If players are stored in a database, the node that rendered a battle writes the report there and then removes it
 //! from the state machine. Both steps may happen twice; the database counts a battle only once. A report that the
@@ -17,8 +18,8 @@ use std::time::{Duration, Instant};
 use serverv2_battle::engines::Engines;
 use serverv2_battle::recording::Recordings;
 use serverv2_machine::{
-    MissingReason, PendingReport, Rendered, ReportDetails, ReportId, ReportMessages, ReportRow,
-    ReportsView, RoomId,
+    MissingReason, NodeId, PendingReport, Rendered, ReportDetails, ReportId, ReportMessages,
+    ReportRow, ReportsView, RoomId, SPREAD_LEVEL,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::runtime::Handle;
@@ -136,18 +137,21 @@ impl Renderer {
             if view.pending_count().0 == 0 {
                 return (Vec::new(), 0);
             }
-            let live =
-                |coordinator| machine.nodes().any(|node| node.id == coordinator && node.live);
-            let is_responsible = |pending: &PendingReport| {
-                let is_overdue = now.ms_since(pending.since) > COORDINATOR_TIMEOUT_MS;
-                pending.coordinator == me || is_leader && (is_overdue || !live(pending.coordinator))
+            let live: Vec<_> = machine.nodes().filter(|it| it.live).map(|it| it.id).collect();
+            let is_responsible = |(number, pending): &(u64, PendingReport)| {
+                let age_ms = now.ms_since(pending.since);
+                let other = substitute(&live, pending.coordinator, *number, age_ms);
+                // Nodes of earlier releases leave all these reports to the leader.
+                let is_chosen =
+                    |node| if machine.level() >= SPREAD_LEVEL { node == me } else { is_leader };
+                pending.coordinator == me || other.is_some_and(is_chosen)
             };
             let found = view.pending_from(from, SCAN_MAX);
             // Wrap around after the last one, so that reports that cannot be stored do not block the others.
             let last = found.last().filter(|_| found.len() == SCAN_MAX);
             let next = last.map_or(0, |(number, _)| number.saturating_add(1));
-            let found = found.into_iter().map(|(_, pending)| pending);
-            (found.filter(is_responsible).map(|pending| pending.room).collect(), next)
+            let found = found.into_iter().filter(is_responsible);
+            (found.map(|(_, pending)| pending.room).collect(), next)
         });
         let (rooms, next) = found.value;
         self.from = next;
@@ -177,7 +181,8 @@ impl Renderer {
         #[cfg(feature = "failpoints")]
         fail::fail_point!("reports");
         let is_rejected = self.rejected.get(&room).is_some_and(|until| *until > Instant::now());
-        if is_rejected || self.proposer.is_in_flight(room) {
+        // A later scan finds the finished recording, which saves a replay.
+        if is_rejected || self.proposer.is_in_flight(room) || self.recordings.is_running(room) {
             return Ok(());
         }
         let found = self.cluster.read(|_, records| {
@@ -271,5 +276,37 @@ impl Renderer {
         }
         self.proposer.store_blocking(room, Rendered::InDatabase)?;
         Ok(())
+    }
+}
+
+/// Returns the node that renders report `number` in place of its coordinator, if that is dead or late. A replay costs as
+/// much as the battle, so the live nodes share these reports. The choice moves on after each timeout, in case that node
+/// is stuck too.
+fn substitute(live: &[NodeId], coordinator: NodeId, number: u64, age_ms: u64) -> Option<NodeId> {
+    let timeouts = age_ms / COORDINATOR_TIMEOUT_MS;
+    if timeouts == 0 && live.contains(&coordinator) {
+        return None;
+    }
+    let mut others = live.iter().copied().filter(|node| *node != coordinator);
+    let at = number.wrapping_add(timeouts).checked_rem(others.clone().count() as u64)?;
+    others.nth(usize::try_from(at).ok()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn late_reports_are_shared_by_the_other_live_nodes() {
+        let live = [1, 2, 3].map(NodeId);
+        let chosen = |coordinator, age_ms| {
+            [0, 1, 2].map(|number| substitute(&live, NodeId(coordinator), number, age_ms))
+        };
+        let nodes = |ids: [u64; 3]| ids.map(|id| Some(NodeId(id)));
+        assert_eq!(chosen(2, COORDINATOR_TIMEOUT_MS - 1), [None; 3]);
+        assert_eq!(chosen(2, COORDINATOR_TIMEOUT_MS), nodes([3, 1, 3]));
+        assert_eq!(chosen(2, 2 * COORDINATOR_TIMEOUT_MS), nodes([1, 3, 1]));
+        assert_eq!(chosen(9, 0), nodes([1, 2, 3]));
+        assert_eq!(substitute(&live[..1], NodeId(1), 0, u64::MAX), None);
     }
 }

@@ -13,6 +13,7 @@ use crate::levels::COMPLETE_ERASURE_LEVEL;
 use crate::limits::RATING_HISTORY_MAX;
 use crate::ratings::RatingsView;
 use crate::state::{ApplyContext, Machine};
+use crate::visits::VisitsView;
 
 /// Records one step of an erasure. Every step is safe to repeat, and one that is out of order changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,9 +114,11 @@ fn finish(
     Ok(())
 }
 
-/// Rejects a command that would store data about an erased player.
+/// Rejects a command that would store data about a player who is erased, or whose expiry has begun.
 pub(super) fn check_not_erased(ctx: &ApplyContext<'_>, player: PlayerId) -> Result<(), Rejection> {
-    if ErasuresView::new(ctx.records).contains(player) {
+    if ErasuresView::new(ctx.records).contains(player)
+        || VisitsView::new(ctx.records).is_expiring(player)
+    {
         return Err(Rejection::PlayerUnknown);
     }
     Ok(())

@@ -18,6 +18,7 @@ use crate::records::Player;
 use crate::state::codes::Purpose;
 use crate::state::tokens::TokenLifetimes;
 use crate::state::{ApplyContext, Machine};
+use crate::visits;
 
 /// Creates a guest account with an id that the gateway generated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +56,7 @@ impl CommandHandler for CreatePlayer {
             email_bound: None,
         };
         ctx.records.put_player(&player);
+        visits::record(ctx.records, player.id, ctx.now);
         Ok(player)
     }
 }

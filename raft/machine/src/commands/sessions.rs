@@ -17,6 +17,7 @@ use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, truncated};
 use crate::state::absences::CloseCause;
 use crate::state::sessions::Session;
 use crate::state::{ApplyContext, Machine};
+use crate::visits;
 
 /// Records that the proposing node has admitted a socket for a session. The session's previous socket is replaced but
 /// not closed. A lost seat is bound again as described in `state/seats.rs`.
@@ -87,6 +88,7 @@ impl OpenSession {
             name,
         };
         machine.sessions.open(&self.session, session.clone())?;
+        visits::record(ctx.records, self.session.player, ctx.now);
         if let Some(before) = before.filter(|before| before.socket != self.socket) {
             machine.track_older_socket(&self.session, before);
         }
@@ -246,6 +248,7 @@ pub(super) fn close_session(
     grace_ms: u64,
 ) -> Option<SocketId> {
     let closed = machine.sessions.close(key)?;
+    visits::record(ctx.records, key.player, ctx.now);
     let (session, socket) = (key.clone(), closed.socket.clone());
     ctx.emit(Effect::SessionClosed { session, socket, node: closed.node });
     let grace_ms = grace_ms.min(GRACE_MAX_MS);

@@ -38,6 +38,10 @@ pub(crate) struct PrivateRooms {
 }
 
 impl PrivateRooms {
+    pub(crate) fn len(&self) -> usize {
+        self.by_code.len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.by_code.is_empty()
     }

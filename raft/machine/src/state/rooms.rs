@@ -19,6 +19,7 @@ use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{NanoId, NodeId, PlayerId, RoomId, Seat, SessionId, SessionKey};
 use crate::input::{BattleSetup, Clocks, Digest, NumberedInput, Outcome, PackRef, SetupSeat};
+use crate::levels::SPREAD_LEVEL;
 use crate::limits::ROOM_AGE_MAX_MS;
 use crate::queues::BattleMode;
 
@@ -276,7 +277,7 @@ impl Machine {
         });
         let keys = sides.map(|side| side.session);
         let is_matched = mode.as_ref().is_none_or(|mode| mode.private_room.is_none());
-        let coordinator = self.choose_coordinator(&keys).unwrap_or(ctx.request.node);
+        let coordinator = self.choose_coordinator(&keys, &setup.pack).unwrap_or(ctx.request.node);
         ctx.rooms_opened += 1;
         self.rooms.opened = self.rooms.opened.saturating_add(1);
         let room = Room {
@@ -335,7 +336,7 @@ impl Machine {
             let Some(room) = self.rooms.get(id) else { continue };
             let keys = [room.seats[0].session.clone(), room.seats[1].session.clone()];
             let from = room.coordinator;
-            if let Some(coordinator) = self.choose_coordinator(&keys)
+            if let Some(coordinator) = self.choose_coordinator(&keys, &room.setup.pack)
                 && coordinator != from
                 && (self.nodes.is_active(coordinator) || !self.nodes.is_live(from))
             {
@@ -347,10 +348,16 @@ impl Machine {
 
     /// Chooses a coordinator. Prefers a node that runs a replica anyway (that of A's socket, then B's), and otherwise
     /// the node that coordinates the fewest rooms. Draining nodes are a last resort.
-    fn choose_coordinator(&self, keys: &[SessionKey; 2]) -> Option<NodeId> {
+    ///
+    /// The coordinator of a scripted battle also records it and saves its checkpoints, so B's node is preferred if it
+    /// coordinates fewer rooms than A's.
+    fn choose_coordinator(&self, keys: &[SessionKey; 2], pack: &PackRef) -> Option<NodeId> {
         let socket_nodes = keys.iter().filter_map(|key| self.sessions.get(key)).map(|it| it.node);
         let load = |id: NodeId| self.rooms.coordinators.get(&id).map_or(0, BTreeSet::len);
-        let socket_nodes: Vec<NodeId> = socket_nodes.collect();
+        let mut socket_nodes: Vec<NodeId> = socket_nodes.collect();
+        if self.level >= SPREAD_LEVEL && pack.is_scripted() {
+            socket_nodes.sort_by_key(|id| load(*id));
+        }
         let best = |is_eligible: &dyn Fn(NodeId) -> bool| {
             let all = self.nodes.iter().map(|(id, _)| id).filter(|id| is_eligible(*id));
             let preferred = socket_nodes.iter().copied().find(|id| is_eligible(*id));

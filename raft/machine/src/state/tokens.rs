@@ -23,6 +23,7 @@ use crate::effect::Effect;
 use crate::ids::{FamilyId, NanoId, PlayerId, TokenId};
 use crate::limits::{REFRESH_REPEAT_MS, REVOCATIONS_MAX, TOKEN_FAMILIES_MAX};
 use crate::records::Player;
+use crate::visits;
 
 /// Lifetimes of new tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,7 +162,7 @@ impl Machine {
     /// Issues the first pair of a new family to a player who has just authenticated.
     pub(crate) fn issue(
         &mut self,
-        ctx: &ApplyContext<'_>,
+        ctx: &mut ApplyContext<'_>,
         player: Player,
         lifetimes: TokenLifetimes,
     ) -> Issued {
@@ -173,13 +174,14 @@ impl Machine {
     /// Issues a family's next pair. `end` is the time at which all of its earlier tokens have expired.
     pub(crate) fn next_pair(
         &mut self,
-        ctx: &ApplyContext<'_>,
+        ctx: &mut ApplyContext<'_>,
         id: FamilyId,
         player: Player,
         previous: Option<TokenId>,
         lifetimes: TokenLifetimes,
         end: LogTime,
     ) -> Issued {
+        visits::record(ctx.records, player.id, ctx.now);
         let token = |tag| TokenId::in_family(id, NanoId::from_entropy(&ctx.derive_bytes(tag)));
         let issued_s = ctx.wall.0 / 1_000;
         let expires_s = |ms: u64| issued_s.saturating_add(ms / 1_000);
@@ -233,7 +235,7 @@ impl Machine {
         Ok(())
     }
 
-    pub(super) fn remove_family(&mut self, id: FamilyId) -> Option<LogTime> {
+    pub(crate) fn remove_family(&mut self, id: FamilyId) -> Option<LogTime> {
         let end = self.tokens.remove(id)?;
         self.due.cancel(end, Due::FamilyEnd(id));
         Some(end)

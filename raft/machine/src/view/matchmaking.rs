@@ -80,6 +80,11 @@ impl Machine {
         self.private_rooms.iter()
     }
 
+    /// Returns the number of private rooms.
+    pub fn private_room_count(&self) -> usize {
+        self.private_rooms.len()
+    }
+
     /// Returns the matchmaking status of a session's ticket; `None` if it has no ticket or per-rule-set queues are not
     /// enabled yet.
     pub fn wait_status(

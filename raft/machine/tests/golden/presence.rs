@@ -2,9 +2,9 @@
 
 use serverv2_machine::{
     AdvanceErasure, AppendInput, ChangePrivateRoom, ClaimGuest, CloseSession, Command,
-    CreatePlayer, Entry, ErasureStep, Input, JoinPrivateRoom, Machine, MemoryRecords, NodeUp,
-    OpenPrivateRoom, OpenSession, Player, PrivateRoomChange, ProtectGuest, RaiseLevel, RoomId,
-    Seat, Spectate, TokenLifetimes, WallTime,
+    CreatePlayer, Entry, ErasureStep, ExpireGuests, ExpiryStep, Input, JoinPrivateRoom, Machine,
+    MemoryRecords, NodeUp, OpenPrivateRoom, OpenSession, Player, PrivateRoomChange, ProtectGuest,
+    RaiseLevel, RecordVisit, RoomId, Seat, SetGuestExpiry, Spectate, TokenLifetimes, WallTime,
 };
 
 use crate::matchmaking::config;
@@ -15,6 +15,7 @@ pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
     let room: RoomId = "r".repeat(21).parse().unwrap();
     let (session, input) = (session("ann", "1"), Input::Surrender(Seat::B));
     let (ann, erasure) = (player("ann"), |step| Command::from(AdvanceErasure { step }));
+    let expiry = |step| Command::from(ExpireGuests { step, players: vec![ann] });
     let (at, name) = (WallTime(1_000), "Ann".into());
     let guest = Player {
         id: session.player,
@@ -25,7 +26,7 @@ pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
         email_bound: None,
     };
     let lifetimes = TokenLifetimes { access_ms: 20_000, refresh_ms: 50_000 };
-    let commands: [(&str, Command); 12] = [
+    let commands: [(&str, Command); 17] = [
         ("surrender", AppendInput { session: session.clone(), room, input }.into()),
         ("spectate", Spectate { session: session.clone(), room: Some(room) }.into()),
         ("stop-spectating", Spectate { session, room: None }.into()),
@@ -38,6 +39,11 @@ pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
         ("erasure-list", erasure(ErasureStep::List(vec![ann.into()]))),
         ("erasure-scrub-now", erasure(ErasureStep::ScrubNow)),
         ("erasure-scrubbed", erasure(ErasureStep::Scrubbed(7))),
+        ("set-guest-expiry", SetGuestExpiry { period_ms: 90_000 }.into()),
+        ("record-visit", RecordVisit { player: ann }.into()),
+        ("expiry-begin", expiry(ExpiryStep::Begin)),
+        ("expiry-finish", expiry(ExpiryStep::Finish)),
+        ("expiry-cancel", expiry(ExpiryStep::Cancel)),
     ];
     let named = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
