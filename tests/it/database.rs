@@ -14,6 +14,7 @@ use crate::harness::{ClientBuilder, Http, HttpResponse, Server, TestPlayer, even
 mod adoption;
 mod conflicts;
 mod defaults;
+mod expiry;
 mod failover;
 mod outage;
 mod poolers;

@@ -44,7 +44,8 @@ impl<'a> VisitsView<'a> {
 
     /// Returns whether a visit of this player would have to be written now.
     pub fn is_outdated(self, player: PlayerId, now: LogTime) -> bool {
-        let is_old = |period| now.ms_since(self.last_visit(player)) > period / WRITES_PER_PERIOD;
+        let is_old =
+            |period: u64| now.ms_since(self.last_visit(player)) > period / WRITES_PER_PERIOD;
         self.period_ms().is_some_and(is_old)
     }
 

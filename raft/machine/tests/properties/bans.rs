@@ -1,13 +1,13 @@
-//! Random steps and invariants for bans and player erasure.
+//! Random steps and invariants for bans, player erasure and guest expiry.
 
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::{
-    BanTarget, BansView, Command, ErasePlayer, LiftBan, Machine, MemoryRecords, PlayerId, PutBan,
-    WallTime,
+    BanTarget, BansView, Command, ErasePlayer, ExpireGuests, ExpiryStep, LiftBan, Machine,
+    MemoryRecords, PlayerId, PutBan, RecordVisit, SetGuestExpiry, WallTime,
 };
 
-/// A step that adds or lifts a ban, or erases a player.
+/// A step that adds or lifts a ban, or erases or expires a player.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum BanStep {
     /// Bans a player, or a network from which some sessions connect.
@@ -19,6 +19,9 @@ pub(crate) enum BanStep {
         is_network: bool,
     },
     Erase,
+    SetExpiry(u64),
+    Visit,
+    Expire(ExpiryStep),
 }
 
 pub(crate) fn step() -> impl Strategy<Value = BanStep> {
@@ -28,6 +31,10 @@ pub(crate) fn step() -> impl Strategy<Value = BanStep> {
             .prop_map(|(is_network, for_ms)| BanStep::Put { is_network, for_ms }),
         3 => any::<bool>().prop_map(|is_network| BanStep::Lift { is_network }),
         2 => Just(BanStep::Erase),
+        3 => prop_oneof![4 => 0..200u64, 1 => Just(u64::MAX)].prop_map(BanStep::SetExpiry),
+        1 => Just(BanStep::Visit),
+        5 => Just(BanStep::Expire(ExpiryStep::Begin)),
+        1 => prop_oneof![Just(ExpiryStep::Finish), Just(ExpiryStep::Cancel)].prop_map(BanStep::Expire),
     ]
 }
 
@@ -43,6 +50,9 @@ pub(crate) fn command(step: BanStep, player: PlayerId, now: u64) -> Command {
         }
         BanStep::Lift { is_network } => LiftBan { target: target(is_network) }.into(),
         BanStep::Erase => ErasePlayer { player }.into(),
+        BanStep::SetExpiry(period_ms) => SetGuestExpiry { period_ms }.into(),
+        BanStep::Visit => RecordVisit { player }.into(),
+        BanStep::Expire(step) => ExpireGuests { step, players: vec![player] }.into(),
     }
 }
 

@@ -9,6 +9,7 @@
 mod bans;
 mod codes;
 mod damage;
+mod erasures;
 mod hostile;
 mod invariants;
 mod model;
@@ -65,6 +66,19 @@ proptest! {
             prop_assert_eq!(machine.digest(&records), digest);
             prop_assert_eq!(&machine, &reference.machine);
         }
+    }
+
+    #[test]
+    fn erasure_finishes_from_any_state(
+        steps in matchmaking_steps(),
+        erasure_steps in erasures::steps(),
+        points in vec(any::<usize>(), 0..12),
+    ) {
+        let mut reference = Reference::run(&steps)?;
+        erasures::run(&mut reference, &erasure_steps)?;
+        let (replies, machine, records) = replay(&reference.log, &points);
+        prop_assert_eq!(&replies, &reference.replies);
+        prop_assert_eq!(machine.digest(&records), reference.machine.digest(&reference.records));
     }
 
     #[test]

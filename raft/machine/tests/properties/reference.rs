@@ -406,7 +406,7 @@ fn pack() -> PackRef {
     PackRef { engine: "builtin/1".into(), digest: Digest([2; 32]) }
 }
 
-fn player_id(player: u8) -> PlayerId {
+pub(crate) fn player_id(player: u8) -> PlayerId {
     format!("{:_<21}", format!("player{player}")).parse().unwrap()
 }
 

@@ -97,7 +97,7 @@ pub(crate) enum Step {
     Queue(QueueStep),
     /// Private rooms.
     PrivateRoom(PrivateRoomStep),
-    /// Bans and player erasure.
+    /// Bans, player erasure and guest expiry.
     Ban(u8, BanStep),
     Tick,
     /// Repeats an earlier proposal.
@@ -188,7 +188,7 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         5 => packs::step().prop_map(Step::Pack),
         12 => queues::step().prop_map(Step::Queue),
         16 => private_rooms::step().prop_map(Step::PrivateRoom),
-        2 => (0..5u8, bans::step()).prop_map(|(player, step)| Step::Ban(player, step)),
+        5 => (0..5u8, bans::step()).prop_map(|(player, step)| Step::Ban(player, step)),
         2 => Just(Step::Tick),
         2 => any::<usize>().prop_map(|which| Step::Repeat { which }),
         1 => (1..=NODES, 0..4u64).prop_map(|(node, back)| Step::Floor { node, back }),

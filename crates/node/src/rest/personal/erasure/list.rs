@@ -88,6 +88,7 @@ pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, Erase
     let kinds = [
         MentionKind::Account,
         MentionKind::Protection,
+        MentionKind::Visit,
         MentionKind::Rating,
         MentionKind::Block,
         MentionKind::Game,
