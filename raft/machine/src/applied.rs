@@ -165,7 +165,7 @@ pub struct Ended {
 /// The result of a sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Swept {
-    /// Number of reports that were deleted or closed.
+    /// Number of reports that were deleted or closed, or of guests for [`ExpireGuests`](crate::ExpireGuests).
     pub reports: u32,
     /// The position at which to continue, or `None` if there is nothing left to sweep.
     pub next: Option<u64>,

@@ -142,8 +142,9 @@ impl Renderer {
                 let age_ms = now.ms_since(pending.since);
                 let other = substitute(&live, pending.coordinator, *number, age_ms);
                 // Nodes of earlier releases leave all these reports to the leader.
-                let is_chosen =
-                    |node| if machine.level() >= SPREAD_LEVEL { node == me } else { is_leader };
+                let is_chosen = |node: NodeId| {
+                    if machine.level() >= SPREAD_LEVEL { node == me } else { is_leader }
+                };
                 pending.coordinator == me || other.is_some_and(is_chosen)
             };
             let found = view.pending_from(from, SCAN_MAX);
