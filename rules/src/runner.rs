@@ -5,6 +5,7 @@
 //! another runner.
 
 use std::io::{self, BufReader, PipeReader, PipeWriter, Read, Write};
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -213,6 +214,8 @@ impl Runner {
                     .env_clear()
                     // Use the same time zone on every node.
                     .env("TZ", "UTC0")
+                    // Keep signals for the parent's group, such as Ctrl-C, from ending battles during its shutdown.
+                    .process_group(0)
                     .stdin(child_input)
                     .stdout(child_output)
                     .stderr(Stdio::inherit())

@@ -66,6 +66,15 @@ impl StopSignal {
     }
 }
 
+/// Makes this process ignore SIGTERM and SIGINT. A process that runs rules must keep working while its node drains,
+/// even if the signal was sent to every process of the service. It exits when the node closes its input.
+pub fn ignore_stop_signals() -> std::io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let _context = runtime.enter();
+    // Tokio never uninstalls a signal handler, even after the listener and the runtime are dropped.
+    StopSignal::listen().map(drop)
+}
+
 /// Completes when standard input closes, and never again after that.
 async fn closed(input: &mut Option<oneshot::Receiver<()>>) {
     match input {
