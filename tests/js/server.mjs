@@ -113,6 +113,11 @@ class Node {
     this.url = url
   }
 
+  /** The id of its process. */
+  get pid() {
+    return this.#child.pid
+  }
+
   /** Asks it to stop, and waits until it has; gives its exit code. */
   async terminate() {
     this.#child.kill('SIGTERM')

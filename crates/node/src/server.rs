@@ -4,6 +4,7 @@ mod log_targets;
 pub mod run;
 pub mod shutdown;
 mod start;
+pub mod status;
 pub mod telemetry;
 #[cfg(test)]
 mod tests;
