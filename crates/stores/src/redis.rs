@@ -206,8 +206,9 @@ impl Redis {
         self.call(operation, command).await
     }
 
-    /// Runs several commands in one round trip. In a Redis Cluster, all keys must be in one slot.
-    pub async fn pipe<T: FromRedisValue>(
+    /// Runs several commands in one round trip. In a Redis Cluster, all keys must be in one slot. The connection can
+    /// break between any two of them, so a write that takes several commands must be a script.
+    async fn pipe<T: FromRedisValue>(
         &self,
         operation: Operation,
         pipeline: &Pipeline,

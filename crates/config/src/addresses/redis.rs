@@ -39,7 +39,7 @@ impl RedisAddress {
         let bad = |text: &str| InvalidRedisAddress(text.to_owned());
         let (scheme, rest) = url.split_once("://").ok_or_else(|| bad("the URL has no scheme"))?;
         if !matches!(scheme, "redis" | "rediss" | "valkey" | "valkeys") {
-            return Err(bad("the scheme must be redis or rediss"));
+            return Err(bad("the scheme must be redis or rediss, or valkey or valkeys"));
         }
         let (credentials, rest) =
             rest.rsplit_once('@').map_or(("", rest), |(credentials, rest)| (credentials, rest));

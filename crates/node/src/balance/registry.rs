@@ -23,6 +23,13 @@ const ENTRY_TTL: Duration = Duration::from_secs(120);
 /// Interval between removals of expired instances' ids.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
+/// Writes an entry atomically with its expiry. Key: the entry. Arguments: the time to live in seconds, then fields and
+/// values.
+const WRITE_SCRIPT: &str = r"
+redis.call('HSET', KEYS[1], unpack(ARGV, 2))
+redis.call('EXPIRE', KEYS[1], ARGV[1])
+";
+
 /// Metadata published with an instance's entry.
 #[derive(Clone, Debug)]
 pub struct InstanceMetadata {
@@ -102,17 +109,17 @@ async fn write(
         "version": env!("CARGO_PKG_VERSION"), "node": member.node, "cluster": member.cluster,
     });
     let key = keys::instance(redis.prefix(), &instance.id);
-    let mut hash = redis::pipe();
-    hash.cmd("HSET").arg(&key).arg("id").arg(&instance.id);
+    let mut hash = cmd("EVAL");
+    hash.arg(WRITE_SCRIPT).arg(1).arg(&key).arg(ENTRY_TTL.as_secs());
+    hash.arg("id").arg(&instance.id);
     hash.arg("host").arg(&instance.host).arg("port").arg(instance.port);
     hash.arg("status").arg(now.health.name());
     hash.arg("lastHeartbeat").arg(u64::try_from(wall).unwrap_or(u64::MAX));
     hash.arg("connections").arg(now.connections);
     hash.arg("load").arg(format!("{:.1}", now.load));
-    hash.arg("metadata").arg(metadata.to_string()).ignore();
-    hash.cmd("EXPIRE").arg(&key).arg(ENTRY_TTL.as_secs()).ignore();
-    // The set is in another hash slot, so it needs a separate round trip.
-    let () = redis.pipe(Operation::Registry, &hash).await?;
+    hash.arg("metadata").arg(metadata.to_string());
+    // The set is in another hash slot, so it needs a separate command. The next heartbeat repeats both.
+    let () = redis.call(Operation::Registry, &hash).await?;
     let set = keys::instances(redis.prefix());
     redis.call(Operation::Registry, cmd("SADD").arg(set).arg(&instance.id)).await
 }

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use futures::future::try_join_all;
 use parking_lot::Mutex;
-use redis::{Pipeline, cmd};
+use redis::cmd;
 use serverv2_machine::{LogTime, TokenId};
 use serverv2_raft::Cluster;
 use tokio::time::{interval, sleep};
@@ -33,7 +33,7 @@ const TOKENS_MAX: usize = 20_000;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Interval between unconditional rewrites, in case a key was deleted.
 const REWRITE_INTERVAL: Duration = Duration::from_secs(600);
-/// Number of revocations per pipeline.
+/// Number of revocations per command.
 const BATCH: usize = 200;
 /// Maximum number of tokens per lookup.
 pub const PAGE: usize = 200;
@@ -41,6 +41,21 @@ pub const PAGE: usize = 200;
 const LOOKUP_CONCURRENCY: usize = 16;
 /// Delay between batches.
 const BATCH_DELAY: Duration = Duration::from_millis(2);
+
+/// Writes revocations, each atomically with its expiry. Keys: one per token. Arguments: the wall-clock time, then each
+/// token's ID, expiry time and time to live. A key that another service wrote with another type keeps its value.
+const WRITE_SCRIPT: &str = r"
+for at, key in ipairs(KEYS) do
+  local kind = redis.call('TYPE', key).ok
+  if kind == 'hash' or kind == 'none' then
+    redis.call('HSET', key, 'jti', ARGV[3 * at - 1], 'expiry', ARGV[3 * at], 'reason', 'revoked')
+    redis.call('HSETNX', key, 'revokedAt', ARGV[1])
+  end
+  redis.call('PEXPIRE', key, ARGV[3 * at + 1])
+end
+";
+/// Maximum time to live in milliseconds: far longer than any token's lifetime, and small enough for `PEXPIRE`.
+const TTL_MS_MAX: u64 = 1 << 60;
 
 /// The token blacklist in Redis, with a lookup cache.
 pub struct Blacklist {
@@ -123,11 +138,7 @@ impl Blacklist {
 
     /// Blacklists one of this cluster's tokens for the rest of its lifetime.
     pub async fn write(&self, token: TokenId, remaining_ms: u64) {
-        let mut pipeline = redis::pipe();
-        add(&mut pipeline, self.redis.prefix(), token, remaining_ms);
-        let written: Result<(), RedisError> =
-            self.redis.pipe(Operation::Blacklist, &pipeline).await;
-        if let Err(error) = written {
+        if let Err(error) = self.write_batch(&[(token, remaining_ms)]).await {
             debug!(%error, "failed to write a revocation to Redis; will retry");
             self.write_failed.store(true, Ordering::Relaxed);
         }
@@ -175,29 +186,33 @@ impl Blacklist {
         let now = cluster.log_time();
         let batch = if self.is_cluster() { 1 } else { BATCH };
         for chunk in revoked.chunks(batch) {
-            let mut pipeline = redis::pipe();
-            for (token, end) in chunk {
-                add(&mut pipeline, self.redis.prefix(), *token, end.ms_since(now));
-            }
-            let () = self.redis.pipe(Operation::Blacklist, &pipeline).await?;
+            let remaining: Vec<(TokenId, u64)> =
+                chunk.iter().map(|(token, end)| (*token, end.ms_since(now))).collect();
+            self.write_batch(&remaining).await?;
             sleep(BATCH_DELAY).await;
         }
         Ok(revoked.len())
     }
-}
 
-fn add(pipeline: &mut Pipeline, prefix: &str, token: TokenId, remaining_ms: u64) {
-    if remaining_ms == 0 {
-        return;
+    /// Writes tokens with their remaining lifetimes in milliseconds. Skips those that have expired.
+    async fn write_batch(&self, tokens: &[(TokenId, u64)]) -> Result<(), RedisError> {
+        let live: Vec<(TokenId, u64)> =
+            tokens.iter().copied().filter(|(_, remaining_ms)| *remaining_ms > 0).collect();
+        if live.is_empty() {
+            return Ok(());
+        }
+        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        let wall = u64::try_from(wall).unwrap_or(u64::MAX);
+        let mut command = cmd("EVAL");
+        command.arg(WRITE_SCRIPT).arg(live.len());
+        for (token, _) in &live {
+            command.arg(keys::revoked(self.redis.prefix(), token));
+        }
+        command.arg(wall);
+        for (token, remaining_ms) in live {
+            command.arg(token.as_str()).arg(wall.saturating_add(remaining_ms));
+            command.arg(remaining_ms.min(TTL_MS_MAX));
+        }
+        self.redis.call(Operation::Blacklist, &command).await
     }
-    let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-    let wall = u64::try_from(wall).unwrap_or(u64::MAX);
-    let key = keys::revoked(prefix, &token);
-    pipeline.cmd("HSET").arg(&key).arg("jti").arg(token.as_str());
-    pipeline.arg("expiry").arg(wall.saturating_add(remaining_ms));
-    pipeline.arg("reason").arg("revoked").ignore();
-    pipeline.cmd("HSETNX").arg(&key).arg("revokedAt").arg(wall).ignore();
-    // The fallback is far longer than any token's lifetime.
-    let remaining = i64::try_from(remaining_ms).unwrap_or(i64::MAX / 2);
-    pipeline.cmd("PEXPIRE").arg(&key).arg(remaining).ignore();
 }

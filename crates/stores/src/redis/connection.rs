@@ -180,8 +180,9 @@ impl ServerRole {
         let has_line = |line: &str| text.lines().any(|actual| actual.trim_end() == line);
         Self {
             is_cluster: has_line("cluster_enabled:1"),
-            is_replica: has_line("role:slave"),
-            is_sentinel: has_line("redis_mode:sentinel"),
+            is_replica: has_line("role:slave") || has_line("role:replica"),
+            // Valkey 8 renamed the field.
+            is_sentinel: has_line("redis_mode:sentinel") || has_line("server_mode:sentinel"),
         }
     }
 

@@ -12,10 +12,11 @@ const WRONG_SERVER_CODES: [&str; 5] = ["READONLY", "MASTERDOWN", "MOVED", "ASK",
 const CLUSTER_CODES: [&str; 3] = ["MOVED", "ASK", "CLUSTERDOWN"];
 /// Error codes of a server that is not ready yet or no longer accepts this client.
 const UNUSABLE_CODES: [&str; 3] = ["LOADING", "NOAUTH", "WRONGPASS"];
-/// Message of a server at its client limit. It has no error code, and the server then closes the connection.
-const MAX_CLIENTS_MESSAGE: &str = "max number of clients reached";
-/// Start of the error message for a permission error inside a script.
-const FORBIDDEN_IN_SCRIPT: &str = "The user executing the script can't";
+/// Start of the message of a server at its client limit. It has no error code, and the connection then closes.
+const MAX_CLIENTS_MESSAGE: &str = "max number of clients";
+/// Start of the error message for a permission error inside a script, in Redis 7.0 and in Valkey.
+const FORBIDDEN_IN_SCRIPT: [&str; 2] =
+    ["The user executing the script can't", "ACL failure in script"];
 
 /// Classification of a Redis error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -48,7 +49,8 @@ impl RedisErrorClass {
             class.wrong_server |= has_any(&WRONG_SERVER_CODES);
             class.is_cluster |= has_any(&CLUSTER_CODES);
             class.rejects_writes |= has_any(&REJECTS_WRITES_CODES);
-            class.forbidden |= has_any(&["NOPERM"]) || details.starts_with(FORBIDDEN_IN_SCRIPT);
+            class.forbidden |= has_any(&["NOPERM"])
+                || FORBIDDEN_IN_SCRIPT.iter().any(|start| details.starts_with(*start));
         }
         class
     }
@@ -94,7 +96,11 @@ mod tests {
         assert_eq!(classify("WRONGTYPE", "READONLY is only a word"), RedisErrorClass::default());
         let in_script =
             "The user executing the script can't run this command or subcommand script: 4df0";
-        for forbidden in [classify("NOPERM", ""), classify("ERR", in_script)] {
+        let in_valkey =
+            "ACL failure in script: User game has no permissions to run the 'hset' command";
+        for forbidden in
+            [classify("NOPERM", ""), classify("ERR", in_script), classify("ERR", in_valkey)]
+        {
             assert_eq!(
                 forbidden,
                 RedisErrorClass { forbidden: true, ..RedisErrorClass::default() }
