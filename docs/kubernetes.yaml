@@ -1,5 +1,5 @@
 # Three nodes on Kubernetes 1.28 or newer. docs/deploy.md explains how to create the Secret, check the status, upgrade
-# and scale. The tests (tests/py/test_kubernetes.py) start nodes with this file's variables and run its probes.
+# and scale. `make kubernetes-test` follows those steps with a real API server and scheduler.
 
 # Entry point for players, or for the ingress in front of the nodes.
 apiVersion: v1
@@ -63,16 +63,21 @@ spec:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
-      # With three or more hosts, the loss of one host affects only one node.
+      # Spread the nodes over hosts and zones, so that the loss of one affects only one node. Both rules are preferences:
+      # a strict rule leaves a pod Pending if the emptiest host is tainted, full, or cannot attach the pod's volume.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: { app: serverv2 }
       topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          labelSelector:
-            matchLabels: { app: serverv2 }
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: { app: serverv2 }
       containers:

@@ -13,14 +13,14 @@ const CHECK_PERIOD = '100ms'
 
 /**
  * Starts it; gives its URL, a function that tells how it sees each node, and one that ends it. Without `asksReady` it
- * knows what the nodes' agents say and nothing else.
+ * knows what the nodes' agents say and nothing else. With `asWritten` it checks as seldom as the file says.
  */
-export async function startBalancer(nodes, { asksReady = true } = {}) {
+export async function startBalancer(nodes, { asksReady = true, asWritten = false } = {}) {
   const [port] = await freePorts(1)
   const folder = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
   const path = join(folder, 'haproxy.cfg')
   const socket = join(folder, 'socket')
-  await writeFile(path, await configuration(nodes, port, socket, asksReady))
+  await writeFile(path, await configuration(nodes, port, socket, asksReady, asWritten ? '500ms' : CHECK_PERIOD))
   // Debian keeps it out of the path of ordinary users.
   const env = { PATH: `${process.env.PATH}:/usr/sbin` }
   const child = spawn('haproxy', ['-db', '-f', path], { env, stdio: ['ignore', 'pipe', 'pipe'] })
@@ -68,7 +68,7 @@ async function servers(path) {
 }
 
 /** The recommended one with these nodes in the places of its own. */
-async function configuration(nodes, port, socket, asksReady) {
+async function configuration(nodes, port, socket, asksReady, period) {
   const text = await readFile(new URL('../../docs/haproxy.cfg', import.meta.url), 'utf8')
   const replace = (text, from, to) => {
     if (!text.includes(from)) throw new Error(`docs/haproxy.cfg has no "${from}"`)
@@ -79,7 +79,7 @@ async function configuration(nodes, port, socket, asksReady) {
     replace(text, 'bind :8080', `bind 127.0.0.1:${port}`),
   )
   const checks = 'default-server check inter 500ms fall 2 rise 1'
-  const checked = replace(addressed, checks, asksReady ? checks.replace('500ms', CHECK_PERIOD) : '')
-  const quick = replace(checked, 'agent-inter 500ms', `agent-inter ${CHECK_PERIOD}`)
+  const checked = replace(addressed, checks, asksReady ? checks.replace('500ms', period) : '')
+  const quick = replace(checked, 'agent-inter 500ms', `agent-inter ${period}`)
   return replace(quick, 'fd-hard-limit 100000', `fd-hard-limit 2000\n    stats socket ${socket} mode 600 level user`)
 }

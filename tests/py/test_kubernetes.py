@@ -69,6 +69,9 @@ class Manifest(unittest.TestCase):
         selectors = [it["spec"]["selector"] for it in manifest.documents() if "selector" in it["spec"]]
         selectors += [manifest.named("NetworkPolicy")["spec"]["podSelector"]]
         selectors += [it["labelSelector"] for it in spec["template"]["spec"]["topologySpreadConstraints"]]
+        apart = spec["template"]["spec"]["affinity"]["podAntiAffinity"]
+        terms = [it["podAffinityTerm"] for it in apart["preferredDuringSchedulingIgnoredDuringExecution"]]
+        selectors += [it["labelSelector"] for it in terms]
         self.assertEqual([it for it in selectors if it.get("matchLabels", it) != labels], [])
 
     def test_a_node_has_time_to_make_way(self):

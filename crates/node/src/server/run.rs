@@ -7,6 +7,7 @@
 //! The port responds from the start. While the Raft log is being replayed, it reports that ([`while_starting`]), so
 //! that a starting node is not mistaken for a dead one.
 
+use std::borrow::Borrow;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -98,11 +99,10 @@ pub async fn run_with(
     };
     let service = service_with(&app, extra_routes);
     let polling_closer = app.gateway.spawn_polling_closer(service.clone());
-    serve_until(&listener, &app.connections, &service, stop).await;
+    serve_until(listener, &app.connections, &service, stop).await;
     if let Some(polling_closer) = polling_closer {
         polling_closer.abort();
     }
-    drop(listener);
     app.connections.close_all();
     if timeout(CLOSE_TIMEOUT, app.connections.all_closed()).await.is_err() {
         warn!(open = app.connections.count(), "some connections are still open");
@@ -147,9 +147,10 @@ pub async fn while_starting<T>(
     tokio::join!(start, serve_until(listener, connections, &service, started.cancelled())).0
 }
 
-/// Accepts and serves connections until `stop` completes, then waits briefly for pending responses.
+/// Accepts and serves connections until `stop` completes, then waits briefly for pending responses. An owned listener
+/// is closed before that wait: a proxy can safely retry a refused connection, but not one that is reset later.
 pub async fn serve_until(
-    listener: &TcpListener,
+    listener: impl Borrow<TcpListener>,
     connections: &Arc<LocalConnections>,
     service: &Router,
     stop: impl Future<Output = ()>,
@@ -158,11 +159,12 @@ pub async fn serve_until(
     let mut requests = JoinSet::new();
     let mut refused = RefusedConnections::default();
     let mut stop = pin!(stop);
+    let port: &TcpListener = listener.borrow();
     loop {
         tokio::select! {
             () = &mut stop => break,
             Some(_) = requests.join_next(), if !requests.is_empty() => {}
-            accepted = listener.accept() => match accepted {
+            accepted = port.accept() => match accepted {
                 Ok((stream, peer)) => match serve(stream, peer, connections, service, &draining) {
                     Some(task) => drop(requests.spawn(task)),
                     None => refused.count(connections),
@@ -174,6 +176,7 @@ pub async fn serve_until(
             },
         }
     }
+    drop(listener);
     draining.cancel();
     let finished = async { while requests.join_next().await.is_some() {} };
     if timeout(REQUEST_TIMEOUT, finished).await.is_err() {
