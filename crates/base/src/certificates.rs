@@ -10,20 +10,25 @@
 
 use std::fmt;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use serverv2_raft::{PeerEncryption, Stream};
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+pub mod expiry;
 pub mod fields;
+mod file;
+mod formats;
+mod identity;
 pub mod issue;
 mod legacy;
 mod peer_verifier;
@@ -31,10 +36,12 @@ mod public;
 mod reload;
 pub mod verifier;
 
+use expiry::Validity;
+pub use file::{CertificateError, CertificateFile, FILE_BYTES_MAX, check_system_file};
+pub use identity::identity;
 use peer_verifier::PeerCertVerifier;
 pub use public::PublicTls;
-pub use reload::FILE_BYTES_MAX;
-use reload::{LoadedTls, Reloading, file_error};
+use reload::{LoadedTls, Reloading};
 
 /// File name of the CA certificates.
 pub(crate) const CA_FILE: &str = "ca.crt";
@@ -46,17 +53,9 @@ pub(crate) const KEY_FILE: &str = "tls.key";
 /// Interval at which the files are checked even without new connections.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// Error returned for a missing or invalid certificate file.
-#[derive(Debug, thiserror::Error)]
-#[error("{}: {reason}", path.display())]
-pub struct CertificateError {
-    path: PathBuf,
-    reason: String,
-}
-
 /// TLS between nodes, configured from the files in a directory.
 pub struct PeerTls {
-    files: Reloading<PeerTlsConfig>,
+    files: Arc<Reloading<PeerTlsConfig>>,
     is_required: bool,
 }
 
@@ -71,8 +70,12 @@ impl PeerTls {
     /// Loads the certificates. `is_required` is `false` while a cluster migrates to TLS and still allows plaintext
     /// connections.
     pub fn open(dir: &Path, is_required: bool) -> Result<Arc<Self>, CertificateError> {
-        let files =
-            Reloading::open(dir, vec![CA_FILE, CERTIFICATE_FILE, KEY_FILE], PeerTlsConfig::read)?;
+        let files = Reloading::open(
+            "peer",
+            dir,
+            vec![CA_FILE, CERTIFICATE_FILE, KEY_FILE],
+            PeerTlsConfig::read,
+        )?;
         Ok(Arc::new(Self { files, is_required }))
     }
 
@@ -127,51 +130,84 @@ fn tls_error(error: &io::Error) -> io::Error {
 
 impl PeerTlsConfig {
     fn read(dir: &Path) -> Result<LoadedTls<Self>, CertificateError> {
+        let ca_file = CertificateFile::read(&dir.join(CA_FILE))?;
+        let cas = ca_file.certificates()?;
         let mut roots = RootCertStore::empty();
-        for ca in reload::certificates(dir, CA_FILE)? {
-            roots.add(ca).map_err(|error| file_error(dir, CA_FILE, &error))?;
+        for ca in &cas {
+            roots.add(ca.clone()).map_err(|error| ca_file.error(&error))?;
         }
-        let chain = reload::certificates(dir, CERTIFICATE_FILE)?;
-        let key = reload::key(dir, KEY_FILE)?;
+        let own = reload::identity_in(dir, CERTIFICATE_FILE, KEY_FILE)?;
         let provider = crypto_provider();
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone())
             .build()
-            .map_err(|error| file_error(dir, CA_FILE, &error))?;
+            .map_err(|error| ca_file.error(&error))?;
         // Verify our own certificate as the other nodes will.
+        let chain = &own.cert;
         verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now()).map_err(|error| {
-            let reason = format!("other nodes would reject this certificate when verifying it against {CA_FILE}: {error}");
-            file_error(dir, CERTIFICATE_FILE, &reason)
+            let reason = format!("other nodes would reject it: {}", rejection(&chain[0], &error));
+            CertificateError::new(&dir.join(CERTIFICATE_FILE), &reason)
         })?;
-        let expires = reload::expiry(&chain[0]);
-        let (server, client) = configs(&provider, verifier, chain, key).map_err(|error| {
-            file_error(
-                dir,
-                KEY_FILE,
-                &format!("the key does not match {CERTIFICATE_FILE}: {error}"),
-            )
-        })?;
+        let validity = Validity::of_chain(chain, &cas);
+        let (server, client) = configs(&provider, verifier, own)
+            .map_err(|error| CertificateError::new(dir, &error))?;
         let value = Self { client: Arc::new(client).into(), server: Arc::new(server).into() };
-        Ok(LoadedTls { value, expires })
+        Ok(LoadedTls { value, validity })
     }
+}
+
+/// Explains why a node's certificate fails verification.
+fn rejection(certificate: &CertificateDer<'_>, error: &rustls::Error) -> String {
+    use rustls::CertificateError as Invalid;
+    if legacy::is_version_1(certificate) {
+        return "it is an X.509 version 1 certificate. Sign it again with an extension, such as \
+                `extendedKeyUsage=serverAuth,clientAuth` in a file for `openssl x509 -extfile`"
+            .to_owned();
+    }
+    let rustls::Error::InvalidCertificate(invalid) = error else { return error.to_string() };
+    let reason = match invalid {
+        Invalid::UnknownIssuer | Invalid::BadSignature => {
+            "no CA in ca.crt has signed it. Add its CA to ca.crt, and any intermediate certificates to tls.crt"
+        }
+        Invalid::Expired | Invalid::ExpiredContext { .. } => {
+            "it has expired, or an intermediate certificate has. Renew it"
+        }
+        Invalid::NotValidYet | Invalid::NotValidYetContext { .. } => {
+            "it is not valid yet. Check the clocks of this host and of the CA"
+        }
+        Invalid::InvalidPurpose | Invalid::InvalidPurposeContext { .. } => {
+            "its extended key usage does not include clientAuth. Get one with serverAuth and clientAuth"
+        }
+        Invalid::UnsupportedSignatureAlgorithmContext { .. }
+        | Invalid::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            "its CA signed it with an unsupported algorithm, such as SHA-1 or the curve P-521. Use SHA-256 with \
+             RSA or P-256"
+        }
+        // rustls has no variant for this error.
+        _ if error.to_string().contains("CaUsedAsEndEntity") => {
+            "it is a CA certificate. Issue a certificate for the node with it"
+        }
+        _ => return error.to_string(),
+    };
+    reason.to_owned()
 }
 
 fn configs(
     provider: &Arc<rustls::crypto::CryptoProvider>,
     verifier: Arc<dyn rustls::server::danger::ClientCertVerifier>,
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
+    own: CertifiedKey,
 ) -> Result<(ServerConfig, ClientConfig), rustls::Error> {
+    let own = Arc::new(SingleCertAndKey::from(own));
     let mut server = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])?
         .with_client_cert_verifier(verifier.clone())
-        .with_single_cert(chain.clone(), key.clone_key())?;
+        .with_cert_resolver(own.clone());
     // Connections are long-lived, so session resumption is not needed.
     server.send_tls13_tickets = 0;
     let mut client = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(PeerCertVerifier(verifier)))
-        .with_client_auth_cert(chain, key)?;
+        .with_client_cert_resolver(own);
     client.enable_sni = false;
     Ok((server, client))
 }

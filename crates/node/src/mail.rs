@@ -13,7 +13,6 @@
 //! Errors never include the recipient. The relay's reply text may quote the email address, so it is discarded.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -86,13 +85,8 @@ pub enum MailSetupError {
     #[error("cannot set up TLS for the SMTP relay: {0}")]
     Tls(#[from] tokio_rustls::rustls::Error),
     /// The CA file cannot be used.
-    #[error("SMTP_CA_FILE {}: {reason}", path.display())]
-    CaFile {
-        /// Path of the file.
-        path: PathBuf,
-        /// Description of the error.
-        reason: String,
-    },
+    #[error("SMTP_CA_FILE {0}")]
+    CaFile(serverv2_base::certificates::CertificateError),
 }
 
 /// Sends emails.

@@ -13,11 +13,15 @@ use rcgen::{
     Issuer, KeyPair, KeyUsagePurpose, date_time_ymd,
 };
 
-use super::{CA_FILE, CERTIFICATE_FILE, KEY_FILE};
+use super::{
+    CA_FILE, CERTIFICATE_FILE, CertificateError, CertificateFile, KEY_FILE, fields, identity,
+};
 use crate::text;
 
 /// File name of the CA's private key.
 pub const CA_KEY_FILE: &str = "ca.key";
+/// Common name of the CA.
+const CA_NAME: &str = "ServerV2 cluster authority";
 /// Maximum size of a key file.
 const KEY_BYTES_MAX: u64 = 64 * 1024;
 
@@ -27,14 +31,12 @@ pub enum IssueError {
     /// The directory already contains a CA.
     #[error("{} already exists: replacing a cluster's CA would invalidate its node certificates", .0.display())]
     CaExists(PathBuf),
-    /// The CA cannot be loaded.
-    #[error("{}: {reason}; run `serverv2 certs init` to create a CA", path.display())]
-    MissingCa {
-        /// The path that caused the error.
-        path: PathBuf,
-        /// The cause.
-        reason: String,
-    },
+    /// The CA does not exist.
+    #[error("{0}; run `serverv2 certs init` to create a CA")]
+    MissingCa(CertificateError),
+    /// The CA's files cannot be used.
+    #[error(transparent)]
+    UnusableCa(CertificateError),
     /// A file cannot be read or written.
     #[error("{}: {reason}", path.display())]
     File {
@@ -46,6 +48,12 @@ pub enum IssueError {
     /// Generating or signing a certificate failed.
     #[error("cannot create a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
+}
+
+impl From<CertificateError> for IssueError {
+    fn from(error: CertificateError) -> Self {
+        if error.is_missing() { Self::MissingCa(error) } else { Self::UnusableCa(error) }
+    }
 }
 
 /// Creates a CA in this directory.
@@ -66,10 +74,16 @@ pub fn create_ca(dir: &Path) -> Result<(), IssueError> {
 /// Creates a node's subdirectory next to the CA, with all the files that the node needs. An existing one gets new
 /// certificates.
 pub fn issue(dir: &Path, node: u64) -> Result<PathBuf, IssueError> {
-    let read = |name| {
+    let ca_file = CertificateFile::read(&dir.join(CA_FILE))?;
+    let ca = identity(&ca_file, &CertificateFile::read(&dir.join(CA_KEY_FILE))?)?;
+    if fields::subject(&ca.cert[0]) != Some(format!("CN={CA_NAME}")) {
+        let reason = "this CA was not created by `serverv2 certs init`: issue certificates with its own tools";
+        return Err(ca_file.error(&reason).into());
+    }
+    let read = |name: &str| {
         let path = dir.join(name);
         text::file::read(&path, KEY_BYTES_MAX)
-            .map_err(|reason| IssueError::MissingCa { path, reason })
+            .map_err(|reason| CertificateError::new(&path, &reason))
     };
     let (ca_pem, ca_key) = (read(CA_FILE)?, read(CA_KEY_FILE)?);
     let issuer = Issuer::new(ca_params(), KeyPair::from_pem(&ca_key)?);
@@ -88,7 +102,7 @@ pub fn issue(dir: &Path, node: u64) -> Result<PathBuf, IssueError> {
 }
 
 fn ca_params() -> CertificateParams {
-    let mut params = named("ServerV2 cluster authority");
+    let mut params = named(CA_NAME);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     params

@@ -31,8 +31,8 @@ pub(super) struct Parts<'a> {
     signed: &'a [u8],
     algorithm: &'a [u8],
     signature: &'a [u8],
-    issuer: &'a [u8],
-    subject: &'a [u8],
+    pub(super) issuer: &'a [u8],
+    pub(super) subject: &'a [u8],
     /// The `SubjectPublicKeyInfo`, with its tag and length.
     pub(super) key_info: &'a [u8],
     /// The same without its tag and length, as in a trust anchor.

@@ -3,31 +3,25 @@
 //! The files are checked on every use, so new certificates need no restart. While they are inconsistent, for example
 //! partway through being copied, the previous value stays in use.
 
-use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::sync::Arc;
+use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use serverv2_machine::WallTime;
 use serverv2_raft::log_limited;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
-use x509_cert::der::Decode as _;
+use tokio_rustls::rustls::pki_types::UnixTime;
+use tokio_rustls::rustls::sign::CertifiedKey;
 
-use super::CertificateError;
-use crate::text;
+use super::expiry::{self, Expiring, Validity};
+use super::{CertificateError, CertificateFile, identity};
 use crate::text::time::iso_timestamp;
 
-/// Maximum size of one file.
-pub const FILE_BYTES_MAX: u64 = 1024 * 1024;
-/// A warning is logged when a certificate expires within this time.
-const EXPIRY_WARNING: Duration = Duration::from_secs(30 * 24 * 3600);
-
-/// A value built from the files, with the certificate's expiry time.
+/// A value built from the files, with the certificate's validity period.
 #[derive(Clone)]
 pub(super) struct LoadedTls<T> {
     pub(super) value: T,
-    pub(super) expires: Duration,
+    pub(super) validity: Option<Validity>,
 }
 
 /// Modification time and size of a file.
@@ -41,17 +35,24 @@ pub(super) struct Reloading<T> {
     current: Mutex<(Vec<FileStamp>, LoadedTls<T>)>,
 }
 
-impl<T: Clone> Reloading<T> {
-    /// Loads the initial value.
+impl<T: Clone + Send + 'static> Reloading<T> {
+    /// Loads the initial value. `purpose` identifies the certificates in [`expiry::in_use`].
     pub(super) fn open(
+        purpose: &'static str,
         dir: &Path,
         files: Vec<&'static str>,
         load: fn(&Path) -> Result<LoadedTls<T>, CertificateError>,
-    ) -> Result<Self, CertificateError> {
+    ) -> Result<Arc<Self>, CertificateError> {
+        if dir.is_file() {
+            let reason =
+                "it is a file: specify the directory that contains the certificate and key";
+            return Err(CertificateError::new(dir, &reason));
+        }
         let stamps = stamps(dir, &files);
         let current = Mutex::new((stamps, load(dir)?));
-        let this = Self { dir: dir.to_owned(), files, load, current };
+        let this = Arc::new(Self { dir: dir.to_owned(), files, load, current });
         this.get();
+        expiry::register(purpose, &this);
         Ok(this)
     }
 
@@ -75,16 +76,27 @@ impl<T: Clone> Reloading<T> {
                 }
             }
         }
-        let LoadedTls { value, expires } = current.1.clone();
+        let LoadedTls { value, validity } = current.1.clone();
         drop(current);
-        let now = Duration::from_secs(UnixTime::now().as_secs());
-        if expires < now + EXPIRY_WARNING {
-            let expires =
-                iso_timestamp(WallTime(u64::try_from(expires.as_millis()).unwrap_or(u64::MAX)));
-            log_limited!(warn, expires; until = expires, folder = %dir,
-                "a certificate expires soon; connections will fail unless it is renewed");
+        let now = UnixTime::now().as_secs();
+        if let Some(validity) = validity.filter(|it| it.is_renewal_overdue(now)) {
+            let until = iso_timestamp(WallTime(validity.not_after.saturating_mul(1_000)));
+            if validity.not_after < now {
+                log_limited!(warn, until; until = until, folder = %dir,
+                    "a certificate has expired; connections fail until it is renewed");
+            } else {
+                log_limited!(warn, until; until = until, folder = %dir,
+                    "a certificate expires soon; connections will fail unless it is renewed");
+            }
         }
         value
+    }
+}
+
+impl<T: Clone + Send + 'static> Expiring for Reloading<T> {
+    fn validity(&self) -> Option<Validity> {
+        self.get();
+        self.current.lock().1.validity
     }
 }
 
@@ -96,36 +108,15 @@ fn stamps(dir: &Path, files: &[&'static str]) -> Vec<FileStamp> {
     files.iter().map(stamp).collect()
 }
 
-/// Builds an error about one of the files.
-pub(super) fn file_error(dir: &Path, name: &str, reason: &dyn Display) -> CertificateError {
-    CertificateError { path: dir.join(name), reason: reason.to_string() }
-}
-
-fn bytes(dir: &Path, name: &str) -> Result<Vec<u8>, CertificateError> {
-    match text::file::read_bytes(&dir.join(name), FILE_BYTES_MAX) {
-        Ok(bytes) => Ok(text::file::pem(&bytes)),
-        Err(reason) => Err(file_error(dir, name, &reason)),
-    }
-}
-
-/// Reads all certificates in a file. There must be at least one.
-pub(super) fn certificates(
+/// Reads a chain and its key. The key file may be absent if the key is in the same file as the chain.
+pub(super) fn identity_in(
     dir: &Path,
-    name: &str,
-) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&bytes(dir, name)?).collect();
-    let found = found.ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| file_error(dir, name, &"contains no certificate in PEM format"))
-}
-
-/// Reads the private key in a file.
-pub(super) fn key(dir: &Path, name: &str) -> Result<PrivateKeyDer<'static>, CertificateError> {
-    PrivateKeyDer::from_pem_slice(&bytes(dir, name)?)
-        .map_err(|_| file_error(dir, name, &"contains no unencrypted key in PEM format"))
-}
-
-/// Returns a certificate's expiry time.
-pub(super) fn expiry(certificate: &CertificateDer<'_>) -> Duration {
-    x509_cert::Certificate::from_der(certificate)
-        .map_or(Duration::MAX, |it| it.tbs_certificate.validity.not_after.to_unix_duration())
+    chain: &str,
+    key: &str,
+) -> Result<CertifiedKey, CertificateError> {
+    let chain = CertificateFile::read(&dir.join(chain))?;
+    match CertificateFile::read(&dir.join(key)) {
+        Err(error) if error.is_missing() && chain.has_key() => identity(&chain, &chain),
+        key => identity(&chain, &key?),
+    }
 }

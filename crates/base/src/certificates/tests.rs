@@ -72,7 +72,7 @@ fn error_names_the_invalid_file() {
     let other = issue::issue(ours.path(), 2).unwrap();
     for (name, text, expected) in [
         (KEY_FILE, fs::read_to_string(other.join(KEY_FILE)).unwrap(), "does not match tls.crt"),
-        (KEY_FILE, String::new(), "contains no unencrypted key"),
+        (KEY_FILE, String::new(), "contains no private key"),
         (CERTIFICATE_FILE, "hello".to_owned(), "contains no certificate"),
         (CA_FILE, String::new(), "contains no certificate"),
     ] {

@@ -236,7 +236,7 @@ fn tls(
     if let Some(RootCertificates::File(file)) = &authorities
         && !mode.must_verify()
         && mode != SslMode::Disable
-        && !Path::new(file).exists()
+        && matches!(Path::new(file).try_exists(), Ok(false))
     {
         warnings.push(
             "the sslrootcert file does not exist: the server certificate is not verified".into(),

@@ -17,11 +17,9 @@ use std::time::Duration;
 use mail_send::smtp::AssertReply as _;
 use mail_send::smtp::message::Parameters;
 use mail_send::{Credentials, Error, SmtpClient};
-use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName};
-use serverv2_base::certificates::crypto_provider;
 use serverv2_base::certificates::verifier::{ServiceCertVerifier, VerifyMode};
-use serverv2_base::text;
+use serverv2_base::certificates::{CertificateFile, crypto_provider};
 use serverv2_config::MailSettings;
 use serverv2_raft::Stream;
 use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, EXT_SMTP_UTF8, EXT_START_TLS, EhloResponse};
@@ -261,17 +259,9 @@ fn connector(
     Ok(Arc::new(config).into())
 }
 
-/// Reads the certificates in a PEM file.
+/// Reads the certificates in a file.
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, MailSetupError> {
-    let ca_error = |reason: String| MailSetupError::CaFile { path: path.to_owned(), reason };
-    let pem = std::fs::read(path).map_err(|error| ca_error(error.to_string()))?;
-    let pem = text::file::pem(&pem);
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
-    let all = all.map_err(|error| ca_error(error.to_string()))?;
-    if all.is_empty() {
-        return Err(ca_error("it contains no certificate in PEM format".into()));
-    }
-    Ok(all)
+    CertificateFile::read(path).and_then(|file| file.certificates()).map_err(MailSetupError::CaFile)
 }
 
 fn is_localhost(host: &str) -> bool {

@@ -2,23 +2,21 @@
 //! `sslrootcert` is set, only its CAs are trusted.
 
 use std::io;
+use std::path::Path;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
-use serverv2_base::certificates::crypto_provider;
-use serverv2_base::certificates::fields;
 use serverv2_base::certificates::verifier::{ServiceCertVerifier, VerifyMode};
-use serverv2_base::text;
+use serverv2_base::certificates::{self, CertificateFile, crypto_provider, fields};
 use serverv2_config::addresses::postgres::{PostgresTlsOptions, RootCertificates, SslMode};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
+use tokio_rustls::rustls::pki_types::ServerName;
+use tokio_rustls::rustls::sign::SingleCertAndKey;
 use tokio_rustls::rustls::{self, CertificateError, ClientConfig, RootCertStore};
 
 /// Error in setting up TLS with a database server.
@@ -54,19 +52,14 @@ impl From<io::Error> for PgTlsError {
 pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, PgTlsError> {
     let file = match &options.authorities {
         None | Some(RootCertificates::System) => None,
-        Some(RootCertificates::Inline(text)) => Some(text.clone().into_bytes()),
-        Some(RootCertificates::File(path)) => match std::fs::read(path) {
-            Ok(text) => Some(text),
-            Err(error)
-                if error.kind() == io::ErrorKind::NotFound && !options.mode.must_verify() =>
-            {
-                None
-            }
-            Err(error) => return Err(read_error("sslrootcert", &error)),
+        Some(RootCertificates::Inline(text)) => Some(load("sslrootcert", text)?),
+        Some(RootCertificates::File(path)) => match CertificateFile::read(Path::new(path)) {
+            Err(error) if error.is_missing() && !options.mode.must_verify() => None,
+            read => Some(read.map_err(|error| file_error("sslrootcert", &error))?),
         },
     };
     let own = match &file {
-        Some(text) => certificates("sslrootcert", text)?,
+        Some(file) => file.certificates().map_err(|error| file_error("sslrootcert", &error))?,
         None => Vec::new(),
     };
     let mut roots = RootCertStore::empty();
@@ -87,32 +80,14 @@ pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, 
         .map_err(|error| PgTlsError::new(error.to_string()))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(ServiceCertVerifier::new(
-            provider.clone(),
-            roots,
-            own,
-            check,
+            provider, roots, own, check,
         )));
     let mut config = match &options.client {
         None => config.with_no_client_auth(),
         Some((certificate, key)) => {
-            let read = |name, path: &str| match path.trim_start().starts_with("-----BEGIN") {
-                true => Ok(path.as_bytes().to_vec()),
-                false => std::fs::read(path).map_err(|error| read_error(name, &error)),
-            };
-            let chain = certificates("sslcert", &read("sslcert", certificate)?)?;
-            let key = PrivateKeyDer::from_pem_slice(&text::file::pem(&read("sslkey", key)?))
-                .map_err(|_| {
-                    PgTlsError::new("sslkey contains no unencrypted private key".into())
-                })?;
-            let key = provider.key_provider.load_private_key(key);
-            let key = key.map_err(|error| PgTlsError::new(format!("sslkey: {error}")))?;
-            // Compared here, because rustls does not parse certificates of version 1.
-            let certified = chain.first().and_then(|own| fields::public_key_info(own));
-            if key.public_key().is_some_and(|public| certified != Some(&*public)) {
-                return Err(PgTlsError::new("sslkey is not the key of sslcert".into()));
-            }
-            let identity = SingleCertAndKey::from(CertifiedKey::new(chain, key));
-            config.with_client_cert_resolver(Arc::new(identity))
+            let own = certificates::identity(&load("sslcert", certificate)?, &load("sslkey", key)?);
+            let own = own.map_err(|error| file_error("sslcert and sslkey", &error))?;
+            config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
         }
     };
     if options.is_direct {
@@ -125,15 +100,22 @@ pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, 
     })
 }
 
-fn read_error(parameter: &str, error: &io::Error) -> PgTlsError {
-    PgTlsError::new(format!("cannot read the {parameter} file: {error}"))
+/// Reads the value of a parameter, which is either a path or PEM text.
+fn load(parameter: &str, value: &str) -> Result<CertificateFile, PgTlsError> {
+    let loaded = if value.contains("-----BEGIN") {
+        CertificateFile::parse(Path::new("the inline value"), value.as_bytes())
+    } else {
+        CertificateFile::read(Path::new(value))
+    };
+    loaded.map_err(|error| match parameter {
+        // The value may be a key instead of a path, so it is not shown.
+        "sslkey" if error.is_missing() => PgTlsError::new("the sslkey file does not exist".into()),
+        _ => file_error(parameter, &error),
+    })
 }
 
-fn certificates(parameter: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, PgTlsError> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text::file::pem(pem)).collect();
-    let found = found.ok().filter(|found| !found.is_empty());
-    found
-        .ok_or_else(|| PgTlsError::new(format!("the {parameter} file contains no PEM certificate")))
+fn file_error(parameter: &str, error: &certificates::CertificateError) -> PgTlsError {
+    PgTlsError::new(format!("{parameter}: {error}"))
 }
 
 /// Returns the system's trusted roots. Adds the bundled web PKI roots if the system has none, as in a minimal image, or
