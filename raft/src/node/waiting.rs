@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use self::diagnosis::{probe_port, reason};
+use self::diagnosis::{probe_port, put_secret_first, reason};
 use crate::consensus::Raft;
 use crate::consensus::reads::{QUORUM_SILENCE_MAX, ReadFreshness};
 use crate::consensus::status;
@@ -182,7 +182,7 @@ impl WaitMonitor {
         let probed = join_all(others.map(|id| self.probe(id))).await;
         let reachable = voters.len() - probed.iter().filter(|probed| probed.is_err()).count();
         let needed = voters.len() / 2 + 1;
-        let missing = probed.into_iter().filter_map(Result::err);
+        let mut missing: Vec<String> = probed.into_iter().filter_map(Result::err).collect();
         if reachable >= needed {
             let recorded = members.get_node(&own.node).map(|member| member.address.as_str());
             let listed = self.peers.address_book.listed(own.node).map(String::as_str);
@@ -196,11 +196,16 @@ impl WaitMonitor {
                 _ => "a majority is reachable and is about to elect a leader".to_owned(),
             }];
         }
-        let text = format!(
-            "no leader: {needed} of {} voters are required, {reachable} reachable",
-            voters.len()
-        );
-        std::iter::once(text).chain(missing).collect()
+        let other_secret = put_secret_first(&mut missing);
+        // Otherwise a majority is running, and may have a leader that this node cannot see.
+        if reachable + other_secret < needed {
+            let text = format!(
+                "no leader: {needed} of {} voters are required, {reachable} reachable",
+                voters.len()
+            );
+            missing.insert(other_secret, text);
+        }
+        missing
     }
 
     /// Returns the reasons for a node that is not yet in a cluster.
@@ -221,6 +226,7 @@ impl WaitMonitor {
         let (own_problem, probed) = tokio::join!(self.check_own_address(), probing);
         let mut reasons: Vec<String> = own_problem.into_iter().collect();
         reasons.extend(probed.into_iter().filter_map(Result::err));
+        put_secret_first(&mut reasons);
         if reasons.is_empty() {
             let first = own.listed.first().copied().unwrap_or(own.node);
             reasons.push(if first == own.node {

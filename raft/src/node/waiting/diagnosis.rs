@@ -12,6 +12,14 @@ use crate::transport::peers::Peers;
 /// Timeout for the TCP connection probe.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
+const DIFFERENT_SECRET: &str = "wrong cluster secret: CLUSTER_SECRET must be the same on all nodes";
+
+/// Moves the reasons about the cluster secret to the front, because waiting never resolves them. Returns their number.
+pub(super) fn put_secret_first(reasons: &mut [String]) -> usize {
+    reasons.sort_by_key(|reason| !reason.contains(DIFFERENT_SECRET));
+    reasons.iter().filter(|reason| reason.contains(DIFFERENT_SECRET)).count()
+}
+
 /// Describes a failed peer request, for example `node 2 at game2:18102: connection refused`.
 pub(super) async fn reason(peers: &Peers, node: u64, at: &str, error: &CallError) -> String {
     let (at, reason) = match error {
@@ -24,8 +32,7 @@ pub(super) async fn reason(peers: &Peers, node: u64, at: &str, error: &CallError
         CallError::Connect(_, at, HandshakeError::Rejected(reason) | HandshakeError::RejectedByPeer(reason))
             if reason.contains(WRONG_SECRET) =>
         {
-            let text = "wrong cluster secret: CLUSTER_SECRET must be the same on all nodes";
-            (at.as_str(), text.to_owned())
+            (at.as_str(), DIFFERENT_SECRET.to_owned())
         }
         CallError::Connect(_, at, error) => (at.as_str(), error.to_string()),
         CallError::Timeout(_) => (at, match probe_port(peers, at).await {
