@@ -84,7 +84,11 @@ pub(crate) fn start(app: &Arc<App>, url: String) {
     if uncreated == 0 {
         return;
     }
-    info!(bots = uncreated, after = ?app.settings.pages.bots_after, "bots are enabled for players who wait alone");
+    info!(
+        bots = uncreated,
+        after_s = app.settings.pages.bots_after.as_secs_f64(),
+        "bots are enabled for players who wait alone"
+    );
     let idle = Mutex::new(BotPool { accounts: Vec::new(), uncreated });
     let bots =
         Arc::new(Bots { app: Arc::downgrade(app), url, idle, active_queues: Mutex::default() });

@@ -153,7 +153,8 @@ impl Engines {
                 version = pack.version,
                 %reference,
                 former = before,
-                ?ignored,
+                ignored_effects = ignored.effects,
+                ignored_marks = ignored.marks,
                 "loaded pack"
             );
             for file in pack.empty_files() {

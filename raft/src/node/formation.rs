@@ -25,7 +25,10 @@ pub(crate) async fn form(raft: &Raft, peers: &Peers) -> Result<(), String> {
         }
         if is_responsible && let Some(members) = collect_members(peers).await {
             match raft.initialize(members).await {
-                Ok(()) => tracing::info!(nodes = ?own.listed, "formed the cluster"),
+                Ok(()) => {
+                    let nodes: Vec<String> = own.listed.iter().map(u64::to_string).collect();
+                    tracing::info!(nodes = nodes.join(","), "formed the cluster");
+                }
                 Err(error) => {
                     crate::log_limited!(warn, error; %error, "failed to form the cluster");
                 }

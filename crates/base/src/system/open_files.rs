@@ -17,15 +17,15 @@ pub const CONNECTIONS_DEFAULT: usize = 20_000;
 pub fn connections_max(configured: Option<usize>) -> usize {
     let Rlimit { current: before, maximum } = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        warn!(%error, ?before, ?maximum, "failed to raise the open file limit");
+        warn!(%error, before, maximum, "failed to raise the open file limit");
     }
-    // `None` means unlimited.
+    // `None` means unlimited, and is omitted from the log.
     let now = getrlimit(Resource::Nofile).current;
     let connections = connection_limit(configured, now);
-    info!(?before, ?now, connections, "open file limit");
+    info!(before, now, connections, "open file limit");
     if now.is_some_and(|now| connections > connection_capacity(now)) {
         warn!(
-            ?now,
+            now,
             wanted = connections.saturating_add(RESERVED_FILES),
             "CONNECTIONS_MAX needs more open files than the system allows: raise the hard limit \
              (LimitNOFILE, ulimit -Hn) or lower the setting"

@@ -81,13 +81,12 @@ fn pretty_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) 
     }
 }
 
-/// Builds the log filter. openraft logs every step at INFO and every lost message at WARN, and our own components
-/// already report what matters, so it is limited to ERROR unless the settings name it.
+/// Builds the log filter. openraft is silent unless the settings name it: it logs every call that a shutdown interrupts
+/// as an error, and our own components report what matters, including the reason why consensus stopped.
 fn filter(settings: &Settings) -> EnvFilter {
-    let level = settings.log_level.as_str();
-    let quiet = matches!(level, "off" | "error") || level.contains("openraft");
-    let level = log_targets::expand(level);
-    let directives = if quiet { level } else { format!("openraft=error,{level}") };
+    let level = log_targets::expand(settings.log_level.as_str());
+    let directives =
+        if level.contains("openraft") { level } else { format!("openraft=off,{level}") };
     EnvFilter::builder().parse_lossy(directives)
 }
 
@@ -241,6 +240,8 @@ mod tests {
     fn openraft_logs_are_hidden_unless_enabled() {
         let step = || tracing::info!(target: "openraft", "a step");
         assert_eq!(written("pretty", "debug", step), "");
+        let stopped = || tracing::error!(target: "openraft::raft", "raft stopped");
+        assert_eq!(written("pretty", "error", stopped), "");
         assert!(written("pretty", "warn,openraft=info", step).contains("a step"));
     }
 
