@@ -19,9 +19,11 @@ use serverv2_node::server::shutdown::StopSignal;
 use serverv2_node::server::telemetry;
 
 mod advice;
+mod any_node;
 mod ban;
 mod certs;
 mod cluster;
+mod confirm;
 mod console;
 mod dev_cluster;
 mod drain;

@@ -1,15 +1,15 @@
 //! `serverv2 ban …`: manages bans of players and networks.
 
-use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
-use clap::{Arg, ArgAction, ArgMatches, Command};
+use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
-use serverv2_base::system::output::{print, print_styled};
+use serverv2_base::system::output::print;
 use serverv2_gateway::auth::bans::{BAN_DURATION_MAX, Bans};
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{ActionResult, BanSubject, PutBanRequest};
 
+use super::confirm;
 use super::operate::{Target, is_json, print_json, print_success, with_target};
 use super::player::{by_id_flag, reference};
 use super::table::table;
@@ -17,7 +17,6 @@ use super::table::table;
 const SUBJECT: &str = "WHOM";
 const REASON: &str = "REASON";
 const FOR: &str = "FOR";
-const YES: &str = "YES";
 
 /// Defines the `ban` command.
 pub(super) fn command() -> Command {
@@ -36,9 +35,7 @@ pub(super) fn command() -> Command {
     let duration = Arg::new(FOR).long("for").value_name("TIME").value_parser(parse_duration).help(
         "Duration of the ban, such as 30m, 12h, 7d or 2w.\n[default: until the ban is lifted]",
     );
-    let yes = Arg::new(YES)
-        .long("yes")
-        .action(ArgAction::SetTrue)
+    let yes = confirm::yes_flag()
         .help("Shorten an existing ban without asking. The command asks only on a terminal.");
     let verb = |name: &'static str, about: &'static str, subject: Arg| {
         with_target(Command::new(name).about(about).arg(subject))
@@ -123,30 +120,19 @@ async fn put(
     flags: &ArgMatches,
     subject: BanSubject,
 ) -> Result<ActionResult, ControlError> {
-    let is_terminal = io::stdin().is_terminal() && io::stderr().is_terminal();
     let mut wanted = PutBanRequest {
         subject,
         reason: flags.get_one::<String>(REASON).cloned().unwrap_or_default(),
         seconds: flags.get_one(FOR).copied(),
-        keep_longer: is_terminal && !flags.get_flag(YES) && !is_json(flags),
+        keep_longer: confirm::is_interactive(flags),
     };
     let longer = match target.request(flags, Method::POST, "/v1/bans/put", &wanted).await {
         Err(ControlError::Rejected(error)) if error.code == "BAN_IS_LONGER" => error.message,
         result => return result,
     };
-    if !confirm(&format!("{longer}\nShorten the ban?")) {
-        return Err(ControlError::Failed("the existing ban was kept".to_owned()));
-    }
+    confirm::ask(flags, &format!("{longer}\nShorten the ban?"))?;
     wanted.keep_longer = false;
     target.request(flags, Method::POST, "/v1/bans/put", &wanted).await
-}
-
-/// Asks a question on the terminal. Anything but a yes is a no.
-fn confirm(question: &str) -> bool {
-    print_styled(&format!("{question} [y/N] "), true);
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).is_ok()
-        && matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
 }
 
 /// Fetches all pages of bans.

@@ -13,12 +13,15 @@ use serverv2_node::control::client::ControlError;
 use serverv2_node::control::{ClusterState, MembershipChangeRequest};
 use serverv2_raft::{ChangeApplied, MemberView, MembersView, MembershipChange};
 
+use super::confirm;
 use super::operate::{self, Target, is_json, print_success, with_target};
 use super::table::table as lines;
 
 const NODE: &str = "NODE";
 /// Extra time to wait for the node's response, beyond the timeout that it was given.
 const RESPONSE_SLACK: Duration = Duration::from_secs(3);
+/// A member that has not acknowledged the leader for this many milliseconds counts as down.
+const SILENCE_MAX_MS: u64 = 1_500;
 
 pub(super) fn command() -> Command {
     let id = || value_parser!(u64).range(1..=u64::from(u32::MAX));
@@ -60,10 +63,10 @@ pub(super) fn command() -> Command {
         .subcommand(with_target(
             Command::new("remove")
                 .about(
-                    "Remove a live or dead node permanently. Its clients move to other nodes, and its id cannot \
-                     be reused. Drain it first for a graceful removal",
+                    "Remove a live or dead node permanently. A live node first hands over its leadership and \
+                     players. Its id cannot be reused",
                 )
-                .arg(node("The member.")),
+                .args([node("The member."), confirm::yes_flag()]),
         ))
         .subcommand(with_target(
             Command::new("transfer-leader")
@@ -102,6 +105,11 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
         _ => unreachable!("a node is required, and all subcommands are handled"),
     };
     operate::command(&full, flags, async |target: &Target, flags: &ArgMatches| {
+        if let MembershipChange::Remove(node) = &change
+            && confirm::is_interactive(flags)
+        {
+            confirm_removal(target, flags, *node).await?;
+        }
         let timeout_ms = u64::try_from(target.timeout.as_millis()).unwrap_or(u64::MAX);
         let request = MembershipChangeRequest { change, timeout_ms };
         let timeout = target.timeout + RESPONSE_SLACK;
@@ -111,6 +119,40 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
         print_success(flags, &done.message);
         Ok(())
     })
+}
+
+/// Whether a member is live. A crashed one is only marked dead after a while, but its silence shows sooner.
+pub(super) fn is_responding(member: &MemberView) -> bool {
+    member.is_live && member.last_ack_ms.is_none_or(|ms| ms < SILENCE_MAX_MS)
+}
+
+/// Shows which node would be removed, and asks.
+async fn confirm_removal(target: &Target, flags: &ArgMatches, id: u64) -> Result<(), ControlError> {
+    let mut node = target.node().await?;
+    let ClusterState { view, .. } =
+        node.request(Method::GET, "/v1/cluster", &(), target.timeout).await?;
+    let about = match view.members.iter().find(|member| member.node == id) {
+        Some(member) => {
+            let role = match (member.is_voter, view.leader == Some(id)) {
+                (true, true) => "the leader",
+                (true, false) => "a voter",
+                (false, _) => "a learner",
+            };
+            let state = if is_responding(member) { "live" } else { "not responding" };
+            let voters = view.members.iter().filter(|it| it.is_voter && it.node != id).count();
+            format!(
+                "Node {id} at {} is {role}, and is {state}. Voters that would remain: {voters}.",
+                member.address
+            )
+        }
+        // The leader reports that there is nothing to remove.
+        None if view.leader.is_some() => return Ok(()),
+        None => format!("Node {id} is unknown here, but this node's view may be outdated."),
+    };
+    confirm::ask(
+        flags,
+        &format!("{about}\nRemove it permanently? Its id and data cannot be used again."),
+    )
 }
 
 fn node_of(name: &str, flags: &ArgMatches) -> Option<(u64, String)> {

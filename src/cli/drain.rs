@@ -9,6 +9,8 @@ use serverv2_node::control::client::{ControlClient, ControlError};
 use serverv2_node::control::{ClusterState, NodeState};
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::cluster::is_responding;
+use super::confirm;
 use super::operate::{Target, print_success};
 
 /// Interval between polls of a draining node.
@@ -17,15 +19,18 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) fn command() -> Command {
-    Command::new("drain").about(
+    Command::new("drain").arg(confirm::yes_flag()).about(
         "Drain a node and stop it, like SIGTERM: it reports not ready, transfers leadership and moves its clients \
          to other nodes",
     )
 }
 
 pub(super) async fn drain(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
+    if let Some(warning) = quorum_warning(target).await {
+        print_error(&format!("serverv2 drain: {warning}"));
+        confirm::ask(flags, "Stop the node anyway?")?;
+    }
     let deadline = Instant::now() + target.timeout;
-    warn_if_quorum_lost(target).await;
     let mut node = target.node().await?;
     let state: NodeState = node.request(Method::POST, "/v1/drain", &(), target.timeout).await?;
     print_success(flags, &format!("node {} (process {}) is draining", state.node, state.pid));
@@ -56,25 +61,25 @@ pub(super) async fn drain(target: &Target, flags: &ArgMatches) -> Result<(), Con
     Ok(())
 }
 
-/// Warns if the remaining voters would not form a quorum. The drain proceeds anyway, because this is also how a whole
-/// cluster is stopped.
-async fn warn_if_quorum_lost(target: &Target) {
-    let Ok(mut node) = target.node().await else { return };
-    let own = node.request::<NodeState>(Method::GET, "/v1/node", &(), POLL_TIMEOUT).await;
-    let Ok(NodeState { node: own, .. }) = own else { return };
-    let state = node.request::<ClusterState>(Method::GET, "/v1/cluster", &(), POLL_TIMEOUT).await;
-    let Ok(ClusterState { view, .. }) = state else { return };
+/// Returns a warning if the remaining voters would not form a quorum. That is no error, because this is also how a
+/// whole cluster is stopped.
+async fn quorum_warning(target: &Target) -> Option<String> {
+    let mut node = target.node().await.ok()?;
+    let NodeState { node: own, .. } =
+        node.request(Method::GET, "/v1/node", &(), POLL_TIMEOUT).await.ok()?;
+    let ClusterState { view, .. } =
+        node.request(Method::GET, "/v1/cluster", &(), POLL_TIMEOUT).await.ok()?;
     let voters = view.members.iter().filter(|member| member.is_voter);
     let (all, left) = voters.fold((0, 0), |(all, left), member| {
-        let stays = member.is_live && member.node != own;
+        let stays = member.node != own && is_responding(member);
         (all + 1, left + usize::from(stays))
     });
-    if all > 1 && left <= all / 2 {
-        print_error(&format!(
-            "serverv2 drain: only {left} of {all} voters will remain, which is not a quorum: battles will stall \
-             until another voter is started"
-        ));
-    }
+    (all > 1 && left <= all / 2).then(|| {
+        format!(
+            "only {left} of {all} voters will remain, which is not a quorum: battles will stall until another \
+             voter is started"
+        )
+    })
 }
 
 /// Prints changes in the node's state. Never returns, because the caller detects the exit.

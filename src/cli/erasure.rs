@@ -16,6 +16,7 @@ use serverv2_node::operator::{ActionResult, ErasureStatus};
 use serverv2_node::rest::parse_erasures;
 use tokio::time::{Instant, sleep};
 
+use super::confirm;
 use super::lifecycle::file_arg;
 use super::operate::{Target, is_json, print_success, with_target};
 
@@ -36,7 +37,9 @@ pub(super) fn command() -> Command {
         Command::new("export")
             .about("Write the list of erased players to a file, to apply after a restore")
             .arg(to),
-        Command::new("apply").about("Erase all players in an exported list").arg(from),
+        Command::new("apply")
+            .about("Erase all players in an exported list")
+            .args([from, confirm::yes_flag()]),
     ];
     Command::new("erasure")
         .about("Follow erasures to their end, and repeat them after a restore")
@@ -54,7 +57,7 @@ pub(super) async fn run(
     let message = match verb {
         "scrub" => scrub(target).await?,
         "export" => export(target, &file(TO)).await?,
-        "apply" => apply(target, &file(FROM)).await?,
+        "apply" => apply(target, flags, &file(FROM)).await?,
         _ => {
             let status = status(target).await?;
             if is_json(flags) {
@@ -152,8 +155,9 @@ async fn export(target: &Target, to: &Path) -> Result<String, ControlError> {
     Ok(format!("{}: {} erased players", to.display(), hashes.len()))
 }
 
-async fn apply(target: &Target, from: &Path) -> Result<String, ControlError> {
+async fn apply(target: &Target, flags: &ArgMatches, from: &Path) -> Result<String, ControlError> {
     let list = read_list(from).map_err(ControlError::Failed)?;
+    confirm::ask(flags, &format!("Erase the {} listed players permanently?", list.len()))?;
     let mut node = target.node().await?;
     let mut erased = 0;
     for hashes in list.chunks(REQUEST_HASHES) {

@@ -65,7 +65,7 @@ pub(super) fn commands() -> [Command; 4] {
                     .arg(id("The room's id.")),
             ))
             .subcommand(with_target(
-                Command::new("close")
+                Command::new("close").arg(super::confirm::yes_flag())
                     .about("End a room's battle now, without a winner")
                     .arg(id("The room's id.")),
             )),
@@ -128,6 +128,7 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
     operate::command(&full, flags, async |target: &Target, flags: &ArgMatches| match (name, verb) {
         ("room", "list") => show(target, flags, &query("/v1/rooms", flags), rooms).await,
         ("room", "close") => {
+            super::confirm::ask(flags, "End this battle without a winner? It cannot be resumed.")?;
             post_action(target, flags, &path_with_id("/v1/rooms", flags), "close").await
         }
         ("room", _) => {

@@ -14,11 +14,13 @@ use serverv2_base::system::output::print_error;
 use serverv2_base::text::time::iso_timestamp;
 use serverv2_machine::{NodeId, WallTime};
 use serverv2_node::control::client::ControlError;
+use serverv2_node::control::space::SparingWriter;
 use serverv2_node::control::{ActivatePackRequest, ActivePack, LevelsState};
 use serverv2_node::rest::apply_erasures_at_start;
 use serverv2_raft::{BackupMetadata, DataDirStatus};
 
 use super::BAD_SETTINGS;
+use super::confirm::{ask, yes_flag};
 use super::operate::{self, Target, failed, print_success};
 use super::progress::Progress;
 
@@ -85,9 +87,9 @@ pub(super) fn cluster_commands() -> [Command; 3] {
                     "Turn a surviving node's data directory into a single-node cluster after a majority of nodes \
                      is permanently lost. The node must be stopped",
                 )
-                .arg(confirm),
+                .args([confirm, yes_flag()]),
         ),
-        operate::with_target(Command::new("upgrade").about(
+        operate::with_target(Command::new("upgrade").arg(yes_flag()).about(
             "Raise the feature level once all nodes run the new version; older versions can no longer join",
         )),
         operate::with_target(
@@ -111,6 +113,17 @@ pub(super) fn cluster(name: &str, flags: &ArgMatches) -> Option<ExitCode> {
 async fn upgrade(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let mut node = target.node().await?;
     let before: LevelsState = node.request(Method::GET, "/v1/levels", &(), target.timeout).await?;
+    if before.in_force < before.known_here {
+        let (from, to) = (before.in_force, before.known_here);
+        ask(
+            flags,
+            &format!(
+                "Raise the feature level from {from} to {to}? No node can be downgraded afterwards."
+            ),
+        )?;
+        // The node closes a connection that is idle for long.
+        node = target.node().await?;
+    }
     let now: LevelsState = node.request(Method::POST, "/v1/upgrade", &(), target.timeout).await?;
     let (was, is) = (before.in_force, now.in_force);
     if was == is {
@@ -166,10 +179,11 @@ pub(super) async fn backup(target: &Target, flags: &ArgMatches) -> Result<(), Co
     let unfinished = TempFile(PathBuf::from(unfinished));
     let mut open = OpenOptions::new();
     open.write(true).create_new(true).mode(0o600);
-    let mut file = open.open(&unfinished.0).map_err(|error| failed(&error))?;
+    let file = open.open(&unfinished.0).map_err(|error| failed(&error))?;
+    let mut writer = SparingWriter::new(&file, target.dir()).map_err(|error| failed(&error))?;
     let progress = Progress::new("backup");
     let on_progress = |bytes| progress.update(bytes, None);
-    node.download("/v1/backup", &mut file, target.timeout, on_progress).await?;
+    node.download("/v1/backup", &mut writer, target.timeout, on_progress).await?;
     drop(progress);
     file.sync_all().map_err(|error| failed(&error))?;
     let about = serverv2_raft::check_backup(&unfinished.0).map_err(|error| failed(&error))?;
@@ -285,6 +299,13 @@ fn recover(flags: &ArgMatches) -> ExitCode {
             }
             Err(error) => failed("cluster recover", flags, &error),
         };
+    }
+    let question = format!(
+        "Exclude all other nodes from the cluster in {} permanently? Data that only they have is lost.",
+        dir.display()
+    );
+    if let Err(error) = ask(flags, &question) {
+        return failed("cluster recover", flags, &error);
     }
     match serverv2_raft::recover(&dir) {
         Ok((before, after)) => {

@@ -24,19 +24,23 @@ use serverv2_node::control::client::{ControlClient, ControlError};
 use serverv2_node::control::running_below;
 
 use super::advice::FOR_RESOURCE_LIMIT;
-use super::{CONFIG, FAILED, reject_settings};
+use super::{CONFIG, FAILED, any_node, reject_settings};
 
 pub(super) const DATA_DIR: &str = "DATA_DIR";
 /// Data directory of a server installed from a package.
 const INSTALLED_DATA_DIR: &str = "/var/lib/serverv2";
 const TIMEOUT: &str = "TIMEOUT";
 const JSON: &str = "JSON";
+/// Commands that concern one node rather than its cluster.
+const NODE_COMMANDS: [&str; 2] = ["drain", "ready"];
 
 /// The node that a command operates on.
 pub(super) struct Target {
     dir: PathBuf,
     /// Whether the directory is the default because none was specified.
     is_default: bool,
+    /// Whether any member of a cluster can answer the command.
+    accepts_any_member: bool,
     /// Data directory of the node that was found. A command keeps using the same node, even if that node stops.
     found: OnceCell<PathBuf>,
     /// Timeout for the command.
@@ -44,8 +48,13 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Connects to the node. If no directory was specified, falls back to the only node running under the default
-    /// directory.
+    /// Returns the node's data directory.
+    pub(super) fn dir(&self) -> &Path {
+        self.found.get().unwrap_or(&self.dir)
+    }
+
+    /// Connects to the node. If none runs in the directory itself, falls back to the only node under the default
+    /// directory, or to one of several that form a cluster.
     pub(super) async fn node(&self) -> Result<ControlClient, ControlError> {
         if let Some(found) = self.found.get() {
             return ControlClient::connect(found).await;
@@ -68,7 +77,13 @@ impl Target {
                 dir = running.remove(0);
                 node = ControlClient::connect(&dir).await;
             } else if !running.is_empty() {
-                return Err(ControlError::Ambiguous(dir, running));
+                let may_pick = self.accepts_any_member && running.len() > 1;
+                let picked = if may_pick { any_node::pick(&running).await } else { None };
+                let Some(picked) = picked else {
+                    return Err(ControlError::Ambiguous(dir, running));
+                };
+                dir = picked;
+                node = ControlClient::connect(&dir).await;
             }
         }
         if node.is_ok() {
@@ -140,7 +155,7 @@ pub(super) fn with_target(command: Command) -> Command {
         .default_value("30")
         .help("How long to wait for the command to take effect.");
     let help = "Data directory that the node was started with. With `dev --nodes 3`: ./data/node-1 and so on.\n\
-        [env: DATA_DIR] [default: ./data, or its only subdirectory with a running node, otherwise /var/lib/serverv2]";
+        [env: DATA_DIR] [default: ./data, or a subdirectory with a running node, otherwise /var/lib/serverv2]";
     with_dir_flags(command, help).arg(timeout)
 }
 
@@ -238,7 +253,14 @@ pub(super) fn command(
         Ok(runtime) => runtime,
         Err(error) => return fail(&format!("start threads: {error}; {FOR_RESOURCE_LIMIT}")),
     };
-    let target = Target { dir, is_default: !is_explicit, found: OnceCell::new(), timeout };
+    let accepts_any_member = !NODE_COMMANDS.contains(&name);
+    let target = Target {
+        dir,
+        is_default: !is_explicit,
+        accepts_any_member,
+        found: OnceCell::new(),
+        timeout,
+    };
     match runtime.block_on(run(&target, flags)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&error),

@@ -4,17 +4,16 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
 use serverv2_base::system::output::print;
 use serverv2_node::control::client::ControlError;
 use serverv2_node::operator::{EraseResult, PlayerDetails};
 
 use super::operate::{Target, is_json, print_json, print_success, with_target};
-use super::player;
+use super::{confirm, player};
 
 const OUTPUT: &str = "OUTPUT";
-const YES: &str = "YES";
 
 /// Returns the `export` and `erase` commands. `player` has the arguments that identify the player.
 pub(super) fn commands(player: &[Arg]) -> [Command; 2] {
@@ -24,10 +23,10 @@ pub(super) fn commands(player: &[Arg]) -> [Command; 2] {
         .value_name("FILE")
         .value_parser(value_parser!(PathBuf))
         .help("Output file. An existing file is not overwritten.\n[default: the player's id followed by .json]");
-    let yes = Arg::new(YES)
-        .long("yes")
-        .action(ArgAction::SetTrue)
-        .help("Confirm the erasure. Without this flag, the command only shows which player would be erased.");
+    let yes = confirm::yes_flag().help(
+        "Confirm the erasure. Without this flag, the command asks on a terminal, and otherwise only shows which \
+         player would be erased.",
+    );
     [
         with_target(
             Command::new("export")
@@ -70,16 +69,22 @@ pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), Co
     Ok(())
 }
 
-/// Erases the player. Without `--yes`, only reports which player would be erased.
+/// Erases the player. Without `--yes` or a confirmation, only reports which player would be erased.
 pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
-    let path = player::path("/v1/players", flags);
-    if !flags.get_flag(YES) {
+    let mut path = player::path("/v1/players", flags);
+    if !confirm::is_confirmed(flags) {
         let player: PlayerDetails = target.request(flags, Method::GET, &path, &()).await?;
         let battles = player.stats.as_ref().map_or(0, |stats| stats.battles);
-        return Err(ControlError::Failed(format!(
-            "{} ({}), created {}, {battles} battles, would be erased permanently: confirm with --yes",
+        let effect = format!(
+            "{} ({}), created {}, {battles} battles, would be erased permanently",
             player.player_name, player.player_id, player.created_at
-        )));
+        );
+        if !confirm::is_interactive(flags) {
+            return Err(ControlError::Failed(format!("{effect}: confirm with --yes")));
+        }
+        confirm::ask(flags, &format!("{effect}.\nErase the player?"))?;
+        // Another player may have taken the name in the meantime.
+        path = super::inspect::join_path("/v1/players", &format!("id:{}", player.player_id));
     }
     let path = format!("{path}/erase");
     let erased: EraseResult = target.request(flags, Method::POST, &path, &()).await?;

@@ -35,7 +35,9 @@ use crate::server::run;
 pub mod client;
 mod find;
 mod lifecycle;
+mod removal;
 mod routes;
+pub mod space;
 mod starting;
 
 pub use find::running_below;

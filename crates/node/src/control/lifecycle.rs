@@ -14,12 +14,23 @@ use serverv2_gateway::health::backups;
 use serverv2_machine::{PackRef, PacksView, Rejection};
 use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 
+use super::space;
 use crate::operator::OperatorError;
 use crate::packs;
 use crate::rest::App;
 
 /// Streams a backup file. The client detects a truncated body when it verifies the file.
 pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, OperatorError> {
+    let dir = app.settings.data_dir.clone();
+    let checked = tokio::task::spawn_blocking(move || space::check_checkpoint(&dir)).await;
+    if let Err(error) = checked.map_err(std::io::Error::other).and_then(|checked| checked) {
+        let text = format!(
+            "the node cannot write the checkpoint for a backup to {}: {error}. Free up disk space, or back up \
+             through another node",
+            app.settings.data_dir.display()
+        );
+        return Err(OperatorError::new("BACKUP_FAILED", text));
+    }
     let backup = app.cluster.backup().await.map_err(|error| {
         let text = error.to_string();
         match error {
@@ -48,7 +59,8 @@ pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, Oper
 pub struct LevelsState {
     /// The active feature level.
     pub in_force: u32,
-    pub(crate) known_here: u32,
+    /// The highest level that this node supports.
+    pub known_here: u32,
     /// The level that all members support, if it is higher than the active one.
     pub(crate) due: Option<u32>,
 }

@@ -21,7 +21,7 @@ use serverv2_raft::{ChangeApplied, MembersView, MembershipChange};
 use serverv2_stores::credentials::{ConsoleToken, Role};
 use tokio_util::sync::CancellationToken;
 
-use super::lifecycle;
+use super::{lifecycle, removal};
 use crate::operator::{self, Operator, OperatorError, OperatorState};
 use crate::rest::App;
 
@@ -162,7 +162,16 @@ async fn console(
         let text = "the console is disabled on this node: start it without CONSOLE=false";
         return Err(OperatorError::new("NO_CONSOLE", text));
     }
-    tracing::info!(operator = request.name, role = ?request.role, hours = request.hours, "issued a console token");
+    let access = match request.role {
+        Role::Viewer => "viewer",
+        Role::Operator => "operator",
+    };
+    tracing::info!(
+        operator = request.name,
+        role = access,
+        hours = request.hours,
+        "issued a console token"
+    );
     Ok(Json(issue_console_login(&state.app, request)))
 }
 
@@ -213,7 +222,13 @@ async fn change(
     let Json(request) =
         request.map_err(|error| OperatorError::new("VALIDATION_ERROR", error.body_text()))?;
     let timeout = Duration::from_millis(request.timeout_ms);
-    Ok(Json(state.app.cluster.change(request.change, timeout).await?))
+    let MembershipChange::Remove(node) = request.change else {
+        return Ok(Json(state.app.cluster.change(request.change, timeout).await?));
+    };
+    // A separate task completes the removal even if the client disconnects.
+    let removing = tokio::spawn(async move { removal::remove(&state.app, node, timeout).await });
+    let removed = removing.await;
+    Ok(Json(removed.map_err(|error| OperatorError::retryable("UNKNOWN", error.to_string()))??))
 }
 
 async fn unknown(method: Method, uri: Uri) -> Response {
