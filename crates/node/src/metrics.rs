@@ -1,12 +1,14 @@
 //! Prometheus metrics of a node (docs/protocol §1.3 and 8.6).
 //!
 //! This server's metrics start with `serverv2_`. The Node server's names are exported as well, so that its dashboards
-//! keep working. Values use base units. Every name and label value comes from a fixed list, so cardinality is bounded
-//! and no player, session, socket or room id appears. Every series has an `instance_id` label with the node's name.
+//! keep working. Values use base units. Every name and label value comes from a fixed list or is a node id, so
+//! cardinality is bounded and no player, session, socket or room id appears. Every series has an `instance_id` label
+//! with the node's name.
 //!
 //! Each component keeps its own counters and does not depend on this module, which collects them on a scrape. The page
 //! is cached for [`PAGE_AGE_MAX`].
 
+mod cluster;
 mod http;
 mod names;
 mod node;
@@ -87,6 +89,7 @@ impl LocalMetrics {
             return Ok(page.clone());
         }
         let sample = Sample {
+            node_id: sources.settings.node_id,
             state: sources.readiness.now().0,
             process: ProcessSample::take(sources.readiness, &mut last.cpu),
             node: Some(NodeSample::take(sources, self.requests.failed())),
@@ -105,7 +108,8 @@ pub(crate) fn starting_page(
     settings: &Settings,
 ) -> Result<Bytes, fmt::Error> {
     let process = ProcessSample::take(readiness, &mut CpuSampler::default());
-    let sample = Sample { state: readiness.now().0, process, node: None };
+    let sample =
+        Sample { node_id: settings.node_id, state: readiness.now().0, process, node: None };
     render(&registry(settings, sample))
 }
 
@@ -125,6 +129,7 @@ fn render(registry: &Registry) -> Result<Bytes, fmt::Error> {
 /// Values for one scrape.
 #[derive(Debug)]
 struct Sample {
+    node_id: u64,
     state: ReadinessState,
     process: ProcessSample,
     /// `None` while the node is starting.
@@ -135,6 +140,7 @@ impl Collector for Sample {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut page = MetricsPage::new(encoder);
         page.info(names::BUILD, &[("version", env!("CARGO_PKG_VERSION"))])?;
+        page.info(names::NODE, &[("node_id", self.node_id.to_string().as_str())])?;
         page.gauge(names::READY, u64::from(self.state == ReadinessState::Ready))?;
         let states = [
             ReadinessState::Starting,

@@ -1,26 +1,35 @@
 //! Names and help texts of all metrics except those for HTTP.
 //!
-//! Counters get the suffix `_total`, and [`BUILD`] gets `_info`.
+//! Counters get the suffix `_total`, and [`BUILD`] and [`NODE`] get `_info`.
 
 use super::page::MetricName;
 
 pub(super) const BUILD: MetricName = ("serverv2_build", "Build information");
+pub(super) const NODE: MetricName = ("serverv2_node", "Id of this node");
 pub(super) const READY: MetricName = ("serverv2_ready", "1 if this node is ready for traffic");
 pub(super) const STATE: MetricName = ("serverv2_state", "1 for this node's current state");
 
 // Raft.
 pub(super) const IS_LEADER: MetricName =
-    ("serverv2_raft_is_leader", "1 if this node is the leader");
+    ("serverv2_raft_is_leader", "1 if this node is the leader and has contact with a majority");
 pub(super) const HAS_LEADER: MetricName =
-    ("serverv2_raft_has_leader", "1 if this node has a known leader");
+    ("serverv2_raft_has_leader", "1 if this node knows a leader that has contact with a majority");
 pub(super) const TERM: MetricName = ("serverv2_raft_term", "Current Raft term");
 pub(super) const MEMBERS: MetricName = ("serverv2_raft_members", "Number of cluster members");
+pub(super) const MEMBER_LIVE: MetricName = (
+    "serverv2_raft_member_live",
+    "1 if the cluster considers this member, a voter or a learner, live; absent while this node has no leader",
+);
 pub(super) const INDEX: MetricName = (
     "serverv2_raft_index",
     "Last Raft log index that is written, committed, applied, in a snapshot, or purged",
 );
 pub(super) const ELECTIONS: MetricName =
     ("serverv2_raft_elections", "Leader elections observed by this node");
+pub(super) const FAILOVERS: MetricName = (
+    "serverv2_raft_failovers",
+    "Leader elections observed by this node, except the first and those that replaced a draining leader",
+);
 pub(super) const ENTRIES: MetricName =
     ("serverv2_raft_entries_applied", "Raft log entries applied by this node");
 pub(super) const COMMANDS: MetricName =
@@ -48,6 +57,16 @@ pub(super) const QUEUE: MetricName =
     ("serverv2_cluster_queue_size", "Tickets in the cluster's queue");
 pub(super) const QUEUE_WAIT: MetricName =
     ("serverv2_cluster_queue_wait_seconds", "Average time that the queued players have waited");
+pub(super) const QUEUE_STALLED: MetricName = (
+    "serverv2_cluster_queue_stalled_seconds",
+    "Longest wait of a queued player who waits for the server and not for an opponent; 0 if there is none",
+);
+pub(super) const HAS_PACK: MetricName =
+    ("serverv2_cluster_has_pack", "1 if a pack is available for new battles");
+pub(super) const CAPACITY_USED: MetricName =
+    ("serverv2_cluster_capacity_used", "Amount in use of a resource with a cluster-wide limit");
+pub(super) const CAPACITY_MAX: MetricName =
+    ("serverv2_cluster_capacity_max", "Cluster-wide limit of a resource");
 
 // This node.
 pub(super) const CONNECTIONS: MetricName = ("serverv2_connections", "Open client connections");
@@ -64,6 +83,11 @@ pub(super) const SOCKETS_DISCONNECTED: MetricName =
     ("serverv2_sockets_cut", "Sockets disconnected by this node, by reason");
 pub(super) const HANDSHAKES_REFUSED: MetricName =
     ("serverv2_handshakes_refused", "Rejected Socket.IO handshakes, by reason");
+pub(super) const HANDSHAKES_INVALID: MetricName = (
+    "serverv2_handshakes_invalid",
+    "Connection attempts that ended in AUTHENTICATION_ERROR or no_session because of the client: too many attempts or \
+     sessions, or an invalid session id",
+);
 pub(super) const EVENTS: MetricName = ("serverv2_socket_events", "Events received, by name");
 pub(super) const RATE_LIMITED: MetricName =
     ("serverv2_rate_limited", "Socket events and HTTP requests rejected by rate limits");
@@ -146,6 +170,14 @@ pub(super) const REPLICA_FAULTS: MetricName = (
 pub(super) const LOG_LINES_DROPPED: MetricName = (
     "serverv2_log_lines_dropped",
     "Log lines dropped because the output was blocked or could not be written",
+);
+pub(super) const CERTIFICATE_START: MetricName = (
+    "serverv2_certificate_start_timestamp_seconds",
+    "Unix time from which a TLS certificate of this node is valid",
+);
+pub(super) const CERTIFICATE_EXPIRY: MetricName = (
+    "serverv2_certificate_expiry_timestamp_seconds",
+    "Unix time at which a TLS certificate of this node expires; in a chain, the one that expires first",
 );
 
 // Process metrics, under their standard names.

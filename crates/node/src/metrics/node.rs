@@ -2,13 +2,16 @@
 
 use std::fmt;
 
+use serverv2_base::system::random;
 use serverv2_gateway::health::{Stats, backups};
-use serverv2_machine::ReportsView;
-use serverv2_raft::{ConsensusMetrics, HistogramCounts, NodeStatus};
+use serverv2_raft::{
+    ConsensusMetrics, HistogramCounts, MemberView, NodeStatus, QUORUM_SILENCE_MAX,
+};
 use serverv2_stores::redis::Redis;
 use serverv2_stores::redis::mirror::MirrorMetricsSnapshot;
 
 use super::MetricSources;
+use super::cluster::StateSample;
 use super::names::{self, legacy};
 use super::page::MetricsPage;
 
@@ -16,8 +19,13 @@ use super::page::MetricsPage;
 #[derive(Debug)]
 pub(super) struct NodeSample {
     status: NodeStatus,
+    /// Whether the leader is known and has recently confirmed its majority. Raft itself remembers a leader, or stays
+    /// one, for as long as no other is elected.
+    pub(super) has_leader: bool,
+    members: Vec<MemberView>,
+    state: StateSample,
     metrics: ConsensusMetrics,
-    /// Computed periodically, because these are the only values that require iterating over collections.
+    /// Computed periodically, because they require iterating over collections.
     stats: Stats,
     gateway: GatewaySample,
     replicas: usize,
@@ -26,7 +34,6 @@ pub(super) struct NodeSample {
     reconnects: [(&'static str, u64); 2],
     last_backup: Option<u64>,
     reports: [(&'static str, u64); 5],
-    reports_pending: u64,
     pub(super) database_unreachable: Option<bool>,
     notices: Vec<(&'static str, u64)>,
     assigned: [(&'static str, u64); 2],
@@ -69,6 +76,7 @@ struct GatewaySample {
     events_refused: u64,
     disconnects: Vec<(&'static str, u64)>,
     handshakes_refused: Vec<(&'static str, u64)>,
+    handshakes_invalid: u64,
     http_refused: u64,
 }
 
@@ -76,8 +84,17 @@ impl NodeSample {
     /// Collects the values from the components.
     pub(super) fn take(sources: &MetricSources<'_>, failed_requests: u64) -> Self {
         let (connections, gateway) = (sources.connections, sources.gateway);
+        let status = sources.cluster.status();
+        let is_fresh = sources.cluster.staleness().is_some_and(|age| age < QUORUM_SILENCE_MAX);
+        let (members, now_ms) = (sources.cluster.local_members().members, random::wall_ms());
+        let state = sources
+            .cluster
+            .read(|machine, records| StateSample::take(machine, records, members.len(), now_ms));
         Self {
-            status: sources.cluster.status(),
+            has_leader: status.leader.is_some() && is_fresh,
+            status,
+            members,
+            state: state.value,
             metrics: sources.cluster.metrics(),
             stats: sources.stats,
             gateway: GatewaySample {
@@ -91,6 +108,7 @@ impl NodeSample {
                 events_refused: gateway.counters.events_rejected(),
                 disconnects: gateway.counters.disconnects().collect(),
                 handshakes_refused: gateway.counters.handshakes_rejected().collect(),
+                handshakes_invalid: gateway.counters.handshakes_invalid(),
                 http_refused: sources.rate_limited,
             },
             replicas: gateway.host.replicas(),
@@ -99,10 +117,6 @@ impl NodeSample {
             reconnects: gateway.counters.reconnects(),
             last_backup: backups::last(&sources.settings.data_dir),
             reports: sources.reports.counters.read(),
-            reports_pending: sources
-                .cluster
-                .read(|_, records| ReportsView::new(records).pending_count().0)
-                .value,
             database_unreachable: sources.reports.database.as_ref().map(|it| it.is_unreachable()),
             notices: sources.announcer.metrics().read().collect(),
             assigned: sources.balance.assigned(),
@@ -121,6 +135,7 @@ impl NodeSample {
     pub(super) fn write(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
         self.consensus(page)?;
         self.cluster(page)?;
+        self.state.write(page)?;
         self.gateway(page)?;
         page.gauge(names::COORDINATOR_ROOMS, self.stats.coordinated_rooms)?;
         page.gauge(legacy::ROOMS, self.stats.coordinated_rooms)?;
@@ -134,7 +149,6 @@ impl NodeSample {
         page.counters(names::RECONNECTS, "outcome", self.reconnects)?;
         page.gauge(names::BACKUP, self.last_backup.unwrap_or(0))?;
         page.counters(names::REPORTS, "outcome", self.reports)?;
-        page.gauge(names::REPORTS_PENDING, self.reports_pending)?;
         page.counters(names::NOTICES, "outcome", self.notices.iter().copied())?;
         page.counters(names::ASSIGNMENTS, "outcome", self.assigned)?;
         if let Some(is_unreachable) = self.database_unreachable {
@@ -172,10 +186,19 @@ impl NodeSample {
 
     fn consensus(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
         let Self { status, metrics, .. } = self;
-        page.gauge(names::IS_LEADER, u64::from(status.is_leader))?;
-        page.gauge(names::HAS_LEADER, u64::from(status.leader.is_some()))?;
+        page.gauge(names::IS_LEADER, u64::from(status.is_leader && self.has_leader))?;
+        page.gauge(names::HAS_LEADER, u64::from(self.has_leader))?;
         page.gauge(names::TERM, status.term)?;
         page.gauge(names::MEMBERS, status.members.len())?;
+        // Without a leader, this node's view of the members may be out of date.
+        if self.has_leader {
+            let members = self.members.iter().map(|member| {
+                let role = if member.is_voter { "voter" } else { "learner" };
+                let labels = [("node_id", member.node.to_string()), ("role", role.to_owned())];
+                (labels, u64::from(member.is_live))
+            });
+            page.gauges_by(names::MEMBER_LIVE, members)?;
+        }
         let indexes = [
             ("written", status.last_log),
             ("committed", status.committed),
@@ -185,6 +208,7 @@ impl NodeSample {
         ];
         page.gauges(names::INDEX, "upto", indexes)?;
         page.counter(names::ELECTIONS, metrics.elections)?;
+        page.counter(names::FAILOVERS, metrics.failovers)?;
         page.counter(names::ENTRIES, metrics.entries_applied)?;
         page.counter(names::COMMANDS, metrics.commands_applied)?;
         let outcomes = [
@@ -225,6 +249,7 @@ impl NodeSample {
         page.counters(names::EVENTS, "event", it.events.iter().copied())?;
         let refused = it.handshakes_refused.iter().copied();
         page.counters(names::HANDSHAKES_REFUSED, "reason", refused)?;
+        page.counter(names::HANDSHAKES_INVALID, it.handshakes_invalid)?;
         let limited = [("socket_events", it.events_refused), ("http_requests", it.http_refused)];
         page.counters(names::RATE_LIMITED, "what", limited)
     }

@@ -21,11 +21,7 @@ impl<'a> MetricsPage<'a> {
     }
 
     /// Writes an info metric. `_info` is appended to its name.
-    pub(super) fn info(
-        &mut self,
-        name: MetricName,
-        labels: &[(&'static str, &'static str)],
-    ) -> fmt::Result {
+    pub(super) fn info(&mut self, name: MetricName, labels: &[(&str, &str)]) -> fmt::Result {
         self.describe(name, MetricType::Info)?.encode_info(&labels)
     }
 
@@ -48,6 +44,19 @@ impl<'a> MetricsPage<'a> {
         let mut metric = self.describe(name, MetricType::Gauge)?;
         for (label_value, value) in values {
             metric.encode_family(&[(label, label_value)])?.encode_gauge(&value)?;
+        }
+        Ok(())
+    }
+
+    /// Writes a gauge for each combination of labels.
+    pub(super) fn gauges_by<const N: usize>(
+        &mut self,
+        name: MetricName,
+        values: impl IntoIterator<Item = ([(&'static str, String); N], u64)>,
+    ) -> fmt::Result {
+        let mut metric = self.describe(name, MetricType::Gauge)?;
+        for (labels, value) in values {
+            metric.encode_family(&labels)?.encode_gauge(&value)?;
         }
         Ok(())
     }

@@ -1,10 +1,11 @@
-//! Process metrics from the kernel. Values that the kernel does not provide are omitted.
+//! Metrics of the process, which a starting node exports too. Values that the kernel does not provide are omitted.
 
 use std::fmt;
 use std::fs;
 use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::process::{Resource, getrlimit};
+use serverv2_base::certificates::expiry::{self, Validity};
 use serverv2_base::system::cpu;
 use serverv2_base::system::cpu::CpuSampler;
 use serverv2_base::system::output;
@@ -41,10 +42,11 @@ pub(super) struct ProcessSample {
     memory: Option<Memory>,
     open_files: Option<u64>,
     files_max: Option<u64>,
+    pub(super) certificates: Vec<(&'static str, Validity)>,
 }
 
 impl ProcessSample {
-    /// Reads the values from the kernel.
+    /// Reads the values.
     pub(super) fn take(readiness: &LocalReadiness, last: &mut CpuSampler) -> Self {
         let cpu = cpu::used();
         let started = readiness.started().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -55,6 +57,7 @@ impl ProcessSample {
             memory: fs::read_to_string("/proc/self/status").ok().and_then(|it| Memory::read(&it)),
             open_files: open_files(),
             files_max: getrlimit(Resource::Nofile).current,
+            certificates: expiry::in_use(),
         }
     }
 
@@ -81,6 +84,13 @@ impl ProcessSample {
         if let Some(max) = self.files_max {
             page.gauge(names::FILES_MAX, max)?;
             page.gauge(legacy::FILES_MAX, max)?;
+        }
+        if !self.certificates.is_empty() {
+            let all = || self.certificates.iter().copied();
+            let starts = all().map(|(name, validity)| (name, validity.not_before));
+            page.gauges(names::CERTIFICATE_START, "certificate", starts)?;
+            let ends = all().map(|(name, validity)| (name, validity.not_after));
+            page.gauges(names::CERTIFICATE_EXPIRY, "certificate", ends)?;
         }
         Ok(())
     }

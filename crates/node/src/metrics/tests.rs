@@ -5,6 +5,7 @@ use std::net::TcpListener;
 
 use axum::body::Body;
 use axum::http::Request;
+use serverv2_base::certificates::expiry::Validity;
 use serverv2_testkit::docs::{self, cell, code};
 use tower::ServiceExt as _;
 
@@ -13,7 +14,7 @@ use crate::server::run::service;
 use crate::server::testing::TestNode;
 
 /// Labels whose values are not listed in the tables, and labels that are documented once for all metrics.
-const UNLISTED_VALUES: [&str; 4] = ["version", "method", "route", "status_code"];
+const UNLISTED_VALUES: [&str; 6] = ["version", "node_id", "role", "method", "route", "status_code"];
 const COMMON_LABELS: [&str; 2] = ["instance_id", "le"];
 
 #[derive(Default)]
@@ -44,7 +45,7 @@ async fn metrics_page_is_up_to_date() {
     docs::check("monitoring.md", &parts);
 }
 
-/// Returns the metrics page of a node that has Redis and a database, and has served a request.
+/// Returns the metrics page of a node that has Redis, a database and certificates, and has served a request.
 async fn full_page() -> String {
     // The listener never responds. Redis only needs to be configured.
     let redis = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -52,10 +53,13 @@ async fn full_page() -> String {
     let node = TestNode::start(&[("REDIS_URL", &url)]).await;
     let app = &node.app;
     let _ = service(app).oneshot(Request::get("/ready").body(Body::empty()).unwrap()).await;
-    let process = ProcessSample::take(&app.readiness, &mut CpuSampler::default());
+    let mut process = ProcessSample::take(&app.readiness, &mut CpuSampler::default());
+    let validity = Validity { not_before: 1, not_after: 2 };
+    process.certificates = vec![("public", validity), ("peer", validity)];
     let mut node = NodeSample::take(&app.metric_sources(), 0);
     node.database_unreachable = Some(false);
-    let sample = Sample { state: app.readiness.now().0, process, node: Some(node) };
+    node.has_leader = true;
+    let sample = Sample { node_id: 1, state: app.readiness.now().0, process, node: Some(node) };
     let mut registry = registry(&app.settings, sample);
     app.metrics.requests.register(&mut registry);
     String::from_utf8(render(&registry).unwrap().to_vec()).unwrap()

@@ -1,0 +1,114 @@
+//! Metrics of the replicated state that alerts depend on: the cluster-wide limits, and whether battles can start.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serverv2_machine::{
+    BansView, Checkpoint, Machine, PacksView, Records, ReportsView, WaitReason, limits,
+};
+
+use super::names;
+use super::page::MetricsPage;
+
+/// Number of tickets, oldest first, that are checked for a stall. A check may search the queue, and a stall affects the
+/// oldest tickets too.
+const TICKETS_CHECKED: usize = 16;
+
+/// A resource with a cluster-wide limit: its name, the amount in use, and the limit.
+type Capacity = (&'static str, u64, u64);
+
+/// Values from the state machine for one scrape.
+#[derive(Debug)]
+pub(super) struct StateSample {
+    capacities: Vec<Capacity>,
+    has_pack: bool,
+    stalled_ms: u64,
+    reports_pending: u64,
+}
+
+impl StateSample {
+    /// Reads the values. `members` is the size of the membership, and `now_ms` is the Unix time.
+    pub(super) fn take(
+        machine: &Machine,
+        records: &dyn Records,
+        members: usize,
+        now_ms: u64,
+    ) -> Self {
+        Self {
+            capacities: capacities(machine, records, members),
+            has_pack: machine.playable_pack(records).is_some(),
+            stalled_ms: stalled_since(machine, records).map_or(0, |at| now_ms.saturating_sub(at)),
+            reports_pending: ReportsView::new(records).pending_count().0,
+        }
+    }
+
+    /// Writes the metrics.
+    pub(super) fn write(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
+        let all = || self.capacities.iter().copied();
+        page.gauges(names::CAPACITY_USED, "resource", all().map(|(name, used, _)| (name, used)))?;
+        page.gauges(names::CAPACITY_MAX, "resource", all().map(|(name, _, max)| (name, max)))?;
+        page.gauge(names::HAS_PACK, u64::from(self.has_pack))?;
+        page.gauge(names::QUEUE_STALLED, self.stalled_ms as f64 / 1_000.0)?;
+        page.gauge(names::REPORTS_PENDING, self.reports_pending)
+    }
+}
+
+/// Returns every cluster-wide limit at which a request is refused or data is lost. Caches, which evict their oldest
+/// entry without harm, are left out.
+fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<Capacity> {
+    let (counts, reports) = (machine.counts(), ReportsView::new(records));
+    let (codes, code_windows) = machine.code_counts();
+    let (pending, pending_bytes) = reports.pending_count();
+    // With a database, the state machine holds a report only until it is written there.
+    let (stored, unwritten) =
+        if machine.uses_external_database() { (0, pending) } else { (reports.count(), 0) };
+    let of = |name: &'static str, used: usize, max: usize| (name, used as u64, max as u64);
+    vec![
+        ("players", records.player_count(), limits::PLAYERS_MAX),
+        of("sessions", machine.session_count(), limits::SESSIONS_MAX),
+        of("tickets", counts.tickets, limits::TICKETS_MAX),
+        of("rooms", counts.rooms, limits::ROOMS_MAX),
+        of("private_rooms", machine.private_room_count(), limits::PRIVATE_ROOMS_MAX),
+        ("checkpoint_bytes", Checkpoint::total_bytes(records), limits::CHECKPOINTS_BYTES_MAX),
+        ("reports", stored, limits::REPORTS_MAX),
+        ("pending_reports", pending, limits::PENDING_REPORTS_WIDE_MAX),
+        ("pending_report_bytes", pending_bytes, limits::PENDING_BYTES_WIDE_MAX),
+        ("unwritten_reports", unwritten, limits::REPORTS_WAITING_MAX),
+        ("bans", BansView::new(records).count(), limits::BANS_MAX),
+        of("revocations", machine.token_counts().1, limits::REVOCATIONS_MAX),
+        of("codes", codes, limits::CODES_MAX),
+        of("code_windows", code_windows, limits::CODE_WINDOWS_MAX),
+        of("packs", packs_in_use(machine, records), limits::PACKS_STORED_MAX),
+        // Removed nodes are forgotten before they cause a rejection.
+        of("nodes", members, limits::NODES_MAX),
+    ]
+}
+
+/// Counts the stored packs that are active or that a room uses. A new pack evicts one of the others.
+fn packs_in_use(machine: &Machine, records: &dyn Records) -> usize {
+    let stored = PacksView::new(records).list();
+    let mut unused: BTreeSet<_> = stored.iter().map(|it| &it.pack).collect();
+    unused.retain(|pack| machine.active_pack() != Some(*pack));
+    for room in machine.rooms() {
+        if unused.is_empty() {
+            break;
+        }
+        unused.remove(&room.setup.pack);
+    }
+    stored.len() - unused.len()
+}
+
+/// Returns the Unix time in milliseconds at which the oldest ticket joined that waits for the server, and not for a
+/// suitable opponent.
+fn stalled_since(machine: &Machine, records: &dyn Records) -> Option<u64> {
+    let mut oldest = machine.queue().filter(|ticket| !ticket.suspended).take(TICKETS_CHECKED);
+    let stalled = oldest.find(|ticket| {
+        machine.wait_status(records, ticket.session).is_some_and(|status| {
+            matches!(
+                status.reason,
+                WaitReason::NoPack | WaitReason::TooManyBattles | WaitReason::OpponentFound
+            )
+        })
+    });
+    stalled.map(|ticket| ticket.wall.0)
+}
