@@ -7,7 +7,7 @@ tests:
   - name: no backup for two days
     interval: 1h
     input_series:
-      - { series: 'serverv2_last_backup_timestamp_seconds{instance_id="game1"}', values: "0x80" }
+      - { series: 'serverv2_last_backup_timestamp_seconds{job="serverv2", instance_id="game1"}', values: "0x80" }
     promql_expr_test:
       - expr: count(ALERTS{alertname="BackupIsOld", alertstate="firing"})
         eval_time: 71h

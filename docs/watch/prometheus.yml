@@ -13,7 +13,7 @@ rule_files: [alerts.yml]
 #     - static_configs: [{ targets: ["alertmanager:9093"] }]
 
 scrape_configs:
-  # The alert rules select this job name.
+  # The alert rules and the dashboard select this job name. For nodes with TLS_CERTS, add `scheme: https`.
   - job_name: serverv2
     static_configs:
       - targets: ["game1:8102", "game2:8102", "game3:8102"]

@@ -12,6 +12,8 @@ import { promisify } from 'node:util'
 
 import { load } from 'js-yaml'
 
+import { SCENARIOS } from './alerts/scenarios.mjs'
+
 const root = new URL('../../', import.meta.url)
 const read = path => readFile(new URL(path, root), 'utf8')
 const promtool = (...args) => promisify(execFile)('promtool', args, { cwd: fileURLToPath(root) })
@@ -72,6 +74,18 @@ test('alerts and board ask only for what the server says', async () => {
     assert.ok(metrics.length > 0, `${title}: no metric in ${expr}`)
     assert.deepEqual(metrics.filter(name => !known.has(name)), [], title)
   }
+})
+
+test('alerts and board select our job only', () => {
+  for (const { title, expr } of [...rules.map(({ alert, expr }) => ({ title: alert, expr })), ...asked]) {
+    assert.deepEqual(metricsIn(expr.replace(/\w+\{job="serverv2"[^}]*\}/g, '0')), [], title)
+  }
+  for (const { alert, labels } of rules) assert.equal(labels.job, 'serverv2', `the board must list ${alert}`)
+})
+
+test('`make alerts` produces the cause of each alert', () => {
+  const covered = new Set(SCENARIOS.flatMap(({ fires }) => fires))
+  assert.deepEqual([...covered].sort(), rules.map(({ alert }) => alert).sort())
 })
 
 test('each alert is tried and explained', async () => {

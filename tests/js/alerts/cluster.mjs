@@ -1,0 +1,189 @@
+// Real nodes, the operator's commands, and players.
+
+import assert from 'node:assert/strict'
+import { mkdir, rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+
+import { Fighter } from '../fighter.mjs'
+import { freePorts } from '../server.mjs'
+import { eventually, Process, run, Sandbox } from './processes.mjs'
+import { Prometheus } from './prometheus.mjs'
+
+/** @typedef {Record<string, string>} Env */
+
+class Node extends Process {
+  /**
+   * @param {number} id
+   * @param {string} dir
+   * @param {number[]} ports for clients and for peers
+   */
+  constructor(id, dir, [port, peerPort]) {
+    super([process.env.SERVERV2_BIN, 'run', '--port', String(port), '--data-dir', dir])
+    Object.assign(this, { id, dir, port, target: `127.0.0.1:${port}`, url: `http://127.0.0.1:${port}` })
+    this.peerAddress = `127.0.0.1:${peerPort}`
+    this.peer = `${id}=${this.peerAddress}`
+  }
+
+  /** Runs an operator command through this node, and returns its output. */
+  async cli(...args) {
+    return (await run(process.env.SERVERV2_BIN, [...args.map(String), '--data-dir', this.dir])).stdout
+  }
+
+  async isReady() {
+    await eventually(`node ${this.id} to be ready`, () => this.cli('ready').then(() => true))
+  }
+
+  /** Starts a stopped node. */
+  async resume() {
+    this.start()
+    await this.isReady()
+  }
+
+  /**
+   * Makes each sync take this much longer. The node must have been started with `slowDisks`.
+   * @param {number} ms
+   */
+  async slowDisk(ms) {
+    await writeFile(`${this.dir}.new`, `slow ${ms}`)
+    await rename(`${this.dir}.new`, `${this.dir}.disk`)
+  }
+}
+
+/** The cluster of one scenario, with its Prometheus. */
+export class Cluster extends Sandbox {
+  /** @type {Node[]} */
+  nodes = []
+  #backups = 0
+
+  /**
+   * Forms a cluster, takes a backup unless told not to, and starts Prometheus.
+   * @param {{ voters?: number, learners?: number, env?: Env, slowDisks?: boolean, backup?: boolean } & Parameters<typeof Prometheus.start>[2]} options
+   */
+  async form({ voters = 1, learners = 0, env = {}, slowDisks = false, backup = true, ...options } = {}) {
+    this.env = env
+    if (slowDisks) {
+      this.library = join(this.dir, 'disk.so')
+      await run('cc', ['-shared', '-fPIC', '-o', this.library, fileURLToPath(new URL('../../faults/disk.c', import.meta.url)), '-ldl'])
+    }
+    for (let id = 1; id <= voters; id += 1) this.nodes.push(await this.#node(id))
+    for (const node of this.nodes) this.#launch(node, this.nodes)
+    for (const node of this.nodes) await node.isReady()
+    for (let count = 0; count < learners; count += 1) await this.add(await this.newcomer())
+    if (backup) await this.backup()
+    this.prometheus = await Prometheus.start(this, this.nodes.map(node => node.target), options)
+    return { nodes: [...this.nodes], prometheus: this.prometheus }
+  }
+
+  async #node(id) {
+    const dir = join(this.dir, `node-${id}`)
+    await mkdir(dir, { recursive: true })
+    return new Node(id, dir, await freePorts(2))
+  }
+
+  #launch(node, peers) {
+    node.options.env = {
+      PATH: process.env.PATH,
+      NODE_ID: String(node.id),
+      PEERS: peers.map(it => it.peer).join(','),
+      PEER_BIND: node.peerAddress,
+      BIND_HOST: '127.0.0.1',
+      JWT_SECRET: 'a secret for tokens',
+      CLUSTER_SECRET: 'a secret of all the nodes',
+      // All clients have one address.
+      RATE_LIMIT_AUTH: '0',
+      // The scenarios share a few cores, which must not cause elections.
+      RAFT_ELECTION_MIN_MS: '1000',
+      RAFT_ELECTION_MAX_MS: '1500',
+      ...(this.library && { LD_PRELOAD: this.library, DISK_DIR: node.dir, DISK_CONTROL: `${node.dir}.disk` }),
+      ...this.env,
+    }
+    this.start(node)
+  }
+
+  /**
+   * Starts a node at new addresses, and has Prometheus scrape it. With the id of a stopped node, it moves that node.
+   * @param {number} id
+   */
+  async newcomer(id = this.nodes.length + 1) {
+    const node = await this.#node(id)
+    this.#launch(node, [node, ...this.nodes.slice(0, 2)])
+    this.nodes.push(node)
+    await eventually(`node ${id} to listen`, () => fetch(`${node.url}/health`))
+    await this.prometheus?.scrape(this.nodes.map(it => it.target))
+    return node
+  }
+
+  /** @param {Node} node */
+  async add(node) {
+    await this.nodes[0].cli('cluster', 'add', node.peer)
+    await node.isReady()
+  }
+
+  async backup(node = this.nodes[0]) {
+    await node.cli('backup', '--to', join(this.dir, `backup-${(this.#backups += 1)}`))
+  }
+
+  /** @param {Node} node */
+  async makeLeader(node) {
+    await eventually(`node ${node.id} to lead`, () => node.cli('cluster', 'transfer-leader', node.id))
+  }
+
+  /**
+   * Repeats an action until the returned function is called or the scenario ends. Failures are expected, and ignored.
+   * @param {() => Promise<unknown>} action
+   */
+  repeat(action, pauseMs = 200) {
+    let isStopped = false
+    const loop = async () => {
+      for (; !isStopped; await pause(pauseMs)) await action().catch(() => {})
+    }
+    loop()
+    const stop = () => (isStopped = true)
+    this.cleanups.push(stop)
+    return stop
+  }
+
+  /**
+   * Connects a new guest.
+   * @param {Node} node
+   */
+  async player(node) {
+    const player = await Fighter.create(node.url, 0, ['websocket'])
+    this.cleanups.push(() => player.close())
+    return player
+  }
+
+  /**
+   * Starts a battle between two connected players.
+   * @param {Fighter[]} pair
+   */
+  async battle(pair, team = player => player.team) {
+    for (const player of pair) {
+      Object.assign(player, { events: [], state: {}, sequence: -1 })
+      await player.ok('joinMatchmaking', team(player))
+    }
+    for (const player of pair) await player.matched()
+    for (const player of pair) await player.ok('ready')
+    await pair[0].seen('the first turn', (name, message) => name === 'battleEvent' && message.type === 'TURN_ACTION')
+  }
+
+  /**
+   * Plays a battle that one player surrenders.
+   * @param {Fighter[]} pair
+   */
+  async shortBattle(pair) {
+    await this.battle(pair)
+    const surrender = (await pair[0].ok('getAvailableSelection')).find(choice => choice.type === 'surrender')
+    assert.ok(surrender)
+    await pair[0].ok('submitPlayerSelection', surrender)
+    await pair[1].choose().catch(() => {})
+    for (const player of pair) await player.seen('the end', (name, message) => name === 'battleEvent' && message.type === 'BATTLE_END')
+  }
+
+  /** Connects two new guests. */
+  async pair(first = this.nodes[0], second = first) {
+    return [await this.player(first), await this.player(second)]
+  }
+}

@@ -1,0 +1,26 @@
+// The metrics on which the alerts about the majority depend. `make alerts` tests the alerts themselves.
+
+import { test } from 'node:test'
+
+import { eventually } from './alerts/processes.mjs'
+import { startCluster } from './server.mjs'
+
+/**
+ * @param {{ url: string }} node
+ * @param {RegExp} pattern
+ */
+const exports = async (node, pattern) => pattern.test(await (await fetch(`${node.url}/metrics`)).text())
+
+test('a leader reports a dead voter, and no leader once it has lost the majority', async t => {
+  const { nodes, stop } = await startCluster()
+  t.after(stop)
+  const leader = await eventually('a leader', async () => {
+    for (const node of nodes) if (await exports(node, /^serverv2_raft_is_leader\S* 1$/m)) return node
+  })
+  const [first, second] = nodes.filter(node => node !== leader)
+  await first.kill()
+  const dead = new RegExp(`^serverv2_raft_member_live\\S*node_id="${first.env.NODE_ID}",role="voter"\\S* 0$`, 'm')
+  await eventually('the voter to be dead', () => exports(leader, dead))
+  await second.kill()
+  await eventually('no leader', () => exports(leader, /^serverv2_raft_is_leader\S* 0$[\s\S]*^serverv2_raft_has_leader\S* 0$/m))
+})
