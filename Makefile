@@ -13,11 +13,19 @@ TEST_THREADS ?= 6
 # Full names of the tests to run; all if empty.
 TESTS ?=
 
+# Scenarios or alerts for `make alerts`; all if empty.
+SCENARIOS ?=
+
 # Seeds for `make sim`: a range A..B, or a count starting from 1.
 SEEDS ?= 100
 
 # Idle sockets, battles and seconds.
 LOAD ?= 10000 500 60
+
+# Servers and loads for `make bench` (all if empty); `once` runs one round instead of three. Games and numbers of nodes
+# for `make scaling`. Both measure SERVERV2_BIN if it is set.
+BENCH ?=
+SCALING ?=
 
 # Hostile sockets, battles and seconds.
 ABUSE ?= 2000 200 60
@@ -38,10 +46,10 @@ UNLESS_UNKNOWN = || { status=$$?; [[ $$status == 2 && "$(UNKNOWN)" == fine ]]; }
 BUGS ?=
 PLANTED_TREE := $(abspath $(TARGET_DIR))/planted
 
-.PHONY: help demo test quick check fix load abuse fuzz bench setup test-rust test-clients conformance mixed compose-test journey chaos netns-test bugs sim package package-test screenshot
+.PHONY: help alerts test-damage demo test quick check fix load abuse fuzz bench scaling setup test-rust test-clients conformance mixed compose-test proxy-test kubernetes-test valkey-test journey chaos netns-test bugs sim package package-test screenshot
 
 help: ## List the targets.
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 demo: ## Build, then show a battle on three nodes that survives kill -9 of their leader.
 	@# --workspace gives the dependencies the same features in every target, so that they are built only once.
@@ -72,11 +80,16 @@ fuzz: ## Fuzz all parsers in parallel for FOR=60 seconds (or 10m, 1h). AREAS="pe
 abuse: ## 200 battles beside 2,000 hostile sockets; fails if honest players are affected. Set ABUSE to change the load.
 	cargo bench --locked --bench abuse -- $(ABUSE)
 
-bench: ## Compare the server and the rules interpreter with Node; writes target/bench/compare.html.
+bench: ## Compare the server and the rules interpreter with Node; writes target/bench/compare.html. BENCH=once is shorter.
 	@bash tests/setup/debian.sh
 	@bash tests/setup/node.sh
-	cargo bench --locked --bench compare
+	cargo bench --locked --bench compare -- $(BENCH)
 	cargo bench --locked -p serverv2-rules --bench rounds
+
+scaling: ## Put the same load on 3, 6 and 12 nodes, and print the busiest node's CPU time. SCALING="showdown 3 12" selects some.
+	@bash tests/setup/node.sh
+	$(if $(SERVERV2_BIN),,cargo build --locked --release --bin serverv2)
+	SERVERV2_BIN="$(or $(SERVERV2_BIN),$(abspath $(TARGET_DIR))/release/serverv2)" node tests/bench/scaling.mjs $(SCALING)
 
 setup: ## Install the programs and packages that the tests need; quick if they are installed.
 	@bash tests/setup/debian.sh
@@ -102,17 +115,47 @@ compose-test: ## Kill and partition the containers of docker-compose.yml during 
 	cargo build --locked --workspace --bin serverv2 --bin chaos
 	SERVERV2_BIN="$(SERVER)" CHAOS_BIN="$(abspath $(TARGET_DIR))/debug/chaos" bash tests/compose/signals.sh
 
+proxy-test: ## Restart three nodes in turn behind each documented configuration of nginx and HAProxy.
+	@bash tests/setup/debian.sh nginx:nginx-light
+	@bash tests/setup/node.sh
+	cargo build --locked --workspace --bin serverv2
+	SERVERV2_BIN="$(SERVER)" node --test --test-reporter=spec tests/js/deploy/proxies.test.mjs
+
+kubernetes-test: ## Schedule docs/kubernetes.yaml on a real control plane, and follow the documented procedures.
+	@bash tests/setup/node.sh
+	cargo build --locked --workspace --bin serverv2
+	SERVERV2_BIN="$(SERVER)" bash tests/setup/conda.sh "$(abspath $(TARGET_DIR))/kubernetes" \
+		etcd kubectl:kubernetes-client kube-apiserver:kubernetes-server -- \
+		node --test --test-reporter=spec tests/js/deploy/kubernetes.test.mjs
+
+valkey-test: ## Run the Redis tests against Valkey.
+	@bash tests/setup/node.sh
+	cargo test --locked --workspace --no-run
+	SERVERV2_BIN="$(SERVER)" bash tests/setup/conda.sh "$(abspath $(TARGET_DIR))/valkey" valkey-server -- \
+		bash tests/setup/as-redis.sh bash -c 'node --test tests/js/redis-writes.test.mjs && \
+			cargo test --locked --workspace --test it -- --test-threads=$(TEST_THREADS) redis::'
+
 conformance: ## Check the wire protocol of BASE_URL=http://…[,…], or of one and three nodes built here.
 ifndef BASE_URL
 	cargo test --locked --workspace --no-run
 endif
 	SERVERV2_BIN="$(SERVER)" BASE_URL="$(BASE_URL)" bash tests/setup/run-conformance.sh $(CONFORMANCE)
 
+alerts: ## Produce the cause of each alert under a real Prometheus. SCENARIOS="NodeIsGone one-node" selects some.
+	cargo build --locked --workspace --bin serverv2
+	@bash tests/setup/debian.sh
+	@bash tests/setup/node.sh
+	SERVERV2_BIN="$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(SERVER))" node tests/js/alerts/run.mjs $(SCENARIOS)
+
 journey: ## Random players and an operator on three nodes for FOR=90s, from SEED=N on; shrinks a failure. SCRIPT=… replays one.
 	cargo build --locked --workspace --bin serverv2
 	@bash tests/setup/node.sh
 	SERVERV2_BIN="$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(SERVER))" node tests/js/journey/run.mjs \
 		$(if $(SCRIPT),--replay "$(SCRIPT)",--for $(FOR) $(if $(SEED),--seed $(SEED)))
+
+test-damage: ## Damage a large data directory, and check that the node serves nothing from the damaged part.
+	cargo build --locked --workspace --bin serverv2
+	SERVERV2_BIN="$(if $(SERVERV2_BIN),$(SERVERV2_BIN),$(SERVER))" node --test tests/js/long/damage.test.mjs
 
 chaos: ## Inject faults into three nodes for FOR=90s, check invariants, write target/chaos/…/report.html. MODE=netns needs root.
 	cargo build --locked --workspace --bin serverv2 --bin chaos

@@ -87,6 +87,8 @@ pub(crate) fn main() -> ExitCode {
 /// Runs this process as a rules interpreter for the server that spawned it. It exits when the server closes standard
 /// input.
 fn run_rules() -> ExitCode {
+    // Without the handlers the rules still run, and only a signal to this process ends them early.
+    let _ = serverv2_node::server::shutdown::ignore_stop_signals();
     let served = serverv2_rules::serve(std::io::stdin().lock(), std::io::stdout().lock(), true);
     if served.is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) }
 }

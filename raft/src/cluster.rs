@@ -276,6 +276,11 @@ impl Cluster {
         self.0.members().await
     }
 
+    /// Returns the cluster's members as seen by this node, without waiting.
+    pub fn local_members(&self) -> MembersView {
+        status::members(&self.0.raft, &self.0.shared_state, self.node().0)
+    }
+
     /// Returns whether this node has been removed from its cluster.
     pub fn is_removed(&self) -> bool {
         self.0.is_removed()

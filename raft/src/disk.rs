@@ -21,6 +21,7 @@ use self::stores::Stores;
 use crate::state::applier::{Applier, ApplierHandle};
 use crate::state::metrics::Counters;
 use crate::state::records::{OverlayRecords, ReadFailure};
+use crate::types::error::StartError;
 
 /// A node's storage. Clones share it.
 #[derive(Clone)]
@@ -85,6 +86,12 @@ impl Disk {
             #[cfg(feature = "simulation")]
             Self::Simulated(_) => Weak::new(),
         }
+    }
+
+    /// Returns the error for a failed start of consensus: the storage's own, if it has one.
+    pub(crate) fn start_error(&self, fatal: &dyn std::fmt::Display) -> StartError {
+        let failed = self.stores().upgrade().and_then(|stores| stores.failed());
+        failed.map_or_else(|| StartError::Consensus(fatal.to_string()), StartError::from)
     }
 
     /// Starts the applier on its own thread, or as a task in the single-threaded simulation.

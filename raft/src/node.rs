@@ -307,7 +307,7 @@ async fn build(
     let peers = listener.is_some().then_some(peers);
     let raft = consensus::start(&disk, id, openraft_config, network, shared_state.clone(), applier)
         .await
-        .map_err(|fatal| StartError::Consensus(fatal.to_string()))?;
+        .map_err(|fatal| disk.start_error(&fatal))?;
     if let Some(listen_error) = listen_error {
         let members = raft.metrics().borrow_watched().membership_config.nodes().count();
         if members > 1 {
@@ -317,6 +317,7 @@ async fn build(
     }
     let (stop_sender, stop) = channel(None);
     let stores = disk.stores();
+    tokio::spawn(crate::disk::verifier::run(stores.clone(), Arc::clone(&read_failure)));
     tokio::spawn(supervise(
         raft.clone(),
         Arc::clone(&clock),
@@ -324,9 +325,10 @@ async fn build(
         stores.clone(),
         stop_sender,
     ));
-    tokio::spawn(count_elections(raft.clone(), Arc::clone(&counters)));
+    tokio::spawn(count_elections(raft.clone(), shared_state.clone(), Arc::clone(&counters)));
     let schedule = SnapshotScheduler {
         raft: raft.clone(),
+        shared_state: shared_state.clone(),
         entries: config.snapshot_entries,
         keep: config.keep_entries,
         receivers,

@@ -66,7 +66,11 @@ pub(super) fn serve(settings: Settings, is_child: bool) -> Result<(), ServeError
         .thread_name("sockets")
         .build()
         .map_err(ServeError::Runtime)?;
+    let trace_export = traces::start(&settings, runtime.handle());
     let result = runtime.block_on(start(settings, is_child));
+    if let Some(export) = trace_export {
+        export.stop();
+    }
     // Leak the runtime. Waiting for it would let a blocked task keep the process alive, and shutting it down would
     // panic every thread that waits on one of its timers, such as the reports thread.
     std::mem::forget(runtime);
@@ -74,7 +78,6 @@ pub(super) fn serve(settings: Settings, is_child: bool) -> Result<(), ServeError
 }
 
 async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError> {
-    traces::start(&settings);
     let connections_max = open_files::connections_max(settings.connections_max);
     let mut signal = StopSignal::listen().map_err(ServeError::Signals)?;
     if is_child {
@@ -115,6 +118,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
         None => None,
     };
     service::notify(&ServiceStatus::Listening);
+    tokio::spawn(server::status::follow_readiness(settings.node_id, readiness.clone()));
     // The agent responds for the whole life of the process. The node's condition is only available once it has started.
     let condition = Arc::<OnceLock<Arc<LocalCondition>>>::default();
     let agent = agent.map(|listener| {
@@ -158,7 +162,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     match console_listener {
         Some(listener) => drop(tokio::spawn(async move {
             let (service, connections) = console::standalone(&context);
-            serve_until(&listener, &connections, &service, std::future::pending()).await;
+            serve_until(listener, &connections, &service, std::future::pending()).await;
         })),
         None if app.settings.pages.console => extra_routes = console::router(&context),
         None => {}
@@ -291,6 +295,5 @@ async fn announce(app: Arc<App>, bound: SocketAddr) {
         text += &format!("  Console    {}\n", pass.url);
     }
     output::print(&format!("{text}READY {ready}"));
-    service::notify(&ServiceStatus::Serving(*node_id));
     info!(%url, "ready");
 }

@@ -31,7 +31,7 @@ export async function startServer(env = {}) {
     await stop()
     throw error
   }
-  return { url: node.url, stop }
+  return { url: node.url, node, stop }
 }
 
 /** Starts three nodes of one cluster; gives them and a function that ends them. */
@@ -128,6 +128,14 @@ export class Node {
   async kill() {
     this.#child?.kill('SIGKILL')
     await this.#ended
+  }
+
+  /**
+   * Returns the lines of its output that contain this text.
+   * @param {string} text
+   */
+  lines(text) {
+    return this.#log.filter(line => line.includes(text))
   }
 
   /** A panic is a defect, also where a client notices nothing. */

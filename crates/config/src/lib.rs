@@ -6,7 +6,7 @@
 //!
 //! All settings are validated before anything is opened. Invalid settings are reported together, each with its name,
 //! value, source and allowed values. Secret values are never shown. Unknown keys in the file are rejected, so that a
-//! misspelt limit is not silently ignored.
+//! misspelt limit is not silently ignored. Only the `OTEL_` settings ignore an invalid value, with a warning.
 //!
 //! An empty value is treated as unset, because Compose files pass such values. Surrounding whitespace and quotes are
 //! stripped (`normalise.rs`). Settings that were given but have no effect are reported in [`Settings::warnings`].

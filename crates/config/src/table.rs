@@ -1,11 +1,11 @@
 //! The table of all settings. To add a setting, add a field to [`Settings`](crate::Settings) and a row here or in
-//! `table/services.rs`. Unless it is a number, also add its boundary values to `tests/ranges.rs`.
+//! `table/`. Unless it is a number, also add its boundary values to `tests/ranges.rs`.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::announce::events;
-use super::auth::{emails, networks};
+use super::auth::{emails, guest_expiry_ms, networks};
 use super::normalise::split_list;
 use super::proxies::header_name;
 use super::setting::SettingDefault::{Always, ByMode, Unset};
@@ -14,6 +14,7 @@ use super::value::{event_limits, is_filter, is_label, origins, peers};
 use super::{Lifetime, LogFormat, PeerTlsMode, ProxyProtocol, Secret};
 
 mod services;
+mod traces;
 
 const HTTP: &str = "HTTP and Socket.IO";
 const CLUSTER: &str = "Node and cluster";
@@ -32,10 +33,11 @@ const EVENTS: &str = "1 to 64 event names that the game does not use";
 const LIFETIME: &str =
     "a number with the unit s, m, h, d, w or y, or a number of milliseconds; 1s to 100y";
 
-const PARTS: [&[Setting]; 2] = [CORE, services::ROWS];
+const PARTS: [&[Setting]; 3] = [CORE, services::ROWS, traces::ROWS];
 
 /// All settings, in the order in which `--help` lists them.
-pub static SETTINGS: &[Setting] = &concat_tables::<{ CORE.len() + services::ROWS.len() }>(&PARTS);
+pub static SETTINGS: &[Setting] =
+    &concat_tables::<{ CORE.len() + services::ROWS.len() + traces::ROWS.len() }>(&PARTS);
 
 /// Settings of the server itself, as opposed to external services.
 #[rustfmt::skip]
@@ -220,6 +222,12 @@ const CORE: &[Setting] = &[
         }),
         "Guest authentication. With `open`, a guest's id is enough to act as that guest, as on the Node server. \
          With `token`, guests are issued tokens and must use them. Note that opponents can see a guest's id."),
+    row("GUEST_EXPIRES_IN", "guest-expires-in", AUTH, Unset("never"),
+        text("a number with the unit s, h, d, w or y, from 1s to 100y", |s, v| {
+            guest_expiry_ms(v).map(|ms| s.auth.guest_expiry_ms = Some(ms))
+        }),
+        "Time without a visit after which a guest is deleted for good, such as 90d. \
+         Use the same value on all nodes; the leader's value decides."),
     row("ADMIN_EMAILS", "admin-emails", AUTH, Unset("none"),
         list("email addresses", |s, v| {
             emails(v).map(|v| s.auth.admin_emails = v)
@@ -267,7 +275,7 @@ const CORE: &[Setting] = &[
          whose process has died is replaced immediately."),
     row("RAFT_SNAPSHOT_ENTRIES", "raft-snapshot-entries", RAFT, Always("50000"),
         number("", 100, 10_000_000, |s, n| s.raft_snapshot_entries = n),
-        "Number of Raft log entries between snapshots."),
+        "Maximum number of Raft log entries between snapshots."),
     row("RAFT_KEEP_ENTRIES", "raft-keep-entries", RAFT, Always("100000"),
         number("", 100, 100_000_000, |s, n| s.raft_keep_entries = n),
         "Number of Raft log entries retained before the latest snapshot, for lagging nodes."),

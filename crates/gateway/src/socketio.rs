@@ -55,7 +55,6 @@ pub use self::settings::GatewaySettings;
 use self::spectator_replicas::SpectatorReplicas;
 use self::spectators::Spectators;
 use serverv2_base::events::Event;
-use serverv2_base::traces::{self, TraceStage};
 use serverv2_battle::engines::Engines;
 use serverv2_battle::host::{BattleHost, EmitBatcher};
 use serverv2_stores::credentials::{CodeKey, TokenKeys};
@@ -345,16 +344,13 @@ impl Gateway {
             event = responder.event().name(),
             "proposing a command for an event"
         );
-        let event = traces::start_span(TraceStage::Event, responder.event().name(), request);
-        let log = traces::start_span(TraceStage::Log, "log", request);
-        let player = socket.session.player;
+        let span = responder.span().start_proposal(request);
         let hold = self.cluster.hold(request);
         self.acks.register(request, hold, Box::new(move |outcome| on_outcome(responder, outcome)));
-        match self.cluster.submit_with_deadline(deadline, request, command, key).await {
+        let result = self.cluster.submit_with_deadline(deadline, request, command, key).await;
+        span.end(&result);
+        match result {
             Ok(committed) => {
-                if let Some(log) = log {
-                    log.end(&[("raft.index", &committed.index)]);
-                }
                 if tokio::time::timeout(ACK_TIMEOUT, acked).await.is_err() {
                     // The feed skipped the entry (a gap), so ack with the stored outcome, which is identical.
                     if let Some(pending_ack) = self.acks.take(request) {
@@ -368,9 +364,6 @@ impl Gateway {
                     pending_ack(Err(ProposalFailure::Unavailable));
                 }
             }
-        }
-        if let Some(event) = event {
-            event.end(&[("player.id", &player)]);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Schedules snapshots: after a number of entries, or when the records use too much memory.
+//! Schedules snapshots: after a number of entries, or when enough records have changed.
 //!
 //! Building a snapshot purges the Raft log before it. A leader therefore postpones it while another node receives a
 //! snapshot and the entries after it. If those entries were purged, that node would need another snapshot, and a node
@@ -15,6 +15,7 @@ use tokio::time::sleep;
 
 use super::Raft;
 use crate::environment;
+use crate::state::SharedState;
 use crate::types::LogId;
 use crate::types::error::StopReason;
 
@@ -73,6 +74,7 @@ impl SnapshotReceivers {
 /// The task that triggers snapshots.
 pub(crate) struct SnapshotScheduler {
     pub(crate) raft: Raft,
+    pub(crate) shared_state: SharedState,
     /// Number of entries between snapshots.
     pub(crate) entries: u64,
     /// Number of entries kept behind a snapshot.
@@ -89,6 +91,7 @@ impl SnapshotScheduler {
         // Index of the newest snapshot at the time of the last trigger.
         let mut requested_at = None;
         loop {
+            let is_worthwhile = self.shared_state.read().records.is_checkpoint_worthwhile();
             let due = {
                 let metrics = metrics.borrow_watched();
                 let newest = metrics.snapshot.map(|at| at.index);
@@ -101,7 +104,8 @@ impl SnapshotScheduler {
                     grown < self.entries.saturating_mul(POSTPONE_FACTOR_MAX)
                         && self.receivers.need_log(progress, last, max_lag, environment::now())
                 };
-                (grown >= self.entries && !is_triggered && !is_postponed()).then_some(newest)
+                let is_due = grown >= self.entries || (is_worthwhile && grown > 0);
+                (is_due && !is_triggered && !is_postponed()).then_some(newest)
             };
             if let Some(newest) = due {
                 requested_at = Some(newest);

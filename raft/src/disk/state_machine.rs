@@ -186,9 +186,10 @@ async fn save(
         let StateCopy { meta, machine, layer } = copy;
         let position = position(&meta);
         let changes = layer.writes();
-        let body =
-            checkpoint::encode(base.generation(), base.position(), &machine.encode(), &changes);
-        drop(machine);
+        let encoded = machine.encode();
+        let body = checkpoint::encode(base.generation(), base.position(), &encoded, &changes);
+        shared_state.write().records.machine_bytes = encoded.len();
+        drop((machine, encoded));
         let bytes = body.len();
         let encoded_meta = codec::encode_snapshot_meta(&meta);
         let file = task_stores.snapshots.save(position, &encoded_meta, &body[..])?;

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use crate::consensus::Raft;
 use crate::disk::stores::Stores;
 use crate::environment;
+use crate::state::SharedState;
 use crate::state::log_clock::LogClock;
 use crate::state::metrics::Counters;
 use crate::state::records::ReadFailure;
@@ -52,17 +53,23 @@ pub(super) async fn supervise(
 
 /// Counts the elections that this node observes, until consensus stops. Leaders in quick succession may be missed; the
 /// term still shows them.
-pub(super) async fn count_elections(raft: Raft, counters: Arc<Counters>) {
+pub(super) async fn count_elections(
+    raft: Raft,
+    shared_state: SharedState,
+    counters: Arc<Counters>,
+) {
     let mut metrics = raft.server_metrics();
     drop(raft);
-    let mut last = None;
+    let is_draining =
+        |id: u64| shared_state.read().machine.nodes().any(|node| node.id.0 == id && node.draining);
+    let mut last: Option<(u64, u64)> = None;
     loop {
         let seen = {
             let metrics = metrics.borrow_watched();
             metrics.current_leader.map(|leader| (metrics.vote.leader_id.term, leader))
         };
         if seen.is_some() && seen != last {
-            counters.record_election();
+            counters.record_election(last.is_some_and(|(_, leader)| !is_draining(leader)));
             last = seen;
         }
         if metrics.changed().await.is_err() {

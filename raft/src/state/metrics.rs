@@ -16,6 +16,7 @@ use crate::types::outcome::CommandOutcome;
 #[derive(Default)]
 pub(crate) struct Counters {
     elections: AtomicU64,
+    failovers: AtomicU64,
     entries: AtomicU64,
     commands: AtomicU64,
     acknowledged: AtomicU64,
@@ -32,6 +33,8 @@ pub(crate) struct Counters {
 pub struct ConsensusMetrics {
     /// Elections that this node has observed. Each pair of leader and term counts once.
     pub elections: u64,
+    /// Those of the elections that replaced a leader that was not draining.
+    pub failovers: u64,
     /// Entries applied on this node.
     pub entries_applied: u64,
     /// Commands in those entries, from any node.
@@ -66,7 +69,8 @@ impl Counters {
     }
 
     /// Records a new leader, or the same leader in a new term.
-    pub(crate) fn record_election(&self) {
+    pub(crate) fn record_election(&self, is_failover: bool) {
+        add(&self.failovers, u64::from(is_failover));
         add(&self.elections, 1);
     }
 
@@ -99,6 +103,7 @@ impl Counters {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         ConsensusMetrics {
             elections: get(&self.elections),
+            failovers: get(&self.failovers),
             entries_applied: get(&self.entries),
             commands_applied: get(&self.commands),
             proposals: ProposalCounts {

@@ -21,6 +21,8 @@ use tokio::sync::Notify;
 
 /// Layer size in bytes above which a checkpoint is requested.
 const LAYER_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// Layer size in bytes below which it is never a reason for a checkpoint.
+const LAYER_BYTES_MIN: usize = 2 * 1024 * 1024;
 /// Memory overhead of a record in a layer, in addition to its key and value: pointers, counters and the tree node.
 const RECORD_OVERHEAD_BYTES: usize = 100;
 
@@ -129,11 +131,15 @@ impl ReadFailure {
         }
     }
 
-    fn raise(&self, error: StorageError) -> ! {
-        let text = error.to_string();
-        // Only the first error is kept.
+    /// Stops the node. Only the first error is kept.
+    pub(crate) fn report(&self, error: StorageError) {
         let _ = self.error.set(error);
         self.notify.notify_waiters();
+    }
+
+    fn raise(&self, error: StorageError) -> ! {
+        let text = error.to_string();
+        self.report(error);
         // Unwind without invoking the panic hook: this is not a bug in the program.
         std::panic::resume_unwind(Box::new(text))
     }
@@ -147,6 +153,8 @@ pub(crate) struct OverlayRecords {
     frozen: Option<Arc<Layer>>,
     active: Layer,
     checkpoint_requested: bool,
+    /// Size of the state machine in this process's last checkpoint.
+    pub(crate) machine_bytes: usize,
     read_failure: Arc<ReadFailure>,
 }
 
@@ -193,6 +201,12 @@ impl OverlayRecords {
         let wants = self.active.bytes > LAYER_BYTES_MAX && !self.checkpoint_requested;
         self.checkpoint_requested |= wants;
         wants
+    }
+
+    /// Whether a checkpoint is worth its cost. A restart has to rebuild the active layer from the Raft log, but every
+    /// checkpoint also writes the whole state machine.
+    pub(crate) fn is_checkpoint_worthwhile(&self) -> bool {
+        self.active.bytes > LAYER_BYTES_MIN.max(self.machine_bytes)
     }
 
     fn base(&self) -> Option<&RecordBase> {

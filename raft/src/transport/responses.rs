@@ -58,11 +58,12 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
         loop {
             let is_waiting = self.has_deferred || !self.pending.is_empty();
             let has_room = self.pending.len() < IN_FLIGHT_MAX;
+            let timeout = self.timeout();
             tokio::select! {
                 biased;
                 Some(ready) = self.pending.next() => self.send_deferrable(ready).await?,
                 read = &mut reading, if has_room => return Ok(read),
-                () = sleep(self.timeout()), if is_waiting => self.on_timeout().await?,
+                () = sleep(timeout), if is_waiting => self.on_timeout().await?,
             }
         }
     }
@@ -70,10 +71,11 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
     /// Sends all pending responses.
     pub(crate) async fn drain(&mut self) -> io::Result<()> {
         while !self.pending.is_empty() {
+            let timeout = self.timeout();
             tokio::select! {
                 biased;
                 Some((response, _)) = self.pending.next() => self.send(&response).await?,
-                () = sleep(self.timeout()) => self.on_timeout().await?,
+                () = sleep(timeout) => self.on_timeout().await?,
             }
         }
         Ok(())

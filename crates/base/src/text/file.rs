@@ -27,12 +27,6 @@ pub fn decode(bytes: &[u8]) -> Result<String, String> {
     decode_verbatim(bytes).map(|text| normalise(&text))
 }
 
-/// Converts a PEM file to the plain UTF-8 that the TLS libraries expect. Bytes that are not text are returned
-/// unchanged.
-pub fn pem(bytes: &[u8]) -> Vec<u8> {
-    decode(bytes).map_or_else(|_| bytes.to_vec(), String::into_bytes)
-}
-
 /// Decodes a text file, keeping its byte order mark and line endings.
 pub fn decode_verbatim(bytes: &[u8]) -> Result<String, String> {
     match bytes {

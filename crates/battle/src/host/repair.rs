@@ -140,6 +140,9 @@ impl Worker {
                 }
                 Err(_panic) => {
                     error!(room.id = %id, input = input.number, "the engine panicked");
+                    if let Some(trace) = trace {
+                        trace.fail(&[("room.id", &id)], "the engine panicked");
+                    }
                     count(&self.errors.failed);
                     // The rebuild replays all inputs up to the newest, so the rest can be skipped.
                     self.rebuild(id);

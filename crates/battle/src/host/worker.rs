@@ -201,7 +201,9 @@ impl Worker {
                     && coordinator == self.cluster.node()
                     && self.cluster.read(|machine, _| machine.reports_enabled()).value
                 {
-                    room.recorder = Some(Recorder::start(&mut room.replica, 0, LIVE_BYTES_MAX));
+                    let recorder = Recorder::start(&mut room.replica, 0, LIVE_BYTES_MAX);
+                    self.recordings.track(id, &recorder);
+                    room.recorder = Some(recorder);
                 }
                 self.rooms.insert(id, room);
             }

@@ -1,4 +1,4 @@
-//! Settings for external services: the database, Redis, the trace collector and the SMTP relay.
+//! Settings for external services: the database, Redis and the SMTP relay.
 
 use std::time::Duration;
 
@@ -7,12 +7,11 @@ use crate::addresses::{mail, redis};
 use crate::announce::events;
 use crate::setting::SettingDefault::{Always, Unset};
 use crate::setting::{Setting, SettingKind, list, number, row, secret, text};
-use crate::{Lifetime, MailProvider, Sampler, Secret, traces};
+use crate::{Lifetime, MailProvider, Secret};
 
 const MAIL: &str = "Email";
 const DATABASE: &str = "Database";
 const REDIS: &str = "Redis";
-const TRACES: &str = "Traces";
 
 const DATABASE_URL: &str = "postgres://USER:PASSWORD@HOST:PORT/DATABASE, with ?sslmode=disable, allow, prefer, require, verify-ca or \
  verify-full; several hosts as HOST:PORT,HOST:PORT";
@@ -157,57 +156,6 @@ pub(super) const ROWS: &[Setting] = &[
             Lifetime::parse(v).map(|v| s.redis.mirror_sweep = Duration::from_millis(v.ms))
         }),
         "Interval at which all rooms, players and the queue are rewritten to Redis and orphaned keys are removed."),
-
-    row("OTEL_EXPORTER_OTLP_ENDPOINT", "otel-exporter-otlp-endpoint", TRACES, Unset("none: tracing is disabled"),
-        text("a URL like http://collector:4318", |s, v| {
-            traces::address(v).map(|v| s.traces.endpoint = Some(v))
-        }),
-        "OpenTelemetry collector that receives traces as JSON over HTTP. Each player event is one trace, from the \
-         player's socket through the Raft log to the other player's socket. Use the same value on all nodes."),
-    row("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "otel-exporter-otlp-traces-endpoint", TRACES,
-        Unset("/v1/traces at OTEL_EXPORTER_OTLP_ENDPOINT"),
-        text("a URL with a path, like http://collector:4318/v1/traces", |s, v| {
-            traces::address(v).map(|v| s.traces.traces_endpoint = Some(v))
-        }),
-        "Full URL for traces, for a collector that does not use the default path."),
-    Setting {
-        secret: true,
-        ..row("OTEL_EXPORTER_OTLP_HEADERS", "otel-exporter-otlp-headers", TRACES, Unset("none"),
-            text("comma-separated name=value pairs", |s, v| {
-                traces::headers(v).map(|_| s.traces.headers = Some(Secret::new(v)))
-            }),
-            "Headers to send to the collector, such as an API key.")
-    },
-    row("OTEL_EXPORTER_OTLP_PROTOCOL", "otel-exporter-otlp-protocol", TRACES, Unset("http/json"),
-        text("http/json, http/protobuf or grpc", |s, v| {
-            if v == "grpc" {
-                s.warnings.push("OTEL_EXPORTER_OTLP_PROTOCOL is grpc: traces are sent as http/json instead, which collectors \
-                 accept on port 4318".into());
-            }
-            matches!(v, "http/json" | "http/protobuf" | "grpc").then_some(())
-        }),
-        "Export protocol. Traces are always sent as http/json, which collectors accept on the same endpoint as \
-         http/protobuf."),
-    row("OTEL_SERVICE_NAME", "otel-service-name", TRACES, Always("serverv2"),
-        text("a name", |s, v| (!v.is_empty()).then(|| s.traces.service = Some(v.to_owned()))),
-        "Service name in traces."),
-    row("OTEL_RESOURCE_ATTRIBUTES", "otel-resource-attributes", TRACES, Unset("none"),
-        list("name=value", |s, v| traces::attributes(v).map(|v| s.traces.resource = v)),
-        "Additional resource attributes in traces."),
-    row("OTEL_TRACES_SAMPLER", "otel-traces-sampler", TRACES, Always("parentbased_always_on"),
-        text("always_on, always_off or traceidratio, optionally prefixed with parentbased_", |s, v| {
-            Sampler::parse(v).map(|v| s.traces.sampler = v)
-        }),
-        "Sampler that selects the events to trace. Use the same value on all nodes."),
-    row("OTEL_TRACES_SAMPLER_ARG", "otel-traces-sampler-arg", TRACES, Unset("1: all"),
-        text("a number from 0 to 1", |s, v| {
-            let part = v.parse::<f64>().ok().filter(|part| (0.0..=1.0).contains(part));
-            part.map(|part| s.traces.ratio = Some(part))
-        }),
-        "Fraction of events to trace with the traceidratio sampler."),
-    row("OTEL_SDK_DISABLED", "otel-sdk-disabled", TRACES, Always("false"),
-        SettingKind::Switch { put: |s, v| s.traces.disabled = v },
-        "Whether to disable tracing, regardless of the other settings."),
 
     row("EMAIL_PROVIDER", "email-provider", MAIL, Always("console"),
         text("console or smtp (SendGrid and Amazon SES have SMTP relays: use them through smtp)",

@@ -58,6 +58,7 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
         ("BIND_HOST", _) => &["127.0.0.1", "::1"],
         ("CLIENT_IP_HEADER", _) => &["X-Forwarded-For", "forwarded", "CF-Connecting-IP"],
         ("PROXY_PROTOCOL", _) => &["detect", "require", "off"],
+        ("GUEST_EXPIRES_IN", _) => &["1s", "1h", "90d", "1w", "100y"],
         ("GUEST_AUTH", _) => &["open", "token"],
         ("REDIS_SENTINEL_MASTER", _) => &["mymaster"],
         ("SMTP_CA_FILE", _) => DIRS,

@@ -125,7 +125,7 @@ impl LocalReadiness {
                 ReadinessState::Draining | ReadinessState::Removed => true,
             };
             if should_log {
-                tracing::info!(from = ?state, ?to, "readiness changed");
+                tracing::info!(from = state.name(), to = to.name(), "readiness changed");
             }
             (*state, *since) = (to, SystemTime::now());
             true

@@ -203,7 +203,7 @@ impl Gateway {
                 }),
             ),
             Ok(other) => {
-                log_limited!(error, ""; ?other, "unexpected reply type for the command");
+                log_limited!(error, ""; reply = %other, "unexpected reply type for the command");
                 responder.error("INTERNAL_ERROR");
             }
             Err(ProposalFailure::Unavailable) => unavailable(responder),

@@ -109,9 +109,13 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
 impl Gateway {
     /// Admits or rejects a client. On success, attaches all event handlers.
     async fn admit(&self, socket: &SocketRef, auth: HandshakeAuth) -> Result<(), HandshakeError> {
+        let invalid = || {
+            self.counters.handshake_invalid();
+            HandshakeError::AuthenticationError
+        };
         if !Origin::try_record_attempt(socket) {
             self.disconnector.disconnect(socket, DisconnectReason::Flood);
-            return Err(HandshakeError::AuthenticationError);
+            return Err(invalid());
         }
         let permit = self.socket_permits.clone().try_acquire_owned();
         let permit = permit.map_err(|_| HandshakeError::AuthenticationError)?;
@@ -119,7 +123,7 @@ impl Gateway {
         let from = address.map(RateSubject::Address);
         if from.is_some_and(|from| !self.rate_limiter.check(from, HANDSHAKE_TOKENS).is_served()) {
             // Clients retry after this error, and give up after any other.
-            return Err(HandshakeError::AuthenticationError);
+            return Err(invalid());
         }
         if bans::find(&self.cluster, None, address).is_some() {
             return Err(HandshakeError::Banned);
@@ -130,7 +134,7 @@ impl Gateway {
             return Err(HandshakeError::Banned);
         }
         let session = match &requested_id {
-            Some(id) => id.parse().map_err(|_| HandshakeError::AuthenticationError)?,
+            Some(id) => id.parse().map_err(|_| invalid())?,
             None => generate_session_id(),
         };
         let pulse = Arc::new(HeartbeatTracker::new());
@@ -243,6 +247,13 @@ impl Gateway {
                     }
                     Err(ProposeError::Rejected(rejection)) => {
                         debug!(session = %socket.session, %rejection, "OpenSession was rejected");
+                        let sessions = self.cluster.read(|machine, _| machine.session_count());
+                        // Below the cluster's limit, it is the player's own.
+                        if rejection == Rejection::SessionsFull
+                            && sessions.value < serverv2_machine::limits::SESSIONS_MAX
+                        {
+                            self.counters.handshake_invalid();
+                        }
                         return false;
                     }
                     Err(ProposeError::Stopped) => return false,

@@ -222,8 +222,10 @@ impl Gateway {
         command: Command,
     ) -> Result<Reply, ProposeError> {
         let (request, key) = (self.cluster.next_request(), req.key.clone());
-        let committed =
-            self.cluster.submit_with_deadline(req.deadline, request, command, key).await?;
+        let span = req.responder.span().start_proposal(request);
+        let result = self.cluster.submit_with_deadline(req.deadline, request, command, key).await;
+        span.end(&result);
+        let committed = result?;
         let reply = committed.outcome.map_err(ProposeError::Rejected)?;
         self.wait_until_delivered(committed.index).await;
         Ok(reply)

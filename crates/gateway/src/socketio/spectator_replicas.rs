@@ -285,7 +285,7 @@ impl SpectatorReplica {
         let replica =
             Replica::resume(room, &setup, rule_set.as_ref(), &*engine, checkpoint.as_ref()).ok()?;
         let (messages, delayed_inputs, spectators, waiting, on_end) = Default::default();
-        debug!(room.id = %room, ?view, "opened a spectator replica");
+        debug!(room.id = %room, delay_ms = view.delay_ms, "opened a spectator replica");
         let last = replica.last_input();
         Some(Self {
             replica,

@@ -221,6 +221,9 @@ impl Gateway {
             return true;
         }
         let (request, command) = (self.cluster.next_request(), Spectate { session, room }.into());
-        self.cluster.submit_with_deadline(req.deadline, request, command, None).await.is_ok()
+        let span = req.responder.span().start_proposal(request);
+        let result = self.cluster.submit_with_deadline(req.deadline, request, command, None).await;
+        span.end(&result);
+        result.is_ok()
     }
 }

@@ -44,7 +44,13 @@ pub(super) async fn refuse_new_sessions(
     if is_refused {
         return retry_later();
     }
-    next.run(request).await
+    let is_session = request.uri().path().starts_with("/socket.io");
+    let response = next.run(request).await;
+    // The session may be on the node to which a proxy sent the refused handshake. A 503 sends this request there too.
+    if is_session && gateway.is_stopping() && response.status() == StatusCode::BAD_REQUEST {
+        return retry_later();
+    }
+    response
 }
 
 /// Returns a 503 that asks the client to retry.

@@ -88,6 +88,7 @@ pub struct SocketCounters {
     disconnected: [AtomicU64; DisconnectReason::ALL.len()],
     rejected: AtomicU64,
     handshake_rejected: [AtomicU64; HandshakeError::ALL.len()],
+    handshakes_invalid: AtomicU64,
     /// Players who did not reconnect to their battle in time, and players who did.
     reconnected: [AtomicU64; 2],
 }
@@ -106,6 +107,17 @@ impl SocketCounters {
     /// Counts a rejected handshake.
     pub(crate) fn handshake_rejected(&self, reason: HandshakeError) {
         add(&self.handshake_rejected[reason as usize]);
+    }
+
+    /// Counts a connection attempt that failed because of the client, with an error that the server's failures cause
+    /// too.
+    pub(crate) fn handshake_invalid(&self) {
+        add(&self.handshakes_invalid);
+    }
+
+    /// Returns the number of connection attempts that failed because of the client.
+    pub fn handshakes_invalid(&self) -> u64 {
+        get(&self.handshakes_invalid)
     }
 
     /// Counts a disconnected client.

@@ -11,6 +11,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_base::events::{Event, Push};
+use serverv2_base::traces::EventSpan;
 use serverv2_battle::engine::{ClockSnapshot, Selection};
 use serverv2_battle::host::BattleSubscriber;
 use serverv2_battle::message::WireMessage;
@@ -302,6 +303,7 @@ pub(crate) struct Responder {
     socket: Arc<LocalSocket>,
     event: Event,
     ack: Option<PendingAck>,
+    span: EventSpan,
 }
 
 impl Responder {
@@ -312,12 +314,18 @@ impl Responder {
         ack: AckSender,
     ) -> (Self, oneshot::Receiver<()>) {
         let (ack, answered) = PendingAck::new(ack);
-        (Self { socket, event, ack: Some(ack) }, answered)
+        let span = EventSpan::start(event.name(), &socket.session.player);
+        (Self { socket, event, ack: Some(ack), span }, answered)
     }
 
     /// Returns the event to which this responds.
     pub(crate) fn event(&self) -> Event {
         self.event
+    }
+
+    /// Returns the event's trace span, which ends with the ack.
+    pub(crate) fn span(&self) -> &EventSpan {
+        &self.span
     }
 
     /// Returns the session that sent the event.
@@ -365,6 +373,9 @@ impl Responder {
     }
 
     fn send<T: Serialize>(&mut self, envelope: &Envelope<T>) {
+        if let Envelope::Error(error) = envelope {
+            self.span.fail(error.code, &error.details);
+        }
         if let Some(ack) = self.ack.take() {
             self.socket.outbox.send_ack(ack, envelope);
         }

@@ -82,6 +82,9 @@ pub async fn start(
             "GUEST_AUTH is open: player ids are public, and anyone can play as, rename or take over a guest who has no token. See docs/accounts.md"
         );
     }
+    if let Err(error) = serverv2_base::certificates::check_system_file() {
+        tracing::warn!(%error, "SSL_CERT_FILE cannot be used in full: TLS connections to other services may fail");
+    }
     let peer_tls = match settings.peer_certificates() {
         Some((dir, is_required)) => Some(PeerTls::open(dir, is_required)?),
         None => None,
@@ -117,6 +120,8 @@ pub async fn start(
             return Err(error.into());
         }
     };
+    let expiry_ms = settings.auth.guest_expiry_ms;
+    tokio::spawn(records::expiry::run(cluster.clone(), opened.database.clone(), expiry_ms));
     let records = opened.accounts;
     let reports = LocalReports::start(&cluster, &engines, opened.database)
         .map_err(ServerStartError::Workers)?;
@@ -317,14 +322,35 @@ fn can_serve(cluster: &Cluster) -> bool {
 /// Polls readiness, because Raft publishes metrics rather than events and reading them is cheap. A node that was
 /// removed from its cluster disconnects its clients, which then find another node.
 async fn watch_readiness(app: Arc<App>) {
+    let mut is_leaving = false;
     while app.readiness.now().0 != ReadinessState::Draining {
         if app.cluster.is_removed() {
             app.readiness.remove();
             return app.gateway.drain(app.settings.drain_period).await;
         }
-        app.readiness.set_ready(can_serve(&app.cluster));
+        if !is_leaving && is_asked_to_leave(&app) {
+            is_leaving = true;
+            tokio::spawn(hand_over_clients(app.clone()));
+        }
+        app.readiness.set_ready(!is_leaving && can_serve(&app.cluster));
         sleep(READINESS_PERIOD).await;
     }
+}
+
+/// Returns whether this process was marked as draining without being stopped, as it is before its removal.
+fn is_asked_to_leave(app: &App) -> bool {
+    let own = (app.cluster.node(), app.cluster.incarnation());
+    let marked = app.cluster.read(|machine, _| {
+        machine.nodes().any(|node| node.draining && (node.id, node.incarnation) == own)
+    });
+    marked.value && app.readiness.now().0 != ReadinessState::Draining
+}
+
+/// Gives load balancers time to notice that this node is not ready, and then disconnects its clients gradually.
+async fn hand_over_clients(app: Arc<App>) {
+    tracing::info!("handing over the players before this node is removed");
+    sleep(app.settings.drain_notice).await;
+    app.gateway.drain(app.settings.drain_period).await;
 }
 
 #[cfg(test)]

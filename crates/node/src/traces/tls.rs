@@ -3,16 +3,11 @@
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-use rustls_pki_types::pem::PemObject as _;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use serverv2_base::certificates::crypto_provider;
-use serverv2_base::text;
+use serverv2_base::certificates::{CertificateFile, crypto_provider, identity};
 use serverv2_config::TraceSettings;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::sign::SingleCertAndKey;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
-
-/// Maximum size of a certificate or key file.
-const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// The system's root certificates and the bundled public ones.
 static DEFAULT_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
@@ -26,7 +21,7 @@ pub(super) fn connector(options: &TraceSettings) -> Result<TlsConnector, String>
     let roots = match &options.certificate {
         Some(path) => {
             let mut roots = RootCertStore::empty();
-            for certificate in certificates(path)? {
+            for certificate in read(path)?.certificates().map_err(|error| error.to_string())? {
                 roots.add(certificate).map_err(|error| {
                     format!("{} has an unusable certificate: {error}", path.display())
                 })?;
@@ -41,26 +36,14 @@ pub(super) fn connector(options: &TraceSettings) -> Result<TlsConnector, String>
         .with_root_certificates(roots);
     let config = match (&options.client_certificate, &options.client_key) {
         (Some(chain), Some(key)) => {
-            let secret = PrivateKeyDer::from_pem_slice(&read(key)?)
-                .map_err(|_| format!("{} has no unencrypted PEM private key", key.display()))?;
-            builder.with_client_auth_cert(certificates(chain)?, secret).map_err(|error| {
-                format!("cannot use {} with {}: {error}", chain.display(), key.display())
-            })?
+            let own = identity(&read(chain)?, &read(key)?).map_err(|error| error.to_string())?;
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
         }
         _ => builder.with_no_client_auth(),
     };
     Ok(Arc::new(config).into())
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let pem = read(path)?;
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
-    let found = found.ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| format!("{} has no PEM certificate, or a damaged one", path.display()))
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, String> {
-    let bytes = text::file::read_bytes(path, FILE_BYTES_MAX)
-        .map_err(|reason| format!("cannot read {}: {reason}", path.display()))?;
-    Ok(text::file::pem(&bytes))
+fn read(path: &Path) -> Result<CertificateFile, String> {
+    CertificateFile::read(path).map_err(|error| format!("cannot read {error}"))
 }

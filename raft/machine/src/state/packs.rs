@@ -19,7 +19,7 @@ impl Machine {
     }
 
     /// Returns the pack for new battles, if one is available.
-    pub(crate) fn playable_pack(&self, records: &dyn Records) -> Option<&PackRef> {
+    pub fn playable_pack(&self, records: &dyn Records) -> Option<&PackRef> {
         let active = self.nodes.active_pack.as_ref();
         active.filter(|pack| !self.stores_pack(pack) || PacksView::new(records).is_complete(pack))
     }

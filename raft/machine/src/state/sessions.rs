@@ -19,7 +19,8 @@ use crate::limits::{SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX};
 /// All connected sessions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sessions {
-    by_player: BTreeMap<PlayerId, BTreeMap<SessionId, Session>>,
+    /// Boxed, because a map allocates room for eleven values and most players have one session.
+    by_player: BTreeMap<PlayerId, BTreeMap<SessionId, Box<Session>>>,
     /// Serialized separately because snapshot version 1 has no field for them.
     #[serde(skip)]
     pub(crate) older: OlderSockets,
@@ -45,7 +46,7 @@ pub(crate) struct Session {
 
 impl Sessions {
     pub(crate) fn get(&self, key: &SessionKey) -> Option<&Session> {
-        self.by_player.get(&key.player)?.get(&key.session)
+        self.by_player.get(&key.player)?.get(&key.session).map(|session| &**session)
     }
 
     /// Returns the session if this socket is its current one.
@@ -69,9 +70,9 @@ impl Sessions {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (SessionKey, &Session)> {
         self.by_player.iter().flat_map(|(player, sessions)| {
-            sessions
-                .iter()
-                .map(|(id, session)| (SessionKey { player: *player, session: id.clone() }, session))
+            sessions.iter().map(|(id, session)| {
+                (SessionKey { player: *player, session: id.clone() }, &**session)
+            })
         })
     }
 
@@ -92,7 +93,7 @@ impl Sessions {
 
     pub(crate) fn close(&mut self, key: &SessionKey) -> Option<Session> {
         let sessions = self.by_player.get_mut(&key.player)?;
-        let session = sessions.remove(&key.session)?;
+        let session = *sessions.remove(&key.session)?;
         if sessions.is_empty() {
             self.by_player.remove(&key.player);
         }
@@ -115,7 +116,10 @@ impl Sessions {
             self.count += 1;
         }
         self.by_node.entry(session.node).or_default().insert(key.clone());
-        self.by_player.entry(key.player).or_default().insert(key.session.clone(), session);
+        self.by_player
+            .entry(key.player)
+            .or_default()
+            .insert(key.session.clone(), Box::new(session));
         Ok(())
     }
 
