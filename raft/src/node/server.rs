@@ -195,7 +195,11 @@ impl PeerServer {
             let reading = responses.send_until(frame::read(&mut reader, FRAME_BYTES_MAX));
             // Keep replication connections open, so that the next entries need not wait for a reconnect.
             let (kind, bytes) = if *appends {
-                reading.await??
+                let read = reading.await.and_then(|read| read);
+                if read.is_err() {
+                    responses.abandon().await;
+                }
+                read?
             } else {
                 let Ok(read) = timeout(IDLE_TIMEOUT, reading).await else { return Ok(()) };
                 read??
@@ -221,7 +225,10 @@ impl PeerServer {
                 }
                 request => request,
             };
-            responses.drain().await?;
+            if let Err(error) = responses.drain().await {
+                responses.abandon().await;
+                return Err(error);
+            }
             let sends_keep_alives = responses.sends_keep_alives;
             let response = match request {
                 Ok(PeerRequest::Introduce(theirs)) if versions::negotiation_enabled() => {

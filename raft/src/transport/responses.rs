@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::stream::{FuturesOrdered, StreamExt as _};
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep_until};
 
 use super::frame::{self, FrameKind};
 use super::keep_alive::KEEP_ALIVE_INTERVAL;
@@ -31,6 +31,8 @@ pub(crate) struct Responses<W, F: Future> {
     pending: FuturesOrdered<F>,
     /// Whether a response is in the write buffer.
     has_deferred: bool,
+    /// Time since which the peer has been waiting without receiving anything. Further requests do not reset it.
+    silent_since: Instant,
 }
 
 impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
@@ -41,11 +43,15 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
             sends_keep_alives: false,
             pending: FuturesOrdered::new(),
             has_deferred: false,
+            silent_since: Instant::now(),
         }
     }
 
     /// Adds a request that is handled while further ones are read. Requests are first polled in the order of this call.
     pub(crate) fn push(&mut self, handling: F) {
+        if !self.is_waiting() {
+            self.silent_since = Instant::now();
+        }
         self.pending.push_back(handling);
     }
 
@@ -56,14 +62,14 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
     ) -> io::Result<T> {
         let mut reading = pin!(reading);
         loop {
-            let is_waiting = self.has_deferred || !self.pending.is_empty();
+            let is_waiting = self.is_waiting();
             let has_room = self.pending.len() < IN_FLIGHT_MAX;
-            let timeout = self.timeout();
+            let deadline = self.deadline();
             tokio::select! {
                 biased;
                 Some(ready) = self.pending.next() => self.send_deferrable(ready).await?,
                 read = &mut reading, if has_room => return Ok(read),
-                () = sleep(timeout), if is_waiting => self.on_timeout().await?,
+                () = sleep_until(deadline), if is_waiting => self.on_timeout().await?,
             }
         }
     }
@@ -71,19 +77,25 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
     /// Sends all pending responses.
     pub(crate) async fn drain(&mut self) -> io::Result<()> {
         while !self.pending.is_empty() {
-            let timeout = self.timeout();
+            let deadline = self.deadline();
             tokio::select! {
                 biased;
                 Some((response, _)) = self.pending.next() => self.send(&response).await?,
-                () = sleep(timeout) => self.on_timeout().await?,
+                () = sleep_until(deadline) => self.on_timeout().await?,
             }
         }
         Ok(())
     }
 
+    /// Completes the pending requests of a broken connection, because calls into openraft must not be cancelled
+    /// (`consensus/detached.rs`).
+    pub(crate) async fn abandon(&mut self) {
+        while self.pending.next().await.is_some() {}
+    }
+
     /// Sends a response now, after any that was deferred.
     pub(crate) async fn send(&mut self, response: &PeerResponse) -> io::Result<()> {
-        self.has_deferred = false;
+        (self.has_deferred, self.silent_since) = (false, Instant::now());
         sent::count(MessageKind::Response);
         frame::write(&mut self.writer, FrameKind::Response, &response.encode()).await
     }
@@ -94,14 +106,21 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
             return self.send(&response).await;
         }
         self.has_deferred = true;
+        // Sending it after `DEFER_MAX` also serves as a keep-alive.
+        self.silent_since = Instant::now();
         frame::buffer(&mut self.writer, FrameKind::Response, &response.encode()).await
     }
 
-    fn timeout(&self) -> Duration {
-        if self.has_deferred { DEFER_MAX } else { KEEP_ALIVE_INTERVAL }
+    fn is_waiting(&self) -> bool {
+        self.has_deferred || !self.pending.is_empty()
+    }
+
+    fn deadline(&self) -> Instant {
+        self.silent_since + if self.has_deferred { DEFER_MAX } else { KEEP_ALIVE_INTERVAL }
     }
 
     async fn on_timeout(&mut self) -> io::Result<()> {
+        self.silent_since = Instant::now();
         if std::mem::take(&mut self.has_deferred) {
             sent::count(MessageKind::Response);
             self.writer.flush().await
@@ -116,7 +135,7 @@ impl<W: AsyncWrite + Unpin, F: Future<Output = Deferrable>> Responses<W, F> {
 #[cfg(test)]
 mod tests {
     use tokio::io::BufWriter;
-    use tokio::time::Instant;
+    use tokio::time::sleep;
 
     use super::*;
 
@@ -145,6 +164,18 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn requests_overlap_and_are_answered_in_order() {
         assert_eq!(arrivals(&[(20, false), (10, false), (30, false)]).await, [20, 20, 30]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn further_requests_do_not_postpone_a_keep_alive() {
+        let mut responses = Responses::new(Vec::<u8>::new());
+        responses.sends_keep_alives = true;
+        for _ in 0..2 {
+            responses.push(std::future::pending::<Deferrable>());
+            responses.send_until(sleep(KEEP_ALIVE_INTERVAL * 3 / 4)).await.unwrap();
+        }
+        let (kind, _) = frame::read(&mut responses.writer.as_slice(), 100).await.unwrap();
+        assert!(kind == FrameKind::KeepAlive);
     }
 
     #[tokio::test(start_paused = true)]
