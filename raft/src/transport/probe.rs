@@ -16,6 +16,8 @@ use crate::types::error::StopReason;
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 /// Timeout for a probe. A longer round trip is an outage, not a slow link.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Round-trip time from which a link is logged as slow, until it falls below half of that.
+const SLOW_RTT: Duration = Duration::from_millis(100);
 
 /// Probes one peer.
 struct Prober {
@@ -23,6 +25,7 @@ struct Prober {
     /// The latest round-trip times. Their minimum is the sample, so that a pause of either process is not mistaken for a
     /// slow link.
     latest: [Duration; 3],
+    is_slow: bool,
 }
 
 impl Prober {
@@ -37,8 +40,22 @@ impl Prober {
             self.latest = [second, third, sent_at.elapsed()];
             let sample = second.min(third).min(self.latest[2]);
             if !sample.is_zero() {
-                self.link.own().rtts.record(self.link.peer(), sample);
+                self.record(sample);
             }
+        }
+    }
+
+    /// Updates the estimate, and logs when it crosses [`SLOW_RTT`].
+    fn record(&mut self, sample: Duration) {
+        let (peer, rtts) = (self.link.peer(), &self.link.own().rtts);
+        rtts.record(peer, sample);
+        let rtt = rtts.rtt(peer).min(sample);
+        if !self.is_slow && rtt >= SLOW_RTT {
+            self.is_slow = true;
+            tracing::info!(peer, ?rtt, "the link to a peer is slow; extending timeouts");
+        } else if self.is_slow && rtt < SLOW_RTT / 2 {
+            self.is_slow = false;
+            tracing::info!(peer, ?rtt, "the link to a peer is fast again");
         }
     }
 }
@@ -54,7 +71,8 @@ pub(crate) async fn probe_voters(peers: Peers, mut stop: watch::Receiver<Option<
             peers.own.shared_state.read().members.membership().voter_ids().collect();
         probers.retain(|id, _| voters.contains(id));
         for id in voters.into_iter().filter(|id| *id != peers.own.node) {
-            let new = || Prober { link: peers.lazy_link(id), latest: Default::default() };
+            let new =
+                || Prober { link: peers.lazy_link(id), latest: Default::default(), is_slow: false };
             probers.entry(id).or_insert_with(new);
         }
         join_all(probers.values_mut().map(Prober::probe)).await;

@@ -52,3 +52,18 @@ async fn multi_region_cluster_plays_and_survives_leader_failure() {
     battle.b.attack().await;
     battle.a.message_after(turn.sequence, "TURN_END").await;
 }
+
+#[tokio::test]
+async fn round_trip_estimates_follow_links_that_slow_down_after_the_start() {
+    let (cluster, links) = TestCluster::start_with_latency(0..0, |_, options| options).await;
+    cluster.leader(0).await;
+    // The connections stay open, so no handshake measures the new latency.
+    links.set_latency(LATENCY_MS);
+    for node in &cluster.nodes {
+        node.wait_for_log("the link to a peer is slow").await;
+    }
+    links.set_latency(0..0);
+    for node in &cluster.nodes {
+        node.wait_for_log("the link to a peer is fast again").await;
+    }
+}
