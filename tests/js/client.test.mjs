@@ -122,6 +122,27 @@ async function fight(clients, choose = (client, choices) => client.choose(choice
   return await within('end of the battle', Promise.all(ends), 50_000)
 }
 
+test('join resolves before matchSuccess, even if the match arrives together with the ack', async () => {
+  const together = socket => {
+    const [onack, onevent] = [socket.onack.bind(socket), socket.onevent.bind(socket)]
+    let queued
+    socket.onack = packet => (packet.data[0]?.data?.status === 'QUEUED' ? (queued = packet) : onack(packet))
+    socket.onevent = packet => {
+      if (packet.data[0] === 'matchSuccess') onack(queued)
+      onevent(packet)
+    }
+  }
+  const [ann, bob] = [await guest(server.url), await guest(server.url, {}, together)]
+  try {
+    await ann.join(teamOf(0, ann.playerId))
+    await bob.join(teamOf(1, bob.playerId))
+    await within('match', new Promise(resolve => bob.on('matchSuccess', resolve)))
+  } finally {
+    ann.close()
+    bob.close()
+  }
+})
+
 test('the state follows the deltas as jsondiffpatch would, also after a message was lost', async () => {
   let dropped = 0
   const careless = socket => {

@@ -377,8 +377,16 @@ export class BattleClient {
       if (reason === 'io server disconnect') this.#stop(new BattleError('The server ended the session', 'DISCONNECTED'))
       else this.#again(socket, reason)
     })
+    /** Events that wait for `join` to resolve, in order. @type {[string, any[]][]} */
+    const held = []
+    const release = () => {
+      for (const [name, args] of held.splice(0)) if (socket === this.#socket) this.#told(socket, name, args)
+    }
     socket.onAny((name, ...args) => {
-      if (socket === this.#socket) this.#told(socket, name, args)
+      if (held.push([name, args]) > 1) return
+      // In Node, a match that arrives together with the ack is dispatched before the code that awaits the ack.
+      if (name === 'matchSuccess' && this.#team && !this.#queued) setTimeout(release)
+      else release()
     })
   }
 
