@@ -158,7 +158,9 @@ impl HostedRoom {
     /// Stores the recording once the battle has ended. Discards it if it is full or the coordinator has changed.
     pub(super) fn update_recorder(&mut self, me: NodeId, recordings: &Recordings) {
         let end = self.replica.end();
-        let is_over = |it: &mut Recorder| end.is_some() || it.is_full() || self.coordinator != me;
+        // An aborted battle has no end in its replica, and the renderer waits for as long as a recorder exists.
+        let has_ended = end.is_some() || self.ended;
+        let is_over = |it: &mut Recorder| has_ended || it.is_full() || self.coordinator != me;
         let Some(recorder) = self.recorder.take_if(is_over) else { return };
         match end {
             Some((_, digest)) => {
