@@ -84,9 +84,11 @@ fn sled_snapshots_are_durable_before_later_writes() {
     check(dir.path(), &acknowledged).unwrap();
 }
 
+/// Lists the files of sled. The saved ranges beside them are a cache that is never synced.
 fn names(dir: &Path) -> BTreeSet<String> {
     let items = std::fs::read_dir(dir).unwrap();
-    items.map(|item| item.unwrap().file_name().into_string().unwrap()).collect()
+    let names = items.map(|item| item.unwrap().file_name().into_string().unwrap());
+    names.filter(|name| !name.starts_with("ranges-")).collect()
 }
 
 #[test]
