@@ -260,7 +260,7 @@ test('a terminal is asked before a removal, and a live node hands over its playe
   assert.match(JSON.stringify(await status()), /"node":3/)
 
   const guest = await createGuest(urls[2])
-  const socket = io(urls[2], { auth: { token: guest.accessToken }, query: { playerId: guest.playerId }, transports: ['websocket'] })
+  const socket = io(urls[2], { auth: { token: guest.auth?.accessToken }, query: { playerId: guest.playerId }, transports: ['websocket'] })
   await until(() => socket.connected)
   socket.io.reconnection(false)
   // A change whose outcome is unknown may be repeated.
