@@ -117,12 +117,7 @@ impl RaftNode {
     pub(crate) async fn start(config: &NodeConfig) -> Result<(Self, FeedGate), StartError> {
         let openraft_config = config.openraft()?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(
-                std::env::var("T_THREADS")
-                    .ok()
-                    .and_then(|it| it.parse().ok())
-                    .unwrap_or(RUNTIME_THREADS),
-            )
+            .worker_threads(RUNTIME_THREADS)
             .thread_name("raft")
             .enable_all()
             .build()

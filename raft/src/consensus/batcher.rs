@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
-use futures::poll;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use futures::{FutureExt as _, poll};
 use serverv2_machine::limits::{ENTRY_BYTES_MAX, ENTRY_PROPOSALS_MAX, PROPOSAL_BYTES_MAX};
 use serverv2_machine::{Command, Entry, LogTime, Proposal, ScopedKey, WallTime, encoded_len};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -141,11 +141,9 @@ pub(crate) struct Batcher {
 impl Batcher {
     /// Runs until all senders of the queue are dropped or consensus stops.
     pub(crate) async fn run(self, queue: mpsc::Receiver<PendingProposal>) {
-        let t_max =
-            std::env::var("T_BATCH").ok().and_then(|it| it.parse().ok()).unwrap_or(IN_FLIGHT_MAX);
         let (mut in_flight, mut waiting) = (FuturesUnordered::new(), ProposalQueue::new(queue));
         loop {
-            let has_room = in_flight.len() < t_max;
+            let has_room = in_flight.len() < IN_FLIGHT_MAX;
             let batch = tokio::select! {
                 biased;
                 Some(is_running) = in_flight.next() => {
@@ -209,7 +207,8 @@ impl Batcher {
 
     /// Keeps the requests open until this node has applied their entry, which is what the callers wait for.
     fn hold_until_applied(&self, batch: Vec<PendingProposal>, index: u64) {
-        if self.shared_state.read().applied.is_some_and(|applied| applied.index >= index) {
+        // Not the state's own index, which advances before the callers are answered.
+        if self.shared_state.applied_at_least(index).now_or_never().is_some() {
             return;
         }
         let shared_state = self.shared_state.clone();

@@ -25,7 +25,7 @@ use crate::types::Batch;
 /// Longest time that a batch waits for the entries in flight, so that a distant peer or a slow disk delays it only once.
 const WAIT_MAX: Duration = Duration::from_millis(4);
 /// Minimum time between entries under load.
-const BUSY_INTERVAL: Duration = Duration::from_millis(1);
+const BUSY_INTERVAL: Duration = Duration::from_millis(2);
 /// Number of recent entries, of the last eight, that must have waited or been shared for the cluster to count as busy.
 const BUSY_ENTRIES: u32 = 4;
 /// Maximum number of entries in flight. Further batches wait for one of them.
@@ -36,10 +36,6 @@ const WAITING_MAX: usize = 256;
 const MERGE_OVERHEAD_BYTES: usize = 32;
 /// Maximum encoded size of a floor, which is three variable-length integers.
 const FLOOR_BYTES_MAX: usize = 27;
-
-fn tune(name: &str, default: u64) -> u64 {
-    std::env::var(name).ok().and_then(|it| it.parse().ok()).unwrap_or(default)
-}
 
 /// Outcome of submitting a batch to the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,13 +91,11 @@ where
     let mut written_at = Instant::now();
     // One bit for each recent entry: whether its batches overlapped with others.
     let (mut overlaps, mut overlapped) = (0_u8, false);
-    let busy_interval = Duration::from_micros(tune("T_BUSY", 1000));
-    let wait_max = Duration::from_micros(tune("T_WAIT", 4000));
     loop {
         let interval = match in_flight.len() {
             0 if overlaps.count_ones() < BUSY_ENTRIES => Duration::ZERO,
-            0 => busy_interval,
-            _ => wait_max,
+            0 => BUSY_INTERVAL,
+            _ => WAIT_MAX,
         };
         let due = written_at + interval;
         let can_write = !waiting.is_empty() && in_flight.len() < IN_FLIGHT_MAX;

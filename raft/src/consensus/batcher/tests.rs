@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 
-use futures::FutureExt as _;
 use serverv2_machine::limits::REPORT_BYTES_MAX;
 use serverv2_machine::{
     Blob, CloseSession, Incarnation, JoinQueue, NodeId, Rendered, SessionKey, StoreReport, Tick,
