@@ -125,13 +125,16 @@ groups:
           look: docs/troubleshooting.md#answersareslow
 
       - alert: DiskIsSlow
+        # A sync that never returns is not in the histogram, but the node goes on applying entries.
         expr: |
           histogram_quantile(0.99,
             sum by (le, instance_id) (rate(serverv2_log_sync_duration_seconds_bucket{job="serverv2"}[5m]))) > 0.25
+            or sum by (instance_id) (increase(serverv2_log_sync_duration_seconds_count{job="serverv2"}[2m])) == 0
+              and sum by (instance_id) (increase(serverv2_raft_entries_applied_total{job="serverv2"}[2m])) > 0
         for: 10m
         labels: { severity: ticket, job: serverv2 }
         annotations:
-          summary: "p99 disk sync time on {{ $labels.instance_id }} is {{ $value | humanizeDuration }}"
+          summary: "Disk syncs on {{ $labels.instance_id }} {{ if eq $value 0.0 }}do not return{{ else }}take {{ $value | humanizeDuration }} (p99){{ end }}"
           description: "If a majority of the voters have slow disks, every turn is delayed. Check what else is using the disk, or move the data directory to a faster one."
           look: docs/troubleshooting.md#diskisslow
 
@@ -218,7 +221,10 @@ groups:
           look: docs/troubleshooting.md#redisisaway
 
       - alert: MirrorIsBehind
-        expr: serverv2_mirror_lag_seconds{job="serverv2"} > 30
+        # RedisIsAway covers a Redis that stays unreachable.
+        expr: |
+          serverv2_mirror_lag_seconds{job="serverv2"} > 30
+            unless min_over_time(serverv2_redis_away{job="serverv2"}[2m]) == 1
         for: 5m
         labels: { severity: ticket, job: serverv2 }
         annotations:

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { mkdir, rename, writeFile } from 'node:fs/promises'
+import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -12,6 +13,37 @@ import { eventually, Process, run, Sandbox } from './processes.mjs'
 import { Prometheus } from './prometheus.mjs'
 
 /** @typedef {Record<string, string>} Env */
+
+/** A TCP proxy in front of a node's peer port. */
+class Link {
+  #sockets = new Set()
+  #isCut = false
+
+  /** @param {string} address of the peer port */
+  static async open(address) {
+    const link = new Link()
+    link.server = createServer(client => {
+      if (link.#isCut) return client.destroy()
+      const ends = [client, connect(Number(address.split(':')[1]), '127.0.0.1')]
+      for (const [at, end] of ends.entries()) {
+        link.#sockets.add(end.setNoDelay())
+        end.on('error', () => {}).on('close', () => (link.#sockets.delete(end), ends[1 - at].destroy()))
+        end.pipe(ends[1 - at])
+      }
+    })
+    await new Promise(resolve => link.server.listen(0, '127.0.0.1', resolve))
+    return link
+  }
+
+  cut() {
+    this.#isCut = true
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
+  restore() {
+    this.#isCut = false
+  }
+}
 
 class Node extends Process {
   /**
@@ -59,15 +91,20 @@ export class Cluster extends Sandbox {
 
   /**
    * Forms a cluster, takes a backup unless told not to, and starts Prometheus.
-   * @param {{ voters?: number, learners?: number, env?: Env, slowDisks?: boolean, backup?: boolean } & Parameters<typeof Prometheus.start>[2]} options
+   * @param {{ voters?: number, learners?: number, env?: Env, slowDisks?: boolean, links?: boolean, backup?: boolean } & Parameters<typeof Prometheus.start>[2]} options
    */
-  async form({ voters = 1, learners = 0, env = {}, slowDisks = false, backup = true, ...options } = {}) {
+  async form({ voters = 1, learners = 0, env = {}, slowDisks = false, links = false, backup = true, ...options } = {}) {
     this.env = env
     if (slowDisks) {
       this.library = join(this.dir, 'disk.so')
       await run('cc', ['-shared', '-fPIC', '-o', this.library, fileURLToPath(new URL('../../faults/disk.c', import.meta.url)), '-ldl'])
     }
     for (let id = 1; id <= voters; id += 1) this.nodes.push(await this.#node(id))
+    for (const node of links ? this.nodes : []) {
+      node.link = await Link.open(node.peerAddress)
+      node.peer = `${node.id}=127.0.0.1:${node.link.server.address().port}`
+      this.cleanups.push(() => node.link.server.close())
+    }
     for (const node of this.nodes) this.#launch(node, this.nodes)
     for (const node of this.nodes) await node.isReady()
     for (let count = 0; count < learners; count += 1) await this.add(await this.newcomer())

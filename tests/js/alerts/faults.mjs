@@ -98,16 +98,31 @@ export const FAULTS = [
     },
   },
   {
+    name: 'follower-is-cut-off',
+    fires: ['NodeIsBehind', 'NodeIsNotReady', 'QuorumIsAtRisk'],
+    mayFire: ['RequestsAreNotDecided', 'AnswersAreSlow'],
+    async run(cluster) {
+      const { nodes, prometheus } = await cluster.form({ voters: 3, links: true })
+      await cluster.makeLeader(nodes[0])
+      cluster.repeat(() => createGuest(nodes[0].url))
+      nodes[2].link.cut()
+      await prometheus.fires('NodeIsBehind', 'NodeIsNotReady', 'QuorumIsAtRisk')
+      nodes[2].link.restore()
+    },
+  },
+  {
     name: 'disk-of-follower-hangs',
-    fires: ['NodeIsBehind'],
-    mayFire: ['NodeIsNotReady', 'QuorumIsAtRisk', 'DiskIsSlow', 'AnswersAreSlow'],
+    fires: ['DiskIsSlow'],
+    mayFire: ['NodeIsNotReady', 'NodeIsGone', 'QuorumIsAtRisk', 'RequestsAreNotDecided', 'AnswersAreSlow'],
     async run(cluster) {
       const { nodes, prometheus } = await cluster.form({ voters: 3, slowDisks: true })
       await cluster.makeLeader(nodes[0])
       cluster.repeat(() => createGuest(nodes[0].url))
-      await nodes[2].slowDisk(40_000)
-      await prometheus.fires('NodeIsBehind')
+      await nodes[2].slowDisk(3_600_000)
+      await prometheus.fires('DiskIsSlow')
+      await nodes[2].stop()
       await nodes[2].slowDisk(0)
+      await nodes[2].resume()
     },
   },
   {
@@ -147,7 +162,6 @@ export const FAULTS = [
   {
     name: 'redis-dies',
     fires: ['RedisIsAway'],
-    mayFire: ['MirrorIsBehind'],
     async run(cluster) {
       const { server, env } = await cluster.redis()
       const { prometheus } = await cluster.form({ env })
