@@ -10,17 +10,18 @@ pub(crate) mod simulated;
 pub(crate) mod state_machine;
 pub(crate) mod stores;
 pub(crate) mod transfer;
+pub(crate) mod verifier;
 
 use std::io;
 use std::sync::{Arc, Weak};
 
 use serverv2_storage::{SnapshotFile, StorageError};
-use tokio::sync::mpsc;
 
 use self::stores::Stores;
-use crate::state::applier::{Applier, ApplierWork};
+use crate::state::applier::{Applier, ApplierHandle};
 use crate::state::metrics::Counters;
 use crate::state::records::{OverlayRecords, ReadFailure};
+use crate::types::error::StartError;
 
 /// A node's storage. Clones share it.
 #[derive(Clone)]
@@ -87,12 +88,18 @@ impl Disk {
         }
     }
 
+    /// Returns the error for a failed start of consensus: the storage's own, if it has one.
+    pub(crate) fn start_error(&self, fatal: &dyn std::fmt::Display) -> StartError {
+        let failed = self.stores().upgrade().and_then(|stores| stores.failed());
+        failed.map_or_else(|| StartError::Consensus(fatal.to_string()), StartError::from)
+    }
+
     /// Starts the applier on its own thread, or as a task in the single-threaded simulation.
-    pub(crate) fn start_applier(&self, applier: Applier) -> io::Result<mpsc::Sender<ApplierWork>> {
+    pub(crate) fn start_applier(&self, applier: Applier) -> io::Result<ApplierHandle> {
         match self {
             Self::Dir(_) => applier.start(),
             #[cfg(feature = "simulation")]
-            Self::Simulated(disk) => Ok(disk.start_applier(applier)),
+            Self::Simulated(_) => Ok(applier.start_simulated()),
         }
     }
 }

@@ -31,7 +31,7 @@ export async function startServer(env = {}) {
     await stop()
     throw error
   }
-  return { url: node.url, stop }
+  return { url: node.url, node, stop }
 }
 
 /** Starts three nodes of one cluster; gives them and a function that ends them. */
@@ -71,7 +71,7 @@ export async function startCluster(env = {}) {
 }
 
 /** A server process that can be killed and started again. */
-class Node {
+export class Node {
   url
   #child
   #ended
@@ -113,6 +113,11 @@ class Node {
     this.url = url
   }
 
+  /** The id of its process. */
+  get pid() {
+    return this.#child.pid
+  }
+
   /** Asks it to stop, and waits until it has; gives its exit code. */
   async terminate() {
     this.#child.kill('SIGTERM')
@@ -123,6 +128,14 @@ class Node {
   async kill() {
     this.#child?.kill('SIGKILL')
     await this.#ended
+  }
+
+  /**
+   * Returns the lines of its output that contain this text.
+   * @param {string} text
+   */
+  lines(text) {
+    return this.#log.filter(line => line.includes(text))
   }
 
   /** A panic is a defect, also where a client notices nothing. */

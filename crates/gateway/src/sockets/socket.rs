@@ -11,11 +11,13 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_base::events::{Event, Push};
-use serverv2_battle::engine::ClockSnapshot;
+use serverv2_base::traces::EventSpan;
+use serverv2_battle::engine::{ClockSnapshot, Selection};
 use serverv2_battle::host::BattleSubscriber;
 use serverv2_battle::message::WireMessage;
+use serverv2_battle::replica::Offer;
 use serverv2_battle::view::View;
-use serverv2_machine::{RoomId, SessionKey, SocketId, TokenId};
+use serverv2_machine::{RoomId, Seat, SessionKey, SocketId, TokenId};
 use socketioxide::extract::{AckSender, SocketRef};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -23,7 +25,7 @@ use tracing::debug;
 
 use super::counters::DisconnectReason;
 use super::disconnector::Disconnector;
-use super::outbox::Outbox;
+use super::outbox::{Outbox, PendingAck};
 use super::wire::{
     AckError, BattleReconnect, Envelope, ReconnectTest, RoomClosed, Status, TimerSnapshot,
     unavailable_error,
@@ -75,12 +77,16 @@ pub(crate) struct LocalSocket {
     pub(crate) spectating: Mutex<Spectating>,
     /// Whether the client has asked to join the queue over this socket.
     has_queued: AtomicBool,
+    /// Whether the last such request came from a newer client, which listens for a match only after its queue ack.
+    listens_late: AtomicBool,
     /// Whether the client has asked for its current private room, as the web page does whenever it is loaded.
     has_loaded_page: AtomicBool,
     /// Whether the client has been told what its session lost while it was disconnected.
     knows_departure: AtomicBool,
     /// Whether the socket was connected when a battle of its session was created.
     was_matched: AtomicBool,
+    /// The choices that the battle's replica last offered.
+    offer: Mutex<Option<Box<Offer>>>,
     outbox: Arc<Outbox>,
     heartbeat: Arc<HeartbeatTracker>,
 }
@@ -134,9 +140,11 @@ impl LocalSocket {
             token,
             spectating: Mutex::new(Spectating::No),
             has_queued: AtomicBool::new(false),
+            listens_late: AtomicBool::new(false),
             has_loaded_page: AtomicBool::new(false),
             knows_departure: AtomicBool::new(false),
             was_matched: AtomicBool::new(false),
+            offer: Mutex::new(None),
             outbox,
             heartbeat,
         }
@@ -163,6 +171,11 @@ impl LocalSocket {
         !self.has_loaded_page.load(Ordering::Acquire) && !self.was_matched.load(Ordering::Acquire)
     }
 
+    /// Records whether the client that is joining the queue listens for a match only after its queue ack.
+    pub(crate) fn set_listens_late(&self, listens_late: bool) {
+        self.listens_late.store(listens_late, Ordering::Release);
+    }
+
     /// Records a request to join the queue, and returns whether there was an earlier one.
     pub(crate) fn record_queued(&self) -> bool {
         self.has_queued.swap(true, Ordering::AcqRel)
@@ -172,6 +185,16 @@ impl LocalSocket {
     /// from an earlier connection, and a page that was reloaded since does not know about it.
     pub(crate) fn has_queued(&self) -> bool {
         self.has_queued.load(Ordering::Acquire)
+    }
+
+    /// See [`Offer::contains`].
+    pub(crate) fn is_offered(
+        &self,
+        seat: (RoomId, Seat),
+        last_input: u32,
+        choice: &Selection,
+    ) -> bool {
+        self.offer.lock().as_ref().is_some_and(|offer| offer.contains(seat, last_input, choice))
     }
 
     /// Runs `send` if the socket still watches this battle, and returns whether it does.
@@ -199,7 +222,7 @@ impl LocalSocket {
         self.heartbeat.silent_ms()
     }
 
-    /// Sends an event with one argument. A match notification is delayed until shortly after the queue ack.
+    /// Sends an event with one argument. A newer client's match is delayed until shortly after its queue ack.
     pub(crate) fn push<T: Serialize>(&self, push: Push, argument: &T) {
         if push == Push::MatchSuccess {
             self.outbox.pause();
@@ -248,6 +271,10 @@ impl BattleSubscriber for LocalSocket {
         self.push(Push::RoomClosed, &RoomClosed { room_id: room });
     }
 
+    fn offered(&self, offer: Option<Box<Offer>>) {
+        *self.offer.lock() = offer;
+    }
+
     fn clocks(&self, snapshots: &[ClockSnapshot]) {
         self.push(Push::TimerSnapshot, &TimerSnapshot { snapshots });
     }
@@ -275,8 +302,8 @@ pub(crate) const NO_ANIMATION: &str = "disabled";
 pub(crate) struct Responder {
     socket: Arc<LocalSocket>,
     event: Event,
-    ack: Option<AckSender>,
-    done: Option<oneshot::Sender<()>>,
+    ack: Option<PendingAck>,
+    span: EventSpan,
 }
 
 impl Responder {
@@ -286,13 +313,19 @@ impl Responder {
         event: Event,
         ack: AckSender,
     ) -> (Self, oneshot::Receiver<()>) {
-        let (done, answered) = oneshot::channel();
-        (Self { socket, event, ack: Some(ack), done: Some(done) }, answered)
+        let (ack, answered) = PendingAck::new(ack);
+        let span = EventSpan::start(event.name(), &socket.session.player);
+        (Self { socket, event, ack: Some(ack), span }, answered)
     }
 
     /// Returns the event to which this responds.
     pub(crate) fn event(&self) -> Event {
         self.event
+    }
+
+    /// Returns the event's trace span, which ends with the ack.
+    pub(crate) fn span(&self) -> &EventSpan {
+        &self.span
     }
 
     /// Returns the session that sent the event.
@@ -302,8 +335,11 @@ impl Responder {
 
     /// Sends a success ack.
     pub(crate) fn success<T: Serialize>(mut self, data: T) {
+        // Read before the ack is sent, which lets the socket's next event change it.
+        let needs_pause = self.event == Event::JoinMatchmaking
+            && self.socket.listens_late.load(Ordering::Acquire);
         self.send(&Envelope::Success { data: Some(data) });
-        if self.event == Event::JoinMatchmaking {
+        if needs_pause {
             self.socket.outbox.queued();
         }
     }
@@ -337,12 +373,11 @@ impl Responder {
     }
 
     fn send<T: Serialize>(&mut self, envelope: &Envelope<T>) {
+        if let Envelope::Error(error) = envelope {
+            self.span.fail(error.code, &error.details);
+        }
         if let Some(ack) = self.ack.take() {
             self.socket.outbox.send_ack(ack, envelope);
-        }
-        if let Some(done) = self.done.take() {
-            // The socket's task may have ended and dropped the receiver.
-            let _ = done.send(());
         }
     }
 }

@@ -210,6 +210,7 @@ impl NodeSample {
         page.counter(names::ELECTIONS, metrics.elections)?;
         page.counter(names::FAILOVERS, metrics.failovers)?;
         page.counter(names::ENTRIES, metrics.entries_applied)?;
+        page.counters(names::PEER_MESSAGES, "kind", serverv2_raft::peer_messages_sent())?;
         page.counter(names::COMMANDS, metrics.commands_applied)?;
         let outcomes = [
             ("acknowledged", metrics.proposals.acknowledged),
