@@ -103,7 +103,7 @@ pub struct Mirror {
     metrics: MirrorMetrics,
     /// Whether this node is the writer.
     is_writer: AtomicBool,
-    /// Time of the oldest change in the batch that is being written.
+    /// Time of the oldest change in the batch that is being written, or since which writing has failed on the leader.
     writing_since: Mutex<Option<Instant>>,
 }
 
@@ -153,10 +153,13 @@ impl Mirror {
     pub fn snapshot(&self) -> (bool, MirrorMetricsSnapshot) {
         let mut snapshot = self.metrics.read();
         let is_writer = self.is_writer.load(Ordering::Relaxed);
-        if is_writer {
-            let since = (*self.writing_since.lock()).or_else(|| self.dirty.since());
+        let since = *self.writing_since.lock();
+        if is_writer || since.is_some() {
+            let since = since.or_else(|| self.dirty.since());
             snapshot.lag_ms =
                 since.map_or(0, |at| u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX));
+        }
+        if is_writer {
             let applied = self.cluster.read(|_, _| ()).index;
             snapshot.lag_entries = applied.saturating_sub(snapshot.applied);
         }
@@ -173,6 +176,9 @@ impl Mirror {
         loop {
             let status = self.cluster.status();
             let redis_status = self.redis.status();
+            if !status.is_leader {
+                *self.writing_since.lock() = None;
+            }
             if !status.is_leader || !redis_status.up {
                 if delivered.has_changed().is_err() {
                     return;
@@ -192,7 +198,7 @@ impl Mirror {
             };
             let stop = self.write_as_leader(&writer, &mut delivered, redis_status.connection).await;
             self.dirty.stop_tracking();
-            *self.writing_since.lock() = None;
+            self.writing_since.lock().get_or_insert_with(Instant::now);
             self.is_writer.store(false, Ordering::Relaxed);
             match stop {
                 MirrorStop::OutOfSync => {
@@ -264,7 +270,9 @@ impl Mirror {
         // Every effect delivered up to this index has been marked.
         let index = *delivered.borrow();
         let batch = self.dirty.take();
-        *self.writing_since.lock() = batch.since;
+        if let Some(since) = batch.since {
+            self.writing_since.lock().get_or_insert(since);
+        }
         if batch.missed {
             debug!("changes to the mirror were lost");
             return Err(MirrorStop::OutOfSync);
