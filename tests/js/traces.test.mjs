@@ -135,7 +135,7 @@ test('protobuf, gzip, headers, resource attributes and limits apply', options, a
   await player.join()
   const [root, log] = [await collector.span('joinMatchmaking'), await collector.span('log')]
   assert.deepEqual([log.traceId, log.parentSpanId], [root.traceId, root.spanId])
-  assert.deepEqual([attributes(root), root.droppedAttributesCount], [{ 'request.id': '1.', 'node.id': '1' }, 1])
+  assert.deepEqual([attributes(root), root.droppedAttributesCount], [{ 'request.id': 'n1', 'node.id': '1' }, 1])
   for (const { path, headers, resource, batch } of collector.requests) {
     assert.deepEqual([path, batch.length], ['/v1/traces', 1])
     assert.deepEqual([headers['content-type'], headers['content-encoding']], ['application/x-protobuf', 'gzip'])
