@@ -1,6 +1,5 @@
 //! Picks one of several running nodes, as under `dev --nodes 3`, for a command that any member can answer.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -17,13 +16,11 @@ pub(super) async fn pick(running: &[PathBuf]) -> Option<PathBuf> {
     let states = join_all(running.iter().map(|dir| cluster_state(dir))).await;
     let known = running.iter().zip(&states).filter_map(|(dir, state)| Some((dir, state.as_ref()?)));
     let (chosen, ours) = known.min_by_key(|(_, state)| !state.waits_for.is_empty())?;
-    let mut nodes = BTreeSet::new();
     let is_one_cluster = running.iter().zip(&states).all(|(dir, state)| match state {
         Some(theirs) => {
             // The ids of data directories are random, so no two clusters have one in common.
             let mut members = theirs.view.members.iter();
-            nodes.insert(theirs.view.seen_by)
-                && members.any(|it| ours.view.members.iter().any(|own| own.dir_id == it.dir_id))
+            members.any(|it| ours.view.members.iter().any(|own| own.dir_id == it.dir_id))
         }
         // A node that is paused or starting is recognised by the name that `dev` gives its directory.
         None => ours.view.members.iter().any(|it| dir.ends_with(format!("node-{}", it.node))),

@@ -66,9 +66,9 @@ pub(super) async fn drain(target: &Target, flags: &ArgMatches) -> Result<(), Con
 async fn quorum_warning(target: &Target) -> Option<String> {
     let mut node = target.node().await.ok()?;
     let NodeState { node: own, .. } =
-        node.request(Method::GET, "/v1/node", &(), POLL_TIMEOUT).await.ok()?;
+        node.request(Method::GET, "/v1/node", &(), target.timeout).await.ok()?;
     let ClusterState { view, .. } =
-        node.request(Method::GET, "/v1/cluster", &(), POLL_TIMEOUT).await.ok()?;
+        node.request(Method::GET, "/v1/cluster", &(), target.timeout).await.ok()?;
     let voters = view.members.iter().filter(|member| member.is_voter);
     let (all, left) = voters.fold((0, 0), |(all, left), member| {
         let stays = member.node != own && is_responding(member);

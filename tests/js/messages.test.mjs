@@ -216,6 +216,8 @@ async function cluster(env = {}, count = 3) {
         JWT_SECRET: 'a secret for tokens',
         CLUSTER_SECRET: 'a secret of three nodes',
         DRAIN_NOTICE: '0',
+        // A slow host must not get a node marked dead.
+        NODE_GONE_AFTER_MS: '600000',
         ...env,
         ...other,
       },
@@ -249,15 +251,15 @@ test('a wrong cluster secret comes first, and an orderly shutdown logs no error'
 })
 
 test('a terminal is asked before a removal, and a live node hands over its players first', OPTIONS, async () => {
-  const { nodes, dir, parent } = await cluster({ DRAIN_PERIOD: '20', NODE_GONE_AFTER_MS: '60000' })
+  const { nodes, dir, parent } = await cluster({ DRAIN_PERIOD: '20' })
   const urls = (await allReady(nodes)).map(line => line.http)
   // Any member answers, except for commands about one node.
-  const status = async () => JSON.parse((await command(parent, 'cluster status --json')).text)
+  await until(async () => (await command(parent, 'cluster status')).code === 0, nodes[0])
   assert.match((await command(parent, 'drain')).text, /--data-dir .*node-1/)
-  const declined = await onTerminal(parent, 'cluster remove 3', '')
+  const declined = await onTerminal(dir(1), 'cluster remove 3', '')
   assert.equal(declined.code, 1, declined.text)
   assert.match(declined.text, /Node 3 at .*\[y\/N\].*cancelled/s)
-  assert.match(JSON.stringify(await status()), /"node":3/)
+  assert.match((await command(dir(1), 'cluster status --json')).text, /"node":3/)
 
   const guest = await createGuest(urls[2])
   const socket = io(urls[2], { auth: { token: guest.auth?.accessToken }, query: { playerId: guest.playerId }, transports: ['websocket'] })

@@ -52,10 +52,14 @@ impl Prober {
         let rtt = rtts.rtt(peer).min(sample);
         if !self.is_slow && rtt >= SLOW_RTT {
             self.is_slow = true;
-            tracing::info!(peer, ?rtt, "the link to a peer is slow; extending timeouts");
+            tracing::info!(
+                peer,
+                rtt_ms = rtt.as_millis(),
+                "the link to a peer is slow; extending timeouts"
+            );
         } else if self.is_slow && rtt < SLOW_RTT / 2 {
             self.is_slow = false;
-            tracing::info!(peer, ?rtt, "the link to a peer is fast again");
+            tracing::info!(peer, rtt_ms = rtt.as_millis(), "the link to a peer is fast again");
         }
     }
 }
