@@ -215,6 +215,7 @@ async function cluster(env = {}, count = 3) {
         BIND_HOST: '127.0.0.1',
         JWT_SECRET: 'a secret for tokens',
         CLUSTER_SECRET: 'a secret of three nodes',
+        LOG_FORMAT: 'pretty',
         DRAIN_NOTICE: '0',
         // A slow host must not get a node marked dead.
         NODE_GONE_AFTER_MS: '600000',
@@ -250,7 +251,7 @@ test('a wrong cluster secret comes first, and an orderly shutdown logs no error'
   }
 })
 
-test('a terminal is asked before a removal, and a live node hands over its players first', OPTIONS, async () => {
+test('a terminal is asked before a removal, and a live node hands over its players first', OPTIONS, async t => {
   const { nodes, dir, parent } = await cluster({ DRAIN_PERIOD: '20' })
   const urls = (await allReady(nodes)).map(line => line.http)
   // Any member answers, except for commands about one node.
@@ -262,13 +263,19 @@ test('a terminal is asked before a removal, and a live node hands over its playe
   assert.match((await command(dir(1), 'cluster status --json')).text, /"node":3/)
 
   const guest = await createGuest(urls[2])
-  const socket = io(urls[2], { auth: { token: guest.auth?.accessToken }, query: { playerId: guest.playerId }, transports: ['websocket'] })
+  const open = (/** @type {string} */ url) => {
+    const socket = io(url, { auth: { token: guest.auth?.accessToken }, query: { playerId: guest.playerId, sessionId: 'moving' }, transports: ['websocket'] })
+    t.after(() => socket.close())
+    return socket
+  }
+  const socket = open(urls[2])
   await until(() => socket.connected)
+  // The player moves, as behind a load balancer.
   socket.io.reconnection(false)
+  socket.once('disconnect', () => open(urls[0]))
   // A change whose outcome is unknown may be repeated.
   await until(async () => (await onTerminal(dir(1), 'cluster remove 3', 'y')).code === 0, nodes[0])
   await until(() => !socket.connected && nodes[2].text.includes('was removed from the cluster'), nodes[2])
-  socket.close()
   assert.match(nodes[2].text, /handing over the players.*was removed from the cluster/s)
 
   const stopping = await onTerminal(dir(1), 'drain', 'n')

@@ -42,7 +42,8 @@ pub(super) async fn remove(
     })
 }
 
-/// Moves the node's battles to other coordinators, and waits until its players have left or it is marked dead.
+/// Moves the node's battles to other coordinators, and waits until its sessions have moved or it is marked dead. A
+/// session that its client does not resume stays until the removal, so the caller must limit the wait.
 async fn hand_over(app: &App, node: u64) {
     let id = NodeId(node);
     let process = app
