@@ -28,8 +28,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// Range of a bot's delay before each choice, in milliseconds.
 const THINK_TIME_MS: std::ops::Range<u64> = 400..1_500;
-/// Percentage of choices in which a bot picks the strongest option.
+/// Percentage of choices in which a bot picks the strongest option, or a form instead of a listed choice.
 const BEST_CHOICE_PERCENT: u32 = 70;
+/// Maximum number of choices that a bot submits for one prompt. The opponent's choice can make a value invalid.
+const ATTEMPTS_MAX: usize = 3;
 /// Bot names, assigned in turn.
 const NAMES: [&str; 12] =
     ["Mira", "Taro", "Lin", "Noa", "Ivo", "Suri", "Kai", "Ada", "Juno", "Remy", "Yuki", "Odo"];
@@ -174,14 +176,15 @@ impl WaitingPlayer {
 impl Bots {
     /// Queues a bot, and plays the battle if it is matched.
     async fn run_bot(self: Arc<Self>, account: BotAccount, waiting: WaitingPlayer) {
-        let paired = self.queue(&account, &waiting).await;
+        let session = random::nano_id().to_string();
+        let paired = self.queue(&account, &session, &waiting).await;
         if let Err(error) = &paired {
             debug!(%error, player.id = account.id, "a bot failed to queue");
             sleep(RETRY_PAUSE).await;
         }
         self.active_queues.lock().remove(&waiting.queue);
         if let Ok(Some(socket)) = paired
-            && let Err(error) = play(socket, &account.id).await
+            && let Err(error) = self.play(socket, &account.id, &session).await
         {
             debug!(%error, player.id = account.id, "a bot's battle was interrupted");
         }
@@ -264,11 +267,11 @@ impl Bots {
     async fn queue(
         &self,
         account: &BotAccount,
+        session: &str,
         waiting: &WaitingPlayer,
     ) -> Result<Option<Socket>, ClientError> {
-        let session = random::nano_id().to_string();
         let mut socket =
-            Socket::connect(&self.url, (&account.id, &session), account.access_token()).await?;
+            Socket::connect(&self.url, (&account.id, session), account.access_token()).await?;
         socket
             .emit_with_ack(Event::JoinMatchmaking.name(), Some(&waiting.payload(account)))
             .await?;
@@ -294,47 +297,83 @@ async fn paired(socket: &mut Socket) -> Result<(), ClientError> {
     Err(ClientError { operation: "wait for a match", reason: "the connection was lost".to_owned() })
 }
 
-/// Plays until the room or the connection is closed.
-async fn play(mut socket: Socket, id: &str) -> Result<(), ClientError> {
-    socket.emit_with_ack(Event::Ready.name(), None).await?;
-    while let Some((event, message)) = socket.next_event().await {
-        if event == Push::RoomClosed.name() {
-            break;
+impl Bots {
+    /// Plays until the room or the connection is closed.
+    async fn play(&self, mut socket: Socket, id: &str, session: &str) -> Result<(), ClientError> {
+        socket.emit_with_ack(Event::Ready.name(), None).await?;
+        while let Some((event, message)) = socket.next_event().await {
+            if event == Push::RoomClosed.name() {
+                break;
+            }
+            let data = &message["data"];
+            let is_prompted = event == Push::BattleEvent.name()
+                && matches!(
+                    message["type"].as_str(),
+                    Some("TURN_ACTION" | "FORCED_SWITCH" | "FAINT_SWITCH")
+                )
+                && (data["player"] == id || list(&data["player"]).any(|player| player == id));
+            if is_prompted {
+                let think_ms = rand::rng().random_range(THINK_TIME_MS);
+                sleep(Duration::from_millis(think_ms)).await;
+                self.choose(&mut socket, id, session).await?;
+            }
         }
-        let data = &message["data"];
-        let is_prompted = event == Push::BattleEvent.name()
-            && matches!(
-                message["type"].as_str(),
-                Some("TURN_ACTION" | "FORCED_SWITCH" | "FAINT_SWITCH")
-            )
-            && (data["player"] == id || list(&data["player"]).any(|player| player == id));
-        if is_prompted {
-            let think_ms = rand::rng().random_range(THINK_TIME_MS);
-            sleep(Duration::from_millis(think_ms)).await;
-            choose(&mut socket).await?;
-        }
+        Ok(())
     }
-    Ok(())
+
+    async fn choose(
+        &self,
+        socket: &mut Socket,
+        id: &str,
+        session: &str,
+    ) -> Result<(), ClientError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let state = socket.emit_with_ack(Event::GetState.name(), None).await?;
+            let choices = socket.emit_with_ack(Event::GetAvailableSelection.name(), None).await?;
+            let has_form = list(&choices).any(is_form);
+            let mut choice = listed_choice(&choices, &state);
+            if has_form && (choice.is_none() || picks_best()) {
+                choice = self.form_value(id, session).await.or(choice);
+            }
+            if let Some(choice) = &choice {
+                match socket.emit_with_ack(Event::SubmitPlayerSelection.name(), Some(choice)).await
+                {
+                    Ok(_) => break,
+                    // The turn may have timed out first.
+                    Err(error) => debug!(%error, "a bot's choice was rejected"),
+                }
+            }
+            if !has_form {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks the battle's replica for a valid value, because only the rules can tell which values are.
+    async fn form_value(&self, id: &str, session: &str) -> Option<Json> {
+        let session = SessionKey { player: id.parse().ok()?, session: session.parse().ok()? };
+        let gateway = self.app.upgrade()?.gateway.clone();
+        let draw = rand::rng().random_range(0..u32::MAX);
+        gateway.random_form_value(&session, draw).await
+    }
 }
 
-async fn choose(socket: &mut Socket) -> Result<(), ClientError> {
-    let state = socket.emit_with_ack(Event::GetState.name(), None).await?;
-    let choices = socket.emit_with_ack(Event::GetAvailableSelection.name(), None).await?;
+fn is_form(offer: &Json) -> bool {
+    offer.get("$form").is_some()
+}
+
+fn picks_best() -> bool {
+    rand::rng().random_ratio(BEST_CHOICE_PERCENT, 100)
+}
+
+/// Picks one of the listed choices, but never a surrender.
+fn listed_choice(choices: &Json, state: &Json) -> Option<Json> {
     let others: Vec<&Json> =
-        list(&choices).filter(|choice| choice["type"] != "surrender").collect();
-    let picks_best = rand::rng().random_ratio(BEST_CHOICE_PERCENT, 100);
+        list(choices).filter(|choice| choice["type"] != "surrender" && !is_form(choice)).collect();
     let random = || others.get(rand::rng().random_range(0..others.len().max(1))).copied();
     // In an unknown game, the bot chooses at random.
     let knows_game = others.iter().any(|choice| choice["type"] == "use-skill");
-    let strongest = strongest_choice(&choices, &state).filter(|_| picks_best && knows_game);
-    let choice = strongest.or_else(random);
-    if let Some(choice) = choice {
-        // The turn may have timed out first. The bot then waits for the next prompt.
-        if let Err(error) =
-            socket.emit_with_ack(Event::SubmitPlayerSelection.name(), Some(choice)).await
-        {
-            debug!(%error, "a bot's choice was rejected");
-        }
-    }
-    Ok(())
+    let strongest = strongest_choice(choices, state).filter(|_| knows_game && picks_best());
+    strongest.or_else(random).cloned()
 }

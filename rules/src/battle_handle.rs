@@ -66,6 +66,7 @@ pub struct BattleHandle {
     history: Vec<Box<str>>,
     time_limit: Duration,
     cpu: Duration,
+    query_cpu: Duration,
     /// Bytes by which its calls have grown the current runner's heap: an estimate of the battle's size.
     heap: usize,
 }
@@ -73,7 +74,16 @@ pub struct BattleHandle {
 impl BattleHandle {
     pub(crate) fn new(pool: Arc<Pool>, battle: u64) -> Self {
         let (time_limit, cpu) = (Duration::from_secs(1), Duration::ZERO);
-        Self { pool, battle, slot: None, history: Vec::new(), time_limit, cpu, heap: 0 }
+        Self {
+            pool,
+            battle,
+            slot: None,
+            history: Vec::new(),
+            time_limit,
+            cpu,
+            query_cpu: cpu,
+            heap: 0,
+        }
     }
 
     /// Sets the CPU time limit for each call.
@@ -84,6 +94,29 @@ impl BattleHandle {
     /// CPU time that this battle's calls have taken in runners, including replays.
     pub fn cpu(&self) -> Duration {
         self.cpu
+    }
+
+    /// CPU time that queries about forms have taken. It is not part of [`Self::cpu`], so refused values cause no
+    /// checkpoints.
+    pub fn query_cpu(&self) -> Duration {
+        self.query_cpu
+    }
+
+    pub(crate) fn time_limit(&self) -> Duration {
+        self.time_limit
+    }
+
+    /// Sends a request that does not change the battle, and is therefore never replayed.
+    pub(crate) fn query<A: DeserializeOwned>(
+        &mut self,
+        query: &impl Serialize,
+        context: &RulesContext<'_>,
+    ) -> Result<A, RulesError> {
+        let (request, before) = (self.request(query, context)?, self.cpu);
+        let reply = self.call_with_retries(&request);
+        self.query_cpu += self.cpu.saturating_sub(before);
+        self.cpu = before;
+        reply
     }
 
     /// Sends a command to the rules. After a [`RulesError`], the battle's state is unknown and it cannot continue.

@@ -67,6 +67,12 @@ impl Bundle {
         hash.finalize().into()
     }
 
+    /// Whether the source contains the key of a form. Only a battle can show whether the rules really offer one.
+    pub fn mentions_forms(&self) -> bool {
+        let continues_name = |next: char| next.is_alphanumeric() || matches!(next, '_' | '$');
+        self.source.split("$form").skip(1).any(|rest| !rest.starts_with(continues_name))
+    }
+
     /// Returns a resolver that maps the interpreter's stack traces to the author's source lines.
     pub fn trace(&self) -> SourceMapper {
         SourceMapper::new(self)

@@ -51,7 +51,7 @@ pub enum RulesCommand<'a> {
         /// `{"id": …, "settings": {…}}`.
         rule_set: &'a RawValue,
     },
-    /// Applies a player's choice, which must be one of those offered.
+    /// Applies a player's choice, which must be one of those listed, or a valid value of a form.
     Choose {
         /// The player's seat.
         seat: usize,
@@ -189,6 +189,8 @@ pub struct BundleInfo {
     pub views: String,
     /// Whether the rules export `save` and `load`.
     pub saves: bool,
+    /// Whether players need no team: the rules have neither `teams` nor `checkTeam`, and their `wire` is `plain`.
+    pub teamless: bool,
     /// Probable mistakes in the exports. The bundle is still playable.
     pub warnings: Vec<String>,
     /// The console output while the bundle was loading.

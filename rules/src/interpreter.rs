@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 const GLOBALS: &str = include_str!("js/globals.js");
 const ENVIRONMENT: &str = include_str!("js/environment.js");
 const CONTRACT: &str = include_str!("js/contract.js");
+const FORMS: &str = include_str!("js/forms.js");
 const HOST: &str = include_str!("js/host.js");
 /// Maximum number of promise jobs to interrupt after a call has timed out. Each runs briefly before it is interrupted.
 const INTERRUPTED_JOBS_MAX: u32 = 1_000;
@@ -141,8 +142,9 @@ fn load<'js>(
     let environment: Object<'_> = eval(ctx, "environment.js", ENVIRONMENT)?;
     let contract: Object<'_> =
         eval::<Function<'_>>(ctx, "contract.js", CONTRACT)?.call((environment.clone(),))?;
+    let forms: Object<'_> = eval(ctx, "forms.js", FORMS)?;
     let host: Object<'_> =
-        eval::<Function<'_>>(ctx, "host.js", HOST)?.call((environment, contract))?;
+        eval::<Function<'_>>(ctx, "host.js", HOST)?.call((environment, contract, forms))?;
     let () = eval(ctx, "common.js", COMMONJS_PRELUDE)?;
     let exported = match eval::<Value<'_>>(ctx, file, source) {
         Ok(_) => eval(ctx, "exports", EXPORTS)?,

@@ -12,6 +12,7 @@ mod battle_handle;
 mod bundle;
 pub mod call;
 mod change;
+pub mod form;
 mod frames;
 mod interpreter;
 mod local_battle;

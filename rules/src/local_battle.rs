@@ -8,6 +8,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use crate::battle_handle::{BattleHandle, RulesContext as Wanted};
 use crate::call::{BattleResult, Offers, RulesCommand, RulesError, RulesReply, Viewer};
+use crate::form::{Forms, is_form};
 use crate::pool::Pool;
 use crate::record::{Player, RECORD_FORMAT, Record, RulesVersion, Step, StepAction, StepTime};
 use crate::rng::input_seed;
@@ -39,6 +40,9 @@ pub enum StepRejection {
         /// The rejected choice.
         choice: Json,
     },
+    /// The player's forms do not allow the value, for this reason.
+    #[error("the value is refused: {0}")]
+    Refused(String),
     /// The rules failed. The battle cannot continue, but can be rewound.
     #[error(transparent)]
     RulesFailed(#[from] RulesError),
@@ -162,9 +166,10 @@ impl LocalBattle {
         let seat = step.seat;
         let reply = match &step.action {
             StepAction::Choose(choice) => {
-                let offered = self.offered(seat, choice);
-                let offered = offered
-                    .ok_or_else(|| StepRejection::NotOffered { seat, choice: choice.clone() })?;
+                let offered = match self.offered(seat, choice) {
+                    Some(offered) => offered,
+                    None => self.checked_value(seat, choice)?,
+                };
                 self.execute(&RulesCommand::Choose { seat, choice: &offered }, step.moment)?
             }
             StepAction::Timeout(_) => self.execute(&RulesCommand::Timeout { seat }, step.moment)?,
@@ -189,7 +194,45 @@ impl LocalBattle {
     fn offered(&self, seat: usize, choice: &Json) -> Option<Box<RawValue>> {
         let offers = self.offers().get(seat)?;
         let read = |offer: &RawValue| serde_json::from_str::<Json>(offer.get());
-        offers.iter().find(|offer| read(offer).is_ok_and(|offer| offer == *choice)).cloned()
+        let mut listed = offers.iter().filter(|offer| !is_form(offer.get()));
+        listed.find(|offer| read(offer).is_ok_and(|offer| offer == *choice)).cloned()
+    }
+
+    /// Runs a query about a player's forms, at the time of the last step. Returns `None` if they have no form.
+    fn query_forms<T>(
+        &mut self,
+        seat: usize,
+        query: impl FnOnce(&mut BattleHandle, &Forms, &Wanted<'_>) -> T,
+    ) -> Option<T> {
+        let forms = Forms::among(seat, self.offers().get(seat)?.iter().map(|offer| offer.get()))?;
+        let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
+        let (seed, lazy) = (input_seed(&self.seed, last.draw), !self.is_observed);
+        let context =
+            Wanted { seed: &seed, now: last.at, views: &[], state: false, check: true, lazy };
+        Some(query(&mut self.battle_handle, &forms, &context))
+    }
+
+    /// Returns `value` as the rules get it, if one of the player's forms allows it.
+    fn checked_value(&mut self, seat: usize, value: &Json) -> Result<Box<RawValue>, StepRejection> {
+        let not_offered = || StepRejection::NotOffered { seat, choice: value.clone() };
+        let raw = to_raw_value(value).map_err(|_| not_offered())?;
+        let checked = self.query_forms(seat, |rules, forms, context| {
+            rules.check_value(forms, raw.get(), context)
+        });
+        match checked.ok_or_else(not_offered)?? {
+            Some(reason) => Err(StepRejection::Refused(reason)),
+            None => Ok(raw),
+        }
+    }
+
+    /// See [`BattleHandle::random_value`].
+    pub(crate) fn random_value(
+        &mut self,
+        seat: usize,
+        draw: u32,
+    ) -> Result<Option<Json>, RulesError> {
+        self.query_forms(seat, |rules, forms, context| rules.random_value(forms, draw, context))
+            .unwrap_or(Ok(None))
     }
 
     /// Rewinds the battle to its first `steps` steps.

@@ -17,6 +17,7 @@ use serverv2_machine::{
 };
 use utoipa::ToSchema;
 
+use super::forms::BattleForms;
 use super::message::Message;
 use super::rulesets::{RuleSet, RuleSets};
 use super::schema::NanoIdText;
@@ -283,6 +284,11 @@ pub trait BattleEngine: Send + Sync {
         Ok(())
     }
 
+    /// Whether players can play without sending a team.
+    fn is_teamless(&self) -> bool {
+        false
+    }
+
     /// Returns the rule sets under which players are matched.
     fn rule_sets(&self) -> &RuleSets;
 
@@ -395,6 +401,11 @@ pub trait Battle: Visible + Send {
             ChoiceResult::Accepted => Ok(selection),
             rejected => Err(rejected),
         }
+    }
+
+    /// Returns the battle's forms, if its engine supports them.
+    fn forms(&self) -> Option<&dyn BattleForms> {
+        None
     }
 
     /// Pauses the clocks for up to `ms` while this player waits for a rebuild. 0 ends the pause. Only called for

@@ -14,6 +14,7 @@ pub mod clocks;
 pub mod delta;
 pub mod engine;
 pub mod engines;
+pub mod forms;
 pub mod host;
 pub mod message;
 pub mod pack;

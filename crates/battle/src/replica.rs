@@ -72,6 +72,8 @@ pub enum InputResult {
     Animation(AnimationStart),
     /// The input has no result.
     Done,
+    /// A value for a form had become invalid when it was applied, for this reason.
+    Refused(Arc<str>),
 }
 
 /// Callback that is called once with an input's result, or with `None` if this replica will never have it.
@@ -267,7 +269,10 @@ impl Replica {
                     Some(selection) => self.battle.submit(*seat, &selection, call, fanout).0,
                     None => ChoiceResult::NotLegal,
                 };
-                InputResult::Choice(result)
+                match self.battle.forms().and_then(|forms| forms.last_refusal()) {
+                    Some(reason) => InputResult::Refused(reason.into()),
+                    None => InputResult::Choice(result),
+                }
             }
             Input::StartAnimation { by, source, expected_ms, owner } => {
                 self.optional[by.index()] += 1;

@@ -133,6 +133,10 @@ impl BattleEngine for ScriptedEngine {
         }
     }
 
+    fn is_teamless(&self) -> bool {
+        self.pool.info().teamless
+    }
+
     fn rule_sets(&self) -> &RuleSets {
         &self.rule_sets
     }

@@ -34,6 +34,7 @@
 //! | 8 | 0.3.0 | [`AdvanceErasure`](crate::AdvanceErasure): erasures are listed, finish by themselves and leave no id behind ([`COMPLETE_ERASURE_LEVEL`]) |
 //! | 8 | 0.3.0 | [`SetGuestExpiry`](crate::SetGuestExpiry), [`RecordVisit`](crate::RecordVisit), [`ExpireGuests`](crate::ExpireGuests): inactive guests can be deleted ([`EXPIRY_LEVEL`]) |
 //! | 8 | 0.3.0 | a scripted battle is coordinated by the less busy of its players' nodes, and all nodes share overdue reports ([`SPREAD_LEVEL`]) |
+//! | 8 | 0.3.0 | a choice in a scripted battle can be the value of a form ([`FORMS_LEVEL`]) |
 //!
 //! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
 //! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
@@ -85,3 +86,6 @@ pub const EXPIRY_LEVEL: u32 = 8;
 
 /// From this level on, coordinating scripted battles and rendering overdue reports is spread over the nodes.
 pub const SPREAD_LEVEL: u32 = 8;
+
+/// From this level on, scripted rules can offer forms. The replicas of older builds accept only listed choices.
+pub const FORMS_LEVEL: u32 = 8;

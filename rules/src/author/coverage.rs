@@ -19,6 +19,9 @@ pub(super) struct Coverage {
     has_leave: bool,
     /// Battles that a player ended by giving up or leaving.
     given_up: u64,
+    /// Searches that found a valid value for a form, and searches that did not.
+    found: u64,
+    missed: u64,
 }
 
 impl Coverage {
@@ -30,6 +33,11 @@ impl Coverage {
         self.has_leave |= has_left;
         let has_given_up = matches!(last, Some(StepAction::Choose(choice)) if gives_up(choice));
         self.given_up += u64::from(has_left || has_given_up);
+    }
+
+    pub(super) fn add_searches(&mut self, [found, missed]: [u64; 2]) {
+        self.found += found;
+        self.missed += missed;
     }
 
     /// Returns one line for each coverage gap. Empty if there are none.
@@ -45,6 +53,10 @@ impl Coverage {
         }
         if 4 * self.given_up > self.battles {
             gaps.push(format!("a player gave up in {}", pluralise(self.given_up, "battle")));
+        }
+        if 4 * self.missed > self.found {
+            let times = pluralise(self.missed, "time");
+            gaps.push(format!("no valid value for a form was found {times}: define suggest()"));
         }
         if !self.has_timeout {
             gaps.push("no player ran out of time".into());

@@ -13,6 +13,7 @@ use super::printer::BattlePrinter;
 use super::problem::{BattleProblem, check_reply};
 use super::replay::{ReplayResult, run_extra_checks};
 use super::terminal::{WIDTH, abbreviate, pretty, truncate};
+use crate::form::is_form;
 use crate::local_battle::{LocalBattle, ReplayStop, StepRejection};
 use crate::pool::Pool;
 use crate::record::{Record, Step, StepAction};
@@ -60,7 +61,7 @@ pub(super) fn step_through(
     }
     let replayed = ReplayResult {
         problem: session.problem(),
-        is_complete: !matches!(session.stopped, Some((_, StepRejection::NotOffered { .. }))),
+        is_complete: matches!(session.stopped, None | Some((_, StepRejection::RulesFailed(_)))),
     };
     writeln!(session.printer.out, "{}\n", session.printer.palette.dim_lines(HELP))?;
     session.show()?;
@@ -152,6 +153,9 @@ impl InteractiveReplay<'_, '_> {
             self.print_notice(
                 "       This action is not offered: the battle cannot continue as recorded.",
             )?;
+        } else if let Some((_, StepRejection::Refused(reason))) = &self.stopped {
+            let notice = format!("       This value is refused: {reason}");
+            self.print_notice(&notice)?;
         }
         match problem {
             Some(problem) => print_problem(&problem, self.pool, self.printer),
@@ -167,6 +171,7 @@ impl InteractiveReplay<'_, '_> {
             "b" => self.print_notice("This is the start."),
             "v" => self.view(rest),
             "c" => self.choices(rest),
+            "f" => self.fill_in(rest),
             "w" => self.write(rest),
             "?" | "h" | "help" => {
                 writeln!(self.printer.out, "{}", self.printer.palette.dim_lines(HELP))
@@ -233,6 +238,9 @@ impl InteractiveReplay<'_, '_> {
             }
             [Some(seat @ (0 | 1)), Some(number)] => {
                 let offer = number.checked_sub(1).and_then(|index| reply.choices[seat].get(index));
+                if offer.is_some_and(|offer| is_form(offer.get())) {
+                    return self.fill_in("");
+                }
                 let choice = offer.and_then(|offer| serde_json::from_str(offer.get()).ok());
                 match choice {
                     Some(choice) => self.play(seat, choice),
@@ -242,6 +250,15 @@ impl InteractiveReplay<'_, '_> {
                 }
             }
             _ => self.print_notice("c lists the choices; c 0 3 plays player 0's third choice."),
+        }
+    }
+
+    /// Plays a value for a form.
+    fn fill_in(&mut self, rest: &str) -> io::Result<()> {
+        let (seat, value) = rest.split_once(' ').unwrap_or_default();
+        match (seat.parse::<usize>(), serde_json::from_str::<Json>(value)) {
+            (Ok(seat @ (0 | 1)), Ok(value)) if self.at <= self.taken() => self.play(seat, value),
+            _ => self.print_notice("Fill in a form with f, the player and JSON: f 0 \"word\""),
         }
     }
 

@@ -52,7 +52,8 @@ pub(super) fn check_isolation(
         let problem = match &taken {
             [Ok(()), Ok(())] => compare_replies(alone.last(), interleaved.last()),
             // The step was legal when it was recorded, so only the removal of an earlier step can have made it illegal.
-            [Err(StepRejection::NotOffered { .. }), Err(StepRejection::NotOffered { .. })] => None,
+            [Err(StepRejection::NotOffered { .. }), Err(StepRejection::NotOffered { .. })]
+            | [Err(StepRejection::Refused(_)), Err(StepRejection::Refused(_))] => None,
             _ => {
                 let faults =
                     taken.each_ref().map(|taken| taken.as_ref().err().map(ToString::to_string));

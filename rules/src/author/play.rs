@@ -153,18 +153,29 @@ fn weight(choice: &Json, bias: u64) -> u64 {
 pub(super) struct FuzzPolicy {
     rng: SeededRng,
     bias: u64,
+    /// Number of times that a valid value for a form was found, and was not.
+    pub(super) searches: [u64; 2],
 }
 
 impl FuzzPolicy {
     pub(super) fn new(mut rng: SeededRng) -> Self {
-        Self { bias: rng.next_u64(), rng }
+        Self { bias: rng.next_u64(), rng, searches: [0; 2] }
     }
 
-    /// Returns the next step of the battle, or `None` if neither player has a choice.
-    pub(super) fn step(&mut self, battle: &LocalBattle) -> Option<Step> {
+    /// Returns the next step of the battle, or `None` if neither player has a choice. A player who finds no valid value
+    /// for a form runs out of time.
+    pub(super) fn step(&mut self, battle: &mut LocalBattle) -> Option<Step> {
+        let bias = Some(self.bias).filter(|_| battle.record().steps.len() < BIASED_STEPS_MAX);
+        let (seat, mut action) =
+            action(battle.offers(), battle.pool().info(), bias, &mut self.rng)?;
+        if matches!(&action, StepAction::Choose(offer) if offer.get("$form").is_some()) {
+            let draw = u32::try_from(self.rng.next_u64() >> 32).unwrap_or_default();
+            // A `suggest` that fails has already failed the checks of the previous step.
+            let value = battle.random_value(seat, draw).ok().flatten();
+            self.searches[usize::from(value.is_none())] += 1;
+            action = value.map_or(StepAction::Timeout(true), StepAction::Choose);
+        }
         let record = battle.record();
-        let bias = Some(self.bias).filter(|_| record.steps.len() < BIASED_STEPS_MAX);
-        let (seat, action) = action(battle.offers(), battle.pool().info(), bias, &mut self.rng)?;
         let last = record.steps.last().map_or(record.start, |step| step.moment);
         let waited = match action {
             StepAction::Timeout(_) => 30_000,
@@ -266,7 +277,9 @@ impl CheckedBattle {
             Err(StepError::FailedBattle(Box::new(FailedBattle { record, problem })))
         };
         match taken {
-            Err(StepRejection::NotOffered { .. }) => return Err(StepError::NotOffered),
+            Err(StepRejection::NotOffered { .. } | StepRejection::Refused(_)) => {
+                return Err(StepError::NotOffered);
+            }
             Err(StepRejection::RulesFailed(error)) => {
                 let mut record = record();
                 record.steps.push(step);
@@ -294,6 +307,10 @@ impl CheckedBattle {
 
     pub(super) fn local(&self) -> &LocalBattle {
         &self.local
+    }
+
+    pub(super) fn local_mut(&mut self) -> &mut LocalBattle {
+        &mut self.local
     }
 
     /// Returns the seat of the player who left, if any.

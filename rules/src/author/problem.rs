@@ -6,6 +6,7 @@ use super::terminal::{abbreviate, abbreviate_value, count, member_path};
 use super::{CHOICE_BYTES_MAX, STEPS_MAX};
 use crate::bundle::Bundle;
 use crate::call::{RulesError, RulesReply, TimedOutCall, Viewer};
+use crate::form::is_form;
 use crate::record::Player;
 
 /// A problem found in a battle.
@@ -236,7 +237,8 @@ pub(super) fn check_reply(
         return Some(BattleProblem::Stuck);
     }
     reply.choices.iter().enumerate().find_map(|(seat, choices)| {
-        let choice = choices.iter().find(|choice| choice.get().len() > CHOICE_BYTES_MAX)?;
+        let mut listed = choices.iter().filter(|choice| !is_form(choice.get()));
+        let choice = listed.find(|choice| choice.get().len() > CHOICE_BYTES_MAX)?;
         let choice = choice.get();
         Some(BattleProblem::LongChoice {
             seat,

@@ -192,7 +192,7 @@ fn battle(
     };
     stats.record_call(&battle);
     while !battle.is_over() {
-        let step = policy.step(battle.local())?;
+        let step = policy.step(battle.local_mut())?;
         match battle.apply(step) {
             Ok(()) => {}
             Err(StepError::FailedBattle(failed)) => return Some(*failed),
@@ -206,6 +206,7 @@ fn battle(
         }
     }
     stats.record_end(&battle);
+    stats.coverage.add_searches(policy.searches);
     // Check the first battle, then exponentially fewer: with large rules the check takes seconds.
     let is_power_of_four =
         number > 1 && number.is_power_of_two() && number.trailing_zeros().is_multiple_of(2);

@@ -200,8 +200,11 @@
         leave: typeof rules.leave === 'function',
         views: hasChanges || rules.views === 'message' ? 'message' : 'choice',
         saves: typeof rules.save === 'function' && typeof rules.load === 'function',
+        teamless: isNothing(rules.teams) && isNothing(rules.checkTeam) && rules.wire !== 'battle',
       };
-      return { rules, viewName, hasChanges, about };
+      // Reported only once the rules offer a form. Other rules may use such names for anything.
+      const misspeltValidate = rules.validate ? undefined : namesOf(rules).find((name) => resembles(name, 'validate') && name !== 'validate');
+      return { rules, viewName, hasChanges, misspeltValidate, about };
     },
 
     /** Checks the result of `start` or `load`. @param {unknown} state @param {string} name */
@@ -268,17 +271,19 @@
       return list.length > 0 && list.map(([path, value]) => ({ path, value }));
     },
 
-    /** An unclear answer refuses the team. @param {any} result The result of `checkTeam`. @returns {string | null} */
-    readRefusal(result) {
+    /** An unclear answer is a refusal. @param {any} result @param {'checkTeam' | 'validate'} name @returns {string | null} */
+    readRefusal(result, name) {
+      const isTeam = name === 'checkTeam';
       if (isNothing(result) || result === true || (Array.isArray(result) && result.length === 0)) return null;
-      if (result === false) return 'this team may not play';
+      if (result === false) return isTeam ? 'this team may not play' : 'This choice is not allowed.';
       const isText = (/** @type {unknown} */ it) => typeof it === 'string' && it !== '';
       if (isText(result) || isText(result.message) || (Array.isArray(result) && result.every(isText))) {
         return String(result.message ?? result);
       }
-      const text = `checkTeam() must return nothing to accept a team or a string to reject it, not ${quoted(result)}`;
+      const text = `${name}() must return nothing to accept a ${isTeam ? 'team' : 'value'} or a string to reject it, not ${quoted(result)}`;
       warn(text);
-      return text;
+      // What `validate` returned may be a hidden part of the state.
+      return isTeam ? text : 'This choice is not allowed.';
     },
 
     /** @param {any} result The result of `invariant`. @returns {string | null} What is wrong with the state. */

@@ -1,11 +1,12 @@
 // biome-ignore-all lint/suspicious/noShadowRestrictedNames: rules may change the global ones, which then count for them alone.
 // biome-ignore-all lint/suspicious/noRedundantUseStrict: this is a script.
 // Plays battles by a studio's rules. The server's interpreter and Node load this same file, so a battle comes out the
-// same in both. Evaluates to a function that takes the values of environment.js and contract.js and returns the host.
+// same in both. Evaluates to a function that takes the values of environment.js, contract.js and forms.js and returns
+// the host.
 //
 // Any function of the rules may return a promise, so a call runs in steps: the driver calls `enter`, then alternates
 // between running all promise jobs and calling `leave`, until `leave` returns the answer.
-(/** @type {any} */ environment, /** @type {any} */ contract) => {
+(/** @type {any} */ environment, /** @type {any} */ contract, /** @type {any} */ forms) => {
   'use strict';
   const { Error, Map, Promise, String } = globalThis;
   const { parse, stringify } = JSON;
@@ -13,6 +14,8 @@
 
   /** Messages of one call; more are a mistake. */
   const MESSAGES_MAX = 10_000;
+  /** Characters of the reason for refusing a value; the rest is dropped. */
+  const REFUSAL_CHARS_MAX = 300;
   /** Used when a request names no rule set. */
   const DEFAULT_RULE_SET = '{"id":"casual_standard_ruleset","settings":{}}';
 
@@ -29,13 +32,14 @@
    * @property {Pending[]} observations Promises that `view` and `changes` returned for messages.
    * @property {string | null} mutedIn The function that is running, if it is one that may not send messages.
    * @property {boolean} hasToldEnd
+   * @property {number[]} formSeats The seats that are offered a form.
    * @property {string | null} answer
    */
 
   let rules = null;
-  /** @type {{ viewName: string | null, hasChanges: boolean, about: Record<string, any> }} */
+  /** @type {{ viewName: string | null, hasChanges: boolean, misspeltValidate?: string, about: Record<string, any> }} */
   let loaded;
-  /** @type {Map<number, { value: any }>} */
+  /** `timedOut` is a seat that has lost because nothing could be chosen for it. @type {Map<number, { value: any, timedOut?: number }>} */
   const battles = new Map();
   /** The call under way. @type {Call | null} */
   let call = null;
@@ -188,6 +192,66 @@
     return andThen(rules[name](state, ...given), (result) => contract.checkMutation(result, state, name));
   }
 
+  /** Checks a form among the result of `choices`. @param {unknown} entry */
+  function readForm(entry) {
+    if (loaded.misspeltValidate) contract.warn(`the rules have \`${loaded.misspeltValidate}\` but no \`validate\`: is it misspelt?`);
+    return forms.read(json(entry, 'a form', 'returned'));
+  }
+
+  /** Plays the first of these entries of `choices` that has a valid value. @param {number} battle @param {number} seat @param {unknown[]} entries */
+  function playFirst(battle, seat, entries) {
+    const [entry, ...later] = entries;
+    if (!forms.isForm(entry)) return entry === undefined ? undefined : mutate('choose', battle, seat, entry, tell);
+    const values = forms.fallbacks(readForm(entry).$form);
+    /** @param {number} at @returns {unknown} */
+    const tryFrom = (at) => {
+      if (at === values.length) {
+        // Failing the battle instead would let a player avoid a defeat by waiting.
+        if (later.length === 0) battles.get(battle).timedOut = seat;
+        return playFirst(battle, seat, later);
+      }
+      const next = () => tryFrom(at + 1);
+      const decide = (/** @type {unknown} */ result) => (contract.readRefusal(result, 'validate') === null ? mutate('choose', battle, seat, values[at], tell) : next());
+      let result;
+      try {
+        result = rules.validate ? unobtrusively('validate', stateOf(battle), seat, parse(stringify(values[at]))) : null;
+      } catch (error) {
+        if (!call.request.lazy) throw error;
+        return next();
+      }
+      return isPromise(result) ? result.then(decide, next) : decide(result);
+    };
+    return tryFrom(0);
+  }
+
+  /** The state's JSON, or null if it has none. @param {unknown} state */
+  function snapshot(state) {
+    try {
+      return stringify(state);
+    } catch {
+      return null;
+    }
+  }
+
+  /** @param {unknown} state @param {number} seat @returns {Steps} */
+  function* suggestions(state, seat) {
+    return rules.suggest ? contract.readList(yield* observe('suggest', state, seat), 'suggest') : [];
+  }
+
+  /** Handles `validate` or `sample`, which only read the state. @param {any} request @returns {Steps} A member of the answer. */
+  function* queryForms({ op, battle, seat, forms: offered, choice, draw, lazy, check }) {
+    const state = stateOf(battle);
+    const schemas = offered.map((/** @type {any} */ form) => form.$form);
+    if (op === 'sample') return `"samples":${stringify(forms.samples(schemas, yield* suggestions(state, seat), draw, check))}`;
+    let refused = forms.check(schemas, choice);
+    if (refused === null && rules.validate) {
+      const before = lazy ? null : snapshot(state);
+      refused = contract.readRefusal(yield* observe('validate', state, seat, choice), 'validate');
+      if (!lazy && snapshot(state) !== before) contract.warn('validate() changes the state, but not every node calls it: change the state in choose()');
+    }
+    return `"refused":${stringify(refused && [...refused.slice(0, 2 * REFUSAL_CHARS_MAX)].slice(0, REFUSAL_CHARS_MAX).join(''))}`;
+  }
+
   /** @param {{ rule_set?: object }} request */
   const ruleSetOf = (request) => request.rule_set ?? parse(DEFAULT_RULE_SET);
 
@@ -201,17 +265,15 @@
     choose: ({ battle, seat, choice }) => mutate('choose', battle, seat, choice, tell),
     timeout: ({ battle, seat }) => {
       if (rules.timeout) return mutate('timeout', battle, seat, tell);
-      return andThen(rules.choices(stateOf(battle), seat), (choices) => {
-        const [first] = contract.readList(choices, 'choices');
-        return first === undefined ? undefined : mutate('choose', battle, seat, first, tell);
-      });
+      return andThen(rules.choices(stateOf(battle), seat), (choices) => playFirst(battle, seat, contract.readList(choices, 'choices')));
     },
     leave: ({ battle, seat, reason = 'surrender' }) => loaded.about.leave && mutate('leave', battle, seat, tell, reason),
   };
 
   /** How the battle stands and what each seat may choose. @param {unknown} state @returns {Steps} */
   function* outcome(state) {
-    const end = contract.readEnd(yield* query('end', state));
+    const { timedOut } = battles.get(call.request.battle);
+    const end = timedOut === undefined ? contract.readEnd(yield* query('end', state)) : { winner: 1 - timedOut, reason: 'timeout' };
     if (end !== null) return { hasEnded: true, text: `"choices":[[],[]],"end":${stringify(end)}` };
     if (call.hasToldEnd && call.request.op !== 'leave' && loaded.about.wire === 'plain') {
       contract.warn('tell() sends BATTLE_END, but end() returns no result');
@@ -219,7 +281,8 @@
     const offers = [];
     for (const seat of [0, 1]) {
       const choices = contract.readList(yield* query('choices', state, seat), 'choices');
-      offers.push(`[${choices.map((choice) => json(choice, 'a choice', 'returned')).join()}]`);
+      if (choices.some(forms.isForm)) call.formSeats.push(seat);
+      offers.push(`[${choices.map((choice) => (forms.isForm(choice) ? stringify(readForm(choice)) : json(choice, 'a choice', 'returned'))).join()}]`);
     }
     return { hasEnded: false, text: `"choices":[${offers.join()}],"end":null` };
   }
@@ -243,6 +306,8 @@
   /** What is wrong with a state by the author's own word, and what each seat must not learn. @returns {Steps} */
   function* broken(/** @type {unknown} */ state) {
     const wrong = rules.invariant ? contract.readInvariant(yield* observe('invariant', state)) : null;
+    // Called here so that its failure belongs to a step, which can be replayed.
+    for (const seat of call.formSeats) yield* suggestions(state, seat);
     const hidden = [[], []];
     for (const seat of rules.hidden ? [0, 1] : []) {
       hidden[seat] = contract.readList(yield* observe('hidden', state, seat), 'hidden');
@@ -299,7 +364,9 @@
     let members;
     if (request.op === 'team') {
       const result = rules.checkTeam === undefined || rules.checkTeam === null ? null : yield* query('checkTeam', request.team, ruleSetOf(request));
-      members = [`"refused":${stringify(contract.readRefusal(result))}`];
+      members = [`"refused":${stringify(contract.readRefusal(result, 'checkTeam'))}`];
+    } else if (request.op === 'validate' || request.op === 'sample') {
+      members = [yield* queryForms(request)];
     } else {
       members = yield* play(request);
     }
@@ -339,7 +406,7 @@
     /** Begins a call. @param {string} text The request. */
     enter(text) {
       const request = parse(text);
-      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, answer: null };
+      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, formSeats: [], answer: null };
       environment.reset(request.seed, request.now);
       contract.takeWarnings();
       advance();

@@ -13,6 +13,7 @@ use super::scene::{SceneError, SceneStep, StepViews, StoppedStep};
 use super::view_cache::ViewCache;
 use crate::bundle::Bundle;
 use crate::call::RulesError;
+use crate::form::is_form;
 use crate::pool::Pool;
 use crate::record::StepTime;
 
@@ -151,7 +152,7 @@ impl WorkbenchBattle {
     }
 
     fn step(&mut self, seat: usize, choice: Option<Json>, at: u64) -> Result<(), String> {
-        let Some(live) = &self.live else { return Err(NO_BATTLE.into()) };
+        let Some(live) = &mut self.live else { return Err(NO_BATTLE.into()) };
         let last = self.moves.last().map_or(self.setup.start, |step| step.moment);
         let moment = StepTime { draw: last.draw + 1, at: at.max(last.at) };
         let step = Move { moment, seat, choice };
@@ -171,9 +172,8 @@ impl WorkbenchBattle {
     ) -> Result<(), String> {
         let deadline = Instant::now() + RANDOM_TIME_LIMIT;
         for taken in 0..steps {
-            let chosen = self
-                .random_choice(rng)
-                .and_then(|(seat, choice)| self.step(seat, Some(choice), at));
+            let chosen =
+                self.random_choice(rng).and_then(|(seat, choice)| self.step(seat, choice, at));
             match chosen {
                 Err(reason) if taken == 0 => return Err(reason),
                 Err(_) => break,
@@ -185,16 +185,25 @@ impl WorkbenchBattle {
         Ok(())
     }
 
-    fn random_choice(&self, rng: &mut WorkbenchRng) -> Result<(usize, Json), String> {
-        let live = self.live.as_ref().ok_or(NO_BATTLE)?;
+    /// Picks a seat and its choice. The choice is `None`, a timeout, if no valid value is found for a form.
+    fn random_choice(&mut self, rng: &mut WorkbenchRng) -> Result<(usize, Option<Json>), String> {
+        let live = self.live.as_mut().ok_or(NO_BATTLE)?;
         if live.end.is_some() {
             return Err(OVER.into());
         }
         let active_seats =
             (0..).zip(&live.offers).filter(|(_, offers)| !offers.is_empty()).collect::<Vec<_>>();
         let (seat, offers) = rng.pick(&active_seats).ok_or("Neither player has a choice now.")?;
-        let choice = rng.pick(offers).map(|choice| serde_json::from_str(choice.get()));
-        Ok((*seat, choice.and_then(Result::ok).unwrap_or_default()))
+        let (seat, offer) = (*seat, rng.pick(offers).map_or("null", |offer| offer.get()));
+        if !is_form(offer) {
+            return Ok((seat, Some(serde_json::from_str(offer).unwrap_or_default())));
+        }
+        let [a, b, c, d, ..] = rng.seed();
+        let draw = u32::from_le_bytes([a, b, c, d]);
+        let found = live
+            .query_forms(seat, |rules, forms, context| rules.random_value(forms, draw, context));
+        let found = found.transpose().map_err(|error| format!("suggest() failed: {error}"))?;
+        Ok((seat, found.flatten()))
     }
 
     /// Undoes this step and all later ones.

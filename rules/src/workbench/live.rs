@@ -11,6 +11,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use super::scene::{SceneMessage, SceneStep as Shown, SeatView, StepKind, StepViews};
 use crate::battle_handle::{BattleHandle, RulesContext as Wanted};
 use crate::call::{BattleResult, Offers, RulesCommand, RulesError, Viewer};
+use crate::form::{Forms, is_form};
 use crate::pool::Pool;
 use crate::record::{Player, StepTime};
 use crate::rng::input_seed;
@@ -163,7 +164,7 @@ impl LiveBattle {
     }
 
     /// Checks that a move is allowed now, and returns its choice exactly as it was offered.
-    pub(super) fn check_move(&self, step: &Move) -> Result<Option<Box<RawValue>>, String> {
+    pub(super) fn check_move(&mut self, step: &Move) -> Result<Option<Box<RawValue>>, String> {
         let (Some((_, name)), Some(offers)) = (PLAYERS.get(step.seat), self.offers.get(step.seat))
         else {
             return Err("The player must be 0 or 1.".into());
@@ -182,12 +183,36 @@ impl LiveBattle {
             Err(format!("{name} has no choices now."))
         } else if let Some(choice) = &step.choice {
             let read = |offer: &RawValue| serde_json::from_str::<Json>(offer.get());
-            let found = offers.iter().find(|offer| read(offer).is_ok_and(|it| it == *choice));
-            let error = || format!("It is not among {name}’s current choices ({choices}).");
-            found.cloned().map(Some).ok_or_else(error)
+            let mut listed = offers.iter().filter(|offer| !is_form(offer.get()));
+            if let Some(found) = listed.find(|offer| read(offer).is_ok_and(|it| it == *choice)) {
+                return Ok(Some(found.clone()));
+            }
+            let value = to_raw_value(choice).map_err(|error| error.to_string())?;
+            let checked = self.query_forms(step.seat, |rules, forms, context| {
+                rules.check_value(forms, value.get(), context)
+            });
+            match checked {
+                None => Err(format!("It is not among {name}’s current choices ({choices}).")),
+                Some(Ok(None)) => Ok(Some(value)),
+                Some(Ok(Some(refusal))) => Err(refusal),
+                Some(Err(error)) => Err(format!("validate() failed: {error}")),
+            }
         } else {
             Ok(None)
         }
+    }
+
+    /// Runs a query about a player's forms. Returns `None` if they have no form.
+    pub(super) fn query_forms<T>(
+        &mut self,
+        seat: usize,
+        query: impl FnOnce(&mut BattleHandle, &Forms, &Wanted<'_>) -> T,
+    ) -> Option<T> {
+        let forms = Forms::among(seat, self.offers.get(seat)?.iter().map(|offer| offer.get()))?;
+        let (seed, now) = (input_seed(&self.seed, self.last.draw), self.last.at);
+        let context =
+            Wanted { seed: &seed, now, views: &[], state: false, check: false, lazy: false };
+        Some(query(&mut self.battle_handle, &forms, &context))
     }
 
     /// Plays a move that is [allowed](Self::check_move). After an error, the battle cannot continue.

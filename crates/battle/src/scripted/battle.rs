@@ -21,9 +21,11 @@ use sha2::{Digest as _, Sha256};
 
 mod calls;
 mod checkpoint;
+mod forms;
 mod offers;
 mod views;
 
+use self::forms::RefusalBudget;
 use self::views::ViewCache;
 use super::call_log::CallLog;
 use super::describe_error;
@@ -32,6 +34,7 @@ use crate::engine::{
     ActualEnd, AnimationRequest, AnimationStart, Battle, CallContext, ChoiceResult, ClockSnapshot,
     DISCONNECT, Progress, Selection, SetupError, Sink, reason_on_wire,
 };
+use crate::forms::BattleForms;
 use crate::rulesets::RuleSet;
 
 /// Selection type for surrendering, in every game.
@@ -61,6 +64,9 @@ pub(super) struct ScriptedBattle {
     status: Lifecycle,
     offers: [Vec<Arc<str>>; 2],
     chosen: [u32; 2],
+    /// The reason why the last submitted choice was refused, if it was a value for a form.
+    refusal: Option<String>,
+    refusal_budgets: Mutex<[RefusalBudget; 2]>,
     outcome: Option<Outcome>,
     /// The actual end reason, from the rules or from the server.
     end_reason: Option<String>,
@@ -103,6 +109,8 @@ impl ScriptedBattle {
             status: Lifecycle::Unstarted,
             offers: Default::default(),
             chosen: [0; 2],
+            refusal: None,
+            refusal_budgets: Mutex::default(),
             outcome: None,
             end_reason: None,
             error: None,
@@ -197,7 +205,15 @@ impl Battle for ScriptedBattle {
         sink: &mut dyn Sink,
     ) -> (ChoiceResult, Progress) {
         self.clocks.settle(call.now);
-        let result = match self.validate_choice(seat, selection) {
+        self.refusal = None;
+        let validated = match self.as_value(seat, selection) {
+            None => self.validate_choice(seat, selection),
+            Some((forms, value)) => match self.admit_committed_value(seat, &forms, value) {
+                true => Ok(Some(Arc::from(value))),
+                false => Err(ChoiceResult::NotLegal),
+            },
+        };
+        let result = match validated {
             Ok(Some(offer)) => {
                 self.chosen[seat.index()] += 1;
                 if let Ok(choice) = RawValue::from_string(offer.to_string()) {
@@ -339,6 +355,10 @@ impl Battle for ScriptedBattle {
 
     fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, ChoiceResult> {
         self.resolve_choice(seat, selection)
+    }
+
+    fn forms(&self) -> Option<&dyn BattleForms> {
+        Some(self)
     }
 
     fn pause(&mut self, seat: Seat, ms: u32, call: CallContext) {

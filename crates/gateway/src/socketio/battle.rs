@@ -9,6 +9,7 @@
 //! battle is live, handlers wait for its replica, and queries or choices that arrive too late get an ack that the
 //! client tolerates.
 
+mod forms;
 mod queries;
 
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use serverv2_base::events::Event;
 use serverv2_battle::engine::{
     AnimationStart, ChoiceResult, Selection, TimerConfig, TimerState, Viewer,
 };
+use serverv2_battle::forms::too_long;
 use serverv2_battle::host::BattleHost;
 use serverv2_battle::replica::{AfterReady, InputResult, Replica};
 use serverv2_battle::selection;
@@ -107,6 +109,9 @@ impl Gateway {
             false => selection::parse(payload, req.socket.session.player),
         };
         let Ok(selection) = selection else {
+            if self.has_scripted_rules(room) && self.has_form(room, seat).await {
+                return req.responder.reject(forms::refused(too_long()));
+            }
             return req.responder.error("INVALID_SELECTION_DATA");
         };
         let last_input = self.cluster.read(|machine, _| {
@@ -117,27 +122,31 @@ impl Gateway {
             let input = Input::Select(seat, selection.to_log().into());
             return self.propose_input(req, room, input).await;
         }
-        let can_surrender = self.cluster.read(|machine, _| machine.level()).value >= PRESENCE_LEVEL;
+        let level = self.cluster.read(|machine, _| machine.level()).value;
+        let can_surrender = level >= PRESENCE_LEVEL;
         let resolved = self.query_replica(room, worker_deadline(), move |replica| {
             let replica = replica?;
             let (battle, progress) = (replica.battle(), replica.progress());
             if can_surrender && progress.result.is_none() && battle.is_surrender(seat, &selection) {
                 return Some(Ok(Input::Surrender(seat)));
             }
+            if let Some(checked) = forms::check(battle, seat, &selection, level) {
+                return Some(checked.map(|()| Input::Select(seat, selection.to_log().into())));
+            }
             // Replacing an earlier choice is an optional input, which the replica may decline.
             let resolved = match progress.pending.contains(&seat) || replica.admits_optional(seat) {
                 true => battle.resolve(seat, selection),
                 false => Err(ChoiceResult::NotLegal),
             };
+            let resolved = resolved
+                .map_err(|result| AckError::new(event.error_code(), choice_error_details(result)));
             Some(resolved.map(|selection| Input::Select(seat, selection.to_log().into())))
         });
         match req.await_replica(resolved).await {
             Err(WorkerBusy) => self.reject(req, unavailable_error(event)).await,
             Ok(None) => self.reject(req, rejection_with(TOO_LATE)).await,
             Ok(Some(Ok(input))) => self.propose_input(req, room, input).await,
-            Ok(Some(Err(result))) => {
-                self.reject(req, rejection_with(choice_error_details(result))).await;
-            }
+            Ok(Some(Err(error))) => self.reject(req, error).await,
         }
     }
 
@@ -313,6 +322,7 @@ fn ack_input(responder: Responder, result: &InputResult) {
             responder.success(Status::ACTION_ACCEPTED);
         }
         (_, InputResult::Choice(choice)) => responder.error(choice_error_details(*choice)),
+        (_, InputResult::Refused(reason)) => responder.reject(forms::refused(&**reason)),
         (_, InputResult::Animation(AnimationStart::Started { id })) => responder.success(id),
         (_, InputResult::Animation(AnimationStart::Disabled)) => responder.success(NO_ANIMATION),
         // The request id was used for a different kind of input.

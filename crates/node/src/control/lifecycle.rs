@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures::stream;
 use serde::{Deserialize, Serialize};
 use serverv2_gateway::health::backups;
-use serverv2_machine::{PackRef, PacksView, Rejection};
+use serverv2_machine::{FORMS_LEVEL, PackRef, PacksView, Rejection};
 use serverv2_raft::{BackupError, ProposeError, UpgradeError};
 
 use super::space;
@@ -102,6 +102,7 @@ pub(super) async fn activate(
 ) -> Result<Json<ActivePack>, OperatorError> {
     let pack = match find_scripted_rules(&app, &request.pack).await? {
         Some(rules) => {
+            check_forms_level(&app, &rules).await?;
             let stored = packs::store(&app.cluster, &app.engines, &rules).await;
             stored.map_err(|error| OperatorError::new("PACK_NOT_STORED", error.to_string()))?;
             rules
@@ -113,6 +114,28 @@ pub(super) async fn activate(
     };
     app.cluster.activate_pack(pack.clone()).await.map_err(|error| upgrade_rejection(&error))?;
     Ok(Json(ActivePack { pack: pack.to_string() }))
+}
+
+/// Rejects rules with forms while the cluster may contain nodes that would play them differently.
+async fn check_forms_level(app: &App, rules: &PackRef) -> Result<(), OperatorError> {
+    let level = app.cluster.read(|machine, _| machine.level()).value;
+    if level >= FORMS_LEVEL {
+        return Ok(());
+    }
+    let (engines, rules) = (app.engines.clone(), rules.clone());
+    let has_forms = tokio::task::spawn_blocking(move || {
+        // Loads rules that are only in the Raft log.
+        let _engine = engines.get(&rules);
+        engines.bundle(&rules).is_some_and(|bundle| bundle.mentions_forms())
+    });
+    if matches!(has_forms.await, Ok(false)) {
+        return Ok(());
+    }
+    let text = format!(
+        "these rules use forms ($form), which need feature level {FORMS_LEVEL}, but the cluster is at level {level}. \
+         Upgrade every node and raise the feature level first"
+    );
+    Err(OperatorError::new("PACK_UNUSABLE", text))
 }
 
 /// Finds scripted rules by id or digest prefix: first by rescanning the packs directory, then among the packs stored in

@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use serverv2_machine::limits::SELECTION_BYTES_MAX;
 use serverv2_machine::{EndReason, Outcome, PlayerId, Seat};
 use serverv2_raft::log_limited;
+use serverv2_rules::form::is_form;
 use serverv2_rules::rng::input_seed;
 use serverv2_rules::{
     RulesCommand, RulesContext, RulesError, RulesReply, Viewer as RulesViewer, record,
@@ -129,7 +130,8 @@ impl ScriptedBattle {
         self.views.get_mut().advance(views);
         let was_prompted = Seat::BOTH.map(|seat| !self.offers[seat.index()].is_empty());
         self.offers = choices.map(|offers| offers.iter().map(|offer| offer.get().into()).collect());
-        if let Some(long) = self.offers.iter().flatten().find(|it| it.len() > SELECTION_BYTES_MAX) {
+        let is_long = |offer: &&Arc<str>| offer.len() > SELECTION_BYTES_MAX && !is_form(offer);
+        if let Some(long) = self.offers.iter().flatten().find(is_long) {
             let bytes = long.len();
             self.error = Some(format!(
                 "a choice has {bytes} bytes of JSON, but the limit is {SELECTION_BYTES_MAX}: {:.100}…",

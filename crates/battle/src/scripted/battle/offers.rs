@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 use serverv2_machine::Seat;
+use serverv2_rules::form::is_form;
 
 use super::{Lifecycle, SURRENDER, ScriptedBattle};
 use crate::engine::{ChoiceResult, Selection, Viewer, Visible};
@@ -12,7 +13,7 @@ use crate::view::View;
 
 /// Maximum number of choices per player and battle. After that, the player's choices are rejected and their time runs
 /// out. This stops a player from exhausting the battle's inputs to avoid a defeat.
-const CHOICES_MAX: u32 = 2_000;
+pub(super) const CHOICES_MAX: u32 = 2_000;
 
 impl ScriptedBattle {
     /// Validates a choice without applying it. Returns the matching offer, or `None` for a surrender.
@@ -105,15 +106,16 @@ fn has_surrender_type(choice: &str) -> bool {
     serde_json::from_str::<Json>(choice).is_ok_and(|it| it["type"] == SURRENDER)
 }
 
-/// Finds the offer that equals this choice. Key order is ignored, and numbers compare as in JavaScript.
+/// Finds the listed offer that equals this choice. Key order is ignored, and numbers compare as in JavaScript.
 fn find(offers: &[Arc<str>], choice: &str) -> Option<Arc<str>> {
-    if let Some(offer) = offers.iter().find(|offer| ***offer == *choice) {
+    let listed = || offers.iter().filter(|offer| !is_form(offer));
+    if let Some(offer) = listed().find(|offer| ***offer == *choice) {
         return Some(offer.clone());
     }
     let choice: Json = serde_json::from_str(choice).ok()?;
     let is_match =
         |offer: &&Arc<str>| serde_json::from_str(offer).is_ok_and(|offer| equal(&offer, &choice));
-    offers.iter().find(is_match).cloned()
+    listed().find(is_match).cloned()
 }
 
 /// Finds the offer of the same skill with the other target. As in the built-in engine, the skill's own target applies.

@@ -1,0 +1,23 @@
+//! The interface to a battle's forms: offers of scripted rules that describe a choice instead of listing it.
+
+use serde_json::Value as Json;
+use serverv2_machine::Seat;
+pub use serverv2_rules::form::too_long;
+
+use crate::engine::Selection;
+
+/// Queries about the forms that a battle offers. None of them changes the battle.
+pub trait BattleForms {
+    /// Whether this player may fill in a form now.
+    fn is_offered(&self, seat: Seat) -> bool;
+
+    /// Checks a choice before it is proposed. Returns `None` if the choice is listed or the player has no form. The
+    /// error is a text for the player.
+    fn check_value(&self, seat: Seat, selection: &Selection) -> Option<Result<(), String>>;
+
+    /// Searches for a random value that this player may choose now.
+    fn random_value(&self, seat: Seat, draw: u32) -> Option<Json>;
+
+    /// Returns the reason why the last submitted choice was refused, if it was a value for a form.
+    fn last_refusal(&self) -> Option<&str>;
+}

@@ -1,0 +1,175 @@
+//! Checks the values that players enter in forms.
+//!
+//! A value is checked twice. The player's node checks it before proposing it, so a refused value reaches neither the
+//! Raft log nor any other node. Every replica checks it again when it is applied, because the opponent's choice may have
+//! been committed in between. Both checks see the time and the seed of the battle's last step.
+
+use std::time::{Duration, Instant};
+
+use serde_json::Value as Json;
+use serverv2_machine::Seat;
+use serverv2_raft::log_limited;
+use serverv2_rules::form::Forms;
+use serverv2_rules::rng::input_seed;
+use serverv2_rules::{BattleHandle, RulesContext, RulesError};
+
+use super::super::describe_error;
+use super::ScriptedBattle;
+use super::calls::call_context;
+use super::offers::CHOICES_MAX;
+use crate::engine::Selection;
+use crate::forms::BattleForms;
+
+/// CPU limit of the check before a proposal. It is well below the limit of the second check, which fails the battle.
+const CHECK_MAX: Duration = Duration::from_millis(250);
+/// A player's refused values may use one part in this many of a worker's time.
+const REFUSAL_SHARE: u32 = 20;
+/// How far a player may be ahead of that share.
+const REFUSAL_BURST: Duration = Duration::from_secs(2);
+
+/// Limits the CPU time that one player's refused values use on this node. It does not affect the battle's state.
+#[derive(Default)]
+pub(super) struct RefusalBudget {
+    /// The time from which the values so far are within the player's share.
+    repaid_at: Option<Instant>,
+}
+
+impl RefusalBudget {
+    fn is_exhausted(&self, now: Instant) -> bool {
+        self.repaid_at.is_some_and(|at| at > now + REFUSAL_BURST)
+    }
+
+    fn charge(&mut self, cpu: Duration, now: Instant) {
+        let from = self.repaid_at.map_or(now, |at| at.max(now));
+        self.repaid_at = Some(from + cpu.min(CHECK_MAX) * REFUSAL_SHARE);
+    }
+}
+
+impl ScriptedBattle {
+    /// Returns the forms that this player may fill in now.
+    fn open_forms(&self, seat: Seat) -> Option<Forms> {
+        let may_choose = self.pending().any(|pending| pending == seat)
+            && self.chosen[seat.index()] < CHOICES_MAX;
+        let offers = self.offers[seat.index()].iter().map(|offer| &**offer);
+        may_choose.then(|| Forms::among(seat.index(), offers)).flatten()
+    }
+
+    /// Returns the forms that a choice is meant for, and its JSON. `None` if it is listed or a surrender, or if the
+    /// player has no form.
+    pub(super) fn as_value<'a>(
+        &self,
+        seat: Seat,
+        selection: &'a Selection,
+    ) -> Option<(Forms, &'a str)> {
+        let Selection::Own(value) = selection else { return None };
+        let forms = self.open_forms(seat)?;
+        self.validate_choice(seat, selection).is_err().then_some((forms, &**value))
+    }
+
+    /// Runs a query about forms. Returns its result and the CPU time that it used.
+    fn query_forms<T>(
+        &self,
+        limit: Duration,
+        query: impl FnOnce(&mut BattleHandle, &RulesContext<'_>) -> Result<T, RulesError>,
+    ) -> (Result<T, RulesError>, Duration) {
+        let seed = input_seed(&self.seed, self.last.0);
+        let mut battle_handle = self.battle_handle.lock();
+        // A replay in a new process needs the usual limit.
+        battle_handle.set_time_limit(self.limit(0));
+        if let Err(error) = battle_handle.warm_up() {
+            return (Err(error), limit);
+        }
+        let before = battle_handle.query_cpu();
+        battle_handle.set_time_limit(limit);
+        let result = query(&mut battle_handle, &call_context(&seed, self.last.1, &[]));
+        battle_handle.set_time_limit(self.limit(0));
+        let cpu = match &result {
+            Err(RulesError::TimedOut(_) | RulesError::RunnerLost(_)) => limit,
+            _ => battle_handle.query_cpu().saturating_sub(before),
+        };
+        (result, cpu)
+    }
+
+    /// Checks a value before it is proposed. Whatever the rules do with it, the battle continues.
+    fn check_proposed_value(&self, seat: Seat, forms: &Forms, value: &str) -> Result<(), String> {
+        if self.refusal_budgets.lock()[seat.index()].is_exhausted(Instant::now()) {
+            return Err("Too many invalid choices. Wait a few seconds and try again.".to_owned());
+        }
+        let (checked, cpu) =
+            self.query_forms(CHECK_MAX, |rules, context| rules.check_value(forms, value, context));
+        let refusal = match checked {
+            Ok(None) => return Ok(()),
+            Ok(Some(refusal)) => refusal,
+            Err(error) => {
+                self.log_form_error(&error);
+                "The rules cannot check this choice. Try another one.".to_owned()
+            }
+        };
+        self.refusal_budgets.lock()[seat.index()].charge(cpu, Instant::now());
+        Err(refusal)
+    }
+
+    /// Checks a value from the Raft log, and returns whether to play it. An error fails the battle: a refusal would let
+    /// a slow node diverge from the others.
+    pub(super) fn admit_committed_value(&mut self, seat: Seat, forms: &Forms, value: &str) -> bool {
+        let (checked, _) = self
+            .query_forms(self.limit(0), |rules, context| rules.check_value(forms, value, context));
+        match checked {
+            Ok(None) => return true,
+            Ok(refusal) => self.refusal = refusal,
+            Err(error) => {
+                let (error, seat) = (describe_error(&error, self.pool.bundle()), seat.index());
+                self.error = Some(format!("{error}\nwhen player {seat} entered {value}"));
+                self.clocks.stop();
+            }
+        }
+        false
+    }
+
+    fn log_form_error(&self, error: &RulesError) {
+        let fault = describe_error(error, self.pool.bundle());
+        log_limited!(warn, ""; battle.id = %self.battle_id, fault, "the rules' validate() or suggest() failed");
+    }
+}
+
+impl BattleForms for ScriptedBattle {
+    fn is_offered(&self, seat: Seat) -> bool {
+        self.open_forms(seat).is_some()
+    }
+
+    fn check_value(&self, seat: Seat, selection: &Selection) -> Option<Result<(), String>> {
+        let (forms, value) = self.as_value(seat, selection)?;
+        Some(self.check_proposed_value(seat, &forms, value))
+    }
+
+    fn random_value(&self, seat: Seat, draw: u32) -> Option<Json> {
+        let forms = self.open_forms(seat)?;
+        let (found, _) =
+            self.query_forms(CHECK_MAX, |rules, context| rules.random_value(&forms, draw, context));
+        found.inspect_err(|error| self.log_form_error(error)).ok()?
+    }
+
+    fn last_refusal(&self) -> Option<&str> {
+        self.refusal.as_deref()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refused_values_use_a_bounded_share_of_the_time() {
+        let (start, mut budget) = (Instant::now(), RefusalBudget::default());
+        let mut used = Duration::ZERO;
+        for ms in 0..100_000 {
+            let now = start + Duration::from_millis(ms);
+            if !budget.is_exhausted(now) {
+                budget.charge(CHECK_MAX, now);
+                used += CHECK_MAX;
+            }
+        }
+        assert!((4_750..=5_500).contains(&used.as_millis()), "{used:?}");
+        assert!(!budget.is_exhausted(start + Duration::from_secs(110)));
+    }
+}

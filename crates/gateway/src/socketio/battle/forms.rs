@@ -1,0 +1,49 @@
+//! Handles the values of forms (docs/rules): their refusals, and random values for bots.
+
+use serde_json::Value as Json;
+use serverv2_battle::engine::{Battle, Selection};
+use serverv2_machine::{FORMS_LEVEL, RoomId, Seat, SessionKey};
+
+use super::queries::worker_deadline;
+use crate::socketio::Gateway;
+use crate::sockets::wire::AckError;
+
+/// Returns the error for a refused value. `reason` is meant for the player.
+pub(super) fn refused(reason: impl Into<String>) -> AckError {
+    AckError::new("CHOICE_REFUSED", reason)
+}
+
+/// Checks a choice that is meant for a form. Returns `None` for any other choice.
+pub(super) fn check(
+    battle: &dyn Battle,
+    seat: Seat,
+    selection: &Selection,
+    level: u32,
+) -> Option<Result<(), AckError>> {
+    let checked = battle.forms()?.check_value(seat, selection)?;
+    if level < FORMS_LEVEL {
+        // An older node would ignore the value, and its replica would diverge.
+        let reason = "This game needs a newer server: the operator has to finish the upgrade.";
+        return Some(Err(refused(reason)));
+    }
+    Some(checked.map_err(refused))
+}
+
+impl Gateway {
+    /// Whether this player may fill in a form now.
+    pub(super) async fn has_form(&self, room: RoomId, seat: Seat) -> bool {
+        let has_form = self.query_replica(room, worker_deadline(), move |replica| {
+            replica.is_some_and(|it| it.battle().forms().is_some_and(|it| it.is_offered(seat)))
+        });
+        matches!(has_form.await, Ok(true))
+    }
+
+    /// Searches for a random value that the session's forms allow now. Equal draws give equal values.
+    pub async fn random_form_value(&self, session: &SessionKey, draw: u32) -> Option<Json> {
+        let (room, seat) = self.cluster.read(|machine, _| machine.live_seat_of(session)).value?;
+        let found = self.query_replica(room, worker_deadline(), move |replica| {
+            replica?.battle().forms()?.random_value(seat, draw)
+        });
+        found.await.ok()?
+    }
+}

@@ -1,0 +1,106 @@
+//! Forms: offers that describe a choice with a schema. `js/forms.js` checks values against the schema before the rules'
+//! `validate` sees them. Neither a check nor a search for a value changes the battle.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use serde_json::value::RawValue;
+
+use crate::battle_handle::{BattleHandle, RulesContext};
+use crate::call::RulesError;
+
+/// Maximum size of a form's value, in bytes of JSON. It is the same as for a listed choice.
+pub const VALUE_BYTES_MAX: usize = 1024;
+
+/// Whether the JSON of an offer is a form. The host writes every form with this prefix.
+pub fn is_form(offer: &str) -> bool {
+    offer.starts_with(r#"{"$form":"#)
+}
+
+/// Returns the refusal of a value that exceeds [`VALUE_BYTES_MAX`].
+pub fn too_long() -> String {
+    format!("The choice is too long: the limit is {VALUE_BYTES_MAX} bytes.")
+}
+
+/// The forms that one player is offered.
+#[derive(Debug)]
+pub struct Forms {
+    seat: usize,
+    /// A JSON array of at least one form.
+    list: Box<RawValue>,
+}
+
+impl Forms {
+    /// Finds the forms among the JSON texts of a player's offers. Returns `None` if there are none.
+    pub fn among<'a>(seat: usize, offers: impl Iterator<Item = &'a str>) -> Option<Self> {
+        let forms: Vec<&str> = offers.filter(|offer| is_form(offer)).collect();
+        if forms.is_empty() {
+            return None;
+        }
+        let list = RawValue::from_string(format!("[{}]", forms.join(","))).ok()?;
+        Some(Self { seat, list })
+    }
+}
+
+#[derive(Serialize)]
+#[serde(tag = "op", rename_all = "lowercase")]
+enum FormQuery<'a> {
+    Validate { seat: usize, forms: &'a RawValue, choice: &'a RawValue },
+    Sample { seat: usize, forms: &'a RawValue, draw: u32 },
+}
+
+#[derive(Deserialize)]
+struct FormReply {
+    #[serde(default)]
+    refused: Option<String>,
+    #[serde(default)]
+    samples: Vec<Json>,
+    log: Vec<String>,
+    warnings: Vec<String>,
+}
+
+impl BattleHandle {
+    /// Checks the JSON text of a value. Returns the reason for refusing it, or `None` if it is valid. The battle can
+    /// continue after an error. In the author tools, a warning is an error.
+    pub fn check_value(
+        &mut self,
+        forms: &Forms,
+        value: &str,
+        context: &RulesContext<'_>,
+    ) -> Result<Option<String>, RulesError> {
+        if value.len() > VALUE_BYTES_MAX {
+            return Ok(Some(too_long()));
+        }
+        let Ok(choice) = serde_json::from_str::<&RawValue>(value) else {
+            return Ok(Some("The choice is not valid JSON.".to_owned()));
+        };
+        let query = FormQuery::Validate { seat: forms.seat, forms: &forms.list, choice };
+        let FormReply { refused, log, warnings, .. } = self.query(&query, context)?;
+        if context.lazy || warnings.is_empty() {
+            return Ok(refused);
+        }
+        Err(RulesError::Thrown { message: warnings.join("\n"), stack: String::new(), log })
+    }
+
+    /// Searches for a random value that the rules do not refuse, for up to about one call's time limit. A value that
+    /// makes `validate` fail is returned too, so that playing it shows the failure. With `context.check`, the search
+    /// includes awkward texts.
+    pub fn random_value(
+        &mut self,
+        forms: &Forms,
+        draw: u32,
+        context: &RulesContext<'_>,
+    ) -> Result<Option<Json>, RulesError> {
+        let until = self.query_cpu() + self.time_limit();
+        let query = FormQuery::Sample { seat: forms.seat, forms: &forms.list, draw };
+        let FormReply { samples, .. } = self.query(&query, context)?;
+        for value in samples {
+            if !matches!(self.check_value(forms, &value.to_string(), context), Ok(Some(_))) {
+                return Ok(Some(value));
+            }
+            if self.query_cpu() > until {
+                break;
+            }
+        }
+        Ok(None)
+    }
+}
