@@ -121,18 +121,7 @@ impl Gateway {
             Event::TogglePrivateRoomReady => {
                 let private_room = self.current_room_of(event, &session)?;
                 let rule_set = private_room.config.rule_set.clone();
-                let team = match payload.get("team") {
-                    None | Some(Json::Null) => None,
-                    Some(pets) => Some(
-                        self.private_room_team(
-                            &private_room,
-                            &session,
-                            pets,
-                            purpose(&private_room),
-                        )
-                        .await?,
-                    ),
-                };
+                let team = self.ready_team(&private_room, &session, payload).await?;
                 PrivateRoomChange::GetReady { team, rule_set }
             }
             Event::SwitchToSpectator => PrivateRoomChange::Watch,

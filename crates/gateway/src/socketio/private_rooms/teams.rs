@@ -29,9 +29,30 @@ impl Gateway {
         team: &Json,
         purpose: TeamPurpose,
     ) -> Result<Arc<str>, AckError> {
-        let candidate = to_candidate(private_room, session, team, purpose)?;
         let active = self.active_pack().await.ok_or_else(errors::no_engine)?;
+        let candidate = to_candidate(&active, private_room, session, team, purpose)?;
         admit(&active, private_room, candidate, purpose).await
+    }
+
+    /// Returns the stored team with which `togglePrivateRoomReady` makes a player ready, or `None` if it makes them not
+    /// ready. Sending a team means ready. In a game without teams, `ready` decides, and the default is to toggle.
+    pub(super) async fn ready_team(
+        &self,
+        private_room: &PrivateRoom,
+        session: &SessionKey,
+        payload: &Json,
+    ) -> Result<Option<Arc<str>>, AckError> {
+        let team = &payload["team"];
+        if team.is_null() {
+            let is_ready = private_room.member(session).is_some_and(|member| member.is_ready);
+            let wants_ready = payload["ready"].as_bool().unwrap_or(!is_ready);
+            if !wants_ready
+                || !self.active_pack().await.is_some_and(|it| is_teamless(&it, private_room))
+            {
+                return Ok(None);
+            }
+        }
+        self.private_room_team(private_room, session, team, purpose(private_room)).await.map(Some)
     }
 
     /// Builds the command that starts a room's battle. All teams are validated again against one pack, because the pack
@@ -48,7 +69,7 @@ impl Gateway {
         // Otherwise the state machine rejects the command and gives the reason.
         if private_room.host == session.player && private_room.is_waiting() {
             if private_room.players.iter().any(|member| member.session == *session) {
-                let candidate = to_candidate(private_room, session, host_team, purpose)?;
+                let candidate = to_candidate(&active, private_room, session, host_team, purpose)?;
                 team = Some(admit(&active, private_room, candidate, purpose).await?);
             }
             for member in private_room.players.iter().filter(|member| member.session != *session) {
@@ -75,13 +96,20 @@ impl Gateway {
     }
 }
 
+/// Whether the room's players need no team. Browsers that run the battle themselves always need one.
+fn is_teamless(active: &ActivePack, private_room: &PrivateRoom) -> bool {
+    active.engine.is_teamless() && !private_room.config.is_among_peers
+}
+
 fn to_candidate(
+    active: &ActivePack,
     private_room: &PrivateRoom,
     session: &SessionKey,
     team: &Json,
     purpose: TeamPurpose,
 ) -> Result<SubmittedTeam, AckError> {
-    if team.is_null() || team.as_array().is_some_and(Vec::is_empty) {
+    let is_missing = team.is_null() || team.as_array().is_some_and(Vec::is_empty);
+    if is_missing && !is_teamless(active, private_room) {
         let is_host_team = private_room.host == session.player && purpose != TeamPurpose::Seat;
         return Err(if is_host_team { errors::no_host_team() } else { errors::no_team() });
     }
