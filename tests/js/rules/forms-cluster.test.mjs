@@ -1,0 +1,170 @@
+// Forms and games without teams, on real nodes and in the author tools.
+
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, afterEach, before, test } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+
+import { startCluster, startServer } from '../server.mjs'
+import { Player } from './player.mjs'
+
+const WORDS = fileURLToPath(new URL('../../../examples/words', import.meta.url))
+/** Both players name words at once, and no word may be named twice. */
+const RULES = `export default {
+  start: () => ({ words: [] }),
+  choices: () => [{ $form: { type: 'string', title: 'Word', maxLength: 400 } }, { stop: true }],
+  validate({ words }, seat, word) {
+    if (word === 'throw') throw new Error('a secret')
+    while (word === 'hang');
+    return words.includes(word) ? 'Taken.' : null
+  },
+  choose(state, seat, choice) {
+    if (choice.stop) state.isOver = true
+    else state.words.push(choice)
+  },
+  end: state => state.isOver && { winner: 0, reason: 'stopped' },
+}`
+
+let cluster, directory
+const everybody = []
+
+/** @param {string} name @param {string} rules @returns {Promise<string>} The pack's directory. */
+async function pack(name, rules) {
+  const path = join(directory, name)
+  await mkdir(path)
+  await writeFile(join(path, 'pack.json'), JSON.stringify({ id: name, version: '1', rules: 'rules.js' }))
+  await writeFile(join(path, 'rules.js'), rules)
+  return path
+}
+
+before(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'serverv2-forms-'))
+  const limits = { SOCKET_EVENTS_PER_SECOND: '10000', SOCKET_EVENTS_BURST: '10000', TURN_TIME_LIMIT: '600' }
+  cluster = await startCluster({ PACKS_DIR: await pack('names', RULES), ...limits })
+})
+afterEach(() => {
+  for (const player of everybody.splice(0)) player.close()
+})
+after(async () => {
+  await cluster?.stop()
+  await rm(directory, { recursive: true, force: true })
+})
+
+/** @param {{ url: string }} node */
+async function connect(node) {
+  const player = await Player.create(node.url)
+  everybody.push(player)
+  return player
+}
+
+/** @param {Player[]} pair */
+const started = pair => Promise.all(pair.map(player => player.until('the start', () => player.state.words)))
+
+/** Starts a battle between two nodes, without teams. */
+async function battle() {
+  const pair = [await connect(cluster.nodes[0]), await connect(cluster.nodes[1])]
+  for (const [at, player] of pair.entries()) await player.ask('joinMatchmaking', null, { requestId: `join-${at}` })
+  await Promise.all(pair.map(player => player.ready()))
+  await started(pair)
+  return pair
+}
+
+let requests = 0
+/** @param {Player} player @param {unknown} value @returns {Promise<string | null>} The refusal, if any. */
+async function enter(player, value, requestId = `value-${(requests += 1)}`) {
+  for (const end = Date.now() + 60_000; Date.now() < end; await pause(100)) {
+    const { status, code, details } = await player.socket.emitWithAck('submitPlayerSelection', value, { requestId })
+    if (status === 'SUCCESS') return null
+    if (details === 'BATTLE_OWNER_TEMP_UNAVAILABLE' || details.startsWith('Too many')) continue
+    assert.equal(code, 'CHOICE_REFUSED', details)
+    return details
+  }
+  assert.fail('the value was not checked')
+}
+
+/** @param {string[]} args */
+const rules = (...args) => promisify(execFile)(process.env.SERVERV2_BIN, ['rules', ...args])
+
+test('a refused value changes nothing, and a retry of an accepted one is applied once', async () => {
+  const [ann, bob] = await battle()
+  const [form] = await ann.ask('getAvailableSelection')
+  assert.deepEqual(form, { $form: { type: 'string', title: 'Word', maxLength: 400 } })
+  assert.equal(await enter(ann, '字😀', 'first'), null)
+  assert.equal(await enter(ann, '字😀', 'first'), null)
+  assert.equal(await enter(ann, '字😀'), 'Taken.')
+  assert.equal(await enter(ann, form), 'Word must be text.')
+  assert.equal(await enter(ann, 'a'.repeat(401)), 'Word must have at most 400 characters.')
+  assert.match(await enter(ann, '😀'.repeat(400)), /1024 bytes/)
+  for (const value of ['throw', 'hang']) assert.equal(await enter(ann, value), 'The rules cannot check this choice. Try another one.')
+  await bob.choose({ stop: true })
+  await bob.until('the end', () => bob.end)
+  assert.deepEqual(bob.state.words, ['字😀'])
+  assert.deepEqual([...bob.story.values()].map(([type]) => type), ['BATTLE_START', 'TURN_ACTION', 'TURN_ACTION', 'BATTLE_END'])
+})
+
+test('of two equal values sent at once, one is refused with the text of the rules', async () => {
+  const pair = await battle()
+  const words = ['a', 'b', 'c', 'd', 'e']
+  for (const word of words) {
+    const results = await Promise.all(pair.map(player => enter(player, word)))
+    assert.deepEqual(new Set(results), new Set([null, 'Taken.']))
+  }
+  await pair[0].choose({ stop: true })
+  for (const player of pair) {
+    await player.until('the end', () => player.end)
+    assert.deepEqual(player.state.words, words)
+  }
+})
+
+test('a private room needs no teams', async () => {
+  const pair = [await connect(cluster.nodes[2]), await connect(cluster.nodes[2])]
+  const [ann, bob] = pair
+  const { roomCode } = await ann.ask('createPrivateRoom', { config: {} }, { requestId: 'create' })
+  await bob.ask('joinPrivateRoom', { roomCode }, { requestId: 'join' })
+  await bob.ask('togglePrivateRoomReady', {}, { requestId: 'toggle' })
+  await bob.ask('togglePrivateRoomReady', { ready: true }, { requestId: 'stay' })
+  await ann.ask('startPrivateRoomBattle', {}, { requestId: 'start' })
+  await Promise.all(pair.map(player => player.ask('ready')))
+  assert.equal(await enter(bob, 'word'), null)
+})
+
+test('a bot fills in forms', async () => {
+  const solo = RULES.replace('choices: () =>', 'choices: (state, seat) => seat === 1 &&').replace(', { stop: true }', '')
+  const picky = solo.replace("words.includes(word) ? 'Taken.' : null", "word === 'sesame'").replace('end:', "suggest: () => ['sesame'], end:")
+  const server = await startServer({ PACKS_DIR: await pack('picky', picky), BOTS: '1', BOTS_AFTER: '1', TURN_TIME_LIMIT: '600' })
+  try {
+    const ann = await connect(server)
+    await ann.ask('joinMatchmaking', null, { requestId: 'join' })
+    await ann.ready()
+    await ann.until('a word', () => ann.state.words?.[0] === 'sesame')
+  } finally {
+    await server.stop()
+  }
+})
+
+test('rules test passes the example and the game in the manual', async () => {
+  const manual = await readFile(new URL('../../../docs/rules.md', import.meta.url), 'utf8')
+  const [, source] = /```js\n(.*?)```/s.exec(manual.split('## Write a game from scratch')[1])
+  for (const path of [WORDS, await pack('secret', source)]) {
+    const { stdout } = await rules('test', path, '--battles', '8', '--seed', '1')
+    assert.match(stdout, /No problems found/)
+  }
+})
+
+test('rules test shrinks a failing value', async () => {
+  const path = await pack('bids', `export default {
+    start: () => ({}),
+    choices: () => [{ $form: { type: 'integer', minimum: 0, maximum: 100000 } }],
+    choose(state, seat, bid) { if (bid >= 700) throw new Error('too much') },
+    end: () => null,
+  }`)
+  await assert.rejects(rules('test', path, '--battles', '1', '--seed', '1'), { code: 1 })
+  const { steps } = JSON.parse(await readFile(join(path, 'failed-battle.json'), 'utf8'))
+  // Shrinking has a time limit, so a slow host may stop before it reaches 700.
+  assert.ok(steps.at(-1).choose >= 700)
+})
