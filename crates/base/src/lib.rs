@@ -1,8 +1,9 @@
-//! Utilities that the server's other crates share: text decoding, operating system access, TLS certificates, trace
-//! spans and the names of Socket.IO events.
+//! Utilities that the server's other crates share: text decoding, translations, operating system access, TLS
+//! certificates, trace spans and the names of Socket.IO events.
 
 pub mod certificates;
 pub mod events;
+pub mod language;
 pub mod system;
 pub mod text;
 pub mod traces;

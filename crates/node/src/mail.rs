@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use mail_builder::MessageBuilder;
 use parking_lot::Mutex;
+use serverv2_base::language::Language;
 use serverv2_base::system::random;
 use serverv2_config::addresses::mail::{domain_of, is_address};
 use serverv2_config::{MailProvider, MailSettings};
@@ -137,8 +138,9 @@ impl Mailer {
         code: &str,
         purpose: Purpose,
         player_name: Option<&str>,
+        language: Language,
     ) -> Result<(), MailError> {
-        let content = message::code_email(code, purpose, player_name);
+        let content = message::code_email(code, purpose, player_name, language);
         let relay = match &self.transport {
             MailTransport::Smtp(relay) => relay,
             MailTransport::Console => {

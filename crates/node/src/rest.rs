@@ -10,6 +10,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::Request;
 use axum::middleware::{from_fn, from_fn_with_state};
+use serverv2_base::language::Language;
 use serverv2_config::Settings;
 use tower::ServiceExt;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
@@ -33,6 +34,7 @@ mod guard;
 mod health;
 pub mod idempotency;
 mod landing;
+mod language;
 mod live;
 mod matchmaking;
 mod metrics;
@@ -111,8 +113,8 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
         .merge(reports)
 }
 
-/// Accepts alternative spellings of each route's path. Must be the outermost layer, because routing uses the canonical
-/// path.
+/// Accepts alternative spellings of each route's path, and reads the request's language. Must be the outermost layer,
+/// because routing uses the canonical path.
 pub fn with_path_normalisation(service: Router, app: &App, pages: &[&str]) -> Router {
     let openapi = described_routes(app).into_openapi();
     let routes = openapi
@@ -126,8 +128,10 @@ pub fn with_path_normalisation(service: Router, app: &App, pages: &[&str]) -> Ro
 }
 
 fn normalise_paths(service: Router, normaliser: PathNormaliser) -> Router {
-    Router::new()
-        .fallback(move |request: Request| service.clone().oneshot(normaliser.normalise(request)))
+    Router::new().fallback(move |request: Request| {
+        let asked = Language::from_query(request.uri().query());
+        language::scope(asked, service.clone().oneshot(normaliser.normalise(request)))
+    })
 }
 
 /// Records metrics for all responses of `service`, including Socket.IO.

@@ -143,6 +143,7 @@ pub fn document() -> Value {
             "playerId": schema_ref::<NanoIdText>(),
             "sessionId": {"type": "string", "maxLength": 64, "description": "Identifies this tab or app. Reconnecting with the same id resumes a battle."},
             "token": {"type": "string", "description": "The access token, for clients that cannot send it in `auth`."},
+            "lang": {"type": "string", "description": "A language tag. Texts are in English unless it is absent or Chinese."},
         },
     });
     json!({

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serverv2_base::events::{Event, PONG, Push};
+use serverv2_base::language::Language;
 use serverv2_machine::{CloseSession, OpenSession, Player, Rejection, SessionId, SessionKey};
 use serverv2_raft::{ProposeError, log_limited};
 use socketioxide::SocketIo;
@@ -152,6 +153,7 @@ impl Gateway {
                 address,
                 client_chose_id: requested_id.is_some(),
                 token,
+                language: Language::from_query(socket.req_parts().uri.query()),
             },
             pulse,
             inbox,

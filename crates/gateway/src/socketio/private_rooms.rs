@@ -40,9 +40,6 @@ use crate::sockets::wire::{AckError, Status, unavailable_error};
 const ATTEMPTS_MAX: usize = 3;
 /// Maximum size of a peer signal, in bytes.
 pub const SIGNAL_BYTES_MAX: usize = 48 * 1024;
-/// Makes the web page leave a room that it still shows.
-const NOT_A_MEMBER: PrivateRoomEvent<'static> =
-    PrivateRoomEvent::RoomClosed { reason: "你已不在该房间中" };
 
 impl Gateway {
     /// Handles a private room event.
@@ -304,7 +301,7 @@ impl Gateway {
             }
             // The page of a member who was removed while disconnected still shows the room, until it gets this event.
             _ if was_away == Some(true) && !req.socket.record_departure_notice() => {
-                req.socket.push(Push::PrivateRoomEvent, &NOT_A_MEMBER);
+                push_not_a_member(&req.socket);
                 req.responder.success(Json::Null);
             }
             Some(private_room) if !is_blocked => {
@@ -322,7 +319,7 @@ impl Gateway {
                     && req.socket.is_resumed()
                     && self.current_room_of(event, session).is_err()
                 {
-                    req.socket.push(Push::PrivateRoomEvent, &NOT_A_MEMBER);
+                    push_not_a_member(&req.socket);
                 }
                 req.responder.reject(unknown());
             }
@@ -413,6 +410,12 @@ impl Gateway {
             _ => req.responder.reject(unavailable_error(event)),
         }
     }
+}
+
+/// Makes the web page leave a room that it still shows.
+fn push_not_a_member(socket: &LocalSocket) {
+    let reason = socket.language.text("你已不在该房间中");
+    socket.push(Push::PrivateRoomEvent, &PrivateRoomEvent::RoomClosed { reason });
 }
 
 fn target(event: Event, payload: &Json) -> Result<PlayerId, AckError> {

@@ -53,7 +53,8 @@ pub(super) async fn run(gateway: Weak<Gateway>, mut delivered: watch::Receiver<u
 
 /// Notifies a player that their team was rejected, with the reason.
 pub(super) fn notify_rejected(socket: &LocalSocket, reason: &str) {
-    let error = AckError::new(Event::JoinMatchmaking.error_code(), reason);
+    let error =
+        AckError::new(Event::JoinMatchmaking.error_code(), socket.language.translate(reason));
     socket.push(Push::MatchmakingError, &Envelope::<()>::Error(error));
 }
 

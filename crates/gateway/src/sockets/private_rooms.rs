@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use serverv2_base::language::Language;
 use serverv2_battle::engine::reason_on_wire;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{
@@ -214,6 +215,16 @@ pub(crate) enum PrivateRoomEvent<'a> {
         /// Milliseconds since the Unix epoch.
         timestamp: u64,
     },
+}
+
+impl PrivateRoomEvent<'_> {
+    /// Translates the event's text, if it has one.
+    pub(crate) fn translated(self, language: Language) -> Self {
+        match self {
+            Self::RoomClosed { reason } => Self::RoomClosed { reason: language.text(reason) },
+            other => other,
+        }
+    }
 }
 
 impl<'a> PrivateRoomInfo<'a> {

@@ -11,6 +11,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serverv2_base::events::{Event, Push};
+use serverv2_base::language::Language;
 use serverv2_base::traces::EventSpan;
 use serverv2_battle::engine::{ClockSnapshot, Selection};
 use serverv2_battle::host::BattleSubscriber;
@@ -50,6 +51,8 @@ pub(crate) struct AdmittedClient {
     pub(crate) client_chose_id: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
+    /// The language that the client asked for.
+    pub(crate) language: Language,
 }
 
 /// The battle that a socket watches.
@@ -73,6 +76,8 @@ pub(crate) struct LocalSocket {
     pub(crate) client_chose_id: bool,
     /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
+    /// The language that the client asked for.
+    pub(crate) language: Language,
     /// Locked while a spectator's messages are sent, so that none follows a change.
     pub(crate) spectating: Mutex<Spectating>,
     /// Whether the client has asked to join the queue over this socket.
@@ -130,7 +135,7 @@ impl LocalSocket {
     ) -> Self {
         let id: SocketId =
             io.id.to_string().parse().expect("the library's ids are short and printable");
-        let AdmittedClient { session, address, client_chose_id, token } = client;
+        let AdmittedClient { session, address, client_chose_id, token, language } = client;
         let outbox = Outbox::new(id.clone(), session.player, io, disconnector, closed);
         Self {
             id,
@@ -138,6 +143,7 @@ impl LocalSocket {
             address,
             client_chose_id,
             token,
+            language,
             spectating: Mutex::new(Spectating::No),
             has_queued: AtomicBool::new(false),
             listens_late: AtomicBool::new(false),
@@ -350,10 +356,11 @@ impl Responder {
     }
 
     /// Sends an error ack.
-    pub(crate) fn reject(self, error: AckError) {
+    pub(crate) fn reject(self, mut error: AckError) {
         if self.event == Event::StartAnimation {
             return self.success(NO_ANIMATION);
         }
+        error.details = self.socket.language.translate(&error.details).into_owned();
         self.respond(&Envelope::<()>::Error(error));
     }
 

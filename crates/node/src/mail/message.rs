@@ -1,5 +1,6 @@
 //! Content of the verification code email (docs/protocol §9): subject, plain text and HTML.
 
+use serverv2_base::language::Language;
 use serverv2_machine::Purpose;
 
 /// Content of an email.
@@ -13,34 +14,38 @@ pub(super) struct EmailContent {
 }
 
 /// Builds the email for a code. `player_name` is used in the salutation, if known.
-pub(super) fn code_email(code: &str, purpose: Purpose, player_name: Option<&str>) -> EmailContent {
-    let purpose_text = purpose_text(purpose);
-    let subject = format!("{purpose_text}验证码 - 阿卡迪亚永恒");
+pub(super) fn code_email(
+    code: &str,
+    purpose: Purpose,
+    player_name: Option<&str>,
+    language: Language,
+) -> EmailContent {
+    let (title, intro) = match purpose {
+        Purpose::Bind => ("绑定邮箱验证码", "您正在进行绑定邮箱操作，验证码是："),
+        Purpose::Recover => ("恢复玩家ID验证码", "您正在进行恢复玩家ID操作，验证码是："),
+    };
+    let (intro, game) = (language.text(intro), language.text("阿卡迪亚永恒"));
+    let subject = format!("{} - {game}", language.text(title));
     let greeting = match player_name {
         Some(name) => format!("您好，{name}："),
         None => "您好：".into(),
     };
-    let text = format!(
-        include_str!("code.txt"),
-        greeting = greeting,
-        purpose_text = purpose_text,
-        code = code
-    );
+    let greeting = language.translate(&greeting);
+    let validity = language.text("验证码在 10 分钟内有效，只能使用一次。请不要把它告诉任何人。");
+    let advice = language.text("如果这不是您本人的操作，请忽略这封邮件。");
+    let text = format!("{greeting}\n\n{intro}\n\n{code}\n\n{validity}\n{advice}\n\n{game}\n");
     let html = format!(
         include_str!("code.html"),
+        tag = if language == Language::Chinese { "zh-CN" } else { "en" },
         subject = subject,
         greeting = escape_html(&greeting),
-        purpose_text = purpose_text,
-        code = code
+        intro = intro,
+        code = code,
+        validity = validity,
+        advice = advice,
+        game = game
     );
     EmailContent { subject, text, html }
-}
-
-fn purpose_text(purpose: Purpose) -> &'static str {
-    match purpose {
-        Purpose::Bind => "绑定邮箱",
-        Purpose::Recover => "恢复玩家ID",
-    }
 }
 
 /// Escapes text for HTML. Player names are untrusted input.
@@ -69,17 +74,21 @@ mod tests {
             (Purpose::Bind, "绑定邮箱验证码 - 阿卡迪亚永恒"),
             (Purpose::Recover, "恢复玩家ID验证码 - 阿卡迪亚永恒"),
         ] {
-            let email = code_email("123456", purpose, None);
+            let email = code_email("123456", purpose, None, Language::Chinese);
             assert_eq!(email.subject, subject);
             for part in [&email.text, &email.html] {
-                assert!(part.contains("123456") && part.contains(purpose_text(purpose)), "{part}");
+                assert!(part.contains("123456") && part.contains("您正在进行"), "{part}");
+            }
+            let email = code_email("123456", purpose, Some("Ann"), Language::English);
+            for part in [&email.subject, &email.text, &email.html] {
+                assert!(part.is_ascii(), "{part}");
             }
         }
     }
 
     #[test]
     fn player_name_is_never_treated_as_markup_or_placeholder() {
-        let email = code_email("123456", Purpose::Bind, Some("<b>{code}&\"'"));
+        let email = code_email("123456", Purpose::Bind, Some("<b>{code}&\"'"), Language::Chinese);
         assert!(email.text.contains("您好，<b>{code}&\"'："));
         assert!(email.html.contains("您好，&lt;b&gt;{code}&amp;&quot;&#39;："));
         assert!(!email.html.contains("<b>{"));

@@ -101,7 +101,8 @@ fn mailer(port: u16) -> Mailer {
 }
 
 async fn send(mailer: &Mailer, to: &str) -> Result<(), MailError> {
-    mailer.send_code(&to.parse().unwrap(), "123456", Purpose::Bind, Some("Ann")).await
+    let language = serverv2_base::language::Language::Chinese;
+    mailer.send_code(&to.parse().unwrap(), "123456", Purpose::Bind, Some("Ann"), language).await
 }
 
 #[tokio::test]

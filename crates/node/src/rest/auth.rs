@@ -25,7 +25,7 @@ use super::body::{self, BodyFields, FieldValue};
 use super::error::{ApiError, ErrorBody, Success};
 use super::rate::{self, PlayerLimit};
 use super::tokens::AuthResult;
-use super::{guard, idempotency, responses};
+use super::{guard, idempotency, language, responses};
 
 const CREATE_FAILED: (&str, &str) = ("创建游客失败", "CREATE_GUEST_ERROR");
 const CLAIM_FAILED: (&str, &str) = ("认领游客失败", "CLAIM_GUEST_ERROR");
@@ -58,7 +58,7 @@ impl<'a> Guest<'a> {
             player_id: player.id.as_str(),
             player_name: &player.name,
             is_guest: true,
-            message,
+            message: language::text(message),
             auth,
         }
     }
@@ -369,9 +369,10 @@ fn new_player_id() -> Result<PlayerId, ApiError> {
     Ok(PlayerId(NanoId::from_entropy(&bytes)))
 }
 
-/// Returns `游客-` followed by the milliseconds since the Unix epoch in base 36.
+/// Returns the word for a guest in the request's language, `-`, and the milliseconds since the Unix epoch in base 36.
 fn guest_name(now: SystemTime) -> Arc<str> {
-    format!("游客-{}", base36(time::wall(now).0)).into()
+    let name = format!("游客-{}", base36(time::wall(now).0));
+    Arc::from(&*language::current().translate(&name))
 }
 
 /// Returns the client's IP address, which scopes its idempotency keys.

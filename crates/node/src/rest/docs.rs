@@ -74,7 +74,8 @@ pub(super) fn base_document() -> OpenApi {
         .description(Some(
             "Players, tokens, sessions and battle reports over HTTP. Battles are played over Socket.IO; \
              `/asyncapi.json` describes its events.\n\nRequest bodies are JSON or forms, and unknown fields are \
-             ignored. In an error, `code` is machine-readable and `message` is human-readable. An unknown path or \
+             ignored. In an error, `code` is machine-readable and `message` is human-readable. Add `lang=en` \
+             to the query of any request to get texts and guest names in English instead of Chinese. An unknown path or \
              an unsupported method returns 404 with `Cannot <METHOD> <path>`.",
         ))
         .license(Some(license))

@@ -28,7 +28,7 @@ use super::error::{ApiError, ErrorBody, json};
 use super::player_row::PlayerRow;
 use super::rate::{self, PlayerLimit};
 use super::tokens::AuthResult;
-use super::{guard, responses};
+use super::{guard, language, responses};
 
 mod error;
 mod fields;
@@ -135,7 +135,8 @@ pub(super) async fn send_code(
         other => EmailRouteError::proposal(other),
     })?;
     let name = player.as_ref().map(|player| &*player.name);
-    if let Err(error) = app.mailer.send_code(&email, &code, purpose, name).await {
+    let language = language::current();
+    if let Err(error) = app.mailer.send_code(&email, &code, purpose, name, language).await {
         log_limited!(warn, error; %error, %purpose, "failed to email a verification code");
         return Err(EmailRouteError::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT));
     }
@@ -374,7 +375,10 @@ async fn read_body(
 }
 
 fn done(message: &'static str, valid: Option<bool>) -> Response {
-    json(StatusCode::OK, &MessageResponse { success: true, message, valid })
+    json(
+        StatusCode::OK,
+        &MessageResponse { success: true, message: language::text(message), valid },
+    )
 }
 
 /// Converts an error from looking up an email address.
@@ -419,7 +423,10 @@ async fn login_response(app: &App, message: &'static str, issued: &Issued) -> Re
     let metadata = app.records.metadata(issued.player.id).await.ok().flatten();
     let player = PlayerRow::new(&issued.player).with_metadata(metadata.as_deref());
     let auth = AuthResult::sign(app, issued);
-    json(StatusCode::OK, &LoggedIn { success: true, message, player, auth })
+    json(
+        StatusCode::OK,
+        &LoggedIn { success: true, message: language::text(message), player, auth },
+    )
 }
 
 /// Returns the rate limit key for the client: its IPv4 address, or the /64 network of its IPv6 address.

@@ -11,8 +11,8 @@ use serverv2_raft::log_limited;
 use serverv2_stores::records::RecordsError;
 use utoipa::ToSchema;
 
-use super::idempotency;
 use super::responses::{always_false, always_true};
+use super::{idempotency, language};
 
 /// The JSON content type, as the Node server sends it.
 pub(super) const JSON_UTF8: HeaderValue =
@@ -30,7 +30,7 @@ pub(super) fn json(status: StatusCode, body: &impl Serialize) -> Response {
 pub(super) struct Success<T> {
     #[schema(schema_with = always_true)]
     success: bool,
-    /// Human-readable message, in Chinese.
+    /// Human-readable message, in Chinese unless the request has `lang`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false)]
     message: Option<&'static str>,
@@ -40,6 +40,7 @@ pub(super) struct Success<T> {
 impl<T: Serialize> Success<T> {
     /// Builds a 200 response with data and an optional message.
     pub(super) fn response(message: Option<&'static str>, data: T) -> Response {
+        let message = message.map(language::text);
         json(StatusCode::OK, &Self { success: true, message, data })
     }
 }
@@ -50,7 +51,7 @@ impl<T: Serialize> Success<T> {
 pub(super) struct ErrorBody<'a> {
     #[schema(schema_with = always_false)]
     success: bool,
-    /// Human-readable message, in Chinese.
+    /// Human-readable message, in Chinese unless the request has `lang`.
     message: &'a str,
     /// Machine-readable error code.
     code: &'a str,
@@ -107,10 +108,13 @@ impl ApiError {
 
     /// The error for a banned player or network.
     pub(super) fn banned(ban: &Ban) -> Self {
-        let until =
-            ban.until.map_or_else(String::new, |until| format!("至 {}", iso_timestamp(until)));
-        let reason = if ban.reason.is_empty() { "" } else { "：" };
-        Self::new(StatusCode::FORBIDDEN, format!("已被封禁{until}{reason}{}", ban.reason), "BANNED")
+        let message = match (ban.until.map(iso_timestamp), &*ban.reason) {
+            (None, "") => "已被封禁".to_owned(),
+            (None, reason) => format!("已被封禁：{reason}"),
+            (Some(until), "") => format!("已被封禁至 {until}"),
+            (Some(until), reason) => format!("已被封禁至 {until}：{reason}"),
+        };
+        Self::new(StatusCode::FORBIDDEN, message, "BANNED")
     }
 
     /// The error for an unavailable cluster. The request may have taken effect; a retry with the same `Idempotency-Key`
@@ -190,7 +194,8 @@ impl ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let body = ErrorBody { success: false, message: &self.message, code: self.code };
+        let message = language::current().translate(&self.message);
+        let body = ErrorBody { success: false, message: &message, code: self.code };
         let mut response = json(self.status, &body);
         if let Some(seconds) = self.retry_after {
             retry_after(&mut response, seconds);

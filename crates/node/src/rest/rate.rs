@@ -24,6 +24,7 @@ use utoipa::ToSchema;
 
 use super::App;
 use super::error::{ApiError, json};
+use super::language;
 use super::responses::always_false;
 
 mod window;
@@ -158,7 +159,7 @@ impl RateLimits {
         self.rejected.fetch_add(1, Ordering::Relaxed);
         let body = TooMany {
             success: false,
-            message: "请求过于频繁，请稍后重试",
+            message: language::text("请求过于频繁，请稍后重试"),
             code: "RATE_LIMIT_EXCEEDED",
             retry_after,
         };

@@ -15,6 +15,7 @@ use utoipa_axum::routes;
 
 use super::App;
 use super::error::{ApiError, Success, json};
+use super::language;
 use super::responses::{self, always_true};
 
 /// Returns this module's routes.
@@ -106,8 +107,8 @@ impl<'a> Row<'a> {
         let strategy = if elo_config.is_some() { Strategy::Elo } else { Strategy::Fifo };
         Self {
             id: rule_set.id(),
-            name: &rule_set.name,
-            description: &rule_set.description,
+            name: language::text(&rule_set.name),
+            description: language::text(&rule_set.description),
             version: &rule_set.version,
             author: &rule_set.author,
             tags: &rule_set.tags,

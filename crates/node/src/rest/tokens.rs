@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 use super::App;
 use super::error::{ApiError, ErrorBody, Success, json};
 use super::rate::{self, PlayerLimit};
-use super::{body, guard, idempotency, responses};
+use super::{body, guard, idempotency, language, responses};
 
 const REFRESH_FAILED: (&str, &str) = ("令牌刷新失败", "REFRESH_ERROR");
 const LOGOUT_FAILED: (&str, &str) = ("登出失败", "LOGOUT_ERROR");
@@ -170,7 +170,8 @@ pub(super) async fn logout(
     State(app): State<Arc<App>>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let done = || json(StatusCode::OK, &LoggedOut { success: true, message: "登出成功" });
+    let message = language::text("登出成功");
+    let done = || json(StatusCode::OK, &LoggedOut { success: true, message });
     let Claims { player, token, remaining_ms, .. } = guard::signed_claims(&app, &headers)?;
     let key = idempotency::key_for_log(&app, &headers, KeyScope::Player(player)).await?;
     let keyed = key.is_some();

@@ -62,6 +62,6 @@ impl Dispatcher {
 fn notify_session(sessions: &LocalSessions, changed: &PrivateRoomChanged, session: &SessionKey) {
     let Some(local) = sessions.current(session) else { return };
     for event in events_for(changed, session) {
-        local.push(Push::PrivateRoomEvent, &event);
+        local.push(Push::PrivateRoomEvent, &event.translated(local.language));
     }
 }

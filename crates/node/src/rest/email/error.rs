@@ -8,6 +8,7 @@ use serverv2_stores::records::RecordsError;
 use utoipa::ToSchema;
 
 use crate::rest::error::{ApiError, ErrorBody, json};
+use crate::rest::language;
 use crate::rest::rate::TooMany;
 use crate::rest::responses::always_false;
 
@@ -31,7 +32,7 @@ pub(crate) enum EmailRouteError {
 pub(crate) struct Plain {
     #[schema(schema_with = always_false)]
     success: bool,
-    /// Human-readable message, in Chinese.
+    /// Human-readable message, in Chinese unless the request has `lang`.
     message: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -108,7 +109,10 @@ impl IntoResponse for EmailRouteError {
     fn into_response(self) -> Response {
         match self {
             Self::Api(error) => error.into_response(),
-            Self::Plain(status, plain) => json(status, &plain),
+            Self::Plain(status, plain) => {
+                let message = language::current().translate(&plain.message).into_owned();
+                json(status, &Plain { message, ..plain })
+            }
         }
     }
 }

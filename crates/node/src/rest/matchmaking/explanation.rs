@@ -4,9 +4,12 @@
 //! oldest tickets; this module derives the reason for that case itself.
 
 use serde::{Deserialize, Serialize};
+use serverv2_base::language::Language;
 use serverv2_machine::{LogTime, Machine, Pairing, Records, TicketView, WaitReason, WaitStatus};
 use serverv2_raft::{Cluster, QUORUM_SILENCE_MAX};
 use utoipa::ToSchema;
+
+use crate::rest::language;
 
 /// Maximum number of tickets examined in the single queue.
 const SCAN_MAX: usize = 200;
@@ -42,7 +45,7 @@ pub struct Waiting {
     pub(crate) why: String,
     /// The full explanation, in English.
     pub explanation: String,
-    /// The full explanation, in Chinese.
+    /// The full explanation, in Chinese unless the request has `lang`.
     message: String,
 }
 
@@ -129,7 +132,10 @@ impl Waiting {
             message: String::new(),
         };
         waiting.explanation = waiting.in_english();
-        waiting.message = waiting.in_chinese(&chinese(reason, now));
+        waiting.message = match language::current() {
+            Language::Chinese => waiting.in_chinese(&chinese(reason, now)),
+            Language::English => waiting.explanation.clone(),
+        };
         waiting
     }
 
