@@ -99,7 +99,22 @@ test('a claim whose response was lost is repeated', async t => {
 test('a guest connects by its id if the server cannot protect it', async t => {
   const { playerId } = await createOpenGuest(server.url)
   t.mock.method(globalThis, 'fetch', async () => new Response('Cannot POST', { status: 404 }))
+  const warn = t.mock.method(console, 'warn', () => {})
   await (await newRun()).connect({ playerId }, () => assert.fail('there are no tokens'))
+  assert.match(warn.mock.calls[0].arguments[0], /could not be protected \(claim-guest: HTTP 404\)/)
+})
+
+test('a refused claim is emitted', async t => {
+  const { playerId } = await createOpenGuest(server.url)
+  const refusal = JSON.stringify({ success: false, code: 'NOT_CONNECTED_FROM_HERE', message: 'elsewhere' })
+  t.mock.method(globalThis, 'fetch', async () => new Response(refusal, { status: 403 }))
+  const client = new (await newRun()).BattleClient(io, { url: server.url, playerId, assign: false })
+  open.push(client)
+  const errors = []
+  client.on('tokens', () => assert.fail('there are no tokens'))
+  client.on('claimError', ({ code, details }) => errors.push([code, details]))
+  await client.connect()
+  assert.deepEqual(errors, [['NOT_CONNECTED_FROM_HERE', 'elsewhere']])
 })
 
 test('an old token is renewed early only if the new one can be stored', async t => {

@@ -13,7 +13,7 @@ import { patch } from 'jsondiffpatch'
 import { io } from 'socket.io-client'
 
 import { BattleClient, BattleError, createGuest } from '../../web/client/client.js'
-import { typesOf } from '../../web/client/types.mjs'
+import { resourcesOf, typesOf } from '../../web/client/types.mjs'
 import { teamOf, within } from './fighter.mjs'
 import { startCluster, startServer } from './server.mjs'
 
@@ -46,10 +46,14 @@ test('the types of all events are those that the server describes', async () => 
   await checkFile('protocol.d.ts', typesOf(document))
 })
 
+test('the types of REST resources are those that the server describes', async () => {
+  await checkFile('resources.d.ts', resourcesOf(await (await fetch(`${server.url}/api-docs.json`)).json()))
+})
+
 test('the declarations are those of the sources', async () => {
   const made = join(folder, 'declarations')
   await run(tsc, ['-p', web, '--noEmit', 'false', '--declaration', '--emitDeclarationOnly', '--outDir', made])
-  for (const name of ['client', 'delta', 'index']) {
+  for (const name of ['client', 'delta', 'error', 'index', 'rest']) {
     const text = await readFile(join(made, 'client', `${name}.d.ts`), 'utf8')
     await checkFile(`${name}.d.ts`, `// biome-ignore-all lint: made by tsc of ${name}.js\n${text}`)
   }
@@ -85,6 +89,10 @@ test('the example of the published package plays a battle to its end', async () 
   }
   const { stdout } = await run('node', [join(home, 'example.mjs'), server.url], { timeout: 50_000 })
   assert.match(stdout, /^(Ann|Bob) has won: all_pet_fainted$/m)
+  // A declaration that is missing from the package is an error only without `skipLibCheck`.
+  await writeFile(join(folder, 'use.mts'), "export * from 'serverv2-client'\n")
+  const check = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node', 'use.mts']
+  await run(tsc, check, { cwd: folder }).catch(({ stdout }) => assert.fail(stdout))
 })
 
 test('refusals say what was refused and why', async () => {

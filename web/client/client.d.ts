@@ -1,10 +1,15 @@
 // biome-ignore-all lint: made by tsc of client.js
 /** @import { io as Io, Socket } from 'socket.io-client' */
-/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Joining, MessageOf, ServerEventsOf, ViewOf } from './game.js' */
-/** @import { StateDelta } from './protocol.js' */
+/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
+/** @import { ClockSnapshot, PrivateRoom, PrivateRoomNews, StateDelta, TimerConfig, TimerState } from './protocol.js' */
+/** @import { LanguageOption } from './rest.js' */
 import type { io as Io } from 'socket.io-client';
-import type { BuiltIn, ChoiceOf, ClientEventsOf, Joining, MessageOf, ServerEventsOf, ViewOf } from './game.js';
-import type { StateDelta } from './protocol.js';
+import type { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, Seating, ServerEventsOf, ViewOf } from './game.js';
+import type { PrivateRoom, StateDelta } from './protocol.js';
+import type { LanguageOption } from './rest.js';
+import { BattleError } from './error.js';
+export { BattleError };
+export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
 export type Options = {
     /**
      * The server's URL, including any path prefix, or the URLs of its nodes.
@@ -37,6 +42,42 @@ export type Options = {
      * Defaults to true if only one URL is given.
      */
     assign?: boolean;
+    /**
+     * A language tag for the server's texts: Chinese for `zh`, and otherwise English. Defaults
+     * to the user's language.
+     */
+    language?: string;
+};
+export type Battle = {
+    /**
+     * What `watch` takes. A client that resumes another's session may not know it.
+     */
+    id: string | undefined;
+    role: 'player' | 'spectator';
+};
+export type Clock = {
+    /**
+     * Whether it is counting down.
+     */
+    running: boolean;
+    /**
+     * For this choice; absent if there is no limit.
+     */
+    turn?: number;
+    /**
+     * For the whole battle; absent if there is no limit.
+     */
+    total?: number;
+};
+export type RoomOptions = {
+    /**
+     * Defaults to the pack's default rule set.
+     */
+    ruleSetId?: string;
+    /**
+     * Needed to join the room, which then accepts no spectators. An empty one removes it.
+     */
+    password?: string;
 };
 export type Tokens = {
     token: string;
@@ -66,10 +107,27 @@ export type OwnEvents<Rules, Messages> = {
      */
     state: (state: ViewOf<Rules>, message?: MessageOf<Rules, Messages>) => void;
     /**
-     * It is this player's turn: pass one of the choices to
-     * `choose`. Emitted again if the opponent's move changes the choices.
+     * It is this player's turn: pass one of the choices, or a value
+     * for one of the forms among them, to `choose`. Emitted again if the opponent's move changes the choices.
      */
-    choose: (choices: ChoiceOf<Rules>[]) => void;
+    choose: (choices: OfferOf<Rules>[]) => void;
+    /**
+     * The client has entered a battle. Emitted before its first `state`.
+     */
+    battle: (battle: Battle) => void;
+    /**
+     * The server has started, paused or reset this player's clock.
+     */
+    clock: (clock: Clock) => void;
+    /**
+     * The private room has
+     * changed, or the player is no longer in it.
+     */
+    room: (room: PrivateRoom | undefined, why?: 'left' | 'kicked' | 'closed') => void;
+    /**
+     * The server refused to protect the guest, who connects without a token.
+     */
+    claimError: (error: BattleError) => void;
     /**
      * The battle is over.
      */
@@ -88,21 +146,16 @@ export type Message = {
 };
 export type Offer = {
     choices: string[];
+    hasForm: boolean;
     at: number;
     isAnswered: boolean;
 };
-/** Error thrown when the server rejects a request or the client is closed. */
-export declare class BattleError extends Error {
-    code: string;
-    details: string;
-    name: string;
-    /**
-     * @param {string} what The request that failed.
-     * @param {string} code The machine-readable error code.
-     * @param {string} [details]
-     */
-    constructor(what: string, code: string, details?: string);
-}
+/**
+ * Whether an entry of the `choose` event is a form, whose `$form` is the JSON Schema of the values that it accepts.
+ * @param {unknown} entry
+ * @returns {entry is Form}
+ */
+export declare function isForm(entry: unknown): entry is Form;
 /**
  * A client for one player. It keeps its place in the queue and in its battle across reconnects and node failures.
  * @template [Rules=BuiltIn] The type of the game's rules, for scripted rules.
@@ -112,17 +165,21 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     #private;
     playerId: string;
     sessionId: string;
-    /** This player's view of the battle; undefined before the first battle. @type {ViewOf<Rules> | undefined} */
+    /** The view of the battle that is played or watched; undefined before the first battle. @type {ViewOf<Rules> | undefined} */
     state: ViewOf<Rules> | undefined;
     /** The access token. If the server rejects it, replace it and call `connect` again. @type {string | undefined} */
     token: string | undefined;
     /** The refresh token. Replace it together with `token`. @type {string | undefined} */
     refreshToken: string | undefined;
+    /** The battle that is played or watched; undefined after its end. @type {Battle | undefined} */
+    battle: Battle | undefined;
+    /** The private room that the player is in. @type {PrivateRoom | undefined} */
+    room: PrivateRoom | undefined;
     /**
      * @param {typeof Io} io The `io` function of socket.io-client 4.
      * @param {Options} options
      */
-    constructor(io: typeof Io, { url, playerId, sessionId, token, refreshToken, protect, assign }: Options);
+    constructor(io: typeof Io, { url, playerId, sessionId, token, refreshToken, protect, assign, language }: Options);
     /**
      * Adds a listener for an event. Returns a function that removes it.
      * @template {keyof Events<Rules, Messages>} Name
@@ -130,9 +187,13 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
      * @param {Events<Rules, Messages>[Name]} listener
      */
     on<Name extends keyof Events<Rules, Messages>>(name: Name, listener: Events<Rules, Messages>[Name]): () => undefined;
-    /** Whether a battle is in progress. */
+    /** Whether the player is in a running battle. */
     get fighting(): boolean;
-    /** Connects, and resumes this session's battle if there is one. Rejects if the server refuses the connection. */
+    /** Whether the client is watching a battle. */
+    get watching(): boolean;
+    /** This player's clock as of now; undefined outside a battle. @returns {Clock | undefined} */
+    get clock(): Clock | undefined;
+    /** Connects, and resumes this session's room and battle, if any. Rejects if the server refuses the connection. */
     connect(): Promise<void>;
     /** Leaves the queue and closes the connection. The server keeps a running battle open for another minute. */
     close(): void;
@@ -149,12 +210,74 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     cancel(): Promise<void>;
     /**
      * Submits a choice. Call it once per `choose` event. Resolves to false if the battle continued without the choice, or
-     * if the client has stopped.
+     * if the client has stopped. If a form's value is refused, it rejects with the code `CHOICE_REFUSED` and the reason in
+     * `details`: call it again with another value.
      * @param {ChoiceOf<Rules>} choice
      */
     choose(choice: ChoiceOf<Rules>): Promise<boolean>;
     /** Surrenders the battle. A battle that is still waiting for the opponent to be ready ends without a winner. */
     surrender(): Promise<void>;
+    /**
+     * Fetches both players' clocks, in the order of their seats. The list is empty for spectators and outside a battle.
+     * @returns {Promise<(Clock & { playerId: string })[]>}
+     */
+    clocks(): Promise<(Clock & {
+        playerId: string;
+    })[]>;
+    /**
+     * Watches a battle, also after a reconnect. The client emits `battle`, `state` and `end`.
+     * @param {string} battleId From `liveBattles`, or a player's `battle.id`.
+     */
+    watch(battleId: string): Promise<void>;
+    /** Stops watching. No `end` is emitted. */
+    stopWatching(): Promise<void>;
+    /**
+     * Creates a private room, with this player as its host. Others join it with its `config.roomCode`.
+     * @param {RoomOptions} [options]
+     */
+    createRoom(options?: RoomOptions): Promise<PrivateRoom>;
+    /**
+     * Joins a private room, unless the player is already in it. Its spectators watch each of its battles automatically.
+     * @param {string} roomCode
+     * @param {{ password?: string, spectator?: boolean }} [options]
+     */
+    joinRoom(roomCode: string, { password, spectator }?: {
+        password?: string;
+        spectator?: boolean;
+    }): Promise<PrivateRoom>;
+    /**
+     * Looks up a private room without joining it.
+     * @param {string} roomCode
+     * @returns {Promise<PrivateRoom | undefined>}
+     */
+    findRoom(roomCode: string): Promise<PrivateRoom | undefined>;
+    /** Leaves the private room, if the player is in one. */
+    leaveRoom(): Promise<void>;
+    /**
+     * Gets ready for the room's next battle. The host calls `startBattle` instead.
+     * @param {Seating<Rules>} given The team, as for `join`. Omit it if the rules have no teams.
+     */
+    setReady(...given: Seating<Rules>): Promise<void>;
+    /** Undoes `setReady`. */
+    clearReady(): Promise<void>;
+    /**
+     * Starts the room's battle. Only the host may, once the other players are ready.
+     * @param {Seating<Rules> | []} given The host's team. Omit it if the rules have no teams, or if the host is a spectator.
+     */
+    startBattle(...given: Seating<Rules> | []): Promise<void>;
+    /**
+     * Takes a free seat in the room.
+     * @param {Seating<Rules>} given The team. Omit it if the rules have no teams.
+     */
+    switchToPlayer(...given: Seating<Rules>): Promise<void>;
+    /** Gives up the seat in the room, and stays as a spectator. */
+    switchToSpectator(): Promise<void>;
+    /** Changes the given settings of the room. Only the host may. @param {RoomOptions} options */
+    configureRoom(options: RoomOptions): Promise<void>;
+    /** Removes a member from the room. Only the host may. @param {string} playerId */
+    kick(playerId: string): Promise<void>;
+    /** Makes another member the host. Only the host may. @param {string} playerId */
+    transferHost(playerId: string): Promise<void>;
     /**
      * Sends any client event of the protocol, and retries until the server acknowledges it.
      * @template {keyof ClientEventsOf<Rules>} Name
@@ -175,11 +298,12 @@ export type Deferred<Value> = {
  * store the whole result.
  * @param {string} url
  * @param {string} [name] 1 to 30 characters.
- * @param {{ protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can act as the guest.
+ * @param {LanguageOption & { protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can
+ *   act as the guest.
  * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
  *   the server issued none.
  */
-export declare function createGuest(url: string, name?: string, options?: {
+export declare function createGuest(url: string, name?: string, options?: LanguageOption & {
     protect?: boolean;
 }): Promise<{
     playerId: string;
@@ -191,16 +315,18 @@ export declare function createGuest(url: string, name?: string, options?: {
  * Protects a guest that has no token: from now on, its ID alone is not enough. Store the result.
  * @param {string} url
  * @param {string} playerId
+ * @param {LanguageOption} [options]
  * @returns {Promise<Tokens>}
  */
-export declare function claimGuest(url: string, playerId: string): Promise<Tokens>;
+export declare function claimGuest(url: string, playerId: string, options?: LanguageOption): Promise<Tokens>;
 /**
  * Renames a player.
  * @param {string} url
  * @param {{ playerId: string, name: string, token?: string }} player
+ * @param {LanguageOption} [options]
  */
 export declare function rename(url: string, { playerId, name, token }: {
     playerId: string;
     name: string;
     token?: string;
-}): Promise<void>;
+}, options?: LanguageOption): Promise<void>;

@@ -1,8 +1,14 @@
 /** @import { io as Io, Socket } from 'socket.io-client' */
-/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Joining, MessageOf, ServerEventsOf, ViewOf } from './game.js' */
-/** @import { StateDelta } from './protocol.js' */
+/** @import { BuiltIn, ChoiceOf, ClientEventsOf, Form, Joining, MessageOf, OfferOf, Seating, ServerEventsOf, ViewOf } from './game.js' */
+/** @import { ClockSnapshot, PrivateRoom, PrivateRoomNews, StateDelta, TimerConfig, TimerState } from './protocol.js' */
+/** @import { LanguageOption } from './rest.js' */
 
 import { patched } from './delta.js'
+import { BattleError } from './error.js'
+import { request, userLanguage } from './rest.js'
+
+export { BattleError }
+export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
 
 /**
  * @typedef {object} Options
@@ -16,6 +22,27 @@ import { patched } from './delta.js'
  *   listener for `tokens`, or in a browser's `localStorage`. Defaults to true.
  * @property {boolean} [assign] Whether to request a second node from the server in advance, to fail over to.
  *   Defaults to true if only one URL is given.
+ * @property {string} [language] A language tag for the server's texts: Chinese for `zh`, and otherwise English. Defaults
+ *   to the user's language.
+ */
+
+/**
+ * @typedef {object} Battle The battle that a client plays or watches.
+ * @property {string | undefined} id What `watch` takes. A client that resumes another's session may not know it.
+ * @property {'player' | 'spectator'} role
+ */
+
+/**
+ * @typedef {object} Clock A player's remaining time, in seconds.
+ * @property {boolean} running Whether it is counting down.
+ * @property {number} [turn] For this choice; absent if there is no limit.
+ * @property {number} [total] For the whole battle; absent if there is no limit.
+ */
+
+/**
+ * @typedef {object} RoomOptions The settings of a private room.
+ * @property {string} [ruleSetId] Defaults to the pack's default rule set.
+ * @property {string} [password] Needed to join the room, which then accepts no spectators. An empty one removes it.
  */
 
 /** @typedef {{ token: string, refreshToken?: string }} Tokens */
@@ -35,8 +62,13 @@ import { patched } from './delta.js'
  * @property {(state: ViewOf<Rules>, message?: MessageOf<Rules, Messages>) => void} state The battle state after each
  *   message. Also emitted without a message after a reconnect, and after a match if there is a state already. An emitted
  *   state is never mutated.
- * @property {(choices: ChoiceOf<Rules>[]) => void} choose It is this player's turn: pass one of the choices to
- *   `choose`. Emitted again if the opponent's move changes the choices.
+ * @property {(choices: OfferOf<Rules>[]) => void} choose It is this player's turn: pass one of the choices, or a value
+ *   for one of the forms among them, to `choose`. Emitted again if the opponent's move changes the choices.
+ * @property {(battle: Battle) => void} battle The client has entered a battle. Emitted before its first `state`.
+ * @property {(clock: Clock) => void} clock The server has started, paused or reset this player's clock.
+ * @property {(room: PrivateRoom | undefined, why?: 'left' | 'kicked' | 'closed') => void} room The private room has
+ *   changed, or the player is no longer in it.
+ * @property {(error: BattleError) => void} claimError The server refused to protect the guest, who connects without a token.
  * @property {(end: End) => void} end The battle is over.
  * @property {(tokens: Tokens) => void} tokens The player has new tokens. Store them in place of the old ones.
  */
@@ -48,7 +80,7 @@ import { patched } from './delta.js'
 
 /** @typedef {{ sequenceId: number, stateDelta?: StateDelta, type: string, data: any }} Message A battle message of any game. */
 
-/** @typedef {{ choices: string[], at: number, isAnswered: boolean }} Offer Choices as JSON, and when they were emitted. */
+/** @typedef {{ choices: string[], hasForm: boolean, at: number, isAnswered: boolean }} Offer Choices as JSON, and when they were emitted. */
 
 /** The server pings every 5 s. Engine.IO itself would notice a silent loss only after 85 s. */
 const SILENCE_MS = 15_000
@@ -74,26 +106,22 @@ const STORE_TOKENS = 'Store `token` and `refreshToken` with the player ID, and p
 
 /** Transient errors. The request is retried with the same request ID. */
 const TEMPORARY = ['BATTLE_OWNER_TEMP_UNAVAILABLE', 'CLUSTER_UNAVAILABLE', 'Failed to add to matchmaking queue', 'RATE_LIMIT_EXCEEDED']
+/** The statuses of a successful ack. */
+const SUCCEEDED = ['SUCCESS', 'LEFT_SPECTATE']
 /** Events that the server does not acknowledge. */
 const SILENT = ['pong', 'endAnimation', 'reportAnimationEnd']
 /** Messages that prompt a player to choose. Scripted rules use only the first. */
 const ASKING = ['TURN_ACTION', 'FORCED_SWITCH', 'FAINT_SWITCH']
+const ABORTED = { winner: null, reason: 'given_up' }
 const NO_BATTLE = ['BATTLE_NOT_FOUND', 'NOT_IN_BATTLE', 'ROOM_NOT_FOUND']
 
-/** Error thrown when the server rejects a request or the client is closed. */
-export class BattleError extends Error {
-  name = 'BattleError'
-
-  /**
-   * @param {string} what The request that failed.
-   * @param {string} code The machine-readable error code.
-   * @param {string} [details]
-   */
-  constructor(what, code, details = '') {
-    super(`${what}: ${[code, details].filter(Boolean).join(': ')}`)
-    this.code = code
-    this.details = details
-  }
+/**
+ * Whether an entry of the `choose` event is a form, whose `$form` is the JSON Schema of the values that it accepts.
+ * @param {unknown} entry
+ * @returns {entry is Form}
+ */
+export function isForm(entry) {
+  return isObject(entry) && String(Object.keys(/** @type {object} */ (entry))) === '$form'
 }
 
 /**
@@ -102,13 +130,19 @@ export class BattleError extends Error {
  * @template [Messages=Record<string, any>] Maps each message type of the rules to its data.
  */
 export class BattleClient {
-  /** This player's view of the battle; undefined before the first battle. @type {ViewOf<Rules> | undefined} */
+  /** The view of the battle that is played or watched; undefined before the first battle. @type {ViewOf<Rules> | undefined} */
   state
   /** The access token. If the server rejects it, replace it and call `connect` again. @type {string | undefined} */
   token
   /** The refresh token. Replace it together with `token`. @type {string | undefined} */
   refreshToken
+  /** The battle that is played or watched; undefined after its end. @type {Battle | undefined} */
+  battle
+  /** The private room that the player is in. @type {PrivateRoom | undefined} */
+  room
   #protect
+  #language
+  #hasWarnedOfClaim = false
   #io
   #urls
   /** Index of the URL in use. */
@@ -150,6 +184,18 @@ export class BattleClient {
   /** All choices emitted in this battle. @type {Set<string>} */
   #known = new Set()
   #leaving = false
+  /** The socket over which `room` was fetched. @type {Socket | undefined} */
+  #roomSocket
+  /** Number of times `room` has been set. */
+  #roomUpdates = 0
+  /** The socket over which a spectator's state arrived, until the player takes a seat. @type {Socket | undefined} */
+  #watchSocket
+  /** The battle that `watch` is asking for. @type {string | undefined} */
+  #toWatch
+  /** The battle that the server named in its last `battleReconnect`. @type {string | undefined} */
+  #reconnectedTo
+  /** The last reading of this player's clock, and when it arrived. @type {{ snapshot: ClockSnapshot, at: number } | undefined} */
+  #reading
   #tokens = BURST
   #refilled = 0
 
@@ -157,7 +203,7 @@ export class BattleClient {
    * @param {typeof Io} io The `io` function of socket.io-client 4.
    * @param {Options} options
    */
-  constructor(io, { url, playerId, sessionId = randomId(), token, refreshToken, protect = true, assign }) {
+  constructor(io, { url, playerId, sessionId = randomId(), token, refreshToken, protect = true, assign, language = userLanguage() }) {
     this.#io = io
     this.#urls = [url].flat()
     this.#given = this.#urls.length
@@ -165,6 +211,7 @@ export class BattleClient {
     this.token = token
     this.refreshToken = refreshToken
     this.#protect = protect
+    this.#language = language
     this.playerId = playerId
     this.sessionId = sessionId
   }
@@ -181,12 +228,24 @@ export class BattleClient {
     return () => void listeners.delete(listener)
   }
 
-  /** Whether a battle is in progress. */
+  /** Whether the player is in a running battle. */
   get fighting() {
     return this.#fighting
   }
 
-  /** Connects, and resumes this session's battle if there is one. Rejects if the server refuses the connection. */
+  /** Whether the client is watching a battle. */
+  get watching() {
+    return this.battle?.role === 'spectator'
+  }
+
+  /** This player's clock as of now; undefined outside a battle. @returns {Clock | undefined} */
+  get clock() {
+    if (!this.#reading || this.battle?.role !== 'player') return undefined
+    const { snapshot, at } = this.#reading
+    return clockOf(snapshot, snapshot.config, (performance.now() - at) / 1_000)
+  }
+
+  /** Connects, and resumes this session's room and battle, if any. Rejects if the server refuses the connection. */
   async connect() {
     if (!this.#socket && !this.#timer) {
       this.#online = deferred()
@@ -208,10 +267,7 @@ export class BattleClient {
    * @param {Joining<Rules>} given The team and options. Omit the team if the rules have no teams.
    */
   async join(...given) {
-    /** @type {any} */
-    const team = given[0] ?? null
-    // In the built-in game it stands there, beside the player's name.
-    const mine = { ...(isObject(team) && 'team' in team ? team : { team }), ...given[1], id: this.playerId }
+    const mine = { ...wrapped(given[0]), ...given[1], id: this.playerId }
     this.#team = mine
     this.#hasTicket = true
     this.#queued = false
@@ -230,7 +286,8 @@ export class BattleClient {
 
   /**
    * Submits a choice. Call it once per `choose` event. Resolves to false if the battle continued without the choice, or
-   * if the client has stopped.
+   * if the client has stopped. If a form's value is refused, it rejects with the code `CHOICE_REFUSED` and the reason in
+   * `details`: call it again with another value.
    * @param {ChoiceOf<Rules>} choice
    */
   async choose(choice) {
@@ -248,9 +305,9 @@ export class BattleClient {
       return (await choosing) !== undefined
     } catch (error) {
       if (!this.#socket && !this.#timer) return false
-      const isLate = isNotLegal(error) && this.#known.has(text)
+      const isLate = isNotLegal(error) && (this.#known.has(text) || Boolean(offer?.hasForm))
       // The answer to an older question leaves this one open, and so does a choice that never was one.
-      if (offer && !(isLate && offer.choices.includes(text))) offer.isAnswered = false
+      if (offer && !(isLate && (offer.hasForm || offer.choices.includes(text)))) offer.isAnswered = false
       this.#decision += 1
       this.#prompt().catch(ignore)
       if (isLate) return false
@@ -262,6 +319,124 @@ export class BattleClient {
   async surrender() {
     this.#leaving = true
     if (this.#fighting) await this.#giveUp()
+  }
+
+  /**
+   * Fetches both players' clocks, in the order of their seats. The list is empty for spectators and outside a battle.
+   * @returns {Promise<(Clock & { playerId: string })[]>}
+   */
+  async clocks() {
+    const config = await this.#ask('getTimerConfig')
+    /** @type {TimerState[]} */
+    const timers = await this.#ask('getAllPlayerTimerStates')
+    return timers.map(timer => ({ playerId: timer.playerId, ...clockOf(timer, config, 0) }))
+  }
+
+  /**
+   * Watches a battle, also after a reconnect. The client emits `battle`, `state` and `end`.
+   * @param {string} battleId From `liveBattles`, or a player's `battle.id`.
+   */
+  async watch(battleId) {
+    this.#toWatch = battleId
+    try {
+      await this.#ask('joinSpectateBattle', { battleRoomId: battleId })
+    } finally {
+      this.#toWatch = undefined
+    }
+  }
+
+  /** Stops watching. No `end` is emitted. */
+  async stopWatching() {
+    await this.#ask('leaveSpectateBattle', {})
+    if (this.watching) this.battle = undefined
+  }
+
+  /**
+   * Creates a private room, with this player as its host. Others join it with its `config.roomCode`.
+   * @param {RoomOptions} [options]
+   */
+  async createRoom(options = {}) {
+    await this.#ask('createPrivateRoom', { config: configOf(options) })
+    return await this.#enteredRoom()
+  }
+
+  /**
+   * Joins a private room, unless the player is already in it. Its spectators watch each of its battles automatically.
+   * @param {string} roomCode
+   * @param {{ password?: string, spectator?: boolean }} [options]
+   */
+  async joinRoom(roomCode, { password, spectator = false } = {}) {
+    try {
+      await this.#ask(spectator ? 'joinPrivateRoomAsSpectator' : 'joinPrivateRoom', { roomCode, password })
+    } catch (error) {
+      const isInRoom = hasCode(error, 'ALREADY_IN_ROOM') && this.room
+      if (!isInRoom || (await this.findRoom(roomCode))?.id !== this.room?.id) throw error
+    }
+    return await this.#enteredRoom()
+  }
+
+  /**
+   * Looks up a private room without joining it.
+   * @param {string} roomCode
+   * @returns {Promise<PrivateRoom | undefined>}
+   */
+  async findRoom(roomCode) {
+    return (await this.#ask('getPrivateRoomInfo', { roomCode }).catch(unless('ROOM_NOT_FOUND'))) ?? undefined
+  }
+
+  /** Leaves the private room, if the player is in one. */
+  async leaveRoom() {
+    await this.#ask('leavePrivateRoom').catch(unless('NOT_IN_ROOM'))
+    this.#setRoom(undefined, 'left')
+  }
+
+  /**
+   * Gets ready for the room's next battle. The host calls `startBattle` instead.
+   * @param {Seating<Rules>} given The team, as for `join`. Omit it if the rules have no teams.
+   */
+  async setReady(...given) {
+    await this.#ask('togglePrivateRoomReady', { team: roomTeam(given[0]) })
+  }
+
+  /** Undoes `setReady`. */
+  async clearReady() {
+    await this.#ask('togglePrivateRoomReady', {})
+  }
+
+  /**
+   * Starts the room's battle. Only the host may, once the other players are ready.
+   * @param {Seating<Rules> | []} given The host's team. Omit it if the rules have no teams, or if the host is a spectator.
+   */
+  async startBattle(...given) {
+    await this.#ask('startPrivateRoomBattle', { hostTeam: roomTeam(given[0]) })
+  }
+
+  /**
+   * Takes a free seat in the room.
+   * @param {Seating<Rules>} given The team. Omit it if the rules have no teams.
+   */
+  async switchToPlayer(...given) {
+    await this.#ask('switchToPlayer', { team: roomTeam(given[0]) })
+  }
+
+  /** Gives up the seat in the room, and stays as a spectator. */
+  async switchToSpectator() {
+    await this.#ask('switchToSpectator', {})
+  }
+
+  /** Changes the given settings of the room. Only the host may. @param {RoomOptions} options */
+  async configureRoom(options) {
+    await this.#ask('updatePrivateRoomConfig', configOf(options))
+  }
+
+  /** Removes a member from the room. Only the host may. @param {string} playerId */
+  async kick(playerId) {
+    await this.#ask('kickPlayerFromPrivateRoom', { targetPlayerId: playerId })
+  }
+
+  /** Makes another member the host. Only the host may. @param {string} playerId */
+  async transferHost(playerId) {
+    await this.#ask('transferPrivateRoomHost', { targetPlayerId: playerId })
   }
 
   /**
@@ -292,7 +467,7 @@ export class BattleClient {
       if (!wanted()) return undefined
       if (SILENT.includes(name)) return void socket.emit(name, ...args)
       const answer = await socket.timeout(ANSWER_MS).emitWithAck(name, ...args).catch(() => undefined)
-      if (answer?.status === 'SUCCESS') return answer.data
+      if (SUCCEEDED.includes(answer?.status)) return answer.data
       if (answer && !TEMPORARY.includes(answer.details)) throw new BattleError(name, answer.code, answer.details)
       await pause(RETRY_MS)
     }
@@ -320,16 +495,26 @@ export class BattleClient {
     if (!token) {
       // A token that nobody stores would lock the guest out.
       if (!this.#protect || known?.isOpen || !(isHeard || storage())) return
-      return this.#setTokens(await claimGuest(url, this.playerId).catch(() => undefined))
+      const claiming = claimGuest(url, this.playerId, { language: this.#language })
+      return this.#setTokens(await claiming.catch(error => void this.#reportClaim(error)))
     }
     const isRemembered = known?.token === token
     const { iat, exp } = claimsOf(token)
     // Renewal uses up the refresh token, so it waits for the expiry unless the new one can be stored.
     const due = isHeard || (isRemembered && storage()) ? (iat + exp) / 2 : exp
     if (!refreshToken || !(Date.now() / 1_000 >= due)) return
-    const renewed = await requestTokens(url, 'refresh', { refreshToken }).then(tokensOf, () => undefined)
+    const renewed = await requestTokens(url, 'refresh', { refreshToken }, this.#language).then(tokensOf, () => undefined)
     if (renewed && isRemembered) remember(this.playerId, renewed)
     this.#setTokens(renewed)
+  }
+
+  /** Reports a refused claim. The handshake reports an unreachable server. @param {unknown} error */
+  #reportClaim(error) {
+    if (!(error instanceof BattleError)) return
+    if (this.#listeners.get('claimError')?.size) return this.#emit('claimError', error)
+    const text = `the guest could not be protected (${error.message}). The next connection tries again.`
+    if (!this.#hasWarnedOfClaim) console.warn(`serverv2-client: ${text}`)
+    this.#hasWarnedOfClaim = true
   }
 
   /** @param {Tokens | undefined} tokens */
@@ -346,7 +531,7 @@ export class BattleClient {
     const { origin, pathname } = new URL(url)
     const socket = this.#io(origin, {
       path: `${pathname.replace(/\/$/, '')}/socket.io/`,
-      query: { playerId: this.playerId, sessionId: this.sessionId },
+      query: { playerId: this.playerId, sessionId: this.sessionId, lang: this.#language },
       auth: send => void this.#updateTokens(url).finally(() => send(this.token ? { token: this.token } : {})),
       // Polling needs a balancer that sends each request to the same node.
       transports: ['websocket'],
@@ -445,30 +630,138 @@ export class BattleClient {
         this.#counts += 1
         break
       case 'matchSuccess':
-        this.#team = this.#offered = this.#offer = undefined
-        this.#known.clear()
-        this.#queued = this.#hasTicket = this.#leaving = false
-        this.#matched = true
-        this.#unheard = undefined
-        this.#resume(socket)
+        this.#takeSeat(socket, args[0].data?.roomId)
+        break
+      case 'privateRoomEvent':
+        this.#hearRoom(socket, args[0])
+        break
+      case 'battleReconnect':
+        this.#reconnectedTo = args[0].roomId
+        if (this.battle && this.#fighting) this.battle.id ??= args[0].roomId
+        break
+      case 'timerSnapshot':
+        this.#setClock(args[0].snapshots)
         break
       case 'matchmakingError':
         this.#team = undefined
         this.#queued = this.#hasTicket = false
         break
       case 'battleEvent':
-        this.#hear(socket, args[0])
+        // Only spectators get messages without a number.
+        if (this.watching || args[0].sequenceId === undefined) this.#spectate(socket, args[0])
+        else this.#hear(socket, args[0])
         break
       case 'roomClosed':
-        if (this.#unheard) this.#resume(socket, true)
-        else if (this.#fighting) this.#end({ winner: null, reason: 'given_up' })
+        if (this.battle?.id && this.battle.id !== args[0].roomId) break
+        if (this.watching) this.#end({ ...ABORTED })
+        else if (this.#unheard) this.#resume(socket, true)
+        else if (this.#fighting) this.#end({ ...ABORTED })
         break
     }
     this.#tell(name, args)
   }
 
   /**
-   * Fetches the battle state, then resumes the battle, reports its end or rejoins the queue.
+   * Enters a battle for which the queue or the private room has paired the player.
+   * @param {Socket} socket
+   * @param {string | undefined} id
+   */
+  #takeSeat(socket, id) {
+    this.#team = this.#offered = this.#offer = this.#watchSocket = this.#reading = undefined
+    this.#known.clear()
+    this.#queued = this.#hasTicket = this.#leaving = false
+    this.#matched = true
+    this.#unheard = undefined
+    this.#enter(id, 'player')
+    this.#resume(socket)
+  }
+
+  /**
+   * Sets `battle`, and emits it if it is a new one.
+   * @param {string | undefined} id
+   * @param {Battle['role']} role
+   */
+  #enter(id, role) {
+    const known = this.battle
+    const isSame = known?.role === role && (!id || !known.id || id === known.id)
+    this.battle = { id: isSame ? (known.id ?? id) : id, role }
+    if (!isSame) this.#emit('battle', this.battle)
+  }
+
+  /** @param {ClockSnapshot[]} snapshots */
+  #setClock(snapshots) {
+    const snapshot = snapshots.find(({ playerId }) => playerId === this.playerId)
+    if (!snapshot) return
+    this.#reading = { snapshot, at: performance.now() }
+    const { clock } = this
+    if (clock) this.#emit('clock', clock)
+  }
+
+  /**
+   * Applies a message of a watched battle. Over each socket, the first one has the whole state as its data.
+   * @param {Socket} socket
+   * @param {Omit<Message, 'sequenceId'> & { sequenceId?: number }} message
+   */
+  #spectate(socket, message) {
+    const { sequenceId, type, data } = message
+    if (type === 'BATTLE_START' && sequenceId === undefined) {
+      if (this.#fighting || this.#matched) this.#end({ reason: 'missed' })
+      this.#watchSocket = socket
+      this.#enter(this.#toWatch ?? this.room?.battleRoomId, 'spectator')
+      this.state = isBlank(data) ? undefined : data
+      if (this.state !== undefined) this.#tell('state', [this.state])
+    } else if (this.watching) {
+      if (sequenceId !== undefined) this.#apply({ ...message, sequenceId })
+      if (type === 'BATTLE_END') this.#end(endOf(data))
+    }
+  }
+
+  /**
+   * @param {Socket} socket
+   * @param {PrivateRoomNews} news
+   */
+  #hearRoom(socket, { type, data }) {
+    if (type === 'roomClosed') this.#setRoom(undefined, 'closed')
+    if (type === 'playerKicked' && data.playerId === this.playerId) this.#setRoom(undefined, 'kicked')
+    if (type !== 'roomUpdate') return
+    this.#setRoom(data)
+    const { battleRoomId, players } = data
+    const isSeated = players.some(({ playerId }) => playerId === this.playerId)
+    if (isSeated && battleRoomId && battleRoomId !== this.battle?.id) this.#takeSeat(socket, battleRoomId)
+  }
+
+  /**
+   * @param {PrivateRoom | undefined} room
+   * @param {'left' | 'kicked' | 'closed'} [why]
+   */
+  #setRoom(room, why) {
+    const before = this.room
+    this.room = room
+    this.#roomUpdates += 1
+    if (this.battle) this.battle.id ??= room?.battleRoomId
+    if (room) return this.#emit('room', room)
+    if (!before) return
+    // The messages of a room's battle stop for a spectator who is no longer a member.
+    if (this.watching && before.battleRoomId) this.battle = undefined
+    this.#emit('room', undefined, why)
+  }
+
+  /** Fetches `room`. A notification that arrives meanwhile takes precedence. @param {(name: string) => Promise<any>} ask */
+  async #fetchRoom(ask) {
+    const updates = this.#roomUpdates
+    const room = await ask('getCurrentPrivateRoom')
+    if (updates === this.#roomUpdates) this.#setRoom(room ?? undefined, 'closed')
+  }
+
+  /** Returns the room that the player has just created or joined. */
+  async #enteredRoom() {
+    if (!this.room) await this.#fetchRoom(name => this.#ask(name))
+    if (!this.room) throw new BattleError('The room has closed', 'ROOM_NOT_FOUND')
+    return this.room
+  }
+
+  /**
+   * Fetches the room and the battle state, then resumes the battle, reports its end or rejoins the queue.
    * @param {Socket} socket
    * @param {boolean} isRoomClosed Whether `roomClosed` has just arrived.
    */
@@ -488,9 +781,16 @@ export class BattleClient {
         await ask('cancelMatchmaking')
         if (!this.#team) this.#hasTicket = false
       }
+      if (this.#roomSocket !== socket) {
+        await this.#fetchRoom(ask)
+        this.#roomSocket = socket
+      }
       const heard = unheard.length
-      const state = await ask('getState').catch(unlessNoBattle)
+      const fetched = await ask('getState').catch(unlessNoBattle)
       await connection()
+      // A spectator has been sent the state before this ack, unless the battle is over.
+      if (this.watching && this.#watchSocket !== socket) this.#end({ reason: 'missed' })
+      const state = this.#watchSocket === socket ? undefined : fetched
       const isNumbered = state === undefined || isObject(state)
       // A list has no place for the number: what it contains is clear only if nothing came meanwhile.
       if (!isNumbered && unheard.length > heard) return void this.#resume(socket, isRoomClosed)
@@ -508,8 +808,8 @@ export class BattleClient {
         this.#fighting = true
         this.#matched = false
         this.#team = undefined
-        // Before the start, a studio's own rules show nothing.
-        this.state = hasBegun || Object.keys(state).length > 0 ? state : undefined
+        this.state = hasBegun || !isBlank(state) ? state : undefined
+        this.#enter(this.battle?.id ?? this.room?.battleRoomId ?? this.#reconnectedTo, 'player')
         if (this.state !== undefined) this.#tell('state', [state])
         if (!hasBegun) await ask('ready').catch(unlessNoBattle)
       } else if (this.#fighting || this.#matched) {
@@ -518,7 +818,9 @@ export class BattleClient {
         await connection()
         if (state !== undefined) this.#tell('state', [(this.state = state)])
         const isAborted = isRoomClosed && state === undefined
-        this.#end(last?.data ?? (isAborted ? { winner: null, reason: 'given_up' } : { reason: 'missed' }))
+        const result = this.room?.lastBattleResult
+        const recorded = result && result.battleRoomId === this.battle?.id ? endOf(result) : undefined
+        this.#end(last?.data ?? recorded ?? (isAborted ? { ...ABORTED } : { reason: 'missed' }))
       } else if (this.#team) await this.#enqueue(ask)
       await connection()
     } catch (error) {
@@ -548,14 +850,11 @@ export class BattleClient {
    */
   #hear(socket, message) {
     if (this.#unheard) return void this.#unheard.push(message)
-    const { sequenceId, stateDelta, type, data } = message
+    const { sequenceId, type, data } = message
     if (sequenceId <= this.#sequence) return
     if (!this.#fighting || sequenceId > this.#sequence + 1) return void this.#resume(socket)
     this.#sequence = sequenceId
-    /** @type {any} */
-    const state = stateDelta ? patched(this.state ?? {}, stateDelta) : this.state
-    this.state = isObject(state) ? { ...state, sequenceId } : state
-    this.#tell('state', [this.state, message])
+    this.#apply(message)
     if (type === 'BATTLE_END') return this.#end(data)
     const isAsked = ASKING.includes(type) && [data?.player].flat().includes(this.playerId)
     // The others ask one player, and take nothing back from the other.
@@ -566,8 +865,18 @@ export class BattleClient {
     else if (isAsked) this.#prompt().catch(ignore)
   }
 
+  /** Updates `state` with a message, and emits it. @param {Message} message */
+  #apply(message) {
+    const { sequenceId, stateDelta } = message
+    /** @type {any} */
+    const state = stateDelta ? patched(this.state ?? {}, stateDelta) : this.state
+    this.state = isObject(state) ? { ...state, sequenceId } : state
+    this.#tell('state', [this.state, message])
+  }
+
   /** @param {End} end */
   #end(end) {
+    this.battle = this.#reading = this.#reconnectedTo = undefined
     this.#fighting = this.#matched = false
     this.#decision += 1
     this.#offer = this.#offered = undefined
@@ -598,7 +907,7 @@ export class BattleClient {
     if (choices.length === 0 || !wanted()) return
     this.#offered = decision
     if (isKnown) return
-    this.#offer = { choices, at: performance.now(), isAnswered: false }
+    this.#offer = { choices, hasForm: offered.some(isForm), at: performance.now(), isAnswered: false }
     for (const choice of choices) this.#known.add(choice)
     this.#tell('choose', [offered])
   }
@@ -637,7 +946,7 @@ export class BattleClient {
   }
 
   /**
-   * @template {'connection' | 'end' | 'tokens'} Name
+   * @template {Exclude<keyof OwnEvents<Rules, Messages>, 'state' | 'choose'>} Name
    * @param {Name} name
    * @param {Parameters<OwnEvents<Rules, Messages>[Name]>} args
    */
@@ -684,6 +993,46 @@ const ignore = () => {}
 /** @param {BattleError} error */
 function unlessNoBattle(error) {
   if (!NO_BATTLE.includes(error.details)) throw error
+}
+
+/** @param {unknown} error @param {string} code */
+const hasCode = (error, code) => error instanceof BattleError && error.code === code
+
+/** Returns a handler that discards errors with this code. @param {string} code */
+const unless = code => (/** @type {unknown} */ error) => {
+  if (!hasCode(error, code)) throw error
+}
+
+/** Returns a team under the key `team`. In the built-in game it is already there, beside the player's name. @param {any} team */
+const wrapped = team => (isObject(team) && 'team' in team ? team : { team: team ?? null })
+
+/** Returns a team as private rooms take it: an empty list stands for none. @param {unknown} team */
+const roomTeam = team => wrapped(team).team ?? []
+
+/** @param {RoomOptions} options */
+const configOf = ({ ruleSetId, password }) => ({ ruleSetId, password, isPrivate: password === undefined ? undefined : password !== '' })
+
+/** Whether a view is the empty one that scripted rules show before the start. @param {any} view */
+const isBlank = view => isObject(view) && Object.keys(view).length === 0
+
+/** Converts a result in which the server has its own word for an aborted battle. @param {End} result @returns {End} */
+const endOf = ({ winner = null, reason }) => ({ winner, reason: ['aborted', 'abandoned'].includes(reason) && !winner ? 'given_up' : reason })
+
+/**
+ * Returns a clock as it is some seconds after a reading.
+ * @param {TimerState & { hasActiveAnimations?: boolean }} reading
+ * @param {TimerConfig} limits
+ * @param {number} seconds
+ * @returns {Clock}
+ */
+function clockOf({ state, hasActiveAnimations, remainingTurnTime, remainingTotalTime }, limits, seconds) {
+  const running = state === 'running' && !hasActiveAnimations
+  const left = (/** @type {number} */ time) => Math.max(time - (running ? seconds : 0), 0)
+  return {
+    running,
+    ...(limits.turnTimeLimit ? { turn: left(remainingTurnTime) } : {}),
+    ...(limits.totalTimeLimit ? { total: left(remainingTotalTime) } : {}),
+  }
 }
 
 /** @param {unknown} error */
@@ -777,16 +1126,18 @@ const tokensOf = ({ accessToken, refreshToken }) => ({ token: accessToken, refre
  * store the whole result.
  * @param {string} url
  * @param {string} [name] 1 to 30 characters.
- * @param {{ protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can act as the guest.
+ * @param {LanguageOption & { protect?: boolean }} [options] With `protect: false`, anyone who knows the guest's ID can
+ *   act as the guest.
  * @returns {Promise<{ playerId: string, name: string, token?: string, refreshToken?: string }>} The tokens are absent if
  *   the server issued none.
  */
 export async function createGuest(url, name, options) {
   const protect = options?.protect ?? true
-  const { playerId, playerName, auth } = await rest(url, 'POST', 'create-guest', protect ? { token: true } : {})
+  const language = options?.language
+  const { playerId, playerName, auth } = await rest(url, 'POST', 'create-guest', protect ? { token: true } : {}, { language })
   const tokens = auth ? tokensOf(auth) : undefined
   if (tokens || !protect) remember(playerId, tokens ?? { isOpen: true })
-  if (name) await rename(url, { playerId, name })
+  if (name) await rename(url, { playerId, name }, { language })
   return { playerId, name: name ?? playerName, token: undefined, ...tokens }
 }
 
@@ -794,14 +1145,15 @@ export async function createGuest(url, name, options) {
  * Protects a guest that has no token: from now on, its ID alone is not enough. Store the result.
  * @param {string} url
  * @param {string} playerId
+ * @param {LanguageOption} [options]
  * @returns {Promise<Tokens>}
  */
-export async function claimGuest(url, playerId) {
+export async function claimGuest(url, playerId, options) {
   // A guest can be claimed only once. With the same key, a retry gets the same tokens, even after a reload.
   const known = recall(playerId)
   const claimKey = known?.claimKey ?? randomId()
   remember(playerId, { ...known, claimKey })
-  const tokens = tokensOf((await requestTokens(url, 'claim-guest', { playerId }, claimKey)).auth)
+  const tokens = tokensOf((await requestTokens(url, 'claim-guest', { playerId }, options?.language, claimKey)).auth)
   remember(playerId, tokens)
   return tokens
 }
@@ -811,12 +1163,14 @@ export async function claimGuest(url, playerId) {
  * @param {string} url
  * @param {string} route
  * @param {object} body
+ * @param {string | undefined} language
  * @param {string} [key] The idempotency key.
  */
-async function requestTokens(url, route, body, key) {
+async function requestTokens(url, route, body, language, key) {
+  const headers = key ? { 'idempotency-key': key } : undefined
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await rest(url, 'POST', route, body, key ? { 'idempotency-key': key } : {}, AbortSignal.timeout(TOKENS_MS))
+      return await rest(url, 'POST', route, body, { language, headers, signal: AbortSignal.timeout(TOKENS_MS) })
     } catch (error) {
       const isUnknown = !(error instanceof BattleError) || /_UNAVAILABLE$|^HTTP (200|5)/.test(error.code)
       if (!isUnknown || attempt === TOKENS_ATTEMPTS) throw error
@@ -829,23 +1183,22 @@ async function requestTokens(url, route, body, key) {
  * Renames a player.
  * @param {string} url
  * @param {{ playerId: string, name: string, token?: string }} player
+ * @param {LanguageOption} [options]
  */
-export async function rename(url, { playerId, name, token = recall(playerId)?.token }) {
-  await rest(url, 'PUT', 'update-player-name', { playerId, name }, token ? { authorization: `Bearer ${token}` } : {})
+export async function rename(url, { playerId, name, token = recall(playerId)?.token }, options) {
+  const headers = token ? { authorization: `Bearer ${token}` } : undefined
+  await rest(url, 'PUT', 'update-player-name', { playerId, name }, { language: options?.language, headers })
 }
 
 /**
+ * Sends a request to a route below `/auth`.
  * @param {string} url
  * @param {string} method
  * @param {string} route
  * @param {object} body
- * @param {Record<string, string>} headers
- * @param {AbortSignal} [signal]
+ * @param {LanguageOption & { headers?: Record<string, string>, signal?: AbortSignal }} options
  */
-async function rest(url, method, route, body, headers = {}, signal = undefined) {
-  const request = { method, headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(body), signal }
-  const answer = await fetch(`${url.replace(/\/$/, '')}/api/v1/auth/${route}`, request)
-  const { success, data, code, message } = await answer.json().catch(() => ({ code: `HTTP ${answer.status}` }))
-  if (!success) throw new BattleError(route, code, message)
-  return data
+function rest(url, method, route, body, { language, headers, signal }) {
+  const init = { method, headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(body), signal }
+  return request(url, `auth/${route}`, { language, init })
 }

@@ -9,12 +9,59 @@ export interface BuiltIn {
   isBuiltIn: true
 }
 
-/** A choice that a player can make. */
+/** The JSON Schema of a form. Check for `enum` and `const` first: with them, `type` may be absent. */
+export interface Schema {
+  type?: 'integer' | 'number' | 'boolean' | 'string' | 'array' | 'object'
+  title?: string
+  description?: string
+  default?: unknown
+  examples?: readonly unknown[]
+  enum?: readonly unknown[]
+  const?: unknown
+  minimum?: number
+  maximum?: number
+  multipleOf?: number
+  /** Lengths are in code points. */
+  minLength?: number
+  maxLength?: number
+  items?: Schema
+  minItems?: number
+  maxItems?: number
+  uniqueItems?: boolean
+  properties?: Readonly<Record<string, Schema>>
+  required?: readonly string[]
+}
+
+/** An offer to choose any value that matches a schema. */
+export interface Form {
+  $form: Schema
+}
+
+/** An entry of the list that the rules' `choices` returns. */
+type EntryOf<Rules> = Rules extends { choices(state: never, seat: never): infer Entries }
+  ? Awaited<Entries> extends Iterable<infer Entry>
+    ? Entry
+    : never
+  : never
+
+/** Separates forms from listed choices. In an inferred union, the latter have an optional `$form` that is never set. */
+type Listed<Entry> = Entry extends { $form: object } ? never : Entry
+type Forms<Entry> = Entry extends { $form: object } ? Form : never
+
+/** The type of the choices that the rules' `choose` takes; `unknown` if it does not declare one. */
+type Accepted<Rules> = Rules extends { choose(state: never, seat: never, choice: infer Choice, ...rest: never[]): unknown }
+  ? Choice
+  : unknown
+
+/** An entry of the `choose` event: a listed choice, or a form if the rules have any. */
+export type OfferOf<Rules> = Rules extends BuiltIn ? PlayerSelection : Listed<EntryOf<Rules>> | Forms<EntryOf<Rules>>
+
+/** A choice that a player can make: a listed one, or a value for a form. */
 export type ChoiceOf<Rules> = Rules extends BuiltIn
   ? PlayerSelection
-  : Rules extends { choices(state: never, seat: never): Array<infer Choice> }
-    ? Choice
-    : never
+  : [Forms<EntryOf<Rules>>] extends [never]
+    ? EntryOf<Rules>
+    : Listed<EntryOf<Rules>> | Accepted<Rules>
 
 /** A player's view of a battle. */
 export type ViewOf<Rules> = Rules extends BuiltIn
@@ -46,6 +93,11 @@ export interface JoinOptions {
 export type Joining<Rules> = null extends TeamOf<Rules>
   ? [team?: TeamOf<Rules>, options?: JoinOptions]
   : [team: TeamOf<Rules>, options?: JoinOptions]
+
+/** The arguments of the methods that take a team for a private room. */
+export type Seating<Rules> = null extends TeamOf<Rules>
+  ? [team?: TeamOf<Rules>]
+  : [team: Rules extends BuiltIn ? Pick<PlayerSchema, 'team'> & { name?: string } : TeamOf<Rules>]
 
 /** Messages that the server sends in every battle, whatever the rules. */
 interface ServerMessages {
@@ -79,7 +131,7 @@ export type ServerEventsOf<Rules, Messages> = Omit<ServerEvents, 'battleEvent' |
 
 /** Events that clients may send, by name. */
 export type ClientEventsOf<Rules> = Omit<ClientEvents, 'getAvailableSelection' | 'getState' | 'submitPlayerSelection'> & {
-  getAvailableSelection: { payload: undefined, data: Array<ChoiceOf<Rules>> }
+  getAvailableSelection: { payload: undefined, data: Array<OfferOf<Rules>> }
   getState: { payload: undefined, data: ViewOf<Rules> }
   submitPlayerSelection: { payload: ChoiceOf<Rules>, data: ClientEvents['submitPlayerSelection']['data'] }
 }

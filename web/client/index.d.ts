@@ -2,11 +2,32 @@
 /** @import { Options } from './client.js' */
 /** @import { BuiltIn } from './game.js' */
 /** @typedef {import('./protocol.js').BattleView} BattleView */
+/** @typedef {import('./protocol.js').PrivateRoom} PrivateRoom */
+/** @typedef {import('./client.js').Battle} Battle */
+/** @typedef {import('./client.js').Clock} Clock */
+/** @typedef {import('./client.js').End} End */
+/** @typedef {import('./game.js').Form} Form */
+/** @typedef {import('./resources.js').Leaderboard} Leaderboard */
+/** @typedef {import('./resources.js').LiveBattle} LiveBattle */
+/** @typedef {import('./resources.js').RatedBattle} RatedBattle */
+/** @typedef {import('./resources.js').Rating} Rating */
+/** @typedef {import('./resources.js').RuleSet} RuleSet */
 import type { Options } from './client.js';
 import type { BuiltIn } from './game.js';
 export type BattleView = import('./protocol.js').BattleView;
+export type PrivateRoom = import('./protocol.js').PrivateRoom;
+export type Battle = import('./client.js').Battle;
+export type Clock = import('./client.js').Clock;
+export type End = import('./client.js').End;
+export type Form = import('./game.js').Form;
+export type Leaderboard = import('./resources.js').Leaderboard;
+export type LiveBattle = import('./resources.js').LiveBattle;
+export type RatedBattle = import('./resources.js').RatedBattle;
+export type Rating = import('./resources.js').Rating;
+export type RuleSet = import('./resources.js').RuleSet;
 import { BattleClient as Client } from './client.js';
-export { BattleError, claimGuest, createGuest, rename } from './client.js';
+export { BattleError, claimGuest, createGuest, isForm, rename } from './client.js';
+export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js';
 /**
  * A client for one player that connects with the `socket.io-client` package.
  * @template [Rules=BuiltIn] The type of the game's rules, for scripted rules.

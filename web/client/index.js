@@ -1,12 +1,23 @@
 /** @import { Options } from './client.js' */
 /** @import { BuiltIn } from './game.js' */
 /** @typedef {import('./protocol.js').BattleView} BattleView */
+/** @typedef {import('./protocol.js').PrivateRoom} PrivateRoom */
+/** @typedef {import('./client.js').Battle} Battle */
+/** @typedef {import('./client.js').Clock} Clock */
+/** @typedef {import('./client.js').End} End */
+/** @typedef {import('./game.js').Form} Form */
+/** @typedef {import('./resources.js').Leaderboard} Leaderboard */
+/** @typedef {import('./resources.js').LiveBattle} LiveBattle */
+/** @typedef {import('./resources.js').RatedBattle} RatedBattle */
+/** @typedef {import('./resources.js').Rating} Rating */
+/** @typedef {import('./resources.js').RuleSet} RuleSet */
 
 import { io } from 'socket.io-client'
 
 import { BattleClient as Client } from './client.js'
 
-export { BattleError, claimGuest, createGuest, rename } from './client.js'
+export { BattleError, claimGuest, createGuest, isForm, rename } from './client.js'
+export { leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets } from './rest.js'
 
 /**
  * A client for one player that connects with the `socket.io-client` package.

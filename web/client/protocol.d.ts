@@ -560,64 +560,64 @@ export type PrivateRoomNews =
   }
   | {
     data: {
-      player_id: NanoIdText
+      playerId: NanoIdText
     }
     type: "playerLeft"
   }
   | {
     /** Also sent to the player who was kicked. */
     data: {
-      kicked_by: NanoIdText
-      player_id: NanoIdText
+      kickedBy: NanoIdText
+      playerId: NanoIdText
     }
     type: "playerKicked"
   }
   | {
     data: {
-      is_ready: boolean
-      player_id: NanoIdText
+      isReady: boolean
+      playerId: NanoIdText
     }
     type: "playerReady"
   }
   | {
     data: {
-      player_id: NanoIdText
+      playerId: NanoIdText
     }
     type: "playerSwitchedToSpectator"
   }
   | {
     data: {
-      player_id: NanoIdText
+      playerId: NanoIdText
     }
     type: "spectatorSwitchedToPlayer"
   }
   | {
     data: {
-      changed_by: NanoIdText
-      new_config: PrivateRoomConfig
-      old_config: PrivateRoomConfig
+      changedBy: NanoIdText
+      newConfig: PrivateRoomConfig
+      oldConfig: PrivateRoomConfig
     }
     type: "roomConfigChanged"
   }
   | {
     data: {
-      changed_by: NanoIdText
-      rule_set_id: string
+      changedBy: NanoIdText
+      ruleSetId: string
     }
     type: "ruleSetChanged"
   }
   | {
     data: {
-      new_host_id: NanoIdText
-      old_host_id: NanoIdText
+      newHostId: NanoIdText
+      oldHostId: NanoIdText
       /** The previous host, or `system` if they left. */
-      transferred_by: string
+      transferredBy: string
     }
     type: "hostTransferred"
   }
   | {
     data: {
-      battle_result: PrivateBattleResult
+      battleResult: PrivateBattleResult
     }
     type: "battleFinished"
   }
@@ -631,7 +631,7 @@ export type PrivateRoomNews =
     /** A signalling message from another browser, for this player only. */
     data: {
       from: PrivateRoomSession
-      room_code: string
+      roomCode: string
       signal: Record<string, unknown>
       /** Milliseconds since the Unix epoch. */
       timestamp: number

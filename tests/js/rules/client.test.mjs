@@ -47,7 +47,7 @@ before(async () => {
   await mkdir(join(folder, 'fingers'))
   await writeFile(join(folder, 'fingers/pack.json'), JSON.stringify({ id: 'fingers', version: '1.0.0', rules: 'rules.js' }))
   await writeFile(join(folder, 'fingers/rules.js'), FINGERS)
-  fingers = await startServer({ PACKS_DIR: join(folder, 'fingers'), TURN_TIME_LIMIT: String(TURN_S) })
+  fingers = await startServer({ PACKS_DIR: join(folder, 'fingers'), TURN_TIME_LIMIT: String(TURN_S), SPECTATOR_DELAY: '0' })
 })
 afterEach(() => clients.splice(0).forEach(client => client.close()))
 after(async () => {
@@ -125,6 +125,19 @@ test('a choice whose answer was lost counts once, and a list is brought up to da
   assert.deepEqual(ends[1], ends[0])
   for (const { state } of players) assert.deepEqual(state, [3, 0])
   assert.equal(players[1].asked, 3)
+})
+
+test('a spectator follows a view that is a list', async () => {
+  const watcher = await enter(fingers.url)
+  const ended = new Promise(resolve => watcher.on('end', resolve))
+  const players = [await enter(fingers.url), await enter(fingers.url)]
+  const watching = new Promise(resolve => players[0].on('battle', ({ id }) => resolve(watcher.watch(id))))
+  for (const player of players) {
+    player.on('choose', ([choice]) => watching.then(() => player.choose(choice)))
+    await player.join()
+  }
+  assert.deepEqual(await within('end of the battle', ended, DEADLINE_MS), { winner: players[0].playerId, reason: 'three points' })
+  assert.deepEqual(watcher.state, [3, 0])
 })
 
 test('a player may give up while the other one thinks', async () => {

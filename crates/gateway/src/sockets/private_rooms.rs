@@ -149,48 +149,57 @@ impl From<PrivateRoomResult> for ResultInfo {
 
 /// An event sent to a private room's members (`privateRoomEvent`).
 #[derive(Debug, Serialize, ToSchema)]
-#[serde(tag = "type", content = "data", rename_all = "camelCase", rename_all_fields = "camelCase")]
+// Each variant renames its own fields, because the schema would ignore `rename_all_fields`.
+#[serde(tag = "type", content = "data", rename_all = "camelCase")]
 #[schema(as = PrivateRoomNews)]
 pub(crate) enum PrivateRoomEvent<'a> {
     /// The whole room, sent after each change.
     RoomUpdate(PrivateRoomInfo<'a>),
     PlayerJoined(MemberInfo<'a>),
     SpectatorJoined(MemberInfo<'a>),
+    #[serde(rename_all = "camelCase")]
     PlayerLeft {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
     },
     /// Also sent to the player who was kicked.
+    #[serde(rename_all = "camelCase")]
     PlayerKicked {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
         #[schema(value_type = NanoIdText)]
         kicked_by: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     PlayerReady {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
         is_ready: bool,
     },
+    #[serde(rename_all = "camelCase")]
     PlayerSwitchedToSpectator {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     SpectatorSwitchedToPlayer {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     RoomConfigChanged {
         old_config: ConfigInfo<'a>,
         new_config: ConfigInfo<'a>,
         #[schema(value_type = NanoIdText)]
         changed_by: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     RuleSetChanged {
         rule_set_id: &'a str,
         #[schema(value_type = NanoIdText)]
         changed_by: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     HostTransferred {
         #[schema(value_type = NanoIdText)]
         old_host_id: PlayerId,
@@ -199,6 +208,7 @@ pub(crate) enum PrivateRoomEvent<'a> {
         /// The previous host, or `system` if they left.
         transferred_by: &'a str,
     },
+    #[serde(rename_all = "camelCase")]
     BattleFinished {
         battle_result: ResultInfo,
     },
@@ -206,6 +216,7 @@ pub(crate) enum PrivateRoomEvent<'a> {
         reason: &'static str,
     },
     /// A signalling message from another browser, for this player only.
+    #[serde(rename_all = "camelCase")]
     PeerSignal {
         room_code: &'a str,
         from: SessionInfo<'a>,

@@ -1,0 +1,246 @@
+// The npm client in private rooms and as a spectator, with clocks, ratings and forms.
+
+import assert from 'node:assert/strict'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, afterEach, before, test } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+
+import { io } from 'socket.io-client'
+
+import {
+  BattleClient, createGuest, isForm, leaderboard, liveBattles, ratingHistory, ratings, ruleSet, ruleSets,
+} from '../../web/client/client.js'
+import { teamOf } from './fighter.mjs'
+import { startCluster, startServer } from './server.mjs'
+
+const DEADLINE_MS = 60_000
+/** A game without teams. Seat 0 says a word, and then seat 1 wins with any choice. */
+const ECHO = `export default {
+  start: () => ({ word: null, isOver: false }),
+  choices: ({ word }, seat) => (word ? (seat ? ['echo'] : []) : seat ? [] : [{ $form: { type: 'string', minLength: 1, maxLength: 9 } }]),
+  validate: (state, seat, word) => (word === 'no' ? 'Say something else.' : null),
+  choose(state, seat, choice) {
+    if (seat) state.isOver = true
+    else state.word = choice
+  },
+  end: ({ isOver }) => isOver && { winner: 1, reason: 'echoed' },
+}`
+
+let server
+const open = []
+before(async () => (server = await startServer({ SPECTATOR_DELAY: '0' })))
+afterEach(() => open.splice(0).forEach(client => client.close()))
+after(() => server?.stop())
+
+/** Waits until a condition holds. @param {() => unknown} holds */
+async function until(holds) {
+  const deadline = Date.now() + DEADLINE_MS
+  while (!holds()) {
+    assert.ok(Date.now() < deadline, `timed out: ${holds}`)
+    await pause(20)
+  }
+}
+
+/** A client that records its events, and whose network the test can take away. */
+class Guest extends BattleClient {
+  battles = []
+  offers = []
+  ends = []
+  exits = []
+
+  static async create(url = server.url, identity = undefined) {
+    const network = { isUp: true }
+    const connect = (origin, options) => (network.socket = io(origin, { ...options, autoConnect: network.isUp }))
+    const guest = Object.assign(new Guest(connect, { url, ...(identity ?? (await createGuest([url].flat()[0]))) }), { network, url })
+    guest.on('battle', battle => guest.battles.push(battle))
+    guest.on('choose', choices => guest.offers.push(choices))
+    guest.on('end', end => guest.ends.push(end))
+    guest.on('room', (room, why) => room || guest.exits.push(why))
+    open.push(guest)
+    await guest.connect()
+    return guest
+  }
+
+  get team() {
+    return teamOf(0, this.playerId)
+  }
+
+  /** Returns a new client for the same session, as after a page reload. */
+  reload() {
+    this.close()
+    return Guest.create(this.url, { playerId: this.playerId, sessionId: this.sessionId, token: this.token })
+  }
+
+  goOffline() {
+    this.network.isUp = false
+    this.network.socket.io.engine.close()
+  }
+
+  async goOnline() {
+    this.network.isUp = true
+    if (!this.network.socket.io.engine) this.network.socket.connect()
+    await this.connect()
+  }
+}
+
+/** Returns a host, a second player and a spectator in one room. */
+async function inRoom(url) {
+  const [ann, bob, cy] = [await Guest.create(url), await Guest.create(url), await Guest.create(url)]
+  const { roomCode } = (await ann.createRoom()).config
+  await bob.joinRoom(roomCode)
+  await cy.joinRoom(roomCode, { spectator: true })
+  return [ann, bob, cy]
+}
+
+/** Starts the room's battle, and waits for its first decision. */
+async function start(host, other) {
+  await until(() => host.room.status === 'waiting')
+  host.offers = []
+  other.offers = []
+  await other.setReady(other.team)
+  await host.startBattle(host.team)
+  await until(() => host.offers.length > 0 && other.offers.length > 0)
+}
+
+/** Plays the open turn without damage, and waits until the spectator has seen the next one begin. */
+async function playTurn(players, spectator) {
+  const turn = players[0].state.currentTurn
+  const counts = players.map(({ offers }) => offers.length)
+  for (const player of players) await player.choose(player.offers.at(-1).find(({ type }) => type === 'switch-pet'))
+  await until(() => players.every(({ offers }, seat) => offers.length > counts[seat]) && spectator.state.currentTurn > turn)
+}
+
+test('a room has a battle and a rematch, which its spectator watches', async () => {
+  const all = await inRoom()
+  const [ann, bob, cy] = all
+  for (const [round, [loser, winner]] of [[ann, bob], [bob, ann]].entries()) {
+    await start(ann, bob)
+    await until(() => cy.watching)
+    const id = ann.room.battleRoomId
+    assert.deepEqual(all.map(({ battles }) => battles.slice(round)), ['player', 'player', 'spectator'].map(role => [{ id, role }]))
+    await playTurn([ann, bob], cy)
+    await loser.surrender()
+    await until(() => all.every(({ ends }) => ends.length > round))
+    for (const { ends } of all) assert.deepEqual(ends.slice(round), [{ winner: winner.playerId, reason: 'surrender' }])
+  }
+  assert.deepEqual(cy.offers, [])
+})
+
+test('the members of a room resume after a reload', async () => {
+  const members = await inRoom()
+  await start(members[0], members[1])
+  const id = members[0].battle.id
+  const all = []
+  for (const member of members) all.push(await member.reload())
+  const [ann, bob, cy] = all
+  await until(() => ann.offers.length > 0 && bob.offers.length > 0)
+  assert.deepEqual(all.map(it => [it.room.battleRoomId, it.fighting, it.watching]), [[id, true, false], [id, true, false], [id, false, true]])
+  await playTurn([ann, bob], cy)
+  for (const { battle, battles } of all) assert.deepEqual([battle.id, battles.length], [id, 1])
+})
+
+test('members who were offline at the end of a battle learn its result', async () => {
+  const [ann, bob, cy] = await inRoom()
+  await start(ann, bob)
+  await until(() => cy.watching)
+  bob.goOffline()
+  cy.goOffline()
+  await ann.surrender()
+  await until(() => ann.room.status === 'waiting')
+  for (const guest of [bob, cy]) {
+    await guest.goOnline()
+    await until(() => guest.ends.length > 0)
+    assert.deepEqual([guest.ends, guest.room.status], [[{ winner: bob.playerId, reason: 'surrender' }], 'waiting'])
+  }
+})
+
+test('a room and its battle survive the death of their node', async t => {
+  const { nodes, stop } = await startCluster()
+  t.after(stop)
+  const all = await inRoom(nodes.map(({ url }) => url))
+  const [ann, bob, cy] = all
+  await start(ann, bob)
+  await until(() => cy.watching)
+  await nodes[0].kill()
+  await ann.surrender()
+  await until(() => all.every(({ ends, room }) => ends.length > 0 && room.status === 'waiting'))
+  for (const { ends } of all) assert.deepEqual(ends, [{ winner: bob.playerId, reason: 'surrender' }])
+  await start(ann, bob)
+})
+
+test('a host manages the room', async () => {
+  const [ann, bob, cy] = await inRoom()
+  const { roomCode } = ann.room.config
+  assert.equal((await bob.joinRoom(roomCode)).id, ann.room.id)
+  await bob.setReady(bob.team)
+  await bob.clearReady()
+  await assert.rejects(ann.startBattle(ann.team), { code: 'INVALID_STATE' })
+  await bob.switchToSpectator()
+  await cy.switchToPlayer(cy.team)
+  await ann.kick(bob.playerId)
+  await ann.configureRoom({ password: 'sesame', ruleSetId: 'competitive_ruleset' })
+  await ann.transferHost(cy.playerId)
+  await ann.leaveRoom()
+  await ann.leaveRoom()
+  await until(() => !bob.room)
+  assert.deepEqual([ann.exits, bob.exits], [['left'], ['kicked']])
+  assert.equal((await ann.findRoom(roomCode)).config.ruleSetId, 'competitive_ruleset')
+  assert.equal(await ann.findRoom('A2B3C4'), undefined)
+  await assert.rejects(ann.joinRoom(roomCode), { code: 'INVALID_PASSWORD' })
+  assert.equal((await ann.joinRoom(roomCode, { password: 'sesame' })).config.hostPlayerId, cy.playerId)
+})
+
+test('a battle from the queue has clocks and spectators, and is rated', async () => {
+  const [ann, bob, cy] = [await Guest.create(), await Guest.create(), await Guest.create()]
+  const [{ id: ruleSetId }] = await ruleSets(server.url)
+  assert.notEqual((await ruleSet(server.url, ruleSetId)).rules.length, 0)
+  await assert.rejects(ruleSet(server.url, 'none'), { code: 'HTTP 404', details: 'Rule set not found' })
+  for (const player of [ann, bob]) await player.join(player.team, { ruleSetId })
+  await until(() => [ann, bob].every(({ offers, clock }) => offers.length > 0 && clock?.running))
+  const { turn } = ann.clock
+  await until(() => ann.clock.turn < turn)
+  assert.deepEqual((await bob.clocks()).map(({ playerId }) => playerId), [ann.playerId, bob.playerId])
+
+  const { id } = ann.battle
+  assert.ok((await liveBattles(server.url)).some(({ battleRoomId }) => battleRoomId === id))
+  await cy.watch(id)
+  await cy.stopWatching()
+  assert.equal(cy.watching, false)
+  await cy.watch(id)
+  cy.goOffline()
+  await cy.goOnline()
+  await playTurn([ann, bob], cy)
+  const closed = new Promise(resolve => ann.on('roomClosed', resolve))
+  await bob.surrender()
+  await closed
+  await until(() => cy.ends.length > 0)
+  assert.deepEqual([cy.ends, cy.battles.length, ann.clock], [[{ winner: ann.playerId, reason: 'surrender' }], 2, undefined])
+
+  assert.equal((await ratings(server.url, ann.playerId))[0].elo_rating, 1216)
+  assert.equal((await ratingHistory(server.url, bob.playerId, ruleSetId, { limit: 1 }))[0].result, 'loss')
+  assert.deepEqual((await leaderboard(server.url, ruleSetId, { limit: 1 })).data.map(row => row.player_id), [ann.playerId])
+})
+
+test('a game with a form and no teams is played in a room', async t => {
+  const folder = await mkdtemp(join(tmpdir(), 'serverv2-js-'))
+  t.after(() => rm(folder, { recursive: true, force: true }))
+  await writeFile(join(folder, 'pack.json'), JSON.stringify({ id: 'echo', version: '1.0.0', rules: 'rules.js' }))
+  await writeFile(join(folder, 'rules.js'), ECHO)
+  const { url, stop } = await startServer({ PACKS_DIR: folder })
+  t.after(stop)
+  const all = await inRoom(url)
+  const [ann, bob, cy] = all
+  await bob.setReady()
+  await ann.startBattle()
+  await until(() => ann.offers.length > 0 && cy.watching)
+  assert.deepEqual(ann.offers[0].map(isForm), [true])
+  await assert.rejects(ann.choose('no'), { code: 'CHOICE_REFUSED', details: 'Say something else.' })
+  await assert.rejects(ann.choose(7), { code: 'CHOICE_REFUSED' })
+  assert.equal(await ann.choose('hello'), true)
+  await until(() => bob.offers.length > 0)
+  await bob.choose('echo')
+  await until(() => all.every(({ ends }) => ends.length > 0))
+  for (const { ends, state } of all) assert.deepEqual([ends, state.word], [[{ winner: bob.playerId, reason: 'echoed' }], 'hello'])
+})

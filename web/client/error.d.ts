@@ -1,0 +1,13 @@
+// biome-ignore-all lint: made by tsc of error.js
+/** Error thrown when the server rejects a request or the client is closed. */
+export declare class BattleError extends Error {
+    code: string;
+    details: string;
+    name: string;
+    /**
+     * @param {string} what The request that failed.
+     * @param {string} code The machine-readable error code.
+     * @param {string} [details]
+     */
+    constructor(what: string, code: string, details?: string);
+}

@@ -1,0 +1,82 @@
+// biome-ignore-all lint: made by tsc of rest.js
+import type { Leaderboard, LiveBattle, RatedBattle, Rating, RuleSet } from './resources.js';
+export type LanguageOption = {
+    /**
+     * A language tag for the server's texts and guest names: Chinese for `zh`, and otherwise
+     * English. Defaults to the user's language.
+     */
+    language?: string;
+};
+/**
+ * @typedef {object} LanguageOption
+ * @property {string} [language] A language tag for the server's texts and guest names: Chinese for `zh`, and otherwise
+ *   English. Defaults to the user's language.
+ */
+/** Returns the language of the browser or the process. */
+export declare const userLanguage: () => string;
+/**
+ * Sends a request, and resolves to the `data` of its response.
+ * @param {string} url
+ * @param {string} path The path below `/api/v1/`.
+ * @param {LanguageOption & { query?: Record<string, number | undefined>, init?: RequestInit }} options
+ * @returns {Promise<any>}
+ */
+export declare function request(url: string, path: string, { language, query, init }: LanguageOption & {
+    query?: Record<string, number | undefined>;
+    init?: RequestInit;
+}): Promise<any>;
+/**
+ * Lists the rule sets of the active pack. Pass the `id` of one to `join` or `createRoom`.
+ * @param {string} url
+ * @param {LanguageOption} [options]
+ * @returns {Promise<RuleSet[]>}
+ */
+export declare function ruleSets(url: string, { language }?: LanguageOption): Promise<RuleSet[]>;
+/**
+ * Gets one rule set, with its rules as sentences.
+ * @param {string} url
+ * @param {string} id
+ * @param {LanguageOption} [options]
+ * @returns {Promise<RuleSet & { isEloEnabled: boolean, rules: string[] }>}
+ */
+export declare function ruleSet(url: string, id: string, { language }?: LanguageOption): Promise<RuleSet & {
+    isEloEnabled: boolean;
+    rules: string[];
+}>;
+/**
+ * Lists a player's ratings, highest first: one for each rule set in which they have finished a battle from the queue.
+ * @param {string} url
+ * @param {string} playerId
+ * @param {LanguageOption} [options]
+ * @returns {Promise<Rating[]>}
+ */
+export declare function ratings(url: string, playerId: string, { language }?: LanguageOption): Promise<Rating[]>;
+/**
+ * Lists a player's latest rated battles in a rule set, newest first.
+ * @param {string} url
+ * @param {string} playerId
+ * @param {string} ruleSetId
+ * @param {LanguageOption & { limit?: number }} [options] `limit` is at most 100, and defaults to 20.
+ * @returns {Promise<RatedBattle[]>}
+ */
+export declare function ratingHistory(url: string, playerId: string, ruleSetId: string, { language, limit }?: LanguageOption & {
+    limit?: number;
+}): Promise<RatedBattle[]>;
+/**
+ * Gets a page of a rule set's leaderboard.
+ * @param {string} url
+ * @param {string} ruleSetId
+ * @param {LanguageOption & { limit?: number, offset?: number }} [options] `limit` is at most 100, and defaults to 50.
+ * @returns {Promise<Leaderboard>}
+ */
+export declare function leaderboard(url: string, ruleSetId: string, { language, limit, offset }?: LanguageOption & {
+    limit?: number;
+    offset?: number;
+}): Promise<Leaderboard>;
+/**
+ * Lists up to 100 running battles that anyone may `watch`.
+ * @param {string} url
+ * @param {LanguageOption} [options]
+ * @returns {Promise<LiveBattle[]>}
+ */
+export declare function liveBattles(url: string, { language }?: LanguageOption): Promise<LiveBattle[]>;
