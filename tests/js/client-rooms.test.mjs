@@ -30,7 +30,7 @@ const ECHO = `export default {
 
 let server
 const open = []
-before(async () => (server = await startServer({ SPECTATOR_DELAY: '0' })))
+before(async () => (server = await startServer()))
 afterEach(() => open.splice(0).forEach(client => client.close()))
 after(() => server?.stop())
 
@@ -174,6 +174,7 @@ test('a host manages the room', async () => {
   const [ann, bob, cy] = await inRoom()
   const { roomCode } = ann.room.config
   assert.equal((await bob.joinRoom(roomCode)).id, ann.room.id)
+  await assert.rejects(bob.setReady(), { code: 'INVALID_TEAM' })
   await bob.setReady(bob.team)
   await bob.clearReady()
   await assert.rejects(ann.startBattle(ann.team), { code: 'INVALID_STATE' })

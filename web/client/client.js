@@ -395,12 +395,16 @@ export class BattleClient {
    * @param {Seating<Rules>} given The team, as for `join`. Omit it if the rules have no teams.
    */
   async setReady(...given) {
-    await this.#ask('togglePrivateRoomReady', { team: roomTeam(given[0]) })
+    const team = roomTeam(given[0])
+    await this.#ask('togglePrivateRoomReady', { team, ready: true })
+    const isIgnored = this.room?.status === 'waiting' && this.room.players.some(it => it.playerId === this.playerId && !it.isReady)
+    // If the rules need a team, the server takes a missing one for "not ready". For an empty one it gives the reason.
+    if (team === undefined && isIgnored) await this.#ask('togglePrivateRoomReady', { team: [] })
   }
 
   /** Undoes `setReady`. */
   async clearReady() {
-    await this.#ask('togglePrivateRoomReady', {})
+    await this.#ask('togglePrivateRoomReady', { ready: false })
   }
 
   /**
@@ -653,9 +657,9 @@ export class BattleClient {
         break
       case 'roomClosed':
         if (this.battle?.id && this.battle.id !== args[0].roomId) break
-        if (this.watching) this.#end({ ...ABORTED })
+        if (this.watching) this.#end(this.#recordedEnd() ?? { ...ABORTED })
         else if (this.#unheard) this.#resume(socket, true)
-        else if (this.#fighting) this.#end({ ...ABORTED })
+        else if (this.#fighting) this.#end(this.#recordedEnd() ?? { ...ABORTED })
         break
     }
     this.#tell(name, args)
@@ -789,7 +793,7 @@ export class BattleClient {
       const fetched = await ask('getState').catch(unlessNoBattle)
       await connection()
       // A spectator has been sent the state before this ack, unless the battle is over.
-      if (this.watching && this.#watchSocket !== socket) this.#end({ reason: 'missed' })
+      if (this.watching && this.#watchSocket !== socket) this.#end(this.#recordedEnd() ?? { reason: 'missed' })
       const state = this.#watchSocket === socket ? undefined : fetched
       const isNumbered = state === undefined || isObject(state)
       // A list has no place for the number: what it contains is clear only if nothing came meanwhile.
@@ -818,9 +822,7 @@ export class BattleClient {
         await connection()
         if (state !== undefined) this.#tell('state', [(this.state = state)])
         const isAborted = isRoomClosed && state === undefined
-        const result = this.room?.lastBattleResult
-        const recorded = result && result.battleRoomId === this.battle?.id ? endOf(result) : undefined
-        this.#end(last?.data ?? recorded ?? (isAborted ? { ...ABORTED } : { reason: 'missed' }))
+        this.#end(last?.data ?? this.#recordedEnd() ?? (isAborted ? { ...ABORTED } : { reason: 'missed' }))
       } else if (this.#team) await this.#enqueue(ask)
       await connection()
     } catch (error) {
@@ -872,6 +874,12 @@ export class BattleClient {
     const state = stateDelta ? patched(this.state ?? {}, stateDelta) : this.state
     this.state = isObject(state) ? { ...state, sequenceId } : state
     this.#tell('state', [this.state, message])
+  }
+
+  /** Returns the result of the current battle, if the private room has it. */
+  #recordedEnd() {
+    const result = this.room?.lastBattleResult
+    return result && result.battleRoomId === this.battle?.id ? endOf(result) : undefined
   }
 
   /** @param {End} end */
@@ -1006,8 +1014,8 @@ const unless = code => (/** @type {unknown} */ error) => {
 /** Returns a team under the key `team`. In the built-in game it is already there, beside the player's name. @param {any} team */
 const wrapped = team => (isObject(team) && 'team' in team ? team : { team: team ?? null })
 
-/** Returns a team as private rooms take it: an empty list stands for none. @param {unknown} team */
-const roomTeam = team => wrapped(team).team ?? []
+/** Returns a team as private rooms take it. @param {unknown} team */
+const roomTeam = team => wrapped(team).team ?? undefined
 
 /** @param {RoomOptions} options */
 const configOf = ({ ruleSetId, password }) => ({ ruleSetId, password, isPrivate: password === undefined ? undefined : password !== '' })

@@ -47,7 +47,7 @@ before(async () => {
   await mkdir(join(folder, 'fingers'))
   await writeFile(join(folder, 'fingers/pack.json'), JSON.stringify({ id: 'fingers', version: '1.0.0', rules: 'rules.js' }))
   await writeFile(join(folder, 'fingers/rules.js'), FINGERS)
-  fingers = await startServer({ PACKS_DIR: join(folder, 'fingers'), TURN_TIME_LIMIT: String(TURN_S), SPECTATOR_DELAY: '0' })
+  fingers = await startServer({ PACKS_DIR: join(folder, 'fingers'), TURN_TIME_LIMIT: String(TURN_S) })
 })
 afterEach(() => clients.splice(0).forEach(client => client.close()))
 after(async () => {

@@ -326,6 +326,11 @@ impl SpectatorReplica {
             let state_delta = Delta::between_views(None, data);
             let message = FullStateMessage { r#type: "BATTLE_START", data, state_delta };
             socket.while_watching(room, || socket.push(Push::BattleEvent, &message));
+            // The battle's last message was sent before this spectator arrived.
+            if let Some((outcome, _)) = self.replica.end() {
+                let players = self.replica.setup().players.each_ref().map(|seat| seat.player);
+                socket.while_watching(room, || send_result(&socket, players, Some(outcome)));
+            }
             self.spectators.push(socket);
             // The caller may not be waiting.
             let _ = admitted.send(());

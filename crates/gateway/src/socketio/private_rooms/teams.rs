@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 use serverv2_battle::rulesets::RuleSets;
-use serverv2_battle::team::admission::{
-    SampleFormat, SubmittedTeam, TeamFormat, TeamPurpose, TeamRejection,
-};
+use serverv2_battle::team::admission::{SubmittedTeam, TeamPurpose, TeamRejection};
 use serverv2_machine::{
     CheckedTeam, Command, PrivateRoom, RuleSetChoice, RuleSetId, SessionKey,
     StartCheckedPrivateRoom, StartPrivateRoom,
@@ -31,8 +29,8 @@ impl Gateway {
         team: &Json,
         purpose: TeamPurpose,
     ) -> Result<Arc<str>, AckError> {
+        let candidate = to_candidate(private_room, session, team, purpose)?;
         let active = self.active_pack().await.ok_or_else(errors::no_engine)?;
-        let candidate = to_candidate(&active, private_room, session, team, purpose)?;
         admit(&active, private_room, candidate, purpose).await
     }
 
@@ -50,7 +48,7 @@ impl Gateway {
         // Otherwise the state machine rejects the command and gives the reason.
         if private_room.host == session.player && private_room.is_waiting() {
             if private_room.players.iter().any(|member| member.session == *session) {
-                let candidate = to_candidate(&active, private_room, session, host_team, purpose)?;
+                let candidate = to_candidate(private_room, session, host_team, purpose)?;
                 team = Some(admit(&active, private_room, candidate, purpose).await?);
             }
             for member in private_room.players.iter().filter(|member| member.session != *session) {
@@ -77,26 +75,18 @@ impl Gateway {
     }
 }
 
-/// Reads a member's team. If the rules have no teams, an empty one is `null`, as it is in the queue.
 fn to_candidate(
-    active: &ActivePack,
     private_room: &PrivateRoom,
     session: &SessionKey,
     team: &Json,
     purpose: TeamPurpose,
 ) -> Result<SubmittedTeam, AckError> {
-    let is_empty = team.is_null() || team.as_array().is_some_and(Vec::is_empty);
-    let has_no_teams = matches!(
-        active.engine.team_format(),
-        TeamFormat::Scripted { has_battle_wire: false, samples: SampleFormat::Absent }
-    );
-    if is_empty && !has_no_teams {
+    if team.is_null() || team.as_array().is_some_and(Vec::is_empty) {
         let is_host_team = private_room.host == session.player && purpose != TeamPurpose::Seat;
         return Err(if is_host_team { errors::no_host_team() } else { errors::no_team() });
     }
     let name = private_room.member(session).map_or("?", |member| &*member.name);
-    let team = if is_empty { Json::Null } else { team.clone() };
-    Ok(SubmittedTeam::named(session.player, name, team))
+    Ok(SubmittedTeam::named(session.player, name, team.clone()))
 }
 
 async fn admit(
