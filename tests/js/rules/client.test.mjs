@@ -127,6 +127,19 @@ test('a choice whose answer was lost counts once, and a list is brought up to da
   assert.equal(players[1].asked, 3)
 })
 
+test('a spectator follows a view that is a list', async () => {
+  const watcher = await enter(fingers.url)
+  const ended = new Promise(resolve => watcher.on('end', resolve))
+  const players = [await enter(fingers.url), await enter(fingers.url)]
+  const watching = new Promise(resolve => players[0].on('battle', ({ id }) => resolve(watcher.watch(id))))
+  for (const player of players) {
+    player.on('choose', ([choice]) => watching.then(() => player.choose(choice)))
+    await player.join()
+  }
+  assert.deepEqual(await within('end of the battle', ended, DEADLINE_MS), { winner: players[0].playerId, reason: 'three points' })
+  assert.deepEqual(watcher.state, [3, 0])
+})
+
 test('a player may give up while the other one thinks', async () => {
   const leave = async (client, choices) => {
     await first(client, choices)

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use serverv2_base::language::Language;
 use serverv2_battle::engine::reason_on_wire;
 use serverv2_battle::schema::NanoIdText;
 use serverv2_machine::{
@@ -148,48 +149,57 @@ impl From<PrivateRoomResult> for ResultInfo {
 
 /// An event sent to a private room's members (`privateRoomEvent`).
 #[derive(Debug, Serialize, ToSchema)]
-#[serde(tag = "type", content = "data", rename_all = "camelCase", rename_all_fields = "camelCase")]
+// Each variant renames its own fields, because the schema would ignore `rename_all_fields`.
+#[serde(tag = "type", content = "data", rename_all = "camelCase")]
 #[schema(as = PrivateRoomNews)]
 pub(crate) enum PrivateRoomEvent<'a> {
     /// The whole room, sent after each change.
     RoomUpdate(PrivateRoomInfo<'a>),
     PlayerJoined(MemberInfo<'a>),
     SpectatorJoined(MemberInfo<'a>),
+    #[serde(rename_all = "camelCase")]
     PlayerLeft {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
     },
     /// Also sent to the player who was kicked.
+    #[serde(rename_all = "camelCase")]
     PlayerKicked {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
         #[schema(value_type = NanoIdText)]
         kicked_by: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     PlayerReady {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
         is_ready: bool,
     },
+    #[serde(rename_all = "camelCase")]
     PlayerSwitchedToSpectator {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     SpectatorSwitchedToPlayer {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     RoomConfigChanged {
         old_config: ConfigInfo<'a>,
         new_config: ConfigInfo<'a>,
         #[schema(value_type = NanoIdText)]
         changed_by: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     RuleSetChanged {
         rule_set_id: &'a str,
         #[schema(value_type = NanoIdText)]
         changed_by: PlayerId,
     },
+    #[serde(rename_all = "camelCase")]
     HostTransferred {
         #[schema(value_type = NanoIdText)]
         old_host_id: PlayerId,
@@ -198,6 +208,7 @@ pub(crate) enum PrivateRoomEvent<'a> {
         /// The previous host, or `system` if they left.
         transferred_by: &'a str,
     },
+    #[serde(rename_all = "camelCase")]
     BattleFinished {
         battle_result: ResultInfo,
     },
@@ -205,6 +216,7 @@ pub(crate) enum PrivateRoomEvent<'a> {
         reason: &'static str,
     },
     /// A signalling message from another browser, for this player only.
+    #[serde(rename_all = "camelCase")]
     PeerSignal {
         room_code: &'a str,
         from: SessionInfo<'a>,
@@ -214,6 +226,16 @@ pub(crate) enum PrivateRoomEvent<'a> {
         /// Milliseconds since the Unix epoch.
         timestamp: u64,
     },
+}
+
+impl PrivateRoomEvent<'_> {
+    /// Translates the event's text, if it has one.
+    pub(crate) fn translated(self, language: Language) -> Self {
+        match self {
+            Self::RoomClosed { reason } => Self::RoomClosed { reason: language.text(reason) },
+            other => other,
+        }
+    }
 }
 
 impl<'a> PrivateRoomInfo<'a> {
