@@ -30,6 +30,9 @@ pub struct Bundle {
     /// The rule set files, by file name. The rules never see these files.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub rule_sets: BTreeMap<String, Arc<str>>,
+    /// The module that draws the game in browsers. Set it with [`Bundle::with_look`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub look: Option<Arc<str>>,
 }
 
 /// Error returned for an invalid bundle.
@@ -41,10 +44,22 @@ pub enum BundleError {
 }
 
 impl Bundle {
+    /// Adds a look, which makes this another version of the rules.
+    ///
+    /// The look's hash is appended to the source as a comment. Builds that know nothing of looks therefore compute the
+    /// same digest for the stored bundle, and can run its battles.
+    pub fn with_look(self, look: &str) -> Self {
+        let hash: [u8; 32] = Sha256::digest(look.as_bytes()).into();
+        let hash: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+        let source = format!("{}\n// look {hash}", self.source);
+        Self { source: source.into(), look: Some(look.into()), ..self }
+    }
+
     /// Rejects a bundle that is too large.
     pub fn checked(self) -> Result<Self, BundleError> {
         let sets: usize = self.rule_sets.values().map(|text| text.len()).sum();
-        let bytes = self.source.len() + self.map.as_ref().map_or(0, |map| map.len()) + sets;
+        let optional: usize = self.map.iter().chain(&self.look).map(|text| text.len()).sum();
+        let bytes = self.source.len() + optional + sets;
         if bytes as u64 > BUNDLE_BYTES_MAX { Err(BundleError::TooLarge) } else { Ok(self) }
     }
 
@@ -76,6 +91,16 @@ impl Bundle {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn look_changes_the_digest_also_for_builds_that_ignore_it() {
+        let plain = Bundle { source: "1;".into(), ..Bundle::default() };
+        let [red, blue] = ["red", "blue"].map(|look| plain.clone().with_look(look));
+        assert_ne!(red.digest(), plain.digest());
+        assert_ne!(red.digest(), blue.digest());
+        let digest = red.digest();
+        assert_eq!(Bundle { look: None, ..red }.digest(), digest);
+    }
 
     #[test]
     fn size_limit_includes_source_map() {

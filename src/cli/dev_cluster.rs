@@ -124,10 +124,11 @@ async fn supervise_cluster(
     }
 }
 
-/// URL and process id of a node that is ready.
+/// What a node announces when it is ready.
 struct ReadyNode {
     url: String,
     pid: u64,
+    game: Option<String>,
 }
 
 /// Starts a node and restarts it whenever it dies, until `stop` is cancelled.
@@ -151,11 +152,12 @@ async fn supervise_node(
         };
         let url = ready["http"].as_str().unwrap_or_default().to_owned();
         let pid = ready["pid"].as_u64().unwrap_or_default();
+        let game = ready["game"].as_str().map(str::to_owned);
         if is_restart {
             print(&format!("node {node} is ready again, now process {pid}"));
         } else {
             // The receiver is no longer read once shutdown has started.
-            let _ = ready_tx.send((node, ReadyNode { url, pid })).await;
+            let _ = ready_tx.send((node, ReadyNode { url, pid, game })).await;
         }
         let status = tokio::select! {
             status = wait_for_exit(&mut child) => status,
@@ -288,8 +290,12 @@ impl ClusterPlan {
             "serverv2 {version} dev: a cluster of {} nodes is ready, its data is in {dir}\n",
             ready.len()
         );
-        for (node, ReadyNode { url, pid }) in ready {
+        for (node, ReadyNode { url, pid, .. }) in ready {
             text += &format!("\x20 node {node}     {url}  (process {pid})\n");
+        }
+        let game = ready.values().find_map(|it| it.game.as_deref());
+        if let Some(game) = game {
+            text += &format!("\x20 Game       {game}\n");
         }
         let first = ready.values().next().map(|it| it.url.as_str());
         if let Some(url) = first.filter(|_| self.settings.pages.play) {
@@ -307,9 +313,12 @@ impl ClusterPlan {
         }
         let nodes: Vec<_> = ready
             .iter()
-            .map(|(node, ReadyNode { url, pid })| json!({"node": node, "http": url, "pid": pid}))
+            .map(
+                |(node, ReadyNode { url, pid, .. })| json!({"node": node, "http": url, "pid": pid}),
+            )
             .collect();
-        let summary = json!({"http": first, "pid": std::process::id(), "nodes": nodes});
+        let summary =
+            json!({"http": first, "pid": std::process::id(), "nodes": nodes, "game": game});
         print(&format!("{text}READY {summary}"));
     }
 }

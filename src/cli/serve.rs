@@ -14,6 +14,7 @@ use serverv2_gateway::health::{LocalCondition, LocalReadiness, ReadinessState};
 use serverv2_gateway::net::{AcceptConfig, LocalConnections};
 use serverv2_node::balance::agent;
 use serverv2_node::control::{self, ConsoleTokenRequest, ControlConnections, ControlSocket};
+use serverv2_node::dev;
 use serverv2_node::operator::{History, OperatorState};
 use serverv2_node::pages::console;
 use serverv2_node::pages::workbench;
@@ -157,7 +158,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     let context = OperatorState { app: app.clone(), history: History::start(&app) };
     let _ = routes.send_replace(control::router(context.clone(), drain.clone()));
     control_server.wait_until_open().await;
-    let announced = tokio::spawn(announce(app.clone(), bound));
+    let announced = tokio::spawn(announce(app.clone(), bound, is_child));
     let mut extra_routes = Router::new();
     match console_listener {
         Some(listener) => drop(tokio::spawn(async move {
@@ -260,8 +261,12 @@ impl ControlServer {
 }
 
 /// Prints the server's URLs once it is ready: human-readable lines, then a machine-readable `READY` line.
-async fn announce(app: Arc<App>, bound: SocketAddr) {
+async fn announce(app: Arc<App>, bound: SocketAddr, is_child: bool) {
     app.readiness.reached(ReadinessState::Ready).await;
+    let game = match app.settings.mode {
+        Mode::Dev => dev::select_game(&app, is_child).await,
+        Mode::Run => None,
+    };
     let Settings { mode, node_id, data_dir, .. } = &app.settings;
     let version = env!("CARGO_PKG_VERSION");
     let url = format!("http://{}", reachable(bound));
@@ -270,7 +275,7 @@ async fn announce(app: Arc<App>, bound: SocketAddr) {
         Mode::Run => "run",
     };
     let data = data_dir.display();
-    let ready = serde_json::json!({
+    let mut ready = serde_json::json!({
         "http": url, "port": bound.port(), "node": node_id, "pid": std::process::id(),
     });
     let mut text = format!(
@@ -280,6 +285,10 @@ async fn announce(app: Arc<App>, bound: SocketAddr) {
          \x20 Health     {url}/health\n\
          \x20 API docs   {url}/api-docs/\n"
     );
+    if let Some(game) = game {
+        text += &format!("  Game       {game}\n");
+        ready["game"] = game.into();
+    }
     if app.settings.pages.play {
         text += &format!("  Play       {url}/play/\n");
     }

@@ -3,6 +3,7 @@
 
 pub mod balance;
 pub mod control;
+pub mod dev;
 pub mod mail;
 pub mod metrics;
 pub mod operator;

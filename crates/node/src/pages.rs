@@ -2,5 +2,6 @@
 
 pub mod console;
 mod files;
+mod game;
 pub(crate) mod play;
 pub mod workbench;

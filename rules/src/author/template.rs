@@ -19,6 +19,7 @@ const FILES: &[(&str, &[u8])] = files![
     ".gitignore",
     "README.md",
     "build.mjs",
+    "look.js",
     "pack.json",
     "package.json",
     "rules.d.ts",

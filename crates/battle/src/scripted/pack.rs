@@ -1,7 +1,7 @@
 //! Loads scripted rules from a pack directory, and encodes them for the Raft log.
 
 use std::io::{Read, Write};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
@@ -16,6 +16,8 @@ use crate::rulesets::{self, RuleSets};
 
 /// Maximum size of one file, in bytes.
 const FILE_BYTES_MAX: u64 = BUNDLE_BYTES_MAX;
+/// Maximum size of a look, in bytes. Every player downloads it.
+pub const LOOK_BYTES_MAX: u64 = 1024 * 1024;
 
 #[derive(Deserialize)]
 struct RulesManifest {
@@ -23,6 +25,7 @@ struct RulesManifest {
     #[serde(default)]
     version: String,
     rules: Option<String>,
+    look: Option<String>,
 }
 
 /// Parses the manifest. Returns `None` for an invalid manifest of a data pack, whose own loader reports the error.
@@ -36,38 +39,52 @@ fn manifest(dir: &Path) -> Result<Option<RulesManifest>, PackError> {
 
 /// Loads the rules in a pack directory. Returns `None` if the pack has no scripted rules.
 pub fn read(dir: &Path) -> Result<Option<Bundle>, PackError> {
-    let read = |name: &str| {
-        let bytes = text::file::read_bytes(&dir.join(name), FILE_BYTES_MAX);
-        let saved = bytes.and_then(|bytes| text::file::decode_verbatim(&bytes));
-        saved.map(|saved| text::file::normalise(&saved))
-    };
-    let reject = |file: &str, line, reason| PackError { file: file.into(), line, reason };
     let Some(manifest) = manifest(dir)? else { return Ok(None) };
     let Some(file) = manifest.rules else { return Ok(None) };
-    let is_inside = Path::new(&file)
-        .components()
-        .all(|part| matches!(part, std::path::Component::Normal(_) | std::path::Component::CurDir));
-    if !is_inside {
-        let reason = format!("\"rules\" must name a file inside the pack directory, not {file:?}");
-        return Err(reject(manifest::FILE, None, reason));
-    }
-    let source = read(&file).map_err(|reason| reject(&file, None, reason))?;
+    let source = read_named(dir, "rules", &file, FILE_BYTES_MAX)?;
     // The source map is optional. Without it, exceptions refer to lines of the bundle.
-    let map = read(&format!("{file}.map")).ok().map(Into::into);
+    let map = read_text(&dir.join(format!("{file}.map")), FILE_BYTES_MAX).ok().map(Into::into);
     let (id, version) = (manifest.id, manifest.version);
     let name = Path::new(&file).file_name().unwrap_or_default().to_string_lossy().into_owned();
     let rule_sets = rulesets::read(dir)?;
     RuleSets::from_files(&rule_sets)?;
-    let bundle = Bundle { id, version, file: name, source: source.into(), map, rule_sets };
-    bundle.checked().map(Some).map_err(|error| reject(&file, None, error.to_string()))
+    let source = source.into();
+    let mut bundle = Bundle { id, version, file: name, source, map, rule_sets, look: None };
+    if let Some(look) = manifest.look {
+        bundle = bundle.with_look(&read_named(dir, "look", &look, LOOK_BYTES_MAX)?);
+    }
+    bundle.checked().map(Some).map_err(|error| reject(&file, error.to_string()))
+}
+
+/// Reads the file that the manifest names under `key`.
+fn read_named(dir: &Path, key: &str, file: &str, bytes_max: u64) -> Result<String, PackError> {
+    let is_inside = Path::new(file)
+        .components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+    if !is_inside {
+        let reason = format!("\"{key}\" must name a file inside the pack directory, not {file:?}");
+        return Err(reject(manifest::FILE, reason));
+    }
+    read_text(&dir.join(file), bytes_max).map_err(|reason| reject(file, reason))
+}
+
+fn read_text(path: &Path, bytes_max: u64) -> Result<String, String> {
+    let bytes = text::file::read_bytes(path, bytes_max)?;
+    Ok(text::file::normalise(&text::file::decode_verbatim(&bytes)?))
+}
+
+fn reject(file: &str, reason: String) -> PackError {
+    PackError { file: file.into(), line: None, reason }
 }
 
 /// Returns the files to watch for changes to the rules in this directory.
 pub fn files(dir: &Path) -> Vec<PathBuf> {
-    let rules = manifest(dir).ok().flatten().and_then(|manifest| manifest.rules);
+    let named = manifest(dir).ok().flatten().map(|manifest| (manifest.rules, manifest.look));
+    let (rules, look) = named.unwrap_or_default();
     let rules = rules.into_iter().flat_map(|file| [dir.join(&file), dir.join(file + ".map")]);
+    let look = look.map(|file| dir.join(file));
     let rule_sets = rulesets::paths(dir).unwrap_or_default();
-    std::iter::once(dir.join(manifest::FILE)).chain(rules).chain(rule_sets).collect()
+    std::iter::once(dir.join(manifest::FILE)).chain(rules).chain(look).chain(rule_sets).collect()
 }
 
 /// Encodes a bundle for the Raft log.

@@ -17,6 +17,14 @@ use rust_embed::RustEmbed;
 /// Content security policy: no resources from other hosts, and no embedding in frames.
 const CSP: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
                               connect-src 'self' ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+/// The document in which a pack's look runs.
+const LOOK_FRAME: &str = "look/frame.html";
+/// Its policy. The sandbox gives it an origin of its own, and so no access to the pages or their storage. It can load
+/// nothing: the page that embeds it sends all code as messages.
+const LOOK_CSP: &str = "sandbox allow-scripts allow-forms; default-src 'none'; \
+                        script-src 'unsafe-inline' data:; style-src 'unsafe-inline'; img-src data:; \
+                        font-src data:; media-src data:; base-uri 'none'; form-action 'none'; \
+                        frame-ancestors 'self'";
 /// The files change with the server version, so browsers must revalidate them.
 const REVALIDATE: &str = "no-cache";
 
@@ -49,7 +57,7 @@ pub(crate) fn file(path: &str) -> Option<Response> {
     };
     let headers = [
         (CONTENT_TYPE, content_type),
-        (CONTENT_SECURITY_POLICY, CSP),
+        (CONTENT_SECURITY_POLICY, if path == LOOK_FRAME { LOOK_CSP } else { CSP }),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (CACHE_CONTROL, REVALIDATE),
     ];

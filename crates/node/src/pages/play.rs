@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 
-use super::files;
+use super::{files, game};
 use crate::rest::App;
 
 /// Paths of the page routes, for path normalisation.
@@ -24,6 +24,7 @@ pub(crate) fn routes(app: &App) -> Router<Arc<App>> {
         routes = routes
             .route("/play", get(async || Redirect::permanent("play/")))
             .route("/play/", get(async || page("index.html")))
+            .route("/play/api/game", get(game::describe))
             .route("/play/{*file}", get(async |Path(file): Path<String>| page(&file)));
     }
     if pages.play || pages.console {

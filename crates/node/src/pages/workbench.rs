@@ -38,6 +38,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 struct WorkbenchState {
     workbench: Mutex<Workbench>,
     changed: watch::Sender<u64>,
+    /// The look that was read last.
+    look: Mutex<Option<Arc<str>>>,
 }
 
 /// Returns the routes of the page and its API, or `None` if no pack has rules.
@@ -46,13 +48,15 @@ pub fn router(app: &Arc<App>) -> Option<Router> {
     // Take the fingerprint before reading, so that a save in between is detected as a change.
     let known = fingerprint(&dir);
     let first = read(&dir);
+    let look = Mutex::new(first.as_ref().ok().and_then(|bundle| bundle.look.clone()));
     let (launch, limits, now) = (scripted::launch(), Limits::default(), random::wall_ms());
     let workbench = Workbench::with_rule_sets(launch, first, limits, now, scripted::rule_sets);
     let changed = watch::Sender::new(workbench.revision());
-    let state = Arc::new(WorkbenchState { workbench: Mutex::new(workbench), changed });
+    let state = Arc::new(WorkbenchState { workbench: Mutex::new(workbench), changed, look });
     tokio::spawn(watch_rules(app.clone(), state.clone(), dir, known));
     let api = Router::new()
         .route("/scene", get(scene))
+        .route("/look", get(current_look))
         .route("/moment", get(moment))
         .route("/new", post(new_battle))
         .route("/choose", post(choose))
@@ -79,7 +83,7 @@ pub fn rules_dir(settings: &Settings) -> Option<PathBuf> {
     dirs.into_iter().find(|dir| !matches!(pack::read(dir), Ok(None)))
 }
 
-fn read(dir: &Path) -> Result<Arc<Bundle>, String> {
+pub(crate) fn read(dir: &Path) -> Result<Arc<Bundle>, String> {
     match pack::read(dir) {
         Ok(Some(bundle)) => Ok(Arc::new(bundle)),
         Ok(None) => Err("pack.json has no \"rules\" key".to_owned()),
@@ -108,10 +112,6 @@ async fn watch_rules(
     mut known: DirFingerprint,
 ) {
     let mut seen = known.clone();
-    // The data directory may have another game active, or an older version of this one.
-    if let Ok(bundle) = read(&dir) {
-        activate(&app, bundle).await;
-    }
     loop {
         sleep(POLL_INTERVAL).await;
         let now = fingerprint(&dir);
@@ -122,6 +122,9 @@ async fn watch_rules(
         }
         known.clone_from(&seen);
         let bundle = read(&dir);
+        if let Ok(bundle) = &bundle {
+            state.look.lock().clone_from(&bundle.look);
+        }
         let captured = (state.clone(), bundle.clone());
         let reloading = tokio::task::spawn_blocking(move || {
             let (state, bundle) = captured;
@@ -139,7 +142,7 @@ async fn watch_rules(
 }
 
 /// Activates these rules for new battles.
-async fn activate(app: &Arc<App>, bundle: Arc<Bundle>) {
+pub(crate) async fn activate(app: &Arc<App>, bundle: Arc<Bundle>) {
     let engines = app.engines.clone();
     let loaded = tokio::task::spawn_blocking(move || engines.load_rules(&bundle)).await;
     // The page already shows any error in the rules.
@@ -194,6 +197,11 @@ async fn scene(
         let _ = timeout(LONG_POLL_TIMEOUT, changed.wait_for(|number| *number != seen)).await;
     }
     with_workbench(state, |workbench| Ok(workbench.scene())).await.map(Json)
+}
+
+async fn current_look(State(state): State<Arc<WorkbenchState>>) -> Json<Value> {
+    let look = state.look.lock().clone();
+    Json(json!({ "look": look.as_deref() }))
 }
 
 #[derive(Deserialize)]

@@ -1,0 +1,125 @@
+//! `/play/api/game`: what the play page needs to know about the active game, or about the game of one battle.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Query, State};
+use axum::http::StatusCode;
+use axum::http::header::CACHE_CONTROL;
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use serverv2_battle::rulesets::RuleSet;
+use serverv2_battle::team::SKILLS_MAX;
+use serverv2_battle::team::admission::TeamFormat;
+use serverv2_battle::{BattleEngine, Pack};
+use serverv2_machine::{PackRef, RoomId, RoomView};
+use tokio::sync::Semaphore;
+
+use crate::rest::App;
+
+/// Maximum number of running battles in the response.
+const BATTLES_MAX: usize = 20;
+/// Maximum number of a data pack's species in the response.
+const SPECIES_MAX: usize = 64;
+
+/// Anyone can call this route, so it loads one pack at a time.
+static LOADING: Semaphore = Semaphore::const_new(1);
+
+#[derive(Deserialize)]
+pub(super) struct GameQuery {
+    /// A battle, which keeps the game that it started with.
+    battle: Option<String>,
+    /// The digest of a game whose look the page already has.
+    known: Option<String>,
+}
+
+/// Responds with 404 for an unknown battle, and with 503 while the game is not loaded.
+pub(super) async fn describe(
+    State(app): State<Arc<App>>,
+    Query(query): Query<GameQuery>,
+) -> Result<Response, StatusCode> {
+    let battle = query.battle.as_deref().map(str::parse::<RoomId>).transpose();
+    let battle = battle.map_err(|_| StatusCode::NOT_FOUND)?;
+    let found = app.cluster.read(|machine, _| match battle {
+        Some(id) => {
+            let room = machine.room(id).ok_or(StatusCode::NOT_FOUND)?;
+            Ok::<_, StatusCode>((room.setup.pack.clone(), vec![battle_row(&room)]))
+        }
+        None => {
+            let pack = machine.active_pack().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+            let most = if app.settings.public_battles { BATTLES_MAX } else { 0 };
+            let rooms = machine.rooms().filter(is_public).take(most);
+            Ok((pack.clone(), rooms.map(|room| battle_row(&room)).collect()))
+        }
+    });
+    let (pack, battles) = found.value?;
+    let engine = load(&app, &pack).await.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let digest = pack.digest.to_string();
+    let mut game = match engine.team_format() {
+        TeamFormat::Builtin(data) => {
+            json!({"id": data.id, "wire": "battle", "teams": [], "species": species(data)})
+        }
+        TeamFormat::Scripted { .. } => {
+            let rules = app.engines.scripted(&pack).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+            let (bundle, info) = (rules.bundle(), rules.info());
+            let mut game = json!({"id": bundle.id, "wire": info.wire, "teams": info.teams});
+            if query.known.as_ref() != Some(&digest) {
+                game["look"] = json!(bundle.look.as_deref());
+            }
+            game
+        }
+    };
+    let default = engine.rule_sets().get_or_default(None).id();
+    let rule_sets = engine.rule_sets().iter().map(|rule_set| rule_set_row(rule_set, default));
+    game["ruleSets"] = Value::Array(rule_sets.collect());
+    game["digest"] = digest.into();
+    game["battles"] = Value::Array(battles);
+    Ok(([(CACHE_CONTROL, "no-store")], Json(game)).into_response())
+}
+
+async fn load(app: &App, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
+    if app.engines.is_loaded(pack) {
+        return app.engines.get(pack);
+    }
+    let permit = LOADING.try_acquire().ok()?;
+    let (engines, pack) = (app.engines.clone(), pack.clone());
+    let loading = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        engines.get(&pack)
+    });
+    loading.await.ok().flatten()
+}
+
+fn is_public(room: &RoomView<'_>) -> bool {
+    let is_private = room.mode.is_some_and(|mode| mode.private_room.is_some());
+    room.is_live() && !is_private
+}
+
+fn battle_row(room: &RoomView<'_>) -> Value {
+    let seats = room.setup.players.iter();
+    let players: Vec<Value> = seats
+        .map(|seat| json!({"id": seat.player.as_str(), "name": seat.name.to_string()}))
+        .collect();
+    json!({"id": room.id.to_string(), "players": players})
+}
+
+fn rule_set_row(rule_set: &RuleSet, default: &str) -> Value {
+    json!({
+        "id": rule_set.id(),
+        "name": rule_set.name,
+        "isDefault": rule_set.id() == default,
+        "isBuiltIn": rule_set.is_built_in(),
+    })
+}
+
+/// Returns species from which the page can draw a team, each with its first skills.
+fn species(pack: &Pack) -> Vec<Value> {
+    let usable = pack.all_species().filter(|species| !species.learnable.is_empty());
+    let rows = usable.take(SPECIES_MAX).map(|species| {
+        let learnable = species.learnable.iter().take(SKILLS_MAX);
+        let skills: Vec<&str> = learnable.map(|it| &*it.skill).collect();
+        json!({"id": &*species.id, "element": species.element, "skills": skills})
+    });
+    rows.collect()
+}
