@@ -5,6 +5,7 @@
 
 import { creature, HUES } from './creature.js'
 import { at, make, move } from './dom.js'
+import { showEnd } from './end.js'
 import { sentence } from './story.js'
 import { named, nameOf, words } from './words.js'
 
@@ -14,6 +15,8 @@ const QUICK = 0.06
 
 /** @type {BattleClient} */
 let client
+/** @type {import('./game.js').Player[]} */
+let players = []
 /** What has not been shown yet. @type {Array<{ state: BattleView, message?: BattleMessage }>} */
 let queue = []
 let playing = false
@@ -34,32 +37,34 @@ let quick = false
 /** When the opponent must be back. */
 let away = 0
 
-/** Shows the battles of this client from now on. @param {BattleClient} player */
-export function watch(player) {
-  client = player
-  player.on('state', (state, message) => {
-    if (!message && state.status === 'Unstarted') begin()
+/** What the client reports. */
+export const on = {
+  /** @param {BattleView} state @param {BattleMessage} [message] */
+  state(state, message) {
     // The turn is played, whoever chose.
     if (message?.type === 'TURN_START') choices = []
     queue.push({ state, message })
     play()
-  })
-  player.on('choose', offered => {
+  },
+  /** @param {PlayerSelection[]} offered */
+  choose(offered) {
     choices = offered
     chosen = undefined
     play()
     readClock()
-  })
-  player.on('end', how => {
+  },
+  /** @param {End} how */
+  end(how) {
     end = how
     play()
-  })
-  player.on('opponentDisconnected', ({ graceTimeRemaining }) => (away = Date.now() + graceTimeRemaining))
-  player.on('opponentReconnected', () => {
+  },
+  /** @param {{graceTimeRemaining: number}} event */
+  opponentDisconnected: ({ graceTimeRemaining }) => (away = Date.now() + graceTimeRemaining),
+  opponentReconnected() {
     away = 0
     log(() => words().back(rival()?.name ?? ''))
     offer()
-  })
+  },
 }
 
 /** Whether turns are shown quickly. @param {boolean} on */
@@ -74,14 +79,14 @@ export function rewrite() {
   offer()
 }
 
-function begin() {
+/** @param {BattleClient} player @param {import('./game.js').Player[]} seated */
+export function begin(player, seated) {
+  client = player
+  players = seated
   queue = []
   choices = []
-  chosen = end = undefined
+  state = chosen = end = undefined
   away = deadline = 0
-  at('log').replaceChildren()
-  at('end').hidden = true
-  at('news').hidden = false
 }
 
 /** Shows what waits, one after the other; then lets the player choose. */
@@ -94,7 +99,7 @@ async function play() {
     const { message } = next
     const back = !message && next.state.status === 'On'
     show(next.state)
-    if (back) log(() => words().resumed)
+    if (back && !isWatching()) log(() => words().resumed)
     if (message) {
       tell(message, next.state)
       animate(message)
@@ -127,8 +132,10 @@ function log(say, look = '') {
   list.scrollTop = list.scrollHeight
 }
 
-const own = () => state?.players.find(({ id }) => id === client.playerId)
-const rival = () => state?.players.find(({ id }) => id !== client.playerId)
+const isWatching = () => at('battle').dataset.role === 'spectator'
+/** The player in front. For a spectator, that is the first one. */
+const own = () => state?.players?.find(({ id }) => isWatching() || id === client.playerId)
+const rival = () => state?.players?.find(player => player !== own())
 /** @param {PlayerView} player */
 const active = player => /** @type {PetView} */ (player.team.find(({ id }) => id === player.activePet))
 
@@ -137,7 +144,7 @@ function show(next) {
   state = next
   const [mine, theirs] = [own(), rival()]
   if (!mine || !theirs) return
-  showSide('.ours', mine, words().you)
+  showSide('.ours', mine, isWatching() ? mine.name : words().you)
   showSide('.theirs', theirs, theirs.name)
 }
 
@@ -216,9 +223,11 @@ function animate({ type, data }) {
 /** Shows what the player may do now. */
 function offer() {
   const mine = own()
-  if (playing || !mine || !state) return
-  if (end) return finish(end)
+  if (playing) return
   const say = words()
+  if (end) return showEnd(end, client.playerId, state?.players ?? players, say.turns(state?.currentTurn ?? 0))
+  if (!mine || !state) return
+  if (isWatching()) return void (at('said').textContent = say.watching)
   const asked = choices.length > 0 && !chosen
   const must = choices.length > 0 && active(mine).currentHp === 0
   const prompt = asked ? (must ? say.next : state.currentPhase === 'SWITCH_PHASE' ? say.may : say.choose) : say.wait(rival()?.name ?? '')
@@ -334,36 +343,6 @@ async function choose(choice) {
   }
 }
 
-/** Says how a battle ended for this player. @param {End} how */
-export function resultOf({ winner, reason }) {
-  const say = words()
-  if (reason === 'missed') return say.over
-  return winner === null ? say.draw : winner === client.playerId ? say.won : say.beaten
-}
-
-/** @param {End} how */
-function finish({ winner, reason }) {
-  const say = words()
-  const opponent = rival()?.name ?? ''
-  const won = winner === client.playerId
-  const reasons = {
-    surrender: won ? say.gaveUp(opponent) : say.youGaveUp,
-    total_time_timeout: say.tooSlow,
-    missed: say.missed,
-    given_up: say.calledOff,
-  }
-  at('result').textContent = resultOf({ winner, reason })
-  at('reason').textContent = reasons[/** @type {'missed'} */ (reason)] ?? say.turns(state?.currentTurn ?? 0)
-  at('news').hidden = true
-  at('choices').replaceChildren()
-  at('battle').dataset.result = won ? 'won' : winner ? 'lost' : 'over'
-  if (at('end').hidden) {
-    at('end').hidden = false
-    at('result').focus({ preventScroll: true })
-  }
-  at('log').scrollTop = at('log').scrollHeight
-}
-
 /** Asks how much time there is to choose. */
 async function readClock() {
   const clocks = await client.ask('getAllPlayerTimerStates').catch(() => [])
@@ -390,7 +369,7 @@ export function tick() {
 
 /** 1 to 5 use skills, arrows go from button to button. */
 addEventListener('keydown', event => {
-  if (at('battle').hidden || event.ctrlKey || event.altKey || event.metaKey) return
+  if (at('battle').hidden || at('battle').dataset.kind !== 'arena' || event.ctrlKey || event.altKey || event.metaKey) return
   const buttons = /** @type {HTMLElement[]} */ ([...at('choices').querySelectorAll('button')])
   const direction = { ArrowLeft: [-1, 0], ArrowRight: [1, 0], ArrowUp: [0, -1], ArrowDown: [0, 1] }[event.key]
   if (!direction) return buttons.find(({ dataset }) => /^[1-5]$/.test(event.key) && dataset.key === event.key)?.click()

@@ -2,9 +2,10 @@
 
 import { io } from '../web/vendor/socket.io.esm.min.js'
 import { BattleClient, BattleError, createGuest, rename } from '../web/client/client.js'
+import { language } from './words.js'
 
 /** Where the server is; a proxy may have put it below a path. */
-const SERVER = new URL('..', location.href).href
+export const SERVER = new URL('..', location.href).href
 
 /** @typedef {{ playerId: string, sessionId?: string, name: string, token?: string, refreshToken?: string }} Guest */
 
@@ -63,7 +64,7 @@ export class Seat {
   /** @param {Guest} guest */
   async #connect(guest) {
     if (this.client?.playerId !== guest.playerId) {
-      this.client = new BattleClient(io, { ...guest, url: SERVER })
+      this.client = new BattleClient(io, { ...guest, url: SERVER, language: language() })
       this.client.on('tokens', tokens => this.#store(tokens))
       this.#attach(this.client)
     }

@@ -1,15 +1,22 @@
-// The page: who plays, with which creatures, against whom.
+// The page: who plays against whom, through the queue, a bot or an invitation.
 
-/** @import { End } from '../web/client/client.js' */
+/** @import { BattleClient, End } from '../web/client/client.js' */
+/** @import { Game } from './game.js' */
 
 import { BattleError } from '../web/client/client.js'
-import { hurry, resultOf, rewrite, tick, watch } from './battle.js'
+import { hurry } from './battle.js'
 import { recallBot, resumeBot, sendBot } from './bot.js'
-import { creature } from './creature.js'
-import { at, make } from './dom.js'
+import { at } from './dom.js'
+import { resultOf } from './end.js'
+import { fetchGame, listeners, wear } from './game.js'
 import { Seat } from './guest.js'
-import { drawTeam, elementOf, known, schemaOf } from './pack.js'
-import { named, switchLanguage, translate, words } from './words.js'
+import { changeCreatures, drawLobby, loadRatings, ruleSetOf, teamOf } from './lobby.js'
+import { joining, useSpecies } from './pack.js'
+import { rewrite, stage, tick } from './stage.js'
+import { switchLanguage, translate, words } from './words.js'
+
+/** How often the lobby asks for the active game and the running battles. */
+const REFRESH_MS = 3_000
 
 /** @type {'online' | 'lost' | 'closed' | 'connecting' | ''} */
 let connection = ''
@@ -21,13 +28,30 @@ let bot
 let notice = () => ''
 /** @type {{ onlinePlayers: number, matchmakingQueue: number } | undefined} */
 let counts
+/** @type {'lobby' | 'looking' | 'room' | 'battle' | undefined} */
+let view
+/** The active game. @type {Game | undefined} */
+let game
+/** The code of the room to which this page's link invites. */
+let invitation = new URLSearchParams(location.search).get('room')
+/** Whether a request for the room's next battle is under way. */
+let isAdvancing = false
 
 const name = /** @type {HTMLInputElement} */ (at('name'))
-let team = (localStorage.getItem('play.team') ?? '').split(',')
-if (!team.every(known)) changeTeam()
 
 const seat = new Seat('player', client => {
-  watch(client)
+  stage(client, {
+    game: activeGame,
+    began: () => open('battle'),
+    // The opponent may give up before this page has shown the battle.
+    ended: how => view !== 'battle' && view !== 'room' && reportEnd(how),
+  })
+  client.on('battle', () => wantBattle(false))
+  client.on('room', room => {
+    if (!room && view === 'room') open('lobby')
+    write()
+    advance()
+  })
   client.on('connection', (state, why) => {
     connection = state
     if (state === 'closed' && why === 'DISCONNECTED') {
@@ -44,51 +68,74 @@ const seat = new Seat('player', client => {
     // Somebody else may have been faster than the bot.
     if (withBot && data?.opponent.id !== bot) recallBot()
   })
-  client.on('matchmakingError', ({ details }) => {
-    notice = () => refusal(details, details)
+  client.on('matchmakingError', ({ code, details }) => {
     recallBot()
-    open('lobby')
-    write()
-  })
-  client.on('state', ({ status }) => {
-    if (status !== 'Ended') open('battle')
-  })
-  client.on('end', how => {
-    // The opponent may give up before this page has shown the battle.
-    if (!at('battle').hidden) return
-    open('lobby')
-    reportEnd(how)
+    fail(new BattleError('joinMatchmaking', code, details))
   })
   client.on('battleEvent', message => {
     // The battle ended while the page was loading.
-    if (message.type === 'BATTLE_END' && !client.state) reportEnd(message.data)
+    if (message.type === 'BATTLE_END' && !client.state && !client.battle && view !== 'battle') reportEnd(message.data)
   })
 })
 
 /** Shows the result of a battle in the lobby. @param {End} how */
 function reportEnd(how) {
-  notice = () => words().lastBattle(resultOf(how))
+  notice = () => words().lastBattle(resultOf(how, seat.client?.playerId ?? ''))
   write()
 }
 
-/** What the page says when it can't queue. @param {string} details The server's. @param {string} message */
-function refusal(details, message) {
-  return details === 'Failed to validate player data' ? words().otherPack : words().failed(message)
+/** Returns to the start, and says why. @param {unknown} error */
+function fail(error) {
+  const details = error instanceof BattleError ? error.details : ''
+  const isGone = error instanceof BattleError && error.code === 'ROOM_NOT_FOUND'
+  const message = details || (error instanceof Error ? error.message : String(error))
+  notice = () => (isGone ? words().roomGone : details === 'Failed to validate player data' ? words().otherPack : words().failed(message))
+  if (isGone) forgetInvitation()
+  if (connection === 'connecting') connection = ''
+  wantBattle(false)
+  open('lobby')
 }
 
-function changeTeam() {
-  team = drawTeam()
-  localStorage.setItem('play.team', team.join(','))
+function forgetInvitation() {
+  invitation = null
+  history.replaceState(null, '', location.pathname)
 }
 
-/** @param {'lobby' | 'looking' | 'battle'} view */
-function open(view) {
-  if (at('battle').hidden !== (view !== 'battle')) scrollTo(0, 0)
+/** Asks for the active game, which may have changed. */
+async function refresh() {
+  game = (await fetchGame()) ?? game
+  if (!game) return
+  useSpecies(game.species)
+  if (view !== 'battle' && !seat.client?.battle) wear(game)
+  write()
+}
+
+/** Waits until the active game is known. @returns {Promise<Game>} */
+async function activeGame() {
+  while (!game) {
+    await refresh()
+    if (!game) await new Promise(resolve => setTimeout(resolve, REFRESH_MS))
+  }
+  return game
+}
+
+async function refreshRatings() {
+  await loadRatings(await activeGame(), seat.guest?.playerId)
+  write()
+}
+
+/** @param {NonNullable<typeof view>} next */
+function open(next) {
+  if ((view === 'battle') !== (next === 'battle')) scrollTo(0, 0)
+  if (next === 'lobby' && view !== next) refreshRatings()
+  view = next
   at('battle').hidden = view !== 'battle'
   at('lobby').hidden = view === 'battle'
   at('looking').hidden = view !== 'looking'
-  at('start').hidden = at('others').hidden = view === 'looking'
+  at('room').hidden = view !== 'room'
+  at('start').hidden = at('others').hidden = at('community').hidden = view !== 'lobby'
   sessionStorage.setItem('play.looking', view !== 'looking' ? '' : withBot ? 'bot' : 'anybody')
+  write()
 }
 
 /** Writes the texts that are not the battle's. */
@@ -100,50 +147,139 @@ function write() {
   at('counts').textContent = counts ? say.counts(counts.onlinePlayers, counts.matchmakingQueue) : ''
   at('notice').textContent = notice()
   at('notice').hidden = !notice()
-  at('team').replaceChildren(
-    ...team.map(species => make('li', {}, creature(species, elementOf(species)), make('b', {}, named(species)), make('small', {}, named(elementOf(species))))),
-  )
+  at('invited').hidden = at('accept').hidden = at('spectate').hidden = !invitation
+  at('find').hidden = at('bot').hidden = at('invite').hidden = Boolean(invitation)
+  if (game) drawLobby(game, seat.client, { watch, changed: refreshRatings })
 }
 
-/** Looks for an opponent. @param {boolean} bots Whether the bot of this page shall be one. */
-async function play(bots) {
-  withBot = bots
+/** Connects, and then does what the player asked for. @param {(client: BattleClient<any>, game: Game) => Promise<unknown>} action */
+async function enter(action) {
   notice = () => ''
   localStorage.setItem('play.name', name.value)
-  open('looking')
   connection ||= 'connecting'
   write()
   try {
     const client = await seat.take(name.value)
-    // He may have left a battle that still runs.
-    if (!client.fighting) {
-      await client.join({ name: name.value, team: schemaOf(team) })
-      if (bots) bot = await sendBot(words().botName)
-    }
+    // The player may have left a battle that still runs.
+    if (!client.fighting || client.watching) await action(client, await activeGame())
   } catch (error) {
-    notice = () => refusal(error instanceof BattleError ? error.details : '', error instanceof Error ? error.message : String(error))
-    if (connection === 'connecting') connection = ''
-    open('lobby')
-    write()
+    fail(error)
   }
+}
+
+/** Leaves any private room and stops watching. @param {BattleClient<any> | undefined} client */
+async function leave(client) {
+  wantBattle(false)
+  if (client?.watching) await client.stopWatching()
+  if (client?.room) await client.leaveRoom()
+}
+
+/** Looks for an opponent. @param {boolean} bots Whether the bot of this page shall be one. */
+function play(bots) {
+  withBot = bots
+  open('looking')
+  return enter(async (client, game) => {
+    await leave(client)
+    const ruleSet = ruleSetOf(game)
+    await client.join(...joining(game, name.value, teamOf(game), ruleSet))
+    if (bots) bot = await sendBot(words().botName, game, ruleSet)
+  })
+}
+
+/** @param {string} battle */
+function watch(battle) {
+  if (name.reportValidity()) enter(client => client.watch(battle))
+}
+
+/** Notes whether this player wants the next battle of their room. @param {boolean} wants */
+function wantBattle(wants) {
+  sessionStorage.setItem('play.ready', wants ? 'yes' : '')
+}
+
+/** Waits in the room for its next battle, which starts as soon as both players wait. */
+function waitInRoom() {
+  if (seat.client?.battle) return
+  wantBattle(true)
+  open('room')
+  advance()
+}
+
+/** Gets ready; as the host, starts the battle once the other player is ready. */
+async function advance() {
+  /** @type {BattleClient<any> | undefined} */
+  const client = seat.client
+  const room = client?.room
+  if (!client || !game || room?.status !== 'waiting' || isAdvancing || !sessionStorage.getItem('play.ready')) return
+  const me = room.players.find(({ playerId }) => playerId === client.playerId)
+  const isHost = room.config.hostPlayerId === client.playerId
+  if (!me || (isHost ? !room.players.some(player => player !== me && player.isReady) : me.isReady)) return
+  isAdvancing = true
+  try {
+    await (isHost ? client.startBattle(teamOf(game)) : client.setReady(teamOf(game)))
+  } catch (error) {
+    // The other player may just have left.
+    if (!(error instanceof BattleError && error.code === 'INVALID_STATE')) fail(error)
+  }
+  isAdvancing = false
+  if (client.room !== room) advance()
+}
+
+/** Follows the invitation; as a spectator if both seats are taken. @param {boolean} spectator */
+function accept(spectator) {
+  const code = invitation ?? ''
+  return enter(async client => {
+    if (client.room?.config.roomCode !== code) await leave(client)
+    try {
+      await client.joinRoom(code, { spectator })
+    } catch (error) {
+      const refusal = error instanceof BattleError ? error.code : ''
+      if (refusal === 'ROOM_FULL') await client.joinRoom(code, { spectator: true })
+      else if (refusal === 'INVALID_STATE') {
+        notice = () => words().roomBusy
+        return write()
+      } else throw error
+    }
+    forgetInvitation()
+    waitInRoom()
+  })
+}
+
+function goHome() {
+  open('lobby')
+  leave(seat.client).catch(() => {})
 }
 
 at('start').addEventListener('submit', event => {
   event.preventDefault()
-  play(false)
+  if (invitation) accept(false)
+  else play(false)
 })
+at('spectate').onclick = () => name.reportValidity() && accept(true)
 at('bot').onclick = () => name.reportValidity() && play(true)
 at('bot-too').onclick = () => play(true)
+at('invite').onclick = () =>
+  name.reportValidity() &&
+  enter(async (client, game) => {
+    await leave(client)
+    await client.createRoom({ ruleSetId: ruleSetOf(game).id })
+    waitInRoom()
+  })
+at('copy').onclick = async () => {
+  const link = /** @type {HTMLInputElement} */ (at('link'))
+  link.select()
+  // Without HTTPS there is no clipboard, and the link stays selected.
+  await navigator.clipboard?.writeText(link.value).then(() => (at('copy').textContent = words().copied), () => {})
+}
 at('others').onclick = () => {
-  changeTeam()
+  changeCreatures()
   write()
 }
 at('cancel').onclick = async () => {
   open('lobby')
   await Promise.all([seat.client?.cancel(), recallBot()])
 }
-at('again').onclick = () => play(withBot)
-at('home').onclick = () => open('lobby')
+at('again').onclick = () => (seat.client?.room ? waitInRoom() : at('battle').dataset.role === 'spectator' ? goHome() : play(withBot))
+at('home').onclick = at('leave').onclick = at('stop').onclick = goHome
 at('language').onclick = () => {
   switchLanguage()
   write()
@@ -152,6 +288,10 @@ at('language').onclick = () => {
 at('quick').onclick = () => {
   localStorage.setItem('play.quick', at('quick').ariaPressed === 'true' ? '' : 'yes')
   setPace()
+}
+listeners.changed = () => {
+  write()
+  rewrite()
 }
 
 function setPace() {
@@ -163,11 +303,14 @@ function setPace() {
 name.value = localStorage.getItem('play.name') ?? words().guest(Math.floor(Math.random() * 900) + 100)
 setPace()
 setInterval(tick, 250)
+setInterval(() => view !== 'battle' && !document.hidden && connection !== 'lost' && refresh(), REFRESH_MS)
 write()
-// After a reload, the player is still in their battle or in the queue.
+// After a reload, the player is still in their battle, their room or the queue.
 const lookingFor = sessionStorage.getItem('play.looking')
+await activeGame()
 await Promise.all([seat.resume(), resumeBot()]).catch(() => {})
-if (!seat.client?.fighting) {
-  if (lookingFor) play(lookingFor === 'bot')
+if (!seat.client?.battle && !view) {
+  if (seat.client?.room && !invitation) waitInRoom()
+  else if (lookingFor) play(lookingFor === 'bot')
   else open('lobby')
 }

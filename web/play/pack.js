@@ -1,4 +1,5 @@
-// The creatures that this page brings: those of the starter pack, with the skills that do something.
+// The creatures that this page brings: those of the starter pack, with the skills that do something, or else some of the
+// active pack's.
 
 /** @import { Element as Kind, PetSchema } from '../web/client/protocol.js' */
 
@@ -27,17 +28,38 @@ const TEAM = 3
 
 export const ALL = Object.keys(SPECIES).map(name => `pet_${name}`)
 
+/** @typedef {{id: string, element: Kind, skills: string[]}} Species */
+
+/** The species of a pack that lacks the starter's. @type {Map<string, Species> | undefined} */
+let others
+
+/** Draws teams from the active pack from now on. @param {Species[]} [species] */
+export function useSpecies(species = []) {
+  const isStarter = species.length === 0 || ALL.every(id => species.some(one => one.id === id))
+  others = isStarter ? undefined : new Map(species.map(one => [one.id, one]))
+}
+
 /** The species of a new team. */
 export function drawTeam() {
-  const rest = [...ALL]
-  return Array.from({ length: TEAM }, () => rest.splice(Math.floor(Math.random() * rest.length), 1)[0])
+  const rest = [...(others?.keys() ?? ALL)]
+  return Array.from({ length: Math.min(TEAM, rest.length) }, () => rest.splice(Math.floor(Math.random() * rest.length), 1)[0])
 }
 
 /** @param {string} species */
-export const known = species => ALL.includes(species)
+export const known = species => others?.has(species) ?? ALL.includes(species)
 
 /** @param {string} species */
-export const elementOf = species => SPECIES[species.slice(4)][0]
+export const elementOf = species => others?.get(species)?.element ?? SPECIES[species.slice(4)][0]
+
+/**
+ * The arguments of `join`. In the built-in game, naming no rule set gives the clocks of the server's settings.
+ * @param {{species?: Species[]}} game
+ * @param {string} name
+ * @param {unknown} team
+ * @param {{id: string, isDefault: boolean}} ruleSet
+ * @returns {[any, any]}
+ */
+export const joining = (game, name, team, ruleSet) => [team === undefined ? undefined : { name, team }, game.species && ruleSet.isDefault ? undefined : { ruleSetId: ruleSet.id }]
 
 /**
  * A team as `joinMatchmaking` takes it.
@@ -47,17 +69,10 @@ export const elementOf = species => SPECIES[species.slice(4)][0]
 export function schemaOf(team) {
   const all = (/** @type {number} */ value) => ({ hp: value, atk: value, def: value, spa: value, spd: value, spe: value })
   return team.map(species => {
+    const pet = /** @type {const} */ ({ name: species.slice(4), species, level: 100, nature: 'Hardy', evs: all(85), ivs: all(31) })
+    const other = others?.get(species)
+    if (other) return { ...pet, skills: other.skills }
     const [, ability, emblem, ...skills] = SPECIES[species.slice(4)]
-    return {
-      name: species.slice(4),
-      species,
-      level: 100,
-      nature: 'Hardy',
-      evs: all(85),
-      ivs: all(31),
-      skills: skills.map(skill => `skill_${skill}`),
-      ability: `mark_ability_${ability}`,
-      emblem: `mark_emblem_${emblem}`,
-    }
+    return { ...pet, skills: skills.map(skill => `skill_${skill}`), ability: `mark_ability_${ability}`, emblem: `mark_emblem_${emblem}` }
   })
 }

@@ -20,8 +20,8 @@ export function sentence({ type, data }, { players }, me) {
     return pet ? nameOf(pet) : ''
   }
   const pet = (/** @type {string} */ id) => {
-    const own = players.some(player => player.id === me && player.team.some(pet => pet.id === id))
-    return own ? say.yours(plain(id)) : say.theirs(rival, plain(id))
+    const owner = players.find(({ team }) => team.some(pet => pet.id === id))
+    return owner?.id === me ? say.yours(plain(id)) : say.theirs(owner?.name ?? rival, plain(id))
   }
   const skill = (/** @type {string} */ user, /** @type {string} */ id) => {
     const baseId = found(user)?.skills?.find(skill => skill.id === id)?.baseId
@@ -29,7 +29,7 @@ export function sentence({ type, data }, { players }, me) {
   }
   switch (type) {
     case 'BATTLE_START':
-      return say.begin(rival)
+      return players.some(({ id }) => id === me) ? say.begin(rival) : say.watching
     case 'SKILL_USE':
       return say.uses(pet(data.user), named(data.baseSkill))
     case 'SKILL_MISS':
@@ -42,7 +42,7 @@ export function sentence({ type, data }, { players }, me) {
       return [say.hurt(pet(data.target), data.damage), data.isCrit && say.critical, factor].filter(Boolean).join(' ')
     }
     case 'PET_SWITCH':
-      return data.player === me ? say.youSend(plain(data.toPet)) : say.sends(rival, plain(data.toPet))
+      return data.player === me ? say.youSend(plain(data.toPet)) : say.sends(players.find(({ id }) => id === data.player)?.name ?? rival, plain(data.toPet))
     case 'PET_DEFEATED':
       return say.faints(pet(data.pet))
     default:

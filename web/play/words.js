@@ -13,6 +13,36 @@ const ENGLISH = {
   find: 'Find an opponent',
   bot: 'Play against a bot',
   others: 'Change team',
+  anyGame: 'A game for two. Play against a friend, a bot or anyone who is online.',
+  invite: 'Invite a friend',
+  invited: 'A friend has invited you to play.',
+  accept: 'Join the game',
+  watch: 'Watch',
+  sendLink: 'Send this link to a friend',
+  link: 'Invitation link',
+  copy: 'Copy link',
+  copied: 'Copied',
+  leave: 'Leave',
+  roomGone: 'This invitation is no longer valid. Ask your friend for a new link.',
+  roomBusy: 'Your friends are in the middle of a battle. Try again when it is over.',
+  waitForBattle: 'Waiting for the battle to start…',
+  watcher: (/** @type {string} */ player) => `${player} (watching)`,
+  watching: 'You are watching.',
+  stop: 'Stop watching',
+  live: 'Playing now',
+  ratings: 'Ratings',
+  yourRating: (/** @type {number} */ rating) => `Your rating: ${rating}`,
+  mode: 'Mode',
+  casual: 'Casual',
+  competitive: 'Competitive',
+  yourTurn: 'Your turn',
+  winner: (/** @type {string} */ player) => `${player} has won`,
+  notAllowed: 'That choice is not possible now.',
+  search: (/** @type {number} */ count) => `Search ${count} choices`,
+  lookFailed: (/** @type {string} */ why) => `This game’s look failed, so you see the plain view. ${why}`,
+  send: 'Send',
+  add: 'Add',
+  remove: 'Remove',
   counts: (/** @type {number} */ players, /** @type {number} */ waiting) => `${players} online, ${waiting} waiting for an opponent`,
   looking: 'Looking for an opponent…',
   friend: 'No opponent yet? Open this page in another window, or play against a bot.',
@@ -101,6 +131,36 @@ const IN_CHINESE = {
   find: '寻找对手',
   bot: '与机器人对战',
   others: '换一队精灵',
+  anyGame: '双人游戏。可以和朋友、机器人或在线玩家对战。',
+  invite: '邀请朋友',
+  invited: '朋友邀请你来一局。',
+  accept: '加入游戏',
+  watch: '观战',
+  sendLink: '把这个链接发给朋友',
+  link: '邀请链接',
+  copy: '复制链接',
+  copied: '已复制',
+  leave: '离开',
+  roomGone: '这个邀请已失效，请向朋友要一个新链接。',
+  roomBusy: '对战正在进行，请结束后再试。',
+  waitForBattle: '等待对战开始…',
+  watcher: player => `${player}（观战）`,
+  watching: '你正在观战。',
+  stop: '停止观战',
+  live: '正在进行',
+  ratings: '积分榜',
+  yourRating: rating => `你的积分：${rating}`,
+  mode: '模式',
+  casual: '休闲',
+  competitive: '竞技',
+  yourTurn: '轮到你了',
+  winner: player => `${player} 获胜`,
+  notAllowed: '现在不能这样选择。',
+  search: count => `在 ${count} 个选项中搜索`,
+  lookFailed: why => `游戏界面出错，现在显示简易视图。${why}`,
+  send: '提交',
+  add: '添加',
+  remove: '移除',
   counts: (players, waiting) => `${players} 人在线，${waiting} 人等待对手`,
   looking: '正在寻找对手…',
   friend: '没有人？在另一个窗口打开本页，或者让机器人陪你玩。',
@@ -180,6 +240,9 @@ let chinese = (localStorage.getItem(KEY) ?? navigator.language).startsWith('zh')
 /** The texts of the language that was chosen. */
 export const words = () => (chinese ? IN_CHINESE : ENGLISH)
 
+/** The tag of the language that was chosen. */
+export const language = () => (chinese ? 'zh' : 'en')
+
 /** Goes on in the other language. */
 export function switchLanguage() {
   chinese = !chinese
@@ -188,7 +251,7 @@ export function switchLanguage() {
 
 /** Puts the fixed texts of the page in their places. */
 export function translate() {
-  document.documentElement.lang = chinese ? 'zh' : 'en'
+  document.documentElement.lang = language()
   document.title = `${words().title} · ServerV2`
   for (const place of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('[data-say]'))) {
     const text = words()[/** @type {'title'} */ (place.dataset.say)]

@@ -1,7 +1,7 @@
 // The steps of the battle, any of which can be looked at, and what the rules wrote to the console.
 
 import { h } from '../web/dom.js'
-import { label, short } from './json.js'
+import { label, short } from '../web/game/json.js'
 import { app, nameOf, shownStep } from './state.js'
 
 /** @import { Step } from './types.js' */

@@ -5,10 +5,11 @@ import { sign } from '../web/sign.js'
 import { clock, count, span } from '../web/words.js'
 import { ask, Refusal } from './api.js'
 import { printed, tellStep, timeline } from './history.js'
-import { label, same, short } from './json.js'
+import { label, same, short } from '../web/game/json.js'
+import { drawLooks } from './looks.js'
 import { asked, offered, player } from './seat.js'
 import { app, comparison, forgetFilters, missing, nameOf, shownStep, take } from './state.js'
-import { tree } from './tree.js'
+import { tree, trees } from '../web/game/tree.js'
 import { wrong } from './wrong.js'
 
 /** @import { Json, Scene, Seat, Step } from './types.js' */
@@ -74,7 +75,7 @@ async function act(what) {
 }
 
 function focusChoice() {
-  const next = /** @type {HTMLElement | null} */ (document.querySelector('.asked .offers button'))
+  const next = /** @type {HTMLElement | null} */ (document.querySelector('.asked :is(.form input, .offers button)'))
   next?.focus({ preventScroll: true })
 }
 
@@ -169,7 +170,7 @@ const playToEnd = () =>
 /** @param {string} [seed] */
 const begin = seed =>
   act(async () => {
-    const teams = [...document.querySelectorAll('select')].map(({ value }) => Number(value))
+    const teams = [.../** @type {NodeListOf<HTMLSelectElement>} */ (document.querySelectorAll('#bar select'))].map(({ value }) => Number(value))
     await tell('new', { ...(seed && { seed }), ...(teams.length === 2 && { teams }) })
     app.at = null
     app.dropped = null
@@ -294,6 +295,7 @@ function redraw() {
   show(place('wrong'), wrong())
   show(place('bar'), scene && bar(scene))
   show(place('main'), scene && scene.steps.length > 0 && battle())
+  drawLooks(choose)
   place('main').classList.toggle('old', lost !== null)
   const name = scene?.pack?.id ?? 'Rules'
   if (lost !== null) sign(`No response – ${name}`, 'bad')
@@ -306,7 +308,7 @@ function redraw() {
   const strip = current?.closest('ol')
   if (current && strip) strip.scrollLeft = current.offsetLeft - (strip.clientWidth - current.offsetWidth) / 2
 }
-app.redraw = redraw
+app.redraw = trees.redraw = redraw
 
 /** Says to those who listen what happened last, and who is asked. */
 function announce() {

@@ -1,10 +1,11 @@
 // One player: whether he is asked, what he may choose, what he was told and what he sees.
 
 import { h } from '../web/dom.js'
+import { split } from '../web/game/form.js'
 import { count } from '../web/words.js'
-import { isTree, label, same, short } from './json.js'
-import { app, comparison, nameOf, shownStep } from './state.js'
-import { row, tree } from './tree.js'
+import { isTree, label, same, short } from '../web/game/json.js'
+import { app, comparison, forms, nameOf, shownStep } from './state.js'
+import { row, tree } from '../web/game/tree.js'
 
 /** @import { Child } from '../web/dom.js' */
 /** @import { Json, Seat } from './types.js' */
@@ -22,7 +23,7 @@ export const asked = () => /** @type {Seat[]} */ ([0, 1]).find(seat => (app.mome
 
 /** What this player may choose, and is looked for. @param {Seat} seat */
 export function offered(seat) {
-  const choices = app.moments[shownStep()]?.seats[seat].choices ?? []
+  const { choices } = split(app.moments[shownStep()]?.seats[seat].choices ?? [])
   const wanted = app.filters[seat].toLowerCase().split(/\s+/)
   return choices.map(choice => ({ choice, text: label(choice) })).filter(({ text }) => wanted.every(part => text.toLowerCase().includes(part)))
 }
@@ -68,13 +69,15 @@ function stand(seat) {
 /** @param {Seat} seat @param {(seat: Seat, choice: Json) => void} choose @returns {Child} */
 function choices(seat, choose) {
   const step = shownStep()
-  const all = app.moments[step]?.seats[seat].choices ?? []
-  if (all.length === 0) return null
+  const { choices: all, forms: schemas } = split(app.moments[step]?.seats[seat].choices ?? [])
+  const fields = forms[seat].draw(schemas, value => choose(seat, value))
+  if (all.length === 0) return fields
   const found = offered(seat)
   const hasKeys = asked() === seat
   const next = app.at === null ? undefined : app.scene?.steps[step + 1]
   const isTaken = (/** @type {Json} */ choice) => next?.kind === 'choose' && next.seat === seat && same(next.choice ?? null, choice)
   return [
+    fields,
     all.length >= FILTER_FROM && filter(seat, all.length, found.length, choose),
     h(
       'div',

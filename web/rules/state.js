@@ -1,6 +1,7 @@
 // What all parts of the page know, and the moments of the battle that it has seen.
 
-import { same } from './json.js'
+import { Forms } from '../web/game/form.js'
+import { same } from '../web/game/json.js'
 
 /** @import { Scene, Seat, Sight, Step } from './types.js' */
 
@@ -32,8 +33,6 @@ export const app = {
   dropped: null,
   /** Whether steps are being played one after the other. */
   running: false,
-  /** What is open, and what is folded. @type {Map<string, boolean>} */
-  folds: new Map(),
   /** What is looked for among a player's choices. */
   filters: ['', ''],
   /** Counts how often that was forgotten, since the fields have to forget it, too. */
@@ -42,6 +41,9 @@ export const app = {
   redraw: () => {},
 }
 
+/** What has been entered for each seat. */
+export const forms = [0, 1].map(() => new Forms(() => app.redraw()))
+
 /** The number of the step that is shown. */
 export const shownStep = () => app.at ?? (app.scene?.steps.length ?? 0) - 1
 
@@ -49,6 +51,7 @@ export const shownStep = () => app.at ?? (app.scene?.steps.length ?? 0) - 1
 export function forgetFilters() {
   app.filters = ['', '']
   app.turn += 1
+  for (const entered of forms) entered.clear()
 }
 
 /** @param {Step} one @param {Step} other */

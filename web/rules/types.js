@@ -1,6 +1,6 @@
 // What the server says of the battle; `api/scene` gives a Scene.
 
-/** @typedef {null | boolean | number | string | Json[] | {[key: string]: Json}} Json */
+/** @typedef {import('../web/game/json.js').Json} Json */
 /** @typedef {0 | 1} Seat */
 /** @typedef {{id: string, name: string, team: Json}} Player */
 /** @typedef {{to: 'all' | Seat, type: string, data: Json}} Message */

@@ -1,7 +1,7 @@
 // What went wrong, with what its author needs to mend it.
 
 import { h } from '../web/dom.js'
-import { label } from './json.js'
+import { label } from '../web/game/json.js'
 import { app, nameOf } from './state.js'
 
 /** @import { Fault } from './types.js' */

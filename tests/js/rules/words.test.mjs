@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { label, merged, partners } from '../../../web/rules/json.js'
+import { label, merged, partners } from '../../../web/game/json.js'
 
 test('any choice has words', () => {
   const said = [

@@ -1,12 +1,11 @@
 // Any JSON as a compact tree, in which boards are boards, lists of like things are tables, and what is new is marked.
 
-import { h } from '../web/dom.js'
-import { count } from '../web/words.js'
+import { h } from '../dom.js'
+import { count } from '../words.js'
 import { isObject, isTree, label, merged, partners, same, short, weight, word } from './json.js'
-import { app } from './state.js'
 
-/** @import { Child } from '../web/dom.js' */
-/** @import { Json } from './types.js' */
+/** @import { Child } from '../dom.js' */
+/** @import { Json } from './json.js' */
 
 /** A thing of a list that is no longer than this stands in one line with the others. */
 const CHIP_CHARS = 36
@@ -16,6 +15,9 @@ const LIST_MAX = 60
 /** A branch with more single values is folded until somebody opens it, and all are once the tree has `OPEN_MAX`. */
 const BRANCH_MAX = 150
 const OPEN_MAX = 400
+
+/** Which branches are open, and how the page is drawn again when that changes. */
+export const trees = { folds: /** @type {Map<string, boolean>} */ (new Map()), redraw: () => {} }
 
 /** What of this tree has been open so far. */
 let used = 0
@@ -55,13 +57,13 @@ export function row(key, value, before, path) {
   if (line !== null) return h('div', { class: 'row' }, name, h('span', { class: 'value' }, line))
   const inside = /** @type {Json[] | {[key: string]: Json}} */ (value)
   const size = weight(value, BRANCH_MAX + 1)
-  if (key !== '' && !app.folds.has(path)) app.folds.set(path, size <= BRANCH_MAX && used + size <= OPEN_MAX)
-  const open = key === '' || app.folds.get(path) === true
+  if (key !== '' && !trees.folds.has(path)) trees.folds.set(path, size <= BRANCH_MAX && used + size <= OPEN_MAX)
+  const open = key === '' || trees.folds.get(path) === true
   if (open) used += size
   const many = Array.isArray(inside) ? count(inside.length, 'item') : count(Object.keys(inside).length, 'field')
   const fold = () => {
-    app.folds.set(path, !open)
-    app.redraw()
+    trees.folds.set(path, !open)
+    trees.redraw()
   }
   return h(
     'div',
@@ -159,15 +161,15 @@ function columnsOf(things) {
 }
 
 /** @template T @param {T[]} list @param {string} path */
-const cut = (list, path) => (app.folds.get(`${path}+`) ? list : list.slice(0, LIST_MAX))
+const cut = (list, path) => (trees.folds.get(`${path}+`) ? list : list.slice(0, LIST_MAX))
 
 /** @param {number} length @param {string} path */
 function more(length, path) {
   if (length <= LIST_MAX) return null
-  const all = app.folds.get(`${path}+`) === true
+  const all = trees.folds.get(`${path}+`) === true
   const turn = () => {
-    app.folds.set(`${path}+`, !all)
-    app.redraw()
+    trees.folds.set(`${path}+`, !all)
+    trees.redraw()
   }
   return h('button', { type: 'button', class: 'fold', 'aria-expanded': String(all), onclick: turn }, all ? 'fewer' : `${length - LIST_MAX} more`)
 }

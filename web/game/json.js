@@ -1,6 +1,6 @@
 // Any JSON in words, and what is new in it.
 
-/** @import { Json } from './types.js' */
+/** @typedef {null | boolean | number | string | Json[] | {[key: string]: Json}} Json */
 
 /** What these say of a thing needs no key before it. */
 const SPEAKING = ['type', 'kind', 'action', 'op', 'name', 'title', 'label']

@@ -1,0 +1,101 @@
+// A pack's look, in a sandboxed frame. It gets only what one viewer may see, and can only ask for a choice.
+
+/** @import { Schema } from './form.js' */
+/** @import { Json } from './json.js' */
+
+/**
+ * What a look draws; docs/rules.md describes the fields.
+ * @typedef {object} Picture
+ * @property {Json} view
+ * @property {0 | 1 | 'spectator'} seat
+ * @property {string[]} names
+ * @property {Json[]} choices
+ * @property {Schema[]} forms
+ * @property {{type: string, data: Json}[]} messages
+ * @property {{winner: number | null, reason: string} | null} end
+ * @property {string} language
+ * @property {number} turn Changes when what was typed is no longer needed.
+ */
+/** What a look says about its game. @typedef {{title: string, about: string, cover: string, teams: string[], offersChoices: boolean}} About */
+
+const HEIGHT_MAX = 4_000
+const TEXT_MAX = 500
+const START_MS = 30_000
+
+/** The files that run beside each look. @type {Promise<string[]> | undefined} */
+let runtime
+
+/** @param {string} path */
+async function source(path) {
+  const response = await fetch(new URL(path, import.meta.url))
+  if (!response.ok) throw new Error(`${path}: HTTP ${response.status}`)
+  return await response.text()
+}
+
+/** @param {unknown} value */
+const text = (value, most = TEXT_MAX) => (typeof value === 'string' ? value.slice(0, most) : '')
+
+export class Look {
+  /** Set once the look has loaded. @type {About | undefined} */
+  about
+  /** Why it cannot draw. */
+  error = ''
+  #frame = document.createElement('iframe')
+  #channel = new MessageChannel()
+  #timer
+  #drawn = ''
+
+  /**
+   * @param {HTMLElement} place
+   * @param {{code: string, teams: Json[], title: string}} look
+   * @param {{choose: (choice: Json) => void, changed: () => void}} listeners `changed` follows `about` and `error`.
+   */
+  constructor(place, { code, teams, title }, { choose, changed }) {
+    this.code = code
+    const frame = this.#frame
+    const report = (/** @type {string} */ error) => {
+      clearTimeout(this.#timer)
+      this.error = error
+      frame.hidden = error !== ''
+      changed()
+    }
+    this.#timer = setTimeout(report, START_MS, 'The look did not start.')
+    // The look can send anything here.
+    this.#channel.port1.onmessage = ({ data }) => {
+      if (data?.type === 'choose') choose(JSON.parse(String(data.json)))
+      else if (data?.type === 'height') frame.style.height = `${Math.min(Number(data.height), HEIGHT_MAX)}px`
+      else if (data?.type === 'error') report(text(data.error))
+      else if (data?.type === 'about') {
+        this.about = { title: text(data.title, 60), about: text(data.about), cover: text(data.cover, code.length * 8), teams: teams.map((_, at) => text(data.teams?.[at], 120)), offersChoices: data.offersChoices !== false }
+        report('')
+      }
+    }
+    const start = async () => {
+      try {
+        runtime ??= Promise.all(['../look/inside.js', '../dom.js', '../theme.css'].map(source))
+        const [inside, dom, theme] = await runtime
+        // The frame's origin has no name.
+        frame.contentWindow?.postMessage({ inside, dom, theme, code, teams }, '*', [this.#channel.port2])
+      } catch (error) {
+        runtime = undefined
+        report(String(error))
+      }
+    }
+    frame.addEventListener('load', start, { once: true })
+    frame.setAttribute('sandbox', 'allow-scripts allow-forms')
+    Object.assign(frame, { className: 'look', title, referrerPolicy: 'no-referrer', src: new URL('../look/frame.html', import.meta.url).href })
+    place.append(frame)
+  }
+
+  /** @param {Picture} picture */
+  draw(picture) {
+    const json = JSON.stringify(picture)
+    if (json !== this.#drawn) this.#channel.port1.postMessage((this.#drawn = json))
+  }
+
+  remove() {
+    clearTimeout(this.#timer)
+    this.#channel.port1.close()
+    this.#frame.remove()
+  }
+}

@@ -1,0 +1,46 @@
+// Runs a pack's look inside its frame. This file can import nothing.
+
+const BASE = 'body { display: flow-root; overflow-wrap: anywhere; background: none } input, select, textarea { min-height: 2.5rem; max-width: 100%; padding: .4rem .75rem; border: 1px solid var(--line); border-radius: .6rem; background: var(--card); color: var(--ink); font: inherit }'
+
+/**
+ * @param {{dom: string, theme: string, code: string, teams: unknown[]}} files
+ * @param {MessagePort} port
+ * @param {(code: string, name: string) => Promise<any>} load
+ */
+export async function start({ dom, theme, code, teams }, port, load) {
+  let hasFailed = false
+  const fail = (/** @type {any} */ error) => {
+    hasFailed = true
+    const where = /look\.js:\d+/.exec(error?.stack ?? '')
+    port.postMessage({ type: 'error', error: `${error}${where ? ` (${where[0]})` : ''}` })
+  }
+  addEventListener('error', ({ error }) => error && fail(error))
+  addEventListener('unhandledrejection', ({ reason }) => fail(reason))
+  addEventListener('submit', event => event.preventDefault())
+
+  const { h, svg, show } = await load(dom, 'dom.js')
+  const look = await load(code, 'look.js')
+  if (typeof look.default !== 'function') throw new TypeError('a look must have a function as its default export')
+  document.head.append(h('style', null, theme, BASE), h('style', null, look.css))
+  const { title, about, cover, offersChoices } = look
+  port.postMessage({ type: 'about', title, about, cover, offersChoices, teams: teams.map(team => team !== null && look.teamName?.(team)) })
+
+  const measure = () => port.postMessage({ type: 'height', height: Math.ceil(document.body.getBoundingClientRect().height) })
+  new ResizeObserver(measure).observe(document.body)
+  const choose = (/** @type {unknown} */ choice) => port.postMessage({ type: 'choose', json: JSON.stringify(choice ?? null) })
+  /** @type {any} */
+  let picture
+  const redraw = () => {
+    document.documentElement.lang = picture.language
+    show(document.body, look.default({ ...picture, choose, redraw, h, svg }))
+    measure()
+    if (hasFailed) port.postMessage({ type: 'error', error: '' })
+    hasFailed = false
+  }
+  port.onmessage = ({ data }) => {
+    const before = picture
+    picture = JSON.parse(data)
+    if (before?.turn !== picture.turn) for (const form of document.forms) form.reset()
+    redraw()
+  }
+}

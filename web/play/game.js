@@ -1,0 +1,57 @@
+// What the server says about the game, and the game's look.
+
+import { Look } from '../web/game/look.js'
+import { at } from './dom.js'
+
+/** @import { Json } from '../web/game/json.js' */
+/** @import { Species } from './pack.js' */
+
+/** @typedef {{id: string, name: string}} Player */
+/**
+ * @typedef {object} Game
+ * @property {string} id
+ * @property {string} digest
+ * @property {string} wire
+ * @property {Json[]} teams
+ * @property {Species[]} [species] Only for the built-in engine.
+ * @property {string | null} [look]
+ * @property {{id: string, name: string, isDefault: boolean, isBuiltIn: boolean}[]} ruleSets
+ * @property {{id: string, players: Player[]}[]} battles
+ */
+
+const REQUEST_MS = 10_000
+
+/** The last response. @type {Game | undefined} */
+let latest
+/** The look that is loaded. It is kept, because the node that served it may die. @type {Look | undefined} */
+export let look
+/** What the look asks for. */
+export const listeners = { choose: (/** @type {Json} */ _choice) => {}, changed: () => {} }
+
+/** Requests the active game, or that of one battle; undefined if this node cannot tell now. @param {string} [battle] */
+export async function fetchGame(battle) {
+  const known = latest
+  const query = new URLSearchParams({ ...(battle && { battle }), ...(known && { known: known.digest }) })
+  try {
+    const response = await fetch(`api/game?${query}`, { signal: AbortSignal.timeout(REQUEST_MS) })
+    if (!response.ok) return undefined
+    /** @type {Game} */
+    const game = await response.json()
+    return (latest = game.digest === known?.digest ? { ...game, look: known.look } : game)
+  } catch {
+    return undefined
+  }
+}
+
+/** Loads this game's look, unless it is loaded. @param {Game} game */
+export function wear({ look: code, teams, id }) {
+  if ((code ?? undefined) === look?.code) return
+  look?.remove()
+  look = code ? new Look(at('look'), { code, teams, title: id }, { choose: choice => listeners.choose(choice), changed: () => listeners.changed() }) : undefined
+}
+
+/** Whether the game is shown in the arena of the built-in game. @param {Game} game */
+export const usesArena = game => game.wire === 'battle' && !game.look
+
+/** Whether the page supplies the creatures. @param {Game} game */
+export const usesCreatures = game => game.wire === 'battle' && game.teams.every(team => team === null)

@@ -1,0 +1,111 @@
+// What the lobby shows: the game, the team, a private room, running battles and ratings.
+
+/** @import { BattleClient } from '../web/client/client.js' */
+/** @import { Game } from './game.js' */
+
+import { leaderboard, ratings } from '../web/client/client.js'
+import { h, show } from '../web/dom.js'
+import { label, short } from '../web/game/json.js'
+import { creature } from './creature.js'
+import { at } from './dom.js'
+import { look, usesCreatures } from './game.js'
+import { SERVER } from './guest.js'
+import { drawTeam, elementOf, known, schemaOf } from './pack.js'
+import { named, words } from './words.js'
+
+const LEADERS = 10
+
+let creatures = (localStorage.getItem('play.team') ?? '').split(',')
+/** @type {{player_id: string, player_name: string, elo_rating: number, wins: number, losses: number}[]} */
+let leaders = []
+/** @type {{elo_rating: number, rank?: number | null} | undefined} */
+let rating
+
+export function changeCreatures() {
+  creatures = drawTeam()
+  localStorage.setItem('play.team', creatures.join(','))
+}
+
+/** @param {Game} game */
+const teamIndex = game => Math.min(Number(sessionStorage.getItem('play.teamIndex')), game.teams.length - 1)
+
+/** The team to play with; undefined in a game without teams. @param {Game} game @returns {any} */
+export function teamOf(game) {
+  if (!usesCreatures(game)) return game.teams[teamIndex(game)] ?? undefined
+  if (!creatures.every(known)) changeCreatures()
+  return schemaOf(creatures)
+}
+
+/** The rule sets on offer. The page's creatures are not enough for the built-in competitive one. @param {Game} game */
+const ruleSetsOf = game => game.ruleSets.filter(({ isBuiltIn, isDefault }) => isDefault || !isBuiltIn || game.wire !== 'battle')
+
+/** @param {Game} game */
+export const ruleSetOf = game => ruleSetsOf(game).find(({ id }) => id === sessionStorage.getItem('play.ruleSet')) ?? game.ruleSets.find(({ isDefault }) => isDefault) ?? game.ruleSets[0]
+
+/** Requests the ratings. If that fails, the previous ones stay. @param {Game} game @param {string} [me] */
+export async function loadRatings(game, me) {
+  const { id } = ruleSetOf(game)
+  try {
+    const [board, own] = await Promise.all([leaderboard(SERVER, id, { limit: LEADERS }), me ? ratings(SERVER, me) : []])
+    leaders = board.data
+    rating = own.find(row => row.rule_set_id === id)
+  } catch {}
+}
+
+/** @param {string} id @param {string} title @param {{value: string | number, text: string, selected: boolean}[]} options @param {() => void} changed */
+function select(id, title, options, changed) {
+  const onchange = (/** @type {any} */ { target }) => {
+    sessionStorage.setItem(`play.${id}`, target.value)
+    changed()
+  }
+  return options.length > 1 && h('label', { key: id }, title, h('select', { id, class: 'entry', onchange }, options.map(({ text, ...option }) => h('option', option, text))))
+}
+
+/**
+ * @param {Game} game
+ * @param {BattleClient | undefined} client
+ * @param {{watch: (battle: string) => void, changed: () => void}} actions
+ */
+export function drawLobby(game, client, { watch, changed }) {
+  const say = words()
+  const hasCreatures = usesCreatures(game)
+  const about = look?.about
+  at('meadow').hidden = !hasCreatures
+  at('cover').hidden = hasCreatures
+  at('quick').hidden = game.wire !== 'battle'
+  if (hasCreatures) {
+    teamOf(game)
+    show(at('team'), creatures.map(species => h('li', { key: species }, creature(species, elementOf(species)), h('b', null, named(species)), h('small', null, named(elementOf(species))))))
+  } else {
+    const title = about?.title || named(game.id.replaceAll('-', '_'))
+    document.title = title
+    show(at('title'), title)
+    show(at('about'), about?.about || say.anyGame)
+    show(at('cover'), about?.cover ? h('img', { alt: '', src: `data:image/svg+xml,${encodeURIComponent(about.cover)}` }) : h('span', { 'aria-hidden': true }, [...title][0]))
+  }
+  const teams = game.teams.map((team, value) => ({ value, text: about?.teams[value] || (team === null ? '–' : short(label(team), 60)), selected: value === teamIndex(game) }))
+  const ruleSets = ruleSetsOf(game).map(({ id, name, isBuiltIn }) => ({ value: id, text: isBuiltIn ? (id.startsWith('casual') ? say.casual : say.competitive) : name, selected: id === ruleSetOf(game).id }))
+  show(at('options'), select('teamIndex', say.team, teams, changed), select('ruleSet', say.mode, ruleSets, changed))
+
+  const room = client?.room
+  const link = room ? new URL(`?room=${room.config.roomCode}`, location.href).href : ''
+  at('link').setAttribute('value', link)
+  show(at('members'), room?.players.map(({ playerName }) => h('li', null, playerName)), room?.spectators.map(({ playerName }) => h('li', { class: 'soft' }, say.watcher(playerName))))
+  const rival = room?.players.find(({ playerId }) => playerId !== client?.playerId)
+  const isPlayer = room?.players.some(({ playerId }) => playerId === client?.playerId)
+  show(at('room-state'), !isPlayer ? say.waitForBattle : rival ? say.wait(rival.playerName) : say.sendLink)
+
+  const battles = game.battles.filter(({ players }) => players.every(({ id }) => id !== client?.playerId))
+  show(
+    at('community'),
+    battles.length > 0 && h('section', { key: 'live', id: 'live' }, h('h2', null, say.live), h('ul', null, battles.map(({ id, players }) => h('li', { key: id }, h('span', null, players.map(({ name }) => name).join(' – ')), h('button', { type: 'button', onclick: () => watch(id) }, say.watch))))),
+    leaders.length > 0 &&
+      h(
+        'section',
+        { key: 'ratings', id: 'ratings' },
+        h('h2', null, say.ratings),
+        h('ol', null, leaders.map((row, place) => h('li', { class: row.player_id === client?.playerId ? 'own' : '' }, h('span', null, `${place + 1}. ${row.player_name}`), h('small', { class: 'soft' }, `${row.wins} : ${row.losses}`), h('b', null, row.elo_rating)))),
+        rating && h('p', { class: 'soft' }, say.yourRating(rating.elo_rating)),
+      ),
+  )
+}

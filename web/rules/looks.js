@@ -1,0 +1,50 @@
+// The pack's look, as each player would see the shown step.
+
+import { show } from '../web/dom.js'
+import { split } from '../web/game/form.js'
+import { Look } from '../web/game/look.js'
+import { ask } from './api.js'
+import { app, nameOf, shownStep } from './state.js'
+
+/** @import { Json, Seat } from './types.js' */
+
+const SEATS = /** @type {Seat[]} */ ([0, 1])
+const MESSAGES_MAX = 200
+
+/** @type {Look[]} */
+let looks = []
+/** The version of the pack whose look was requested. @type {string | undefined} */
+let digest
+
+/** @param {string} id */
+const place = id => /** @type {HTMLElement} */ (document.getElementById(id))
+
+/** @param {(seat: Seat, choice: Json) => void} choose */
+async function load(choose) {
+  const wanted = (digest = app.scene?.pack?.digest)
+  /** @type {any} */
+  const answer = await ask('look').catch(() => (digest = undefined))
+  if (digest !== wanted || !answer || answer.look === looks[0]?.code) return
+  for (const look of looks) look.remove()
+  const seats = answer.look === null ? [] : SEATS
+  looks = seats.map(seat => new Look(place(`look-${seat}`), { code: answer.look, teams: [], title: `Look for ${nameOf(seat)}` }, { choose: choice => choose(seat, choice), changed: app.redraw }))
+  app.redraw()
+}
+
+/** Draws both seats, and loads the look again whenever the pack has changed. @param {(seat: Seat, choice: Json) => void} choose */
+export function drawLooks(choose) {
+  const { scene, turn } = app
+  if (scene?.pack && scene.pack.digest !== digest) load(choose)
+  const error = looks.find(look => look.error)?.error
+  place('looks').hidden = looks.length === 0
+  place('look-error').hidden = !error
+  show(place('look-error'), error && `The look failed: ${error}`)
+  const moment = app.moments[shownStep()]
+  if (!scene || !moment) return
+  const told = scene.steps.slice(0, shownStep() + 1).flatMap(step => step.messages)
+  for (const seat of SEATS) {
+    const messages = told.filter(({ to }) => to === 'all' || to === seat).slice(-MESSAGES_MAX).map(({ type, data }) => ({ type, data }))
+    const { view, choices } = moment.seats[seat]
+    looks[seat]?.draw({ view, seat, names: SEATS.map(nameOf), ...split(choices), messages, end: moment.end, language: 'en', turn })
+  }
+}
