@@ -32,16 +32,17 @@ const seat = new Seat('bot', client => {
 
 /** @param {BattleClient<any>} client @param {any[]} offered */
 async function answer(client, offered) {
+  const choose = (/** @type {any} */ choice) => client.choose(choice)
   const { choices, forms } = split(offered)
   const ofType = (/** @type {(type: unknown) => boolean} */ fits) => choices.filter((/** @type {any} */ choice) => fits(choice?.type ?? choice))
   const listed = [ofType(type => type === 'use-skill'), ofType(type => type !== 'surrender' && type !== 'resign')].find(some => some.length > 0)
   const attempts = forms.length === 0 ? 0 : listed ? ATTEMPTS_BESIDE_LIST : ATTEMPTS_MAX
   for (let attempt = 0; attempt < attempts; attempt += 1) {
-    const error = await client.choose(sample(pick(forms))).then(() => undefined, error => error)
+    const error = await choose(sample(pick(forms))).then(() => undefined, error => error)
     if (error?.code !== 'CHOICE_REFUSED') return
   }
   // The battle may be over by now.
-  if (listed) await client.choose(pick(listed)).catch(() => {})
+  if (listed) await choose(pick(listed)).catch(() => {})
 }
 
 /** Goes on in his battle after the page was loaded anew. */

@@ -115,7 +115,7 @@ async function send(choice) {
   Object.assign(mine, { isSending: true, refusal: '' })
   rewrite()
   try {
-    await client.choose(choice)
+    await client.choose(/** @type {any} */ (choice))
     const next = battle.offered
     withdraw()
     if (next !== offered) battle.offered = next

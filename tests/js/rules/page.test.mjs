@@ -27,7 +27,7 @@ let complaints
 
 before(async () => {
   folder = await mkdtemp(join(tmpdir(), 'serverv2-rules-'))
-  for (const name of ['pack.json', 'rules.js', 'rules.js.map']) await cp(join(HARBOUR, name), join(folder, name))
+  for (const name of ['pack.json', 'rules.js', 'rules.js.map', 'look.js']) await cp(join(HARBOUR, name), join(folder, name))
   rules = join(folder, 'rules.js')
   original = await readFile(rules, 'utf8')
   ;[browser, server] = await Promise.all([startBrowser(), startServer({ PACKS_DIR: folder })])

@@ -1,0 +1,234 @@
+// Scripted games in /play/, in a real browser. The first test takes its files and commands from docs/rules.md.
+// SCREENSHOTS names a directory for pictures of the pages.
+
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { appendFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, afterEach, before, beforeEach, test } from 'node:test'
+import { promisify } from 'node:util'
+
+import { startBrowser } from '../browser.mjs'
+import { Node } from '../server.mjs'
+
+/** @import { Browser, Page } from 'playwright-core' */
+
+const DEADLINE_MS = 90_000
+const MARKUP = '<img src=x onerror=alert(1)>'
+const DESKTOP = { width: 1200, height: 900 }
+const PHONE = { width: 360, height: 740 }
+
+const manual = await readFile(new URL('../../../docs/rules.md', import.meta.url), 'utf8')
+const home = process.cwd()
+/** @type {Browser} */
+let browser
+/** @type {Node | undefined} */
+let server
+let directory = ''
+/** @type {string[]} */
+let complaints = []
+
+before(async () => (browser = await startBrowser()))
+after(() => browser?.close())
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'serverv2-play-'))
+  process.chdir(directory)
+  complaints = []
+})
+afterEach(async () => {
+  await Promise.all(browser.contexts().map(context => context.close()))
+  await server?.terminate()
+  process.chdir(home)
+  await rm(directory, { recursive: true, force: true, maxRetries: 10 })
+  server?.assertNoPanic()
+  assert.deepEqual(complaints, [])
+})
+
+/** Runs a command of the manual. `dev` replaces the running server, and gets a free port. @param {string} line */
+async function run(line) {
+  const [program, ...args] = line.split(' ')
+  assert.equal(program, 'serverv2')
+  if (args[0] !== 'dev') return void (await promisify(execFile)(String(process.env.SERVERV2_BIN), args))
+  await server?.terminate()
+  server = new Node([...args, '--port', '0'])
+  await server.start()
+}
+
+/** Saves the files and runs the commands of a section. @param {string} heading */
+async function follow(heading) {
+  const section = manual.split('\n## ').find(text => text.startsWith(`${heading}\n`))
+  assert.ok(section, heading)
+  for (const [, prose, language, code] of section.matchAll(/(.*?)```(\w+)\n(.*?)```/gs)) {
+    for (const [, name] of prose.matchAll(/`mkdir (\w+)`/g)) await mkdir(name)
+    if (language === 'sh') for (const line of code.trim().split('\n')) await run(line)
+    else await writeFile(String(/`([^`]+)`:\s*$/.exec(prose)?.[1]), code)
+  }
+}
+
+/** Opens a page in a browser profile of its own. @param {string} url @param {string} [name] */
+async function open(url, name, viewport = DESKTOP) {
+  const page = await (await browser.newContext({ locale: 'en-US', viewport, reducedMotion: 'reduce' })).newPage()
+  page.setDefaultTimeout(DEADLINE_MS)
+  page.on('pageerror', error => error.message.includes('on purpose') || complaints.push(String(error.stack)))
+  page.on('dialog', dialog => (complaints.push('a name was run as markup'), dialog.dismiss()))
+  await page.goto(url)
+  if (name) await page.locator('#start').getByLabel('Your name').fill(name)
+  return page
+}
+
+/** Checks that the page fits its window. @param {Page} page @param {string} name */
+async function picture(page, name) {
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), name)
+  if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}.png`), fullPage: true })
+}
+
+/** @param {Page} page @param {string} name */
+const press = (page, name) => page.getByRole('button', { name, exact: true }).click()
+/** @param {Page} page */
+const look = page => page.frameLocator('#look iframe')
+/** @param {Page} page @param {string} text */
+const result = (page, text) => page.locator('#end:not([hidden]) #result', { hasText: text }).waitFor()
+
+/** @param {Page | ReturnType<typeof look>} place @param {string} label @param {string} word */
+async function say(place, label, word) {
+  await place.getByLabel(label).fill(word)
+  await place.getByLabel(label).press('Enter')
+}
+
+/** @param {Page} host */
+async function invite(host) {
+  await press(host, 'Invite a friend')
+  await host.locator('#room').waitFor()
+  return await host.inputValue('#link')
+}
+
+/** @param {Page} page */
+async function giveUp(page) {
+  await press(page, 'Give up')
+  await press(page, 'Really give up?')
+}
+
+test('the manual leads from an empty directory to a battle with a friend that survives the leader', async () => {
+  await follow('Write a game from scratch')
+  const workbench = await open(`${server.url}/rules/`)
+  await say(workbench, 'Secret word', 'r2d2')
+  await workbench.getByText('Use only the letters a to z.').waitFor()
+  await say(workbench, 'Secret word', 'tide')
+  await workbench.getByLabel('Your guess').waitFor()
+  await follow('Give it a look')
+  await workbench.frameLocator('#look-1 iframe').getByText('????').waitFor()
+  await picture(workbench, 'secret-rules')
+  await workbench.close()
+
+  await follow('Play with a friend')
+  assert.match(server.lines('Game ')[0], /secret$/)
+  const { nodes } = JSON.parse(server.lines('READY ')[0].slice('READY '.length))
+  const ann = await open(server.lines('Play ')[0].trim().split(/ +/)[1], 'Ann')
+  await ann.getByRole('heading', { name: 'Secret word' }).waitFor()
+  const link = await invite(ann)
+  await picture(ann, 'secret-invitation')
+  const bob = await open(link, MARKUP, PHONE)
+  await picture(bob, 'secret-invited-phone')
+  await press(bob, 'Join the game')
+  await say(look(ann), 'Secret word', 'quartz')
+  await say(look(bob), 'Your guess', 'two')
+  await bob.getByText('The word has 6 letters.').waitFor()
+  assert.equal(await look(bob).getByLabel('Your guess').inputValue(), 'two', 'a refused word can be corrected')
+  await say(look(bob), 'Your guess', 'quaint')
+  await look(ann).getByText('3 in the right place').waitFor()
+  await ann.locator('#versus').getByText(MARKUP).waitFor()
+  await bob.reload()
+  await look(bob).getByText('3 in the right place').waitFor()
+  assert.doesNotMatch(await look(bob).locator('body').innerText(), /z/i, 'the secret is hidden')
+
+  const status = async () => (await (await fetch(`${server.url}/cluster/status`)).json()).raft.leader
+  let leader = await status()
+  while (!leader) leader = await status()
+  process.kill(nodes.find(({ node }) => node === leader).pid, 'SIGKILL')
+  await say(look(bob), 'Your guess', 'quarts')
+  await look(bob).getByText('5 in the right place').waitFor()
+  await picture(bob, 'secret-battle-phone')
+  await say(look(bob), 'Your guess', 'quartz')
+  await Promise.all([result(ann, 'You have lost'), result(bob, 'You have won!')])
+  await picture(ann, 'secret-end')
+
+  for (const page of [ann, bob]) await press(page, 'Play again')
+  for (const page of [ann, bob]) await look(page).getByText('Guesses left: 6').waitFor()
+})
+
+test('a game without a look is played from its view and forms, and can be watched', async () => {
+  await follow('Write a game from scratch')
+  const ann = await open(`${server.url}/play/`, 'Ann', PHONE)
+  const link = await invite(ann)
+  const [bob, cy] = [await open(link, MARKUP), await open(link, 'Cy')]
+  await press(cy, 'Watch')
+  await ann.getByText('Cy (watching)').waitFor()
+  await press(bob, 'Join the game')
+  await say(ann, 'Secret word', 'quartz')
+  await say(bob, 'Your guess', 'quaint')
+  for (const page of [ann, bob, cy]) await page.locator('#view', { hasText: 'quaint' }).waitFor()
+  for (const page of [bob, cy]) assert.doesNotMatch(await page.content(), /quartz/)
+  await picture(bob, 'plain-battle')
+  await picture(ann, 'plain-battle-phone')
+  await say(bob, 'Your guess', 'quartz')
+  await result(cy, `${MARKUP} has won`)
+})
+
+test('the new game has a look that is isolated, reloads, and plays against a bot; a plain dev plays the built-in game', async () => {
+  await run('serverv2 rules new harbour')
+  await run('serverv2 dev --packs-dir harbour')
+  const ann = await open(`${server.url}/play/`, 'Ann')
+  await ann.locator('#cover img').waitFor()
+  await picture(ann, 'harbour-lobby')
+  await press(ann, 'Play against a bot')
+  for (const ship of [1, 2]) {
+    await look(ann).getByText(`Ship ${ship} of 9`).waitFor()
+    await look(ann).locator('.sailor:not(.pass):enabled').last().click()
+  }
+  await look(ann).getByText('Ship 3 of 9').waitFor()
+  await picture(ann, 'harbour-battle')
+  const reach = await look(ann).locator('body').evaluate(async (_, url) => {
+    const attempts = [() => localStorage.length, () => sessionStorage.length, () => parent.document.title, () => fetch(`${url}/health`, { mode: 'no-cors' })]
+    return (await Promise.allSettled(attempts.map(async attempt => await attempt()))).map(({ status }) => status)
+  }, server.url)
+  assert.deepEqual(reach, Array(4).fill('rejected'))
+
+  const cy = await open(`${server.url}/play/`, 'Cy', PHONE)
+  await cy.locator('#live button').click()
+  await look(cy).getByText(/Ship \d of 9/).waitFor()
+  assert.equal(await look(cy).locator('.sailor').count(), 0)
+  await ann.setViewportSize(PHONE)
+  await picture(ann, 'harbour-battle-phone')
+  await giveUp(ann)
+  await result(cy, 'Robin the bot has won')
+  await cy.close()
+
+  const workbench = await open(`${server.url}/rules/`)
+  await workbench.frameLocator('#look-0 iframe').getByText('Ship 1 of 9').waitFor()
+  await picture(workbench, 'harbour-rules')
+  await appendFile('harbour/look.js', '\nthrow new Error("on purpose")\n')
+  await workbench.locator('#look-error', { hasText: 'on purpose' }).waitFor()
+  await workbench.close()
+  await press(ann, 'Back to the start')
+  await ann.locator('#cover span').waitFor()
+  await press(ann, 'Play against a bot')
+  await ann.locator('#view', { hasText: 'on purpose' }).waitFor()
+  await ann.locator('.offers button').first().waitFor()
+  await ann.close()
+
+  await run('serverv2 dev')
+  assert.match(server.lines('Game ')[0], /starter \(the built-in game\)$/)
+  const host = await open(`${server.url}/play/`, 'Ann')
+  await host.locator('#ratings', { hasText: 'Robin the bot' }).waitFor()
+  await picture(host, 'built-in-lobby')
+  const link = await invite(host)
+  const [bob, dee] = [await open(link, 'Bob'), await open(link, 'Dee')]
+  await press(dee, 'Watch')
+  await host.getByText('Dee (watching)').waitFor()
+  await press(bob, 'Join the game')
+  await dee.locator('.theirs .owner', { hasText: 'Bob' }).waitFor()
+  await bob.locator('.skill[aria-disabled=false]').first().waitFor()
+  await giveUp(bob)
+  await Promise.all([result(host, 'You have won!'), result(dee, 'Ann has won')])
+})
