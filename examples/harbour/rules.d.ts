@@ -55,13 +55,80 @@ export type Tell<Messages> = <Type extends keyof Messages & string>(
   data: Messages[Type],
 ) => void;
 
+/** The subset of JSON Schema that describes the values of a form. It needs `type`, `enum` or `const`. */
+export interface Schema {
+  type?: 'integer' | 'number' | 'boolean' | 'string' | 'array' | 'object';
+  /** The label of the field, also used in refusals. */
+  title?: string;
+  description?: string;
+  /** Shown at first, and played on a timeout. */
+  default?: unknown;
+  examples?: readonly unknown[];
+  enum?: readonly unknown[];
+  const?: unknown;
+  minimum?: number;
+  maximum?: number;
+  /** Only for integers. */
+  multipleOf?: number;
+  /** Lengths count Unicode code points. */
+  minLength?: number;
+  maxLength?: number;
+  items?: Schema;
+  minItems?: number;
+  maxItems?: number;
+  uniqueItems?: boolean;
+  properties?: Readonly<Record<string, Schema>>;
+  /** Defaults to all of `properties`. */
+  required?: readonly string[];
+  additionalProperties?: false;
+}
+
+/** An entry of `choices` that stands for every value that its schema and `validate` allow. */
+export interface Form {
+  $form: Schema;
+}
+
+/** The type of the values of a schema that is declared `as const`. */
+export type ValueOf<S> = S extends { const: infer Value }
+  ? Value
+  : S extends { enum: readonly (infer Value)[] }
+    ? Value
+    : S extends { items: infer Item }
+      ? ValueOf<Item>[]
+      : S extends { properties: infer Members }
+        ? ObjectOf<Members, S extends { required: readonly (infer Name)[] } ? Name : keyof Members>
+        : S extends { type: infer Type extends keyof Scalars }
+          ? Scalars[Type]
+          : unknown;
+
+type Scalars = { integer: number; number: number; boolean: boolean; string: string };
+type ObjectOf<Members, Needed> = { [Name in Extract<keyof Members, Needed>]: ValueOf<Members[Name]> } & {
+  [Name in Exclude<keyof Members, Needed>]?: ValueOf<Members[Name]>;
+};
+
+/** Rules that offer forms. `Choice` covers both the listed choices and the values of the forms. */
+export type FormRules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null> = Rules<
+  State,
+  Choice,
+  View,
+  Messages,
+  Team,
+  Choice | Form
+>;
+
 /** The rules of a two-player game. */
-export interface Rules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null> {
+export interface Rules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null, Offer = Choice> {
   /** Starts a battle and returns its initial state. */
   start(players: [Player<Team>, Player<Team>], tell: Tell<Messages>, ruleSet: RuleSet): State;
 
-  /** Returns the player's current choices, or none if it is not their turn. Only these choices reach `choose`. */
-  choices(state: State, seat: Seat): Choice[];
+  /** Returns the player's current choices, or none if it is not their turn. Only these, and valid values of these forms, reach `choose`. */
+  choices(state: State, seat: Seat): Offer[];
+
+  /** Returns what is wrong with a value that matches a form, for the player to read, or nothing if it is valid. Must not mutate the state. */
+  validate?(state: State, seat: Seat, value: Choice): string | string[] | boolean | null | undefined;
+
+  /** Returns values for the player's forms that bots and tests should try. Players never see them. Must not mutate the state. */
+  suggest?(state: State, seat: Seat): Choice[];
 
   /** Applies a player's choice: mutate the state, and send messages with `tell`. */
   choose(state: State, seat: Seat, choice: Choice, tell: Tell<Messages>): void;
@@ -113,8 +180,8 @@ export interface Rules<State, Choice, View = State, Messages = Record<string, un
 }
 
 /** Like `Rules`, but any function may be `async`. */
-export type AsyncRules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null> = Awaitable<
-  Rules<State, Choice, View, Messages, Team>
+export type AsyncRules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null, Offer = Choice> = Awaitable<
+  Rules<State, Choice, View, Messages, Team, Offer>
 >;
 
 type Awaitable<Members> = {
@@ -123,8 +190,14 @@ type Awaitable<Members> = {
     : Members[Name];
 };
 
-/** The choice type of the given rules, for use in clients. */
-export type ChoiceOf<R> = R extends { choices(state: never, seat: never): infer Choices }
+/** The choice type of the given rules, for use in clients. With forms, it includes the type that `choose` takes. */
+export type ChoiceOf<R> = [Extract<OfferOf<R>, { $form: object }>] extends [never]
+  ? OfferOf<R>
+  :
+      | Exclude<OfferOf<R>, { $form: object }>
+      | (R extends { choose(state: never, seat: never, choice: infer Choice, tell: never): unknown } ? Choice : never);
+/** The type of the entries that `choices` returns: listed choices and forms. */
+export type OfferOf<R> = R extends { choices(state: never, seat: never): infer Choices }
   ? Awaited<Choices> extends Iterable<infer Choice>
     ? Choice
     : never

@@ -30,6 +30,7 @@ pub(super) fn rows() -> Vec<LimitRow> {
         ("Rule set file", bytes(dir::FILE_BYTES_MAX), "1 KB", REJECTED),
         ("Scripted rules, uncompressed", bytes(BUNDLE_BYTES_MAX), "Pokémon Showdown is 8 MB", REJECTED),
         ("Scripted rules, compressed", bytes(PACK_BYTES_MAX), "a third of the uncompressed size", "no battle can use them, and the reason is logged"),
+        ("Look of a pack", bytes(serverv2_battle::scripted::pack::LOOK_BYTES_MAX), "10 KB", REJECTED),
         ("One part of scripted rules in the Raft log", bytes(PACK_PART_BYTES_MAX), "all parts but the last are full", "no node creates a larger one"),
         ("Packs stored by a cluster", count(PACKS_STORED_MAX), "the current one and the previous one",
             "the oldest that no battle uses is evicted; `PACKS_FULL` if there is none"),

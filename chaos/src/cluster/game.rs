@@ -50,7 +50,7 @@ impl Game {
         }
         let operation = format!("build the {} pack", self.name());
         fs::create_dir_all(dir).context(&operation)?;
-        for file in ["pack.json", "rules.js", "rules.js.map"] {
+        for file in ["pack.json", "rules.js", "rules.js.map", "look.js"] {
             let from = Path::new(EXAMPLES).join(self.name()).join(file);
             fs::copy(from, dir.join(file)).context(&operation)?;
         }

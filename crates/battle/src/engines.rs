@@ -254,6 +254,11 @@ impl Engines {
         self.scripted.lock().get(pack).map(|engine| engine.bundle().clone())
     }
 
+    /// Returns the pack's engine, if it has scripted rules that are loaded on this node.
+    pub fn scripted(&self, pack: &PackRef) -> Option<Arc<ScriptedEngine>> {
+        self.scripted.lock().get(pack).cloned()
+    }
+
     /// Whether a battle pinned to this pack can start without loading anything.
     pub fn is_loaded(&self, pack: &PackRef) -> bool {
         self.by_pack.contains_key(pack) || self.scripted.lock().contains_key(pack)

@@ -77,6 +77,11 @@ impl ScriptedEngine {
         self.pool.bundle()
     }
 
+    /// Returns what the rules reported when they were loaded.
+    pub fn info(&self) -> &serverv2_rules::BundleInfo {
+        self.pool.info()
+    }
+
     /// Whether no battle is using this engine.
     pub fn is_idle(&self) -> bool {
         Arc::strong_count(&self.pool) == 1

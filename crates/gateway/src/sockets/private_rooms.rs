@@ -337,6 +337,9 @@ fn pets(team: &str) -> Option<&RawValue> {
         #[serde(borrow)]
         team: &'a RawValue,
     }
+    if team == "null" {
+        return None;
+    }
     // Serde would also deserialise a list of one pet as this struct.
     let stored = serde_json::from_str(team).ok().filter(|_| team.starts_with('{'));
     stored.map(|StoredTeam { team }| team).or_else(|| serde_json::from_str(team).ok())

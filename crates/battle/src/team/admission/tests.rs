@@ -47,6 +47,7 @@ fn scripted(more: &str) -> ScriptedEngine {
         file: "rules.js".into(),
         source: source.into(),
         map: None,
+        look: None,
         rule_sets: files.map(|(name, text)| (name.to_owned(), text.into())).into(),
     };
     ScriptedEngine::new(bundle.into()).unwrap()
