@@ -342,6 +342,8 @@ mod tests {
         for name in ["dev", "run"] {
             let mut all = command();
             let help = all.find_subcommand_mut(name).unwrap().render_long_help().to_string();
+            // Lines may wrap at any space.
+            let help = Vec::from_iter(help.split_whitespace()).join(" ");
             for setting in SETTINGS {
                 assert!(help.contains(&format!("--{} ", setting.flag)), "{}", setting.flag);
                 assert!(help.contains(&format!("[env: {}] [default: ", setting.name)));

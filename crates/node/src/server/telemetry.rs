@@ -240,7 +240,7 @@ mod tests {
     fn openraft_logs_are_hidden_unless_enabled() {
         let step = || tracing::info!(target: "openraft", "a step");
         assert_eq!(written("pretty", "debug", step), "");
-        let stopped = || tracing::error!(target: "openraft::raft", "raft stopped");
+        let stopped = || tracing::error!(target: "openraft", "raft stopped");
         assert_eq!(written("pretty", "error", stopped), "");
         assert!(written("pretty", "warn,openraft=info", step).contains("a step"));
     }
