@@ -8,13 +8,15 @@ use super::{SEND, check};
 use crate::harness::cluster::TestCluster;
 use crate::harness::postgres::Database;
 use crate::harness::process::Options;
-use crate::harness::{Http, guest};
+use crate::harness::{Http, cpu_permit, guest};
 
 /// Number of concurrent requests, equal to a node's connection pool size.
 const CONCURRENCY: usize = 10;
 
 #[tokio::test]
 async fn conflicting_requests_succeed_under_any_default_isolation() {
+    // The requests take turns, and all must finish within the timeout of a query.
+    let _permit = cpu_permit().await;
     for isolation in ["repeatable read", "serializable"] {
         let database = Database::fresh().await;
         let name = database.sql("select current_database()");
