@@ -163,7 +163,7 @@ fn add_section(contents: &mut Contents, section: &str) -> Result<usize, String> 
             contents.certificates.push(found.ok_or_else(damaged)?);
         }
         _ if label == "ENCRYPTED PRIVATE KEY" || body.contains("4,ENCRYPTED") => {
-            contents.has_encrypted_key = true
+            contents.has_encrypted_key = true;
         }
         "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" => {
             let found = PrivateKeyDer::from_pem_slice(tidy(label).as_bytes());

@@ -105,7 +105,8 @@ impl Collector {
     async fn exchange(&self, message: &Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         let (request, connector) = (self.request(message)?, self.connector()?);
         let host = self.url.host().unwrap_or_default().trim_matches(['[', ']']);
-        let port = self.url.port_u16().unwrap_or(if connector.is_some() { 443 } else { 80 });
+        let default_port = if connector.is_some() { 443 } else { 80 };
+        let port = self.url.port_u16().unwrap_or(default_port);
         let stream = TcpStream::connect((host, port)).await?;
         stream.set_nodelay(true)?;
         match connector {
