@@ -144,11 +144,12 @@ impl PeerTlsConfig {
         // Verify our own certificate as the other nodes will.
         let chain = &own.cert;
         verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now()).map_err(|error| {
-            let reason = format!("other nodes would reject it: {}", rejection(&chain[0], &error));
+            let reason =
+                format!("other nodes would reject it: {}", explain_rejection(&chain[0], &error));
             CertificateError::new(&dir.join(CERTIFICATE_FILE), &reason)
         })?;
         let validity = Validity::of_chain(chain, &cas);
-        let (server, client) = configs(&provider, verifier, own)
+        let (server, client) = build_configs(&provider, verifier, own)
             .map_err(|error| CertificateError::new(dir, &error))?;
         let value = Self { client: Arc::new(client).into(), server: Arc::new(server).into() };
         Ok(LoadedTls { value, validity })
@@ -156,7 +157,7 @@ impl PeerTlsConfig {
 }
 
 /// Explains why a node's certificate fails verification.
-fn rejection(certificate: &CertificateDer<'_>, error: &rustls::Error) -> String {
+fn explain_rejection(certificate: &CertificateDer<'_>, error: &rustls::Error) -> String {
     use rustls::CertificateError as Invalid;
     if legacy::is_version_1(certificate) {
         return "it is an X.509 version 1 certificate. Sign it again with an extension, such as \
@@ -191,7 +192,7 @@ fn rejection(certificate: &CertificateDer<'_>, error: &rustls::Error) -> String 
     reason.to_owned()
 }
 
-fn configs(
+fn build_configs(
     provider: &Arc<rustls::crypto::CryptoProvider>,
     verifier: Arc<dyn rustls::server::danger::ClientCertVerifier>,
     own: CertifiedKey,

@@ -38,8 +38,8 @@ pub fn replace_lone_surrogates(json: &str) -> Cow<'_, str> {
 /// Returns the UTF-16 code unit if a `\u1234` escape starts at `at`.
 fn escaped_code_unit(json: &str, at: usize) -> Option<u16> {
     let digits = json.get(at..at + 6)?.strip_prefix("\\u")?;
-    let plain = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-    plain.then(|| u16::from_str_radix(digits, 16).ok()).flatten()
+    let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+    is_hex.then(|| u16::from_str_radix(digits, 16).ok()).flatten()
 }
 
 /// Returns whether every supported database can store this text.

@@ -86,7 +86,7 @@ impl Tracer {
             Some(request) => hash(&format!("{}/{request}", self.cluster)),
             None => rand::random(),
         };
-        let tail: [u8; 8] = std::array::from_fn(|at| trace_id[8 + at]);
+        let tail: [u8; 8] = std::array::from_fn(|index| trace_id[8 + index]);
         let is_sampled = u64::from_be_bytes(tail) >> 1 < self.sample_threshold;
         is_sampled.then_some(ActiveSpan { tracer: self, trace_id, request, stage, name, started })
     }
@@ -101,7 +101,7 @@ impl Tracer {
 /// Returns the first `N` bytes of the SHA-256 hash of `text`.
 fn hash<const N: usize>(text: &str) -> [u8; N] {
     let hash = Sha256::digest(text);
-    std::array::from_fn(|at| hash[at])
+    std::array::from_fn(|index| hash[index])
 }
 
 /// A span that has started and not yet ended.
@@ -125,7 +125,7 @@ impl ActiveSpan {
         self.finish(attributes, Some(description.to_owned()));
     }
 
-    fn finish(self, given: &[(&'static str, &dyn Display)], error: Option<String>) {
+    fn finish(self, extra_attributes: &[(&'static str, &dyn Display)], error: Option<String>) {
         let Self { tracer, trace_id, request, stage, name, started } = self;
         let parent = match stage {
             TraceStage::Event => None,
@@ -133,10 +133,10 @@ impl ActiveSpan {
             TraceStage::Applied => Some(TraceStage::Log),
             TraceStage::Delivered => Some(TraceStage::Applied),
         };
-        let mut attributes = Vec::with_capacity(2 + given.len());
+        let mut attributes = Vec::with_capacity(2 + extra_attributes.len());
         attributes.extend(request.map(|request| ("request.id", request.to_string())));
         attributes.push(("node.id", tracer.node.to_string()));
-        attributes.extend(given.iter().map(|(key, value)| (*key, value.to_string())));
+        attributes.extend(extra_attributes.iter().map(|(key, value)| (*key, value.to_string())));
         (tracer.sink)(FinishedSpan {
             trace_id,
             span_id: tracer.span_id(trace_id, stage),

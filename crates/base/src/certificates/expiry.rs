@@ -26,7 +26,7 @@ pub struct Validity {
 }
 
 impl Validity {
-    fn of(certificate: &CertificateDer<'_>) -> Option<Self> {
+    fn of_certificate(certificate: &CertificateDer<'_>) -> Option<Self> {
         let validity = Certificate::from_der(certificate).ok()?.tbs_certificate.validity;
         Some(Self {
             not_before: validity.not_before.to_unix_duration().as_secs(),
@@ -43,9 +43,9 @@ impl Validity {
         let path = chain.get(..=issuers)?;
         let last = path.last()?;
         // A CA may be listed both before and after its renewal.
-        let cas = cas.iter().filter(|ca| names_issuer(last, ca)).filter_map(Self::of);
+        let cas = cas.iter().filter(|ca| names_issuer(last, ca)).filter_map(Self::of_certificate);
         let ca = cas.max_by_key(|it| it.not_after);
-        path.iter().filter_map(Self::of).chain(ca).min_by_key(|it| it.not_after)
+        path.iter().filter_map(Self::of_certificate).chain(ca).min_by_key(|it| it.not_after)
     }
 
     /// Whether less than a quarter of the lifetime, and less than 30 days, is left. ACME clients and cert-manager renew

@@ -67,7 +67,7 @@ impl CertificateFile {
     /// Returns the certificates in the order of the file. There is at least one.
     pub fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
         if self.contents.certificates.is_empty() {
-            return Err(self.lacks("certificate"));
+            return Err(self.missing_item_error("certificate"));
         }
         Ok(self.contents.certificates.clone())
     }
@@ -79,7 +79,7 @@ impl CertificateFile {
             None if self.contents.has_encrypted_key => Err(self.error(
                 &"the key is encrypted with a passphrase: decrypt it with `openssl pkey -in FILE -out NEW`",
             )),
-            None => Err(self.lacks("private key")),
+            None => Err(self.missing_item_error("private key")),
         }
     }
 
@@ -97,7 +97,7 @@ impl CertificateFile {
         CertificateError::new(&self.path, reason)
     }
 
-    fn lacks(&self, what: &str) -> CertificateError {
+    fn missing_item_error(&self, what: &str) -> CertificateError {
         match self.contents.labels.first() {
             Some(label) => self.error(&format!("contains no {what}: it starts with BEGIN {label}")),
             None => self.error(&format!("contains no {what} in PEM or DER format")),
@@ -110,11 +110,11 @@ impl CertificateFile {
 pub fn check_system_file() -> Result<(), CertificateError> {
     let Some(path) = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from) else { return Ok(()) };
     let file = CertificateFile::read(&path)?;
-    let all = file.certificates()?.len();
+    let total = file.certificates()?.len();
     let usable = CertificateDer::pem_file_iter(&path).map_or(0, |found| found.flatten().count());
-    if usable < all {
+    if usable < total {
         return Err(file.error(&format!(
-            "only {usable} of its {all} certificates are in plain PEM format: save it as UTF-8 without a byte \
+            "only {usable} of its {total} certificates are in plain PEM format: save it as UTF-8 without a byte \
              order mark or indentation, and convert DER with `openssl x509 -inform DER -in FILE -out NEW`"
         )));
     }
@@ -126,18 +126,18 @@ fn open_failure(path: &Path, error: &io::Error) -> String {
     match (error.kind(), fs::read_link(path)) {
         (ErrorKind::PermissionDenied, _) => {
             let user = rustix::process::geteuid().as_raw();
-            let (verb, blocked) = match closed_directory(path) {
+            let (verb, blocked) = match inaccessible_directory(path) {
                 Some(dir) => ("enter the directory", dir),
                 None => ("read", path.to_owned()),
             };
-            let about = fs::metadata(&blocked).map(|it| {
+            let ownership = fs::metadata(&blocked).map(|it| {
                 format!(" (owner {}, group {}, mode {:o})", it.uid(), it.gid(), it.mode() & 0o777)
             });
             format!(
                 "permission denied: user {user} may not {verb} {}{}. Grant that user access, or use a copy that it \
                  can read",
                 blocked.display(),
-                about.unwrap_or_default()
+                ownership.unwrap_or_default()
             )
         }
         (ErrorKind::NotFound, Ok(target)) => {
@@ -150,14 +150,14 @@ fn open_failure(path: &Path, error: &io::Error) -> String {
 
 /// Returns the first directory on the way to a file that this user may not enter. Follows symbolic links, such as
 /// certbot's from `live` to `archive`.
-fn closed_directory(path: &Path) -> Option<PathBuf> {
-    let is_closed = |dir: &&Path| {
+fn inaccessible_directory(path: &Path) -> Option<PathBuf> {
+    let is_inaccessible = |dir: &&Path| {
         fs::metadata(dir.join(".")).is_err_and(|it| it.kind() == ErrorKind::PermissionDenied)
     };
     let mut path = std::path::absolute(path).ok()?;
     for _ in 0..LINKS_MAX {
         let parents: Vec<&Path> = path.ancestors().skip(1).collect();
-        if let Some(dir) = parents.into_iter().rev().find(is_closed) {
+        if let Some(dir) = parents.into_iter().rev().find(is_inaccessible) {
             return Some(fs::canonicalize(dir).unwrap_or_else(|_| dir.to_owned()));
         }
         path = path.parent()?.join(fs::read_link(&path).ok()?);

@@ -43,16 +43,16 @@ pub(super) struct Contents {
 
 /// Parses a whole file.
 pub(super) fn parse(bytes: &[u8]) -> Result<Contents, String> {
-    let starts_with = |within: usize, mark: &[u8]| {
-        bytes.first() == Some(&SEQUENCE) && contains(&bytes[..bytes.len().min(within)], mark)
+    let has_der_marker = |prefix_len: usize, marker: &[u8]| {
+        bytes.first() == Some(&SEQUENCE) && contains(&bytes[..bytes.len().min(prefix_len)], marker)
     };
-    if starts_with(8, PKCS_12) {
+    if has_der_marker(8, PKCS_12) {
         return Err(CONVERT_PKCS_12.to_owned());
     }
-    if starts_with(16, PKCS_7) {
+    if has_der_marker(16, PKCS_7) {
         return Err(CONVERT_PKCS_7.to_owned());
     }
-    if starts_with(18, PKCS_5) {
+    if has_der_marker(18, PKCS_5) {
         return Ok(Contents { has_encrypted_key: true, ..Contents::default() });
     }
     if bytes.starts_with(JAVA_KEY_STORE) {
@@ -131,9 +131,9 @@ fn pem(ascii: &str) -> Result<Contents, String> {
 fn remains_of_section(between: &str, is_last: bool) -> Option<usize> {
     let markers = ["-END ", "-BEGIN", "BEGIN CERTIFICATE", "END CERTIFICATE", "\u{2}", "\u{6}"];
     let last_line = between.rsplit('\n').next().unwrap_or_default().trim_start();
-    let is_cut = is_last && !last_line.is_empty() && BEGIN.starts_with(last_line);
+    let is_truncated = is_last && !last_line.is_empty() && BEGIN.starts_with(last_line);
     let found = markers.into_iter().filter_map(|marker| between.find(marker)).min();
-    found.or_else(|| is_cut.then_some(between.len()))
+    found.or_else(|| is_truncated.then_some(between.len()))
 }
 
 /// Parses the section that follows [`BEGIN`], and returns its length.
@@ -152,23 +152,23 @@ fn add_section(contents: &mut Contents, section: &str) -> Result<usize, String> 
     };
     // Environment variables and JSON leave line ends as `\n`.
     let base64: String = body.replace("\\n", " ").split_whitespace().collect();
-    let tidy =
+    let canonical_pem =
         |label: &str| format!("{BEGIN}{label}{DASHES}\n{base64}\n{DASHES}END {label}{DASHES}\n");
     let damaged = || format!("the {label} is truncated or damaged: copy the file again");
-    let is_whole = |der: &[u8]| AnyRef::from_der(der).is_ok();
+    let is_complete = |der: &[u8]| AnyRef::from_der(der).is_ok();
     match label {
         "CERTIFICATE" | "X509 CERTIFICATE" => {
-            let found = CertificateDer::from_pem_slice(tidy("CERTIFICATE").as_bytes());
-            let found = found.ok().filter(|found| is_whole(found.as_ref()));
+            let found = CertificateDer::from_pem_slice(canonical_pem("CERTIFICATE").as_bytes());
+            let found = found.ok().filter(|found| is_complete(found.as_ref()));
             contents.certificates.push(found.ok_or_else(damaged)?);
         }
         _ if label == "ENCRYPTED PRIVATE KEY" || body.contains("4,ENCRYPTED") => {
             contents.has_encrypted_key = true;
         }
         "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" => {
-            let found = PrivateKeyDer::from_pem_slice(tidy(label).as_bytes());
+            let found = PrivateKeyDer::from_pem_slice(canonical_pem(label).as_bytes());
             let found =
-                found.ok().filter(|found| is_whole(found.secret_der())).ok_or_else(damaged)?;
+                found.ok().filter(|found| is_complete(found.secret_der())).ok_or_else(damaged)?;
             contents.key.get_or_insert(found);
         }
         "PKCS7" => return Err(CONVERT_PKCS_7.to_owned()),
@@ -204,7 +204,7 @@ mod tests {
         let (one, two) = (certificate(), certificate());
         let (first, second) = (one.pem(), two.pem());
         let both = format!("{first}{second}");
-        let wide: Vec<u8> = second.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let utf_16: Vec<u8> = second.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [
             both.replace('\n', "\r\n").into_bytes(),
             both.replace('\n', "\n    ").into_bytes(),
@@ -213,7 +213,7 @@ mod tests {
             format!("{}{second}", first.trim_end()).into_bytes(),
             format!("\u{feff}{first}\u{feff}{second}").into_bytes(),
             format!("subject=CN = a\n{first}# {BEGIN}CERTIFICATE{DASHES}\n{second}").into_bytes(),
-            [first.as_bytes(), wide.as_slice()].concat(),
+            [first.as_bytes(), utf_16.as_slice()].concat(),
             [one.der().to_vec(), two.der().to_vec()].concat(),
         ] {
             assert_eq!(count(&bytes), Some(2), "{}", String::from_utf8_lossy(&bytes));
@@ -228,9 +228,9 @@ mod tests {
             assert_eq!(count(format!("{first}{}", &second[..length]).as_bytes()), None, "{length}");
         }
         let lines: Vec<&str> = second.lines().collect();
-        for lost in 0..lines.len() {
-            let rest = [&lines[..lost], &lines[lost + 1..]].concat().join("\n");
-            assert_eq!(count(format!("{first}{rest}\n{first}").as_bytes()), None, "{lost}");
+        for missing_line in 0..lines.len() {
+            let rest = [&lines[..missing_line], &lines[missing_line + 1..]].concat().join("\n");
+            assert_eq!(count(format!("{first}{rest}\n{first}").as_bytes()), None, "{missing_line}");
         }
         assert_eq!(count(&[first.into_bytes(), two.der().to_vec()].concat()), None);
     }

@@ -40,18 +40,18 @@ pub fn identity(
     }
     let der = key_file.key()?;
     let key = crypto_provider().key_provider.load_private_key(der.clone_key());
-    let key = key.map_err(|_| key_file.error(&unusable(&der)))?;
+    let key = key.map_err(|_| key_file.error(&explain_unusable_key(&der)))?;
     // Compared here, because rustls does not parse certificates of version 1.
-    let own = rest.iter().position(|it| {
+    let leaf_index = rest.iter().position(|it| {
         key.public_key().is_none_or(|public| fields::public_key_info(it) == Some(&*public))
     });
-    let Some(own) = own else {
+    let Some(leaf_index) = leaf_index else {
         let name = chain_file.path().file_name().unwrap_or_default().to_string_lossy();
         return Err(key_file.error(&format!(
             "the key does not match {name}: it is not the key of any certificate in that file"
         )));
     };
-    let mut chain = vec![rest.remove(own)];
+    let mut chain = vec![rest.remove(leaf_index)];
     while let Some(at) =
         chain.last().and_then(|last| rest.iter().position(|it| names_issuer(last, it)))
     {
@@ -68,7 +68,7 @@ pub(super) fn names_issuer(certificate: &CertificateDer<'_>, issuer: &Certificat
 }
 
 /// Explains why a key cannot be loaded.
-fn unusable(key: &PrivateKeyDer<'_>) -> String {
+fn explain_unusable_key(key: &PrivateKeyDer<'_>) -> String {
     let der = key.secret_der();
     let problem = match UNSUPPORTED.into_iter().find(|(id, _)| contains(der, id)) {
         Some((_, kind)) => format!("{kind} is not supported"),

@@ -87,7 +87,7 @@ pub fn issue(dir: &Path, node: u64) -> Result<PathBuf, IssueError> {
     };
     let (ca_pem, ca_key) = (read(CA_FILE)?, read(CA_KEY_FILE)?);
     let issuer = Issuer::new(ca_params(), KeyPair::from_pem(&ca_key)?);
-    let mut node_params = named(&format!("node {node}"));
+    let mut node_params = params_with_name(&format!("node {node}"));
     node_params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     node_params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
@@ -102,13 +102,13 @@ pub fn issue(dir: &Path, node: u64) -> Result<PathBuf, IssueError> {
 }
 
 fn ca_params() -> CertificateParams {
-    let mut params = named(CA_NAME);
+    let mut params = params_with_name(CA_NAME);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     params
 }
 
-fn named(name: &str) -> CertificateParams {
+fn params_with_name(name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
@@ -124,17 +124,17 @@ fn create_dir(dir: &Path) -> Result<(), IssueError> {
 
 /// Replaces a file atomically, so that readers see either the old or the new contents.
 fn write(path: &Path, text: &str, mode: u32) -> Result<(), IssueError> {
-    let new = path.with_extension("new");
-    let written = || -> io::Result<()> {
-        let _ = fs::remove_file(&new);
+    let temp_path = path.with_extension("new");
+    let write_and_rename = || -> io::Result<()> {
+        let _ = fs::remove_file(&temp_path);
         let mut file: File =
-            OpenOptions::new().write(true).create_new(true).mode(mode).open(&new)?;
+            OpenOptions::new().write(true).create_new(true).mode(mode).open(&temp_path)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
-        fs::rename(&new, path)
+        fs::rename(&temp_path, path)
     };
-    written().map_err(|reason| {
-        let _ = fs::remove_file(&new);
+    write_and_rename().map_err(|reason| {
+        let _ = fs::remove_file(&temp_path);
         IssueError::File { path: path.to_owned(), reason }
     })
 }

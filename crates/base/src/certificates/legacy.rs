@@ -119,7 +119,7 @@ pub(super) fn verify_path(
             .filter(|algorithm| *algorithm.signature_alg_id() == *current.algorithm)
             .collect();
         if candidates.is_empty() {
-            return Err(other("it is signed with an unsupported algorithm, such as SHA-1"));
+            return Err(other_error("it is signed with an unsupported algorithm, such as SHA-1"));
         }
         let is_issuer = |subject: &[u8], key: &[u8]| {
             subject == current.issuer
@@ -130,7 +130,9 @@ pub(super) fn verify_path(
         let root =
             roots.roots.iter().find(|it| is_issuer(&it.subject, &it.subject_public_key_info));
         match root {
-            Some(root) if root.name_constraints.is_some() => return Err(other(NAME_CONSTRAINTS)),
+            Some(root) if root.name_constraints.is_some() => {
+                return Err(other_error(NAME_CONSTRAINTS));
+            }
             Some(_) => return Ok(()),
             None if current.is_self_issued() => break,
             None => {}
@@ -149,16 +151,16 @@ pub(super) fn verify_path(
 const NAME_CONSTRAINTS: &str =
     "it is of X.509 version 1, and its CA has name constraints: reissue it with a subjectAltName";
 
-/// Checks that a certificate may issue server certificates through `below` further intermediates.
-fn check_intermediate(der: &[u8], below: usize, now: Duration) -> Result<(), CertificateError> {
+/// Checks that a certificate may issue server certificates through `depth` further intermediates.
+fn check_intermediate(der: &[u8], depth: usize, now: Duration) -> Result<(), CertificateError> {
     let malformed = |_: x509_cert::der::Error| CertificateError::BadEncoding;
     let body = Certificate::from_der(der).map_err(malformed)?.tbs_certificate;
     if !fields::is_valid_at(der, now) {
-        return Err(other("an intermediate certificate has expired or is not yet valid"));
+        return Err(other_error("an intermediate certificate has expired or is not yet valid"));
     }
     for extension in body.extensions.iter().flatten() {
         if extension.extn_id == NameConstraints::OID {
-            return Err(other(NAME_CONSTRAINTS));
+            return Err(other_error(NAME_CONSTRAINTS));
         }
         let evaluated = [BasicConstraints::OID, KeyUsage::OID, ExtendedKeyUsage::OID];
         if extension.critical && !evaluated.contains(&extension.extn_id) {
@@ -169,7 +171,7 @@ fn check_intermediate(der: &[u8], below: usize, now: Duration) -> Result<(), Cer
     let usage = body.get::<KeyUsage>().map_err(malformed)?;
     let purposes = body.get::<ExtendedKeyUsage>().map_err(malformed)?;
     let is_authority = constraints.is_some_and(|(_, it)| {
-        it.ca && it.path_len_constraint.is_none_or(|max| below <= usize::from(max))
+        it.ca && it.path_len_constraint.is_none_or(|max| depth <= usize::from(max))
     });
     let may_sign = usage.is_none_or(|(_, it)| it.key_cert_sign());
     let is_for_servers =
@@ -177,11 +179,11 @@ fn check_intermediate(der: &[u8], below: usize, now: Duration) -> Result<(), Cer
     if is_authority && may_sign && is_for_servers {
         Ok(())
     } else {
-        Err(other("an intermediate certificate is not allowed to issue it"))
+        Err(other_error("an intermediate certificate is not allowed to issue it"))
     }
 }
 
-fn other(reason: &str) -> CertificateError {
+fn other_error(reason: &str) -> CertificateError {
     let error: Box<dyn std::error::Error + Send + Sync> = reason.into();
     CertificateError::Other(OtherError(Arc::from(error)))
 }

@@ -14,21 +14,21 @@ fn new_ca() -> tempfile::TempDir {
 
 /// Connects two nodes and sends a message from one to the other.
 async fn handshake(client: &PeerTls, server: &PeerTls) -> Result<String, String> {
-    let (near, far) = duplex(16 * 1024);
+    let (client_io, server_io) = duplex(16 * 1024);
     let connecting = async {
-        let mut stream = client.connect(Box::new(near)).await?;
+        let mut stream = client.connect(Box::new(client_io)).await?;
         stream.write_all(b"hello").await?;
         stream.flush().await?;
         // In TLS 1.3, the client only learns on its first read whether the server accepted its certificate.
         stream.read_u8().await
     };
     let accepting = async {
-        let mut stream = server.accept(Box::new(far)).await?;
-        let mut word = [0; 5];
-        stream.read_exact(&mut word).await?;
+        let mut stream = server.accept(Box::new(server_io)).await?;
+        let mut message = [0; 5];
+        stream.read_exact(&mut message).await?;
         stream.write_u8(1).await?;
         stream.flush().await?;
-        io::Result::Ok(String::from_utf8_lossy(&word).into_owned())
+        io::Result::Ok(String::from_utf8_lossy(&message).into_owned())
     };
     let (sent, received) = tokio::join!(connecting, accepting);
     sent.map_err(|error| error.to_string())?;
@@ -77,11 +77,11 @@ fn error_names_the_invalid_file() {
         (CA_FILE, String::new(), "contains no certificate"),
     ] {
         let path = dir.join(name);
-        let right = fs::read(&path).unwrap();
+        let original = fs::read(&path).unwrap();
         fs::write(&path, text).unwrap();
         let error = PeerTls::open(&dir, true).unwrap_err().to_string();
         assert!(error.contains(expected) && error.contains(name), "{error}");
-        fs::write(&path, right).unwrap();
+        fs::write(&path, original).unwrap();
     }
     assert!(issue::create_ca(ours.path()).unwrap_err().to_string().contains("already exists"));
 }

@@ -43,7 +43,7 @@ pub struct ServiceCertVerifier {
     authorities: Option<Arc<WebPkiServerVerifier>>,
     /// Pinned certificates, which are trusted directly. This allows self-signed server certificates.
     pinned: Vec<CertificateDer<'static>>,
-    check: VerifyMode,
+    mode: VerifyMode,
 }
 
 impl ServiceCertVerifier {
@@ -52,12 +52,12 @@ impl ServiceCertVerifier {
         provider: Arc<CryptoProvider>,
         roots: RootCertStore,
         pinned: Vec<CertificateDer<'static>>,
-        check: VerifyMode,
+        mode: VerifyMode,
     ) -> Self {
         let roots = Arc::new(roots);
         let authorities =
             WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone());
-        Self { provider, roots, authorities: authorities.build().ok(), pinned, check }
+        Self { provider, roots, authorities: authorities.build().ok(), pinned, mode }
     }
 }
 
@@ -71,8 +71,7 @@ impl ServerCertVerifier for ServiceCertVerifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let is_pinned = self.pinned.iter().any(|pinned| pinned.as_ref() == server.as_ref());
-        if self.check == VerifyMode::Skip
-            || (is_pinned && self.check == VerifyMode::NameUnlessPinned)
+        if self.mode == VerifyMode::Skip || (is_pinned && self.mode == VerifyMode::NameUnlessPinned)
         {
             return Ok(ServerCertVerified::assertion());
         }
@@ -100,10 +99,10 @@ impl ServerCertVerifier for ServiceCertVerifier {
             // The name is checked last, so all other checks have passed.
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.check == VerifyMode::Authority
-                || (self.check == VerifyMode::Name
+            )) if self.mode == VerifyMode::Authority
+                || (self.mode == VerifyMode::Name
                     && fields::common_name_matches(server, &name.to_str())) => {}
-            // OpenSSL marks a self-signed certificate as a CA. What it lacks is trust, not another flag.
+            // OpenSSL marks a self-signed certificate as a CA. Report it as untrusted, which is the real problem.
             Err(Error::InvalidCertificate(CertificateError::Other(_)))
                 if !is_pinned && Parts::parse(server).is_some_and(|it| it.is_self_issued()) =>
             {

@@ -2,7 +2,8 @@
 //!
 //! A child never outlives its parent, however the parent exits: the parent holds the write end of the child's standard
 //! input, and a child started with [`EXIT_WITH_STDIN_FLAG`] stops when the kernel closes it. Each line of the child's
-//! output is forwarded whole and in order, except for the READY line, which the parent consumes.
+//! output is forwarded whole and in order, except for the line `READY {json}`, which a server prints once it has
+//! started and which the parent consumes.
 
 use std::io;
 use std::process::{ExitStatus, Stdio};

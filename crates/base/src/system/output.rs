@@ -63,8 +63,8 @@ pub fn print_styled(text: &str, is_error: bool) {
     stream.push(text.as_bytes().to_vec());
 }
 
-/// Forwards a line from a child's standard error. Waits for queue space, so that it is the child that notices a stalled
-/// reader and drops and counts lines. Fails once the reader is gone.
+/// Forwards a line from a child's standard error. Waits for queue space, so a stalled reader applies backpressure to
+/// the child, which drops and counts its own lines. Fails once the reader is gone.
 pub async fn forward(text: &str) -> Result<(), ReaderClosed> {
     let line = line(text);
     while !OUTPUTS.err.can_forward()? {
@@ -187,9 +187,9 @@ mod tests {
 
     #[test]
     fn control_characters_are_escaped() {
-        let evil = "Ann\u{1b}[2J\r\nERROR \u{9b}31m\u{202e}x\tü";
-        let shown = r"Ann\u{1b}[2J\r\nERROR \u{9b}31m\u{202e}x".to_owned() + "\tü";
-        assert_eq!(escape_controls(evil, |_| false), shown);
+        let hostile = "Ann\u{1b}[2J\r\nERROR \u{9b}31m\u{202e}x\tü";
+        let expected = r"Ann\u{1b}[2J\r\nERROR \u{9b}31m\u{202e}x".to_owned() + "\tü";
+        assert_eq!(escape_controls(hostile, |_| false), expected);
         assert_eq!(escape_controls("two\nlines", |it| it == '\n'), "two\nlines");
         assert_eq!(
             escape_controls_json("{\"name\":\"\u{9b}31m\u{7f}\"}"),

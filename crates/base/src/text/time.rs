@@ -23,7 +23,7 @@ pub fn as_stored(time: WallTime) -> String {
     format!("{}+00:00", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
-/// Converts a system time to wall time. Times before 1970 are clamped to the epoch.
+/// Converts a system time to milliseconds since the Unix epoch. Times before 1970 are clamped to the epoch.
 pub fn wall(time: SystemTime) -> WallTime {
     let ms = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     WallTime(u64::try_from(ms).unwrap_or(u64::MAX))

@@ -214,7 +214,7 @@ impl Shared {
     }
 
     fn write_to(&self, file: File) {
-        let mut file = LineWriter { file, is_torn: false };
+        let mut file = LineWriter { file, has_partial_line: false };
         loop {
             match self.next() {
                 WriterAction::Line(line) => {
@@ -292,20 +292,20 @@ fn format_loss_report(count: u64, reason: &str) -> Vec<u8> {
 struct LineWriter {
     file: File,
     /// Whether the last line was only partially written.
-    is_torn: bool,
+    has_partial_line: bool,
 }
 
 impl LineWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<()> {
-        if self.is_torn {
+        if self.has_partial_line {
             self.write_all(b"\n")?;
-            self.is_torn = false;
+            self.has_partial_line = false;
         }
         self.write_all(line)
     }
 
     fn write_all(&mut self, mut rest: &[u8]) -> io::Result<()> {
-        let all = rest.len();
+        let total_len = rest.len();
         while !rest.is_empty() {
             match self.file.write(rest) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
@@ -316,7 +316,7 @@ impl LineWriter {
                     std::thread::sleep(PIPE_FULL_DELAY);
                 }
                 Err(error) => {
-                    self.is_torn |= rest.len() < all;
+                    self.has_partial_line |= rest.len() < total_len;
                     return Err(error);
                 }
             }

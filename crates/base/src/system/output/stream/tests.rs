@@ -33,8 +33,8 @@ fn number(line: &str) -> usize {
 fn stalled_reader_causes_drops_that_are_counted_and_reported() {
     install_loss_reporter();
     let (reader, stream) = pipe();
-    for at in 0..2 * BYTES_MAX / 1_000 {
-        stream.push(line(at));
+    for index in 0..2 * BYTES_MAX / 1_000 {
+        stream.push(line(index));
     }
     let lost = stream.dropped();
     assert!(lost > 500, "{lost} were dropped");
@@ -57,8 +57,8 @@ fn non_blocking_pipe_gets_complete_lines() {
     let (reader, writer) = io::pipe().unwrap();
     fcntl_setfl(&writer, OFlags::NONBLOCK).unwrap();
     let stream = OutputStream::new(Some(File::from(OwnedFd::from(writer))), "test");
-    for at in 0..1_000 {
-        stream.push(line(at));
+    for index in 0..1_000 {
+        stream.push(line(index));
     }
     let lines = BufReader::new(reader).lines().take(1_000).map(|line| number(&line.unwrap()));
     assert!(lines.eq(0..1_000));
@@ -107,7 +107,7 @@ fn drops_are_reported_to_next_reader_without_new_output() {
 #[test]
 fn partial_line_is_terminated_before_next_line() {
     let (mut reader, writer) = io::pipe().unwrap();
-    let mut lines = LineWriter { file: File::from(OwnedFd::from(writer)), is_torn: true };
+    let mut lines = LineWriter { file: File::from(OwnedFd::from(writer)), has_partial_line: true };
     lines.write(b"next\n").unwrap();
     drop(lines);
     let mut text = String::new();
