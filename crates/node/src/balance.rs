@@ -1,9 +1,9 @@
 //! Load balancing: picks the node for a new client, by connection count and CPU load.
 //!
-//! Each node tracks its own condition ([`LocalCondition`]) and reports it to the service registry in Redis (for other
-//! services), to HAProxy ([`agent`]), and to the other nodes, which poll it once a second over the peer connections
-//! used for notices. [`Balance`] holds the results of that polling. Clients can therefore be assigned without Redis,
-//! and the registry is never read for this purpose.
+//! Each node tracks its *condition*, which is its health, connection count and CPU load ([`LocalCondition`]), and
+//! reports it to the service registry in Redis (for other services), to HAProxy ([`agent`]), and to the other nodes,
+//! which poll it once a second over the peer connections used for notices. [`Balance`] holds the results of that
+//! polling. Clients can therefore be assigned without Redis, and the registry is never read for this purpose.
 //!
 //! A node is only eligible if it replied to the latest poll, reports that it is healthy and has capacity, and is live
 //! and not draining according to the state machine. The assignment is advisory: a client that connects to another node
@@ -29,11 +29,11 @@ use tokio::time::{MissedTickBehavior, interval};
 use self::choice::{Candidate, best};
 
 /// Interval between polls of the other nodes.
-const PERIOD: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a poll.
-const TIMEOUT: Duration = Duration::from_millis(500);
+const POLL_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum age of poll results. Older ones mean that this process was paused or overloaded, and are ignored.
-const FRESH_FOR: Duration = Duration::from_secs(3);
+const POLL_AGE_MAX: Duration = Duration::from_secs(3);
 
 /// Assigns new clients to nodes, based on the polled condition of each node.
 pub struct Balance {
@@ -85,8 +85,8 @@ impl Balance {
             eligible.map(|node| node.id).collect::<BTreeSet<_>>()
         });
         let mut round = self.round.lock();
-        let fresh = round.at.elapsed() < FRESH_FOR;
-        let others = round.others.iter().filter(|_| fresh);
+        let is_fresh = round.at.elapsed() < POLL_AGE_MAX;
+        let others = round.others.iter().filter(|_| is_fresh);
         let all = others.map(|(id, status)| (*id, status)).chain([(me, &own)]);
         let chosen = best(all.filter(|(id, _)| eligible.value.contains(id)).map(|(id, status)| {
             Candidate {
@@ -112,8 +112,8 @@ impl Balance {
     /// Returns the condition of this node and of all nodes that replied recently.
     pub(crate) fn conditions(&self) -> BTreeMap<NodeId, NodeReport> {
         let round = self.round.lock();
-        let fresh = round.at.elapsed() < FRESH_FOR;
-        let others = round.others.iter().filter(|_| fresh);
+        let is_fresh = round.at.elapsed() < POLL_AGE_MAX;
+        let others = round.others.iter().filter(|_| is_fresh);
         let mut all: BTreeMap<_, _> = others.map(|(id, status)| (*id, status.clone())).collect();
         all.insert(self.cluster.node(), self.local.report());
         all
@@ -128,10 +128,10 @@ impl Balance {
     async fn poll_peers(&self) {
         self.local.sample();
         let others = self.cluster.other_live_nodes();
-        let replies = self.cluster.send_notice(others, condition_request(), TIMEOUT).await;
-        let status =
+        let replies = self.cluster.send_notice(others, condition_request(), POLL_TIMEOUT).await;
+        let reports =
             replies.into_iter().filter_map(|(id, bytes)| Some((id, NodeReport::decode(&bytes)?)));
-        let others: BTreeMap<_, _> = status.collect();
+        let others: BTreeMap<_, _> = reports.collect();
         let mut round = self.round.lock();
         let mut assignments = std::mem::take(&mut round.assignments);
         assignments.values_mut().for_each(|assignments| {
@@ -143,10 +143,10 @@ impl Balance {
 }
 
 async fn poll_loop(balance: Weak<Balance>) {
-    let mut period = interval(PERIOD);
-    period.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut ticker = interval(POLL_INTERVAL);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        period.tick().await;
+        ticker.tick().await;
         let Some(balance) = balance.upgrade() else { return };
         balance.poll_peers().await;
     }
@@ -157,7 +157,7 @@ mod testing {
     use serverv2_gateway::health::{Health, NodeCondition};
 
     /// A healthy node with room for 100 connections.
-    pub(super) fn with(connections: usize, load: f64) -> NodeCondition {
+    pub(super) fn healthy_node(connections: usize, load: f64) -> NodeCondition {
         NodeCondition { health: Health::Healthy, connections, connections_max: 100, load }
     }
 }

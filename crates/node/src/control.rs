@@ -226,7 +226,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let dead = std::os::unix::net::UnixListener::bind(dir.path().join(SOCKET)).unwrap();
         drop(dead);
-        std::fs::write(dir.path().join(TEMP_SOCKET), "of one that died in between").unwrap();
+        std::fs::write(
+            dir.path().join(TEMP_SOCKET),
+            "left by a process that died before the rename",
+        )
+        .unwrap();
         let socket = ControlSocket::bind(dir.path()).unwrap();
         let mode = std::fs::metadata(dir.path().join(SOCKET)).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);

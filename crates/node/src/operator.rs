@@ -205,90 +205,90 @@ async fn get_battle(
 
 async fn transfer(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     to: Result<Json<actions::NewLeader>, JsonRejection>,
 ) -> JsonResult<ActionResult> {
-    actions::transfer(&state, &by, parse_body(to)?.to).await.map(Json)
+    actions::transfer(&state, &operator, parse_body(to)?.to).await.map(Json)
 }
 
 async fn drain(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     Path(node): Path<u64>,
 ) -> JsonResult<ActionResult> {
-    actions::drain(&state, &by, node).await.map(Json)
+    actions::drain(&state, &operator, node).await.map(Json)
 }
 
 async fn kick(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     Path(player): Path<String>,
 ) -> JsonResult<ActionResult> {
-    actions::kick(&state, &by, &player).await.map(Json)
+    actions::kick(&state, &operator, &player).await.map(Json)
 }
 
 async fn block(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     Path(player): Path<String>,
     body: Result<Json<OtherPlayer>, JsonRejection>,
 ) -> JsonResult<ActionResult> {
-    actions::block(&state, &by, &player, &parse_body(body)?, true).await.map(Json)
+    actions::block(&state, &operator, &player, &parse_body(body)?, true).await.map(Json)
 }
 
 async fn unblock(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     Path(player): Path<String>,
     body: Result<Json<OtherPlayer>, JsonRejection>,
 ) -> JsonResult<ActionResult> {
-    actions::block(&state, &by, &player, &parse_body(body)?, false).await.map(Json)
+    actions::block(&state, &operator, &player, &parse_body(body)?, false).await.map(Json)
 }
 
 async fn export_data(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     Path(player): Path<String>,
 ) -> Result<Response, OperatorError> {
-    actions::export_data(&state, &by, &player).await
+    actions::export_data(&state, &operator, &player).await
 }
 
 async fn erase(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     Path(player): Path<String>,
 ) -> JsonResult<actions::EraseResult> {
-    actions::erase(&state, &by, &player).await.map(Json)
+    actions::erase(&state, &operator, &player).await.map(Json)
 }
 
 async fn ban(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     params: Result<Json<PutBanRequest>, JsonRejection>,
 ) -> JsonResult<ActionResult> {
-    bans::put(&state, &by, parse_body(params)?).await.map(Json)
+    bans::put(&state, &operator, parse_body(params)?).await.map(Json)
 }
 
 async fn lift_ban(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     body: Result<Json<BanSubject>, JsonRejection>,
 ) -> JsonResult<ActionResult> {
-    bans::lift(&state, &by, &parse_body(body)?).await.map(Json)
+    bans::lift(&state, &operator, &parse_body(body)?).await.map(Json)
 }
 
 async fn close(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     Path(room): Path<String>,
 ) -> JsonResult<ActionResult> {
-    actions::close(&state, &by, &room).await.map(Json)
+    actions::close(&state, &operator, &room).await.map(Json)
 }
 
 async fn announce(
     State(state): State<OperatorState>,
-    Extension(by): Extension<Operator>,
+    Extension(operator): Extension<Operator>,
     body: Result<Json<actions::AnnounceRequest>, JsonRejection>,
 ) -> JsonResult<ActionResult> {
-    actions::announce(&state, &by, parse_body(body)?).await.map(Json)
+    actions::announce(&state, &operator, parse_body(body)?).await.map(Json)
 }

@@ -80,7 +80,7 @@ pub fn start(settings: &Settings, runtime: &Handle) -> Option<TraceExport> {
 
 /// Returns the resource that describes this node. Later attributes replace earlier ones.
 fn resource(settings: &Settings) -> Resource {
-    let given = settings.traces.resource.iter().cloned();
+    let configured = settings.traces.resource.iter().cloned();
     Resource::builder_empty()
         .with_detector(Box::new(TelemetryResourceDetector))
         .with_attributes([
@@ -89,7 +89,7 @@ fn resource(settings: &Settings) -> Resource {
             KeyValue::new("service.instance.id", settings.instance_id.clone()),
             KeyValue::new("service.namespace", settings.cluster_name.clone()),
         ])
-        .with_attributes(given.map(|(key, value)| KeyValue::new(key, value)))
+        .with_attributes(configured.map(|(key, value)| KeyValue::new(key, value)))
         .with_attributes(
             settings.traces.service.clone().map(|name| KeyValue::new("service.name", name)),
         )
@@ -105,8 +105,9 @@ fn span_data(
     let dropped = span.attributes.len().saturating_sub(options.attributes_max);
     let kept = span.attributes.into_iter().take(options.attributes_max);
     let attributes = kept.map(|(key, mut value)| {
-        let cut = options.attribute_length_max.and_then(|max| value.char_indices().nth(max));
-        if let Some((at, _)) = cut {
+        let first_excess_char =
+            options.attribute_length_max.and_then(|max| value.char_indices().nth(max));
+        if let Some((at, _)) = first_excess_char {
             value.truncate(at);
         }
         KeyValue::new(key, value)

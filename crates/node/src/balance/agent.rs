@@ -29,11 +29,11 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of bytes read and discarded from a client. HAProxy's `agent-send` is at most one line.
 pub const DISCARD_BYTES_MAX: u64 = 1_024;
 /// Delay after a failed accept, which usually means that file descriptors have run out.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Returns the agent check line for a condition. `None` means that the node is still starting.
-pub fn line(now: Option<NodeCondition>) -> String {
-    match now {
+pub fn line(condition: Option<NodeCondition>) -> String {
+    match condition {
         Some(it) if it.health == Health::Healthy => format!("ready up {}%\n", it.spare_percent()),
         Some(it) if it.health == Health::Stopping => "drain\n".to_owned(),
         Some(_) | None => format!("down#{}\n", Health::Unhealthy.name()),
@@ -52,7 +52,7 @@ pub async fn serve(listener: TcpListener, line: impl Fn() -> String) {
             Ok(accepted) => accepted,
             Err(error) => {
                 log_limited!(warn, error; %error, "failed to accept an agent check");
-                sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_RETRY_DELAY).await;
                 continue;
             }
         };
@@ -84,20 +84,20 @@ mod tests {
     use tokio::io::AsyncReadExt;
 
     use super::*;
-    use crate::balance::testing::with;
+    use crate::balance::testing::healthy_node;
 
     #[test]
     fn line_matches_node_condition() {
-        let with_health = |health| NodeCondition { health, ..with(25, 0.0) };
-        for (now, response) in [
-            (Some(with(25, 0.0)), "ready up 75%\n"),
-            (Some(with(25, 90.0)), "ready up 10%\n"),
-            (Some(with(100, 0.0)), "ready up 0%\n"),
+        let with_health = |health| NodeCondition { health, ..healthy_node(25, 0.0) };
+        for (condition, response) in [
+            (Some(healthy_node(25, 0.0)), "ready up 75%\n"),
+            (Some(healthy_node(25, 90.0)), "ready up 10%\n"),
+            (Some(healthy_node(100, 0.0)), "ready up 0%\n"),
             (Some(with_health(Health::Unhealthy)), "down#unhealthy\n"),
             (Some(with_health(Health::Stopping)), "drain\n"),
             (None, "down#unhealthy\n"),
         ] {
-            assert_eq!(line(now), response, "{now:?}");
+            assert_eq!(line(condition), response, "{condition:?}");
         }
     }
 

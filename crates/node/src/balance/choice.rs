@@ -30,14 +30,14 @@ mod tests {
     use serverv2_gateway::health::{Health, NodeCondition};
 
     use super::*;
-    use crate::balance::testing::with;
+    use crate::balance::testing::healthy_node;
 
     /// Returns the index of the best node. Each entry is a condition and a count of pending clients. The second node is
     /// the local one.
     fn best_of(nodes: &[(NodeCondition, usize)]) -> Option<usize> {
-        let candidates = nodes.iter().enumerate().map(|(at, (condition, pending))| Candidate {
-            id: NodeId(at as u64),
-            is_local: at == 1,
+        let candidates = nodes.iter().enumerate().map(|(index, (condition, pending))| Candidate {
+            id: NodeId(index as u64),
+            is_local: index == 1,
             condition: *condition,
             pending: *pending,
         });
@@ -46,19 +46,27 @@ mod tests {
 
     #[test]
     fn choice_weighs_connections_and_cpu_load() {
-        let idle = [(with(12, 0.0), 0), (with(10, 0.0), 0), (with(4, 0.0), 0)];
+        let idle =
+            [(healthy_node(12, 0.0), 0), (healthy_node(10, 0.0), 0), (healthy_node(4, 0.0), 0)];
         assert_eq!(best_of(&idle), Some(2));
-        let busy = [(with(10, 30.0), 0), (with(10, 60.0), 0), (with(10, 90.0), 0)];
+        let busy =
+            [(healthy_node(10, 30.0), 0), (healthy_node(10, 60.0), 0), (healthy_node(10, 90.0), 0)];
         assert_eq!(best_of(&busy), Some(0));
-        let both = [(with(9, 80.0), 0), (with(20, 10.0), 0), (with(30, 0.0), 0)];
+        let both =
+            [(healthy_node(9, 80.0), 0), (healthy_node(20, 10.0), 0), (healthy_node(30, 0.0), 0)];
         assert_eq!(best_of(&both), Some(1), "neither the fewest connections nor the lowest load");
-        let larger = NodeCondition { connections_max: 1_000, ..with(40, 0.0) };
-        assert_eq!(best_of(&[(larger, 0), (with(9, 0.0), 0)]), Some(0), "free capacity decides");
+        let larger = NodeCondition { connections_max: 1_000, ..healthy_node(40, 0.0) };
+        assert_eq!(
+            best_of(&[(larger, 0), (healthy_node(9, 0.0), 0)]),
+            Some(0),
+            "free capacity decides"
+        );
     }
 
     #[test]
     fn pending_clients_count_so_that_a_burst_is_spread() {
-        let mut nodes = [(with(3, 0.0), 0), (with(0, 0.0), 0), (with(0, 0.0), 0)];
+        let mut nodes =
+            [(healthy_node(3, 0.0), 0), (healthy_node(0, 0.0), 0), (healthy_node(0, 0.0), 0)];
         for _ in 0..12 {
             let chosen = best_of(&nodes).unwrap();
             nodes[chosen].1 += 1;
@@ -68,22 +76,22 @@ mod tests {
 
     #[test]
     fn ties_go_to_local_node_then_lowest_id() {
-        let equal = (with(5, 5.0), 0);
+        let equal = (healthy_node(5, 5.0), 0);
         assert_eq!(best_of(&[equal; 3]), Some(1));
-        assert_eq!(best_of(&[equal, (with(6, 5.0), 0), equal]), Some(0));
+        assert_eq!(best_of(&[equal, (healthy_node(6, 5.0), 0), equal]), Some(0));
     }
 
     #[test]
     fn unhealthy_stopping_or_full_node_is_never_chosen() {
-        let with_health = |health| (NodeCondition { health, ..with(0, 0.0) }, 0);
+        let with_health = |health| (NodeCondition { health, ..healthy_node(0, 0.0) }, 0);
         let stopping = with_health(Health::Stopping);
         let starting = with_health(Health::Unhealthy);
-        assert_eq!(best_of(&[stopping, starting, (with(99, 99.0), 0)]), Some(2));
-        assert_eq!(best_of(&[stopping, starting, (with(100, 0.0), 0)]), None);
+        assert_eq!(best_of(&[stopping, starting, (healthy_node(99, 99.0), 0)]), Some(2));
+        assert_eq!(best_of(&[stopping, starting, (healthy_node(100, 0.0), 0)]), None);
         assert_eq!(best_of(&[]), None);
-        let sent = (with(0, 0.0), 1_000);
+        let many_pending = (healthy_node(0, 0.0), 1_000);
         assert_eq!(
-            best_of(&[stopping, sent]),
+            best_of(&[stopping, many_pending]),
             Some(1),
             "pending clients alone never make a node full"
         );

@@ -1,8 +1,9 @@
 //! Service registry in Redis (`service:*`, docs/protocol §7.1). Each instance publishes its address and condition for
 //! external services. The server never bases a game decision on it.
 //!
-//! An instance rewrites its whole entry every [`HEARTBEAT`], so the entry reappears soon after a `FLUSHALL` or a Redis
-//! restart. Entries that are no longer refreshed expire, and the running instances remove their ids from the set.
+//! An instance rewrites its whole entry every [`HEARTBEAT_INTERVAL`], so the entry reappears soon after a `FLUSHALL` or
+//! a Redis restart. Entries that are no longer refreshed expire, and the running instances remove their ids from the
+//! set.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -15,7 +16,7 @@ use tokio::time::sleep;
 use tracing::{debug, info};
 
 /// Interval between refreshes of the entry.
-const HEARTBEAT: Duration = Duration::from_secs(2);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval between checks for a change in health.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Time to live of an entry.
@@ -48,9 +49,13 @@ pub struct Registration {
 
 impl Registration {
     /// Registers the instance and starts the heartbeat task.
-    pub fn start(redis: Redis, member: InstanceMetadata, local: Arc<LocalCondition>) -> Self {
+    pub fn start(
+        redis: Redis,
+        instance_metadata: InstanceMetadata,
+        local: Arc<LocalCondition>,
+    ) -> Self {
         let id = local.instance().id.clone();
-        let heartbeat_task = tokio::spawn(heartbeat_loop(redis.clone(), member, local));
+        let heartbeat_task = tokio::spawn(heartbeat_loop(redis.clone(), instance_metadata, local));
         Self { redis, id, heartbeat_task }
     }
 
@@ -70,22 +75,27 @@ async fn remove(redis: &Redis, id: &str) -> Result<(), RedisError> {
     redis.call(Operation::Registry, cmd("SREM").arg(set).arg(id)).await
 }
 
-async fn heartbeat_loop(redis: Redis, member: InstanceMetadata, local: Arc<LocalCondition>) {
+async fn heartbeat_loop(
+    redis: Redis,
+    instance_metadata: InstanceMetadata,
+    local: Arc<LocalCondition>,
+) {
     let mut last_written: Option<(Instant, Health)> = None;
-    let mut swept = Instant::now();
-    let mut presence = redis.watch();
+    let mut last_sweep = Instant::now();
+    let mut redis_status = redis.watch();
     loop {
-        let now = local.now();
-        let due = last_written
-            .is_none_or(|(at, health)| at.elapsed() >= HEARTBEAT || health != now.health);
-        if due {
-            match write(&redis, &member, local.instance(), now).await {
-                Ok(()) => last_written = Some((Instant::now(), now.health)),
+        let condition = local.now();
+        let is_due = last_written.is_none_or(|(at, health)| {
+            at.elapsed() >= HEARTBEAT_INTERVAL || health != condition.health
+        });
+        if is_due {
+            match write(&redis, &instance_metadata, local.instance(), condition).await {
+                Ok(()) => last_written = Some((Instant::now(), condition.health)),
                 Err(error) => debug!(%error, "failed to update this instance in the registry"),
             }
         }
-        if swept.elapsed() >= SWEEP_INTERVAL {
-            swept = Instant::now();
+        if last_sweep.elapsed() >= SWEEP_INTERVAL {
+            last_sweep = Instant::now();
             if let Err(error) = sweep(&redis).await {
                 debug!(%error, "failed to sweep the registry");
             }
@@ -93,33 +103,33 @@ async fn heartbeat_loop(redis: Redis, member: InstanceMetadata, local: Arc<Local
         tokio::select! {
             () = sleep(HEALTH_CHECK_INTERVAL) => {}
             // Redis may have lost its data while it was unreachable.
-            _ = presence.changed() => last_written = None,
+            _ = redis_status.changed() => last_written = None,
         }
     }
 }
 
 async fn write(
     redis: &Redis,
-    member: &InstanceMetadata,
+    instance_metadata: &InstanceMetadata,
     instance: &Instance,
-    now: NodeCondition,
+    condition: NodeCondition,
 ) -> Result<(), RedisError> {
-    let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     let metadata = serde_json::json!({
-        "version": env!("CARGO_PKG_VERSION"), "node": member.node, "cluster": member.cluster,
+        "version": env!("CARGO_PKG_VERSION"), "node": instance_metadata.node, "cluster": instance_metadata.cluster,
     });
     let key = keys::instance(redis.prefix(), &instance.id);
-    let mut hash = cmd("EVAL");
-    hash.arg(WRITE_SCRIPT).arg(1).arg(&key).arg(ENTRY_TTL.as_secs());
-    hash.arg("id").arg(&instance.id);
-    hash.arg("host").arg(&instance.host).arg("port").arg(instance.port);
-    hash.arg("status").arg(now.health.name());
-    hash.arg("lastHeartbeat").arg(u64::try_from(wall).unwrap_or(u64::MAX));
-    hash.arg("connections").arg(now.connections);
-    hash.arg("load").arg(format!("{:.1}", now.load));
-    hash.arg("metadata").arg(metadata.to_string());
+    let mut command = cmd("EVAL");
+    command.arg(WRITE_SCRIPT).arg(1).arg(&key).arg(ENTRY_TTL.as_secs());
+    command.arg("id").arg(&instance.id);
+    command.arg("host").arg(&instance.host).arg("port").arg(instance.port);
+    command.arg("status").arg(condition.health.name());
+    command.arg("lastHeartbeat").arg(u64::try_from(now_ms).unwrap_or(u64::MAX));
+    command.arg("connections").arg(condition.connections);
+    command.arg("load").arg(format!("{:.1}", condition.load));
+    command.arg("metadata").arg(metadata.to_string());
     // The set is in another hash slot, so it needs a separate command. The next heartbeat repeats both.
-    let () = redis.call(Operation::Registry, &hash).await?;
+    let () = redis.call(Operation::Registry, &command).await?;
     let set = keys::instances(redis.prefix());
     redis.call(Operation::Registry, cmd("SADD").arg(set).arg(&instance.id)).await
 }

@@ -93,8 +93,8 @@ fn owner(dir: &Path) -> String {
     owner.map_or_else(|_| "that user".to_owned(), |metadata| format!("user {}", metadata.uid()))
 }
 
-fn kill_command(process: &Option<i32>) -> String {
-    process.map_or_else(|| "kill -9".to_owned(), |process| format!("kill -9 {process}"))
+fn kill_command(pid: &Option<i32>) -> String {
+    pid.map_or_else(|| "kill -9".to_owned(), |pid| format!("kill -9 {pid}"))
 }
 
 fn reasons(reasons: &[String]) -> String {
@@ -106,7 +106,7 @@ pub struct ControlClient {
     sender: SendRequest<Full<Bytes>>,
     connection: JoinHandle<()>,
     /// The node's process id, if it is visible to this process.
-    process: Option<i32>,
+    pid: Option<i32>,
 }
 
 impl ControlClient {
@@ -126,12 +126,12 @@ impl ControlClient {
         let connecting = timeout(CONNECT_TIMEOUT, UnixStream::connect(address.path())).await;
         let stream = connecting.map_err(|_| ControlError::Timeout(CONNECT_TIMEOUT, None))?;
         let stream = stream.map_err(failed)?;
-        let process = stream.peer_cred().ok().and_then(|node| node.pid());
+        let pid = stream.peer_cred().ok().and_then(|node| node.pid());
         let handshake = http1::handshake(TokioIo::new(stream)).await;
         let (sender, connection) = handshake.map_err(|error| connection_error(&error))?;
         // Connection errors surface through the request.
         let connection = tokio::spawn(async move { drop(connection.await) });
-        Ok(Self { sender, connection, process })
+        Ok(Self { sender, connection, pid })
     }
 
     /// Sends a request and reads the response, with a timeout.
@@ -142,11 +142,9 @@ impl ControlClient {
         body: &impl Serialize,
         time_limit: Duration,
     ) -> Result<T, ControlError> {
-        let process = self.process;
+        let pid = self.pid;
         let exchange = self.exchange(method, path, body);
-        timeout(time_limit, exchange)
-            .await
-            .map_err(|_| ControlError::Timeout(time_limit, process))?
+        timeout(time_limit, exchange).await.map_err(|_| ControlError::Timeout(time_limit, pid))?
     }
 
     async fn exchange<T: DeserializeOwned>(
@@ -188,7 +186,7 @@ impl ControlClient {
         let request = request.map_err(|error| connection_error(&error))?;
         self.sender.ready().await.map_err(|error| connection_error(&error))?;
         let response = timeout(time_limit, self.sender.send_request(request)).await;
-        let response = response.map_err(|_| ControlError::Timeout(time_limit, self.process))?;
+        let response = response.map_err(|_| ControlError::Timeout(time_limit, self.pid))?;
         let response = response.map_err(|error| connection_error(&error))?;
         if !response.status().is_success() {
             return Err(error_from_response(response).await);
@@ -196,7 +194,7 @@ impl ControlClient {
         let mut body = response.into_body();
         loop {
             let frame = timeout(time_limit, body.frame()).await;
-            let Some(frame) = frame.map_err(|_| ControlError::Timeout(time_limit, self.process))?
+            let Some(frame) = frame.map_err(|_| ControlError::Timeout(time_limit, self.pid))?
             else {
                 return Ok(());
             };
@@ -216,7 +214,7 @@ impl ControlClient {
     /// Waits until the node's process has exited. Its connections close at exit or shortly before.
     pub async fn wait_for_exit(&mut self) {
         let _ = (&mut self.connection).await;
-        while self.process.is_some_and(is_running) {
+        while self.pid.is_some_and(is_running) {
             sleep(EXIT_POLL_INTERVAL).await;
         }
     }
@@ -253,8 +251,8 @@ fn connection_error(error: &dyn std::fmt::Display) -> ControlError {
 }
 
 /// Returns whether the process exists and is not a zombie.
-fn is_running(process: i32) -> bool {
-    let state = std::fs::read_to_string(format!("/proc/{process}/stat"));
+fn is_running(pid: i32) -> bool {
+    let state = std::fs::read_to_string(format!("/proc/{pid}/stat"));
     state.is_ok_and(|state| {
         state.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with(['Z', 'X']))
     })

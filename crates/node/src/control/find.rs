@@ -17,12 +17,12 @@ const LOCK: &str = "lock";
 /// Returns the subdirectories of `dir` in which a node is running.
 pub fn running_below(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let (mut level, mut seen) = (vec![dir.to_owned()], 0);
+    let (mut level, mut entries_seen) = (vec![dir.to_owned()], 0);
     for _ in 0..DEPTH_MAX {
         let mut next = Vec::new();
         for entry in level.iter().filter_map(|dir| fs::read_dir(dir).ok()).flatten().flatten() {
-            seen += 1;
-            if seen > DIRS_MAX {
+            entries_seen += 1;
+            if entries_seen > DIRS_MAX {
                 break;
             }
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {

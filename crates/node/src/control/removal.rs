@@ -22,20 +22,20 @@ pub(super) async fn remove(
     limit: Duration,
 ) -> Result<ChangeApplied, ChangeError> {
     let started = Instant::now();
-    let left = || limit.saturating_sub(started.elapsed());
+    let time_left = || limit.saturating_sub(started.elapsed());
     let view = app.cluster.members().await;
     if !view.members.iter().any(|member| member.node == node && member.is_live) {
-        return app.cluster.change(MembershipChange::Remove(node), left()).await;
+        return app.cluster.change(MembershipChange::Remove(node), time_left()).await;
     }
     // This transfers leadership, and fails if the cluster cannot do without the node.
-    if let Err(mut error) = app.cluster.change(MembershipChange::Demote(node), left()).await {
+    if let Err(mut error) = app.cluster.change(MembershipChange::Demote(node), time_left()).await {
         error.message = error.message.replace("demote node", "remove node");
         return Err(error);
     }
-    let needed = app.settings.drain_notice + app.settings.drain_period + RECONNECT_TIME;
+    let handover_time = app.settings.drain_notice + app.settings.drain_period + RECONNECT_TIME;
     // Players who have not moved by then are disconnected when the node detects its removal.
-    let _ = timeout(needed.min(left() / 2), hand_over(app, node)).await;
-    app.cluster.change(MembershipChange::Remove(node), left()).await.map_err(|mut error| {
+    let _ = timeout(handover_time.min(time_left() / 2), hand_over(app, node)).await;
+    app.cluster.change(MembershipChange::Remove(node), time_left()).await.map_err(|mut error| {
         error.message +=
             ". The node no longer votes or serves players; to keep it, restart and promote it";
         error
@@ -46,10 +46,10 @@ pub(super) async fn remove(
 /// session that its client does not resume stays until the removal, so the caller must limit the wait.
 async fn hand_over(app: &App, node: u64) {
     let id = NodeId(node);
-    let process = app
+    let incarnation = app
         .cluster
         .read(|machine, _| machine.nodes().find(|it| it.id == id).map(|it| it.incarnation));
-    let Some(incarnation) = process.value else { return };
+    let Some(incarnation) = incarnation.value else { return };
     if app.cluster.propose(DrainNode { node: id, incarnation }, None).await.is_err() {
         return;
     }

@@ -26,7 +26,7 @@ use crate::operator::{self, Operator, OperatorError, OperatorState};
 use crate::rest::App;
 
 /// Reason reported by a node that was removed from its cluster.
-const REMOVED: &str = "this node was permanently removed from its cluster. To reuse its host, start a node with an empty data directory \
+const REMOVED_REASON: &str = "this node was permanently removed from its cluster. To reuse its host, start a node with an empty data directory \
  and a new id";
 /// Header in which the client sends the operator's name.
 pub(super) const OPERATOR_HEADER: &str = "x-operator";
@@ -162,13 +162,13 @@ async fn console(
         let text = "the console is disabled on this node: start it without CONSOLE=false";
         return Err(OperatorError::new("NO_CONSOLE", text));
     }
-    let access = match request.role {
+    let role_name = match request.role {
         Role::Viewer => "viewer",
         Role::Operator => "operator",
     };
     tracing::info!(
         operator = request.name,
-        role = access,
+        role = role_name,
         hours = request.hours,
         "issued a console token"
     );
@@ -196,7 +196,7 @@ async fn members(State(state): State<ControlState>) -> Json<ClusterState> {
     let mut view = state.app.cluster.members().await;
     let mut waits_for = state.app.readiness.waits_for();
     if state.app.cluster.is_removed() {
-        waits_for.push(REMOVED.to_owned());
+        waits_for.push(REMOVED_REASON.to_owned());
     }
     if !waits_for.is_empty() {
         // While the node cannot serve, its view of the leader may be stale, even if that is the node itself.

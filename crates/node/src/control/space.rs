@@ -6,14 +6,14 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 /// Space that is left for the Raft log to grow, in bytes.
-const RESERVE: u64 = 8 << 20;
+const RESERVED_BYTES: u64 = 8 << 20;
 
 /// Estimates the space that the node's next checkpoint needs: as much as the last one, and the changes in the Raft log.
 fn needed(data_dir: &Path) -> u64 {
     let dirs =
         ["snapshots", "wal"].into_iter().filter_map(|it| fs::read_dir(data_dir.join(it)).ok());
     let sizes = dirs.flatten().filter_map(|entry| Some(entry.ok()?.metadata().ok()?.len()));
-    sizes.fold(RESERVE, u64::saturating_add)
+    sizes.fold(RESERVED_BYTES, u64::saturating_add)
 }
 
 fn check_free(file: &File, needed: u64) -> io::Result<()> {
@@ -39,7 +39,7 @@ pub(super) fn check_checkpoint(data_dir: &Path) -> io::Result<()> {
     checked
 }
 
-/// A writer that fails before it takes the space that a node on the same disk needs.
+/// A writer that fails with `StorageFull` instead of using the free space that a node on the same disk needs.
 pub struct SparingWriter<'a> {
     file: &'a File,
     /// `None` if the node uses another disk.

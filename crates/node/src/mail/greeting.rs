@@ -26,8 +26,8 @@ fn choose(
     };
     let name = configured.or_else(|| {
         let hostname = hostname().and_then(validated);
-        let full = hostname.clone().filter(|name| name.contains('.'));
-        full.or_else(|| domain().and_then(validated)).or(hostname)
+        let qualified = hostname.clone().filter(|name| name.contains('.'));
+        qualified.or_else(|| domain().and_then(validated)).or(hostname)
     });
     name.unwrap_or_else(|| "[127.0.0.1]".to_owned())
 }
@@ -45,8 +45,8 @@ mod tests {
         assert_eq!(greeting(None, "game-1.example\n", "mail.example"), "game-1.example");
         assert_eq!(greeting(None, "3f2a9c1b7d2e", "mail.example"), "mail.example");
         assert_eq!(greeting(None, "3f2a9c1b7d2e", "[10.0.0.1]"), "3f2a9c1b7d2e");
-        for none in ["", "localhost", "my_host", "ガメ", "-a", "a..b", "10.0.0.1", "12345"] {
-            assert_eq!(greeting(None, none, "mail.example"), "mail.example", "{none}");
+        for invalid in ["", "localhost", "my_host", "ガメ", "-a", "a..b", "10.0.0.1", "12345"] {
+            assert_eq!(greeting(None, invalid, "mail.example"), "mail.example", "{invalid}");
         }
         assert_eq!(greeting(Some("mx.example"), "game-1", "mail.example"), "mx.example");
         assert_eq!(greeting(None, "my_host", "[10.0.0.1]"), "[127.0.0.1]");

@@ -106,9 +106,9 @@ impl SmtpRelay {
             false => TlsMode::Opportunistic,
         };
         let trusted = settings.smtp_ca_file.as_ref().map(|file| certificates(Path::new(file)));
-        let check =
+        let verify_mode =
             if is_local && !has_ca_file { VerifyMode::Skip } else { VerifyMode::NameUnlessPinned };
-        let tls = connector(trusted.transpose()?.unwrap_or_default(), check)?;
+        let tls = connector(trusted.transpose()?.unwrap_or_default(), verify_mode)?;
         let (host, port) = (host.to_owned(), settings.smtp_port);
         let greeting = greeting::name(settings);
         Ok(Self { host, port, greeting, credentials, tls_mode, tls })
@@ -145,8 +145,8 @@ impl SmtpRelay {
     }
 
     async fn open(&self) -> Result<(Client, Capabilities), Error> {
-        let (from, to) = self.connect().await?.into_split();
-        let stream = Box::new(tokio::io::join(from.take(READ_BYTES_MAX), to));
+        let (reader, writer) = self.connect().await?.into_split();
+        let stream = Box::new(tokio::io::join(reader.take(READ_BYTES_MAX), writer));
         let mut client = Client { stream, timeout: TIMEOUT };
         if self.tls_mode == TlsMode::Implicit {
             client = self.encrypt(client).await?;
@@ -169,15 +169,15 @@ impl SmtpRelay {
 
     /// Connects to the first of the relay's IP addresses that responds.
     async fn connect(&self) -> io::Result<TcpStream> {
-        let mut last = io::Error::other("the host name resolves to no address");
+        let mut last_error = io::Error::other("the host name resolves to no address");
         for address in lookup_host((self.host.as_str(), self.port)).await? {
             match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
                 Ok(Ok(stream)) => return Ok(stream),
-                Ok(Err(error)) => last = error,
-                Err(elapsed) => last = elapsed.into(),
+                Ok(Err(error)) => last_error = error,
+                Err(elapsed) => last_error = elapsed.into(),
             }
         }
-        Err(last)
+        Err(last_error)
     }
 
     async fn encrypt(&self, client: Client) -> io::Result<Client> {
@@ -210,7 +210,7 @@ async fn log_in(
 
 /// Converts an SMTP error at this step, dropping the relay's reply text because it may quote the email address.
 fn to_mail_error(step: SmtpStep) -> impl Fn(Error) -> MailError {
-    let unusable = |reason: &str| MailError::Relay(reason.to_owned());
+    let relay_error = |reason: &str| MailError::Relay(reason.to_owned());
     move |error| match error {
         Error::UnexpectedReply(reply) | Error::AuthenticationFailed(reply) => {
             let is_temporary = (400..500).contains(&reply.code);
@@ -220,12 +220,12 @@ fn to_mail_error(step: SmtpStep) -> impl Fn(Error) -> MailError {
         Error::Io(error) if error.kind() == io::ErrorKind::TimedOut => MailError::TimedOut,
         Error::Io(error) => MailError::Relay(with_advice(&error.to_string())),
         Error::MissingStartTls => {
-            unusable("it does not offer STARTTLS, which SMTP_PASS and SMTP_CA_FILE require")
+            relay_error("it does not offer STARTTLS, which SMTP_PASS and SMTP_CA_FILE require")
         }
         Error::UnsupportedAuthMechanism => {
-            unusable("it offers neither PLAIN nor LOGIN authentication for SMTP_USER")
+            relay_error("it offers neither PLAIN nor LOGIN authentication for SMTP_USER")
         }
-        _ => unusable("it closed the connection or sent an invalid reply"),
+        _ => relay_error("it closed the connection or sent an invalid reply"),
     }
 }
 
@@ -244,7 +244,7 @@ fn with_advice(message: &str) -> String {
 /// Builds a TLS connector that trusts the public CAs and the given certificates.
 fn connector(
     trusted: Vec<CertificateDer<'static>>,
-    check: VerifyMode,
+    verify_mode: VerifyMode,
 ) -> Result<TlsConnector, MailSetupError> {
     let provider = crypto_provider();
     let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
@@ -253,7 +253,10 @@ fn connector(
         .with_safe_default_protocol_versions()?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(ServiceCertVerifier::new(
-            provider, roots, trusted, check,
+            provider,
+            roots,
+            trusted,
+            verify_mode,
         )))
         .with_no_client_auth();
     Ok(Arc::new(config).into())

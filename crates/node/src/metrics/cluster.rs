@@ -62,25 +62,25 @@ fn capacities(machine: &Machine, records: &dyn Records, members: usize) -> Vec<C
     // With a database, the state machine holds a report only until it is written there.
     let (stored, unwritten) =
         if machine.uses_external_database() { (0, pending) } else { (reports.count(), 0) };
-    let of = |name: &'static str, used: usize, max: usize| (name, used as u64, max as u64);
+    let capacity = |name: &'static str, used: usize, max: usize| (name, used as u64, max as u64);
     vec![
         ("players", records.player_count(), limits::PLAYERS_MAX),
-        of("sessions", machine.session_count(), limits::SESSIONS_MAX),
-        of("tickets", counts.tickets, limits::TICKETS_MAX),
-        of("rooms", counts.rooms, limits::ROOMS_MAX),
-        of("private_rooms", machine.private_room_count(), limits::PRIVATE_ROOMS_MAX),
+        capacity("sessions", machine.session_count(), limits::SESSIONS_MAX),
+        capacity("tickets", counts.tickets, limits::TICKETS_MAX),
+        capacity("rooms", counts.rooms, limits::ROOMS_MAX),
+        capacity("private_rooms", machine.private_room_count(), limits::PRIVATE_ROOMS_MAX),
         ("checkpoint_bytes", Checkpoint::total_bytes(records), limits::CHECKPOINTS_BYTES_MAX),
         ("reports", stored, limits::REPORTS_MAX),
         ("pending_reports", pending, limits::PENDING_REPORTS_WIDE_MAX),
         ("pending_report_bytes", pending_bytes, limits::PENDING_BYTES_WIDE_MAX),
         ("unwritten_reports", unwritten, limits::REPORTS_WAITING_MAX),
         ("bans", BansView::new(records).count(), limits::BANS_MAX),
-        of("revocations", machine.token_counts().1, limits::REVOCATIONS_MAX),
-        of("codes", codes, limits::CODES_MAX),
-        of("code_windows", code_windows, limits::CODE_WINDOWS_MAX),
-        of("packs", packs_in_use(machine, records), limits::PACKS_STORED_MAX),
-        // Removed nodes are forgotten before they cause a rejection.
-        of("nodes", members, limits::NODES_MAX),
+        capacity("revocations", machine.token_counts().1, limits::REVOCATIONS_MAX),
+        capacity("codes", codes, limits::CODES_MAX),
+        capacity("code_windows", code_windows, limits::CODE_WINDOWS_MAX),
+        capacity("packs", packs_in_use(machine, records), limits::PACKS_STORED_MAX),
+        // Count only members: the entries of removed nodes are evicted before the limit rejects a new one.
+        capacity("nodes", members, limits::NODES_MAX),
     ]
 }
 
@@ -98,8 +98,8 @@ fn packs_in_use(machine: &Machine, records: &dyn Records) -> usize {
     stored.len() - unused.len()
 }
 
-/// Returns the Unix time in milliseconds at which the oldest ticket joined that waits for the server, and not for a
-/// suitable opponent.
+/// Returns the join time of the oldest stalled ticket, in milliseconds since the Unix epoch. A ticket is stalled if it
+/// waits for the server (no pack, or too many battles) and not for a suitable opponent.
 fn stalled_since(machine: &Machine, records: &dyn Records) -> Option<u64> {
     let mut oldest = machine.queue().filter(|ticket| !ticket.suspended).take(TICKETS_CHECKED);
     let stalled = oldest.find(|ticket| {

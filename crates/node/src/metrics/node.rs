@@ -38,6 +38,7 @@ pub(super) struct NodeSample {
     notices: Vec<(&'static str, u64)>,
     assigned: [(&'static str, u64); 2],
     redis: Option<RedisSample>,
+    /// Whether this node writes the Redis mirror, and the mirror's metrics.
     mirror: Option<(bool, MirrorMetricsSnapshot)>,
     redis_durations: Vec<(&'static str, HistogramCounts)>,
     /// Number of 5xx responses.
@@ -238,20 +239,21 @@ impl NodeSample {
     }
 
     fn gateway(&self, page: &mut MetricsPage<'_>) -> fmt::Result {
-        let it = &self.gateway;
-        page.gauge(names::CONNECTIONS, it.connections)?;
-        page.gauge(names::CONNECTIONS_MAX, it.connections_max)?;
-        page.counter(names::CONNECTIONS_REFUSED, it.refused)?;
-        page.counter(names::CONNECTIONS_STALLED, it.stalled)?;
-        page.gauge(names::SOCKETS, it.sockets)?;
-        page.gauge(legacy::SOCKETS, it.sockets)?;
-        page.gauge(names::SESSIONS, it.sessions)?;
-        page.counters(names::SOCKETS_DISCONNECTED, "reason", it.disconnects.iter().copied())?;
-        page.counters(names::EVENTS, "event", it.events.iter().copied())?;
-        let refused = it.handshakes_refused.iter().copied();
+        let sample = &self.gateway;
+        page.gauge(names::CONNECTIONS, sample.connections)?;
+        page.gauge(names::CONNECTIONS_MAX, sample.connections_max)?;
+        page.counter(names::CONNECTIONS_REFUSED, sample.refused)?;
+        page.counter(names::CONNECTIONS_STALLED, sample.stalled)?;
+        page.gauge(names::SOCKETS, sample.sockets)?;
+        page.gauge(legacy::SOCKETS, sample.sockets)?;
+        page.gauge(names::SESSIONS, sample.sessions)?;
+        page.counters(names::SOCKETS_DISCONNECTED, "reason", sample.disconnects.iter().copied())?;
+        page.counters(names::EVENTS, "event", sample.events.iter().copied())?;
+        let refused = sample.handshakes_refused.iter().copied();
         page.counters(names::HANDSHAKES_REFUSED, "reason", refused)?;
-        page.counter(names::HANDSHAKES_INVALID, it.handshakes_invalid)?;
-        let limited = [("socket_events", it.events_refused), ("http_requests", it.http_refused)];
+        page.counter(names::HANDSHAKES_INVALID, sample.handshakes_invalid)?;
+        let limited =
+            [("socket_events", sample.events_refused), ("http_requests", sample.http_refused)];
         page.counters(names::RATE_LIMITED, "what", limited)
     }
 }

@@ -125,10 +125,15 @@ impl<'a> MetricsPage<'a> {
         self.histogram(name, counts, 1.0)
     }
 
-    fn histogram(&mut self, name: MetricName, counts: &HistogramCounts, unit: f64) -> fmt::Result {
-        let (buckets, count) = buckets_of(counts, unit);
+    fn histogram(
+        &mut self,
+        name: MetricName,
+        counts: &HistogramCounts,
+        divisor: f64,
+    ) -> fmt::Result {
+        let (buckets, count) = buckets_of(counts, divisor);
         let mut metric = self.describe(name, MetricType::Histogram)?;
-        metric.encode_histogram::<NoLabelSet>(counts.sum as f64 / unit, count, &buckets, None)
+        metric.encode_histogram::<NoLabelSet>(counts.sum as f64 / divisor, count, &buckets, None)
     }
 
     fn describe(
@@ -141,8 +146,8 @@ impl<'a> MetricsPage<'a> {
 }
 
 /// Returns each bucket's upper bound and non-cumulative count, and the total count.
-fn buckets_of(counts: &HistogramCounts, unit: f64) -> (Vec<(f64, u64)>, u64) {
-    let bounds = counts.buckets.iter().map(|(bound, count)| (*bound as f64 / unit, *count));
+fn buckets_of(counts: &HistogramCounts, divisor: f64) -> (Vec<(f64, u64)>, u64) {
+    let bounds = counts.buckets.iter().map(|(bound, count)| (*bound as f64 / divisor, *count));
     let buckets: Vec<_> = bounds.chain([(f64::INFINITY, counts.above)]).collect();
     let count = buckets.iter().map(|(_, count)| count).sum();
     (buckets, count)

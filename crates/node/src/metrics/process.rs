@@ -47,13 +47,13 @@ pub(super) struct ProcessSample {
 
 impl ProcessSample {
     /// Reads the values.
-    pub(super) fn take(readiness: &LocalReadiness, last: &mut CpuSampler) -> Self {
+    pub(super) fn take(readiness: &LocalReadiness, cpu_sampler: &mut CpuSampler) -> Self {
         let cpu = cpu::used();
         let started = readiness.started().duration_since(UNIX_EPOCH).unwrap_or_default();
         Self {
             started: started.as_secs_f64(),
             cpu,
-            cpu_percent: last.percent(cpu, readiness.uptime()),
+            cpu_percent: cpu_sampler.percent(cpu, readiness.uptime()),
             memory: fs::read_to_string("/proc/self/status").ok().and_then(|it| Memory::read(&it)),
             open_files: open_files(),
             files_max: getrlimit(Resource::Nofile).current,

@@ -157,13 +157,13 @@ pub(super) async fn block(
     };
     let command = BlockPlayer { by: player.id, target: other.id, blocked };
     state.app.cluster.propose(command, None).await.map_err(|error| match error {
-        ProposeError::Rejected(full @ Rejection::BlocksFull) => {
+        ProposeError::Rejected(rejection @ Rejection::BlocksFull) => {
             let text = format!("{} has blocked {BLOCKS_MAX} players: unblock one first", player.id);
-            OperatorError::new(full.code(), text)
+            OperatorError::new(rejection.code(), text)
         }
-        ProposeError::Rejected(older @ Rejection::UnsupportedByNode) => {
+        ProposeError::Rejected(rejection @ Rejection::UnsupportedByNode) => {
             let text = "blocks require a higher feature level: run `serverv2 cluster upgrade`";
-            OperatorError::new(older.code(), text)
+            OperatorError::new(rejection.code(), text)
         }
         other => OperatorError::proposal(&other),
     })?;

@@ -39,15 +39,16 @@ pub struct PutBanRequest {
 }
 
 impl BanSubject {
-    /// Resolves the target, and returns it with its display name. An id needs no account if `applies` returns true.
+    /// Resolves the target, and returns it with its display name. An id needs no account if `allow_without_account`
+    /// returns true.
     async fn resolve(
         &self,
         app: &App,
-        applies: impl Fn(PlayerId) -> bool,
+        allow_without_account: impl Fn(PlayerId) -> bool,
     ) -> Result<(BanTarget, String), OperatorError> {
         match self {
             Self { player: Some(player), network: None } => {
-                let player = resolve::player(app, player, applies).await?;
+                let player = resolve::player(app, player, allow_without_account).await?;
                 Ok((BanTarget::Player(player.id), player.label()))
             }
             Self { player: None, network: Some(network) } => {
@@ -82,11 +83,12 @@ pub(super) async fn put(
     let (target, name) = target.resolve(&state.app, |_| false).await?;
     let duration = seconds.map(Duration::from_secs);
     let request = BanRequest { target, duration, reason, by: by.0.to_string() };
-    let longer = request.shortens(&state.app.cluster).await;
-    let longer = longer.map_err(|error| OperatorError::proposal(&error))?.as_ref().map(describe);
-    if keep_longer && let Some(longer) = &longer {
+    let longer_ban = request.shortens(&state.app.cluster).await;
+    let longer_ban =
+        longer_ban.map_err(|error| OperatorError::proposal(&error))?.as_ref().map(describe);
+    if keep_longer && let Some(longer_ban) = &longer_ban {
         let text =
-            format!("{name} already has a longer ban, which this one would replace: {longer}");
+            format!("{name} already has a longer ban, which this one would replace: {longer_ban}");
         return Err(OperatorError::new("BAN_IS_LONGER", text));
     }
     let closed = bans::put(&state.app.cluster, request).await.map_err(to_operator_error)?;
@@ -96,8 +98,8 @@ pub(super) async fn put(
         closed => format!("{closed} connections were closed"),
     };
     let duration = seconds.map_or_else(|| " until the ban is lifted".to_owned(), format_duration);
-    let shortened =
-        longer.map(|longer| format!("; this shortens and replaces an earlier ban: {longer}"));
+    let shortened = longer_ban
+        .map(|longer_ban| format!("; this shortens and replaces an earlier ban: {longer_ban}"));
     let shortened = shortened.unwrap_or_default();
     Ok(state.record_action(by, format!("{name} is banned{duration}; {sessions}{shortened}")))
 }
@@ -132,18 +134,18 @@ pub(super) async fn lift(
     let (subject, name) = subject.resolve(&state.app, is_banned).await?;
     let lifted = bans::lift(cluster, subject).await;
     let was_banned = lifted.map_err(|error| to_operator_error(BanError::Proposal(error)))?;
-    let wider = match subject {
+    let covering_ban = match subject {
         BanTarget::Network(network) => bans::covering(cluster, network),
         BanTarget::Player(_) => None,
     };
-    let message = match (was_banned, wider) {
+    let message = match (was_banned, covering_ban) {
         (true, None) => format!("{name} is no longer banned"),
-        (true, Some(wider)) => {
-            format!("the ban on {name} was lifted, but the ban on {wider} still covers it")
+        (true, Some(covering_ban)) => {
+            format!("the ban on {name} was lifted, but the ban on {covering_ban} still covers it")
         }
         (false, None) => format!("{name} is not banned"),
-        (false, Some(wider)) => {
-            format!("{name} has no ban of its own, but the ban on {wider} covers it")
+        (false, Some(covering_ban)) => {
+            format!("{name} has no ban of its own, but the ban on {covering_ban} covers it")
         }
     };
     if !was_banned {

@@ -1,4 +1,5 @@
-//! Routes for the list of erasures and for scrubbing. Only the control socket serves them.
+//! Routes for the list of erasures (the hashed ids of all erased players), and for scrubbing (rewriting each node's
+//! files without the erased data). Only the control socket serves them.
 
 use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
@@ -14,7 +15,7 @@ use super::{
 use crate::rest::{ErasePlayerError, erasure};
 
 /// Number of hashes in a page of the list, and the maximum number of unfinished erasures that are counted.
-const PAGE: usize = 2_000;
+const PAGE_SIZE: usize = 2_000;
 
 /// The progress of all erasures.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -24,11 +25,11 @@ pub struct ErasureStatus {
     pub erased: u64,
     /// Number of erasures that are not finished, counted up to 2,000.
     pub unfinished: usize,
-    /// Whether they are waiting for the database.
+    /// Whether the unfinished erasures are waiting for the database.
     pub waits_for_database: bool,
     /// Members whose files may still contain erased data.
     pub unscrubbed_nodes: Vec<u64>,
-    /// Those of them that an operator has asked to scrub now.
+    /// Members that have yet to complete a scrub that an operator requested.
     pub scrubbing_nodes: Vec<u64>,
 }
 
@@ -64,17 +65,17 @@ async fn status(State(state): State<OperatorState>) -> JsonResult<ErasureStatus>
     let waits_for_database = erasure::check_database(&state.app).is_err();
     let status = state.app.cluster.read_linearizable(|_, records| {
         let view = ErasuresView::new(records);
-        let behind = |request: u64| -> Vec<u64> {
+        let nodes_behind = |request: u64| -> Vec<u64> {
             let nodes = members.iter().map(|member| member.node);
             nodes.filter(|node| view.scrubbed(NodeId(*node)) < request).collect()
         };
-        let unfinished = view.pending(None, PAGE).len();
+        let unfinished = view.pending(None, PAGE_SIZE).len();
         ErasureStatus {
             erased: view.count(),
             unfinished,
             waits_for_database: waits_for_database && unfinished > 0,
-            unscrubbed_nodes: behind(view.scrub_requested()),
-            scrubbing_nodes: behind(view.scrub_urgent()),
+            unscrubbed_nodes: nodes_behind(view.scrub_requested()),
+            scrubbing_nodes: nodes_behind(view.scrub_urgent()),
         }
     });
     Ok(Json(status.await.map_err(ErasePlayerError::from)?.value))
@@ -91,12 +92,14 @@ async fn list(
 ) -> JsonResult<Vec<String>> {
     let after = parse_body(after)?.as_deref().map(parse_hash).transpose()?;
     let cluster = &state.app.cluster;
-    let page = cluster.read_linearizable(|_, all| ErasuresView::new(all).list(after, PAGE)).await;
+    let page = cluster
+        .read_linearizable(|_, records| ErasuresView::new(records).list(after, PAGE_SIZE))
+        .await;
     let page = page.map_err(ErasePlayerError::from)?.value;
     Ok(Json(page.iter().map(ErasedId::to_string).collect()))
 }
 
-/// Applies a list, and returns the number of listed players of whom there was data.
+/// Erases the listed players, and returns how many of them had data here.
 async fn apply(
     State(state): State<OperatorState>,
     Extension(by): Extension<Operator>,

@@ -122,12 +122,12 @@ impl History {
 }
 
 async fn poll_loop(history: Weak<History>, app: Weak<App>) {
-    let mut period = interval(POLL_INTERVAL);
-    period.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut ticker = interval(POLL_INTERVAL);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut previous = None;
     let mut metrics = None;
     for poll in 0_usize.. {
-        period.tick().await;
+        ticker.tick().await;
         let (Some(history), Some(app)) = (history.upgrade(), app.upgrade()) else { return };
         let now = ObservedState::observe(&app);
         if let Some(before) = &previous {

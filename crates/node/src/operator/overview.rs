@@ -16,6 +16,7 @@ use crate::rest::App;
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Overview {
     pub(crate) at: String,
+    /// Id of the node that built this overview.
     pub(crate) seen_by: u64,
     pub(crate) leader: Option<u64>,
     pub(crate) term: u64,
@@ -170,7 +171,7 @@ fn node(
         state: state.to_owned(),
         address: member.address.clone(),
         last_ack_ms: member.last_ack_ms,
-        behind: member.has.map(|has| view.committed.saturating_sub(has)),
+        behind: member.has.map(|match_index| view.committed.saturating_sub(match_index)),
         level: member.level,
         health: condition.map(|it| it.health.name().to_owned()),
         connections: condition.map(|it| it.connections),
@@ -217,12 +218,12 @@ pub(super) fn services(app: &App) -> Vec<ServiceStatus> {
     let mirror = match &app.mirror {
         None => service("mirror", "off", "The Redis mirror is disabled.".into()),
         Some(mirror) => match mirror.snapshot() {
-            (true, reading) => service(
+            (true, metrics) => service(
                 "mirror",
                 "up",
                 format!(
                     "This node writes the Redis mirror, which is {} ms behind.",
-                    reading.lag_ms
+                    metrics.lag_ms
                 ),
             ),
             (false, _) => service("mirror", "up", "Another node writes the Redis mirror.".into()),

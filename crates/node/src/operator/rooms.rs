@@ -160,7 +160,7 @@ fn player(room: &RoomView<'_>, seat: Seat) -> String {
 
 fn seat_row(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> SeatRow {
     let SeatView { session, lost_until, gone, .. } = *room.seat(seat);
-    let left = |until: LogTime| until.ms_since(machine.log_time());
+    let remaining_ms = |until: LogTime| until.ms_since(machine.log_time());
     let state = match (gone, lost_until) {
         (true, _) => "gone",
         (false, Some(_)) => "lost",
@@ -171,6 +171,6 @@ fn seat_row(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> SeatRow {
         player_name: room.setup.players[seat.index()].name.to_string(),
         state: state.to_owned(),
         node: machine.session(session).map(|open| open.node.0),
-        grace_ms: lost_until.map(left),
+        grace_ms: lost_until.map(remaining_ms),
     }
 }

@@ -45,14 +45,14 @@ struct AnnounceForm {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = Heard)]
-struct Reached {
+struct NodesReached {
     /// Number of nodes that received it, including this one.
     nodes_reached: usize,
     /// Number of nodes that were expected to receive it.
     nodes: usize,
 }
 
-impl Reached {
+impl NodesReached {
     fn response(
         message: &'static str,
         result: Result<NoticeReach, AnnounceError>,
@@ -75,7 +75,7 @@ impl Reached {
     post, path = "/api/v1/cluster/announce", operation_id = "announce", tag = "Operation",
     request_body = AnnounceForm,
     responses(
-        (status = 200, description = "The event was emitted. The response reports how many nodes were reached.", body = Success<Reached>),
+        (status = 200, description = "The event was emitted. The response reports how many nodes were reached.", body = Success<NodesReached>),
         (
             status = 400, body = ErrorBody<'static>,
             description = "`VALIDATION_ERROR`: a field is missing or invalid. `MALFORMED_BODY`: the body cannot be parsed."
@@ -99,7 +99,10 @@ async fn announce(
     if !app.settings.announce.events.contains(&event) {
         return Err(ApiError::new(StatusCode::FORBIDDEN, "不允许广播该事件", "EVENT_NOT_ALLOWED"));
     }
-    Reached::response("广播已发送", app.announcer.announce(Announcement { to, event, data }).await)
+    NodesReached::response(
+        "广播已发送",
+        app.announcer.announce(Announcement { to, event, data }).await,
+    )
 }
 
 /// The player to disconnect.
@@ -118,7 +121,7 @@ struct DisconnectForm {
     post, path = "/api/v1/cluster/disconnect", operation_id = "disconnect_player", tag = "Operation",
     request_body = DisconnectForm,
     responses(
-        (status = 200, description = "The player was disconnected. The response reports how many nodes were reached.", body = Success<Reached>),
+        (status = 200, description = "The player was disconnected. The response reports how many nodes were reached.", body = Success<NodesReached>),
         (
             status = 400, body = ErrorBody<'static>,
             description = "`VALIDATION_ERROR`: a field is missing or invalid. `MALFORMED_BODY`: the body cannot be parsed."
@@ -136,14 +139,14 @@ async fn disconnect(
 ) -> Result<Response, ApiError> {
     require_admin(&app, &headers).await?;
     let DisconnectForm { player_id } = body::json(&app, request, FORM_BYTES_MAX).await?;
-    Reached::response("已断开该玩家的连接", app.announcer.disconnect(player_id).await)
+    NodesReached::response("已断开该玩家的连接", app.announcer.disconnect(player_id).await)
 }
 
 /// Socket counts of the whole cluster.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = SocketCounts)]
-struct Counted {
+struct SocketTotals {
     /// Total number of sockets on the nodes that responded.
     total: usize,
     /// Whether all nodes responded.
@@ -166,7 +169,7 @@ struct NodeSockets {
 #[utoipa::path(
     get, path = "/api/v1/cluster/sockets", operation_id = "count_sockets", tag = "Operation",
     responses(
-        (status = 200, description = "The socket counts, per node and in total.", body = Success<Counted>),
+        (status = 200, description = "The socket counts, per node and in total.", body = Success<SocketTotals>),
         (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
         responses::NoToken, responses::Unavailable,
@@ -176,7 +179,7 @@ struct NodeSockets {
 async fn sockets(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Response, ApiError> {
     require_admin(&app, &headers).await?;
     let counts = app.announcer.sockets().await;
-    let counted = Counted {
+    let totals = SocketTotals {
         total: counts.iter().filter_map(|(_, sockets)| *sockets).sum(),
         complete: counts.iter().all(|(_, sockets)| sockets.is_some()),
         nodes: counts
@@ -184,5 +187,5 @@ async fn sockets(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Resp
             .map(|(node, sockets)| NodeSockets { node_id: node.0, sockets })
             .collect(),
     };
-    Ok(Success::response(Some("获取连接统计成功"), counted))
+    Ok(Success::response(Some("获取连接统计成功"), totals))
 }

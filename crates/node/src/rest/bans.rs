@@ -20,6 +20,7 @@ use super::App;
 use super::error::{ApiError, ErrorBody, Success};
 use super::{body, guard, responses, sessions};
 
+/// The message and error code of a 500 response.
 const FAILED: (&str, &str) = ("更新封禁列表失败", "BAN_ERROR");
 /// Maximum number of bans per response.
 const ROWS_MAX: usize = 200;
@@ -189,7 +190,7 @@ async fn ban(
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = BanLifted)]
-struct Lifted {
+struct LiftBanResult {
     was_banned: bool,
 }
 
@@ -200,7 +201,7 @@ struct Lifted {
     delete, path = "/api/v1/bans", operation_id = "lift_ban", tag = "Operation",
     params(BanSubjectParams),
     responses(
-        (status = 200, description = "The ban was lifted, or did not exist.", body = Success<Lifted>),
+        (status = 200, description = "The ban was lifted, or did not exist.", body = Success<LiftBanResult>),
         (status = 400, description = "`VALIDATION_ERROR`: the query is invalid, or specifies neither a player nor a network.", body = ErrorBody<'static>),
         (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 404, description = "`PLAYER_NOT_FOUND`: the player ID is not valid.", body = ErrorBody<'static>),
@@ -226,7 +227,7 @@ async fn lift(
         tracing::info!(operator = %admin, "the ban of {subject} was lifted");
     }
     let message = if was_banned { "已解除封禁" } else { "没有该封禁" };
-    Ok(Success::response(Some(message), Lifted { was_banned }))
+    Ok(Success::response(Some(message), LiftBanResult { was_banned }))
 }
 
 fn from_query(

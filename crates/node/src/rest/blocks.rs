@@ -19,6 +19,7 @@ use utoipa_axum::routes;
 use super::error::{ApiError, ErrorBody, Success};
 use super::{App, guard, responses};
 
+/// The message and error code of a 500 response.
 const FAILED: (&str, &str) = ("更新屏蔽列表失败", "BLOCK_PLAYER_ERROR");
 
 /// Returns this module's routes.
@@ -30,7 +31,7 @@ pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = BlockList)]
-struct Blocked {
+struct BlockListResponse {
     player_id: String,
     blocked: Vec<BlockedPlayer>,
     /// Maximum length of the list.
@@ -54,7 +55,7 @@ struct BlockedPlayer {
     get, path = "/api/v1/players/{playerId}/blocks", operation_id = "list_blocks", tag = "Matchmaking",
     params(responses::PlayerInPath),
     responses(
-        (status = 200, description = "The blocked players.", body = Success<Blocked>),
+        (status = 200, description = "The blocked players.", body = Success<BlockListResponse>),
         (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
         (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
@@ -80,8 +81,11 @@ async fn list(
         player_id: id.to_string(),
         player_name: names.get(&id).cloned(),
     });
-    let list =
-        Blocked { player_id: player.id.to_string(), blocked: blocked.collect(), max: BLOCKS_MAX };
+    let list = BlockListResponse {
+        player_id: player.id.to_string(),
+        blocked: blocked.collect(),
+        max: BLOCKS_MAX,
+    };
     Ok(Success::response(Some("获取屏蔽列表成功"), list))
 }
 
@@ -89,7 +93,7 @@ async fn list(
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = BlockChanged)]
-struct Changed {
+struct BlockChangeResponse {
     player_id: String,
     other_id: String,
     is_blocked: bool,
@@ -102,7 +106,7 @@ struct Changed {
     put, path = "/api/v1/players/{playerId}/blocks/{otherId}", operation_id = "block_player", tag = "Matchmaking",
     params(responses::PlayerInPath, OtherInPath),
     responses(
-        (status = 200, description = "The other player is blocked.", body = Success<Changed>),
+        (status = 200, description = "The other player is blocked.", body = Success<BlockChangeResponse>),
         (
             status = 400,
             description = "`CANNOT_BLOCK_YOURSELF`: both IDs are the same. A plain-text response means that an ID in the path \
@@ -155,7 +159,7 @@ async fn block(
     tag = "Matchmaking",
     params(responses::PlayerInPath, OtherInPath),
     responses(
-        (status = 200, description = "The other player is not blocked.", body = Success<Changed>),
+        (status = 200, description = "The other player is not blocked.", body = Success<BlockChangeResponse>),
         (status = 400, description = "An ID in the path is not valid UTF-8.", body = String),
         (
             status = 404, body = ErrorBody<'static>,
@@ -207,19 +211,22 @@ async fn set_blocked(
 ) -> Result<Response, ApiError> {
     let changed = app.cluster.propose(BlockPlayer { by, target, blocked }, None).await;
     changed.map_err(|error| match error {
-        ProposeError::Rejected(full @ Rejection::BlocksFull) => {
+        ProposeError::Rejected(rejection @ Rejection::BlocksFull) => {
             let text = format!("最多只能屏蔽{BLOCKS_MAX}名玩家");
-            ApiError::new(StatusCode::CONFLICT, text, full.code())
+            ApiError::new(StatusCode::CONFLICT, text, rejection.code())
         }
-        ProposeError::Rejected(upgrading @ Rejection::UnsupportedByNode) => ApiError::new(
+        ProposeError::Rejected(rejection @ Rejection::UnsupportedByNode) => ApiError::new(
             StatusCode::CONFLICT,
             "集群升级尚未完成，暂时无法屏蔽玩家",
-            upgrading.code(),
+            rejection.code(),
         ),
         other => ApiError::from_proposal(&other, FAILED),
     })?;
     let message = if blocked { "已屏蔽该玩家" } else { "已取消屏蔽该玩家" };
-    let changed =
-        Changed { player_id: by.to_string(), other_id: target.to_string(), is_blocked: blocked };
+    let changed = BlockChangeResponse {
+        player_id: by.to_string(),
+        other_id: target.to_string(),
+        is_blocked: blocked,
+    };
     Ok(Success::response(Some(message), changed))
 }

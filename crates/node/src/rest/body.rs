@@ -132,9 +132,9 @@ pub(super) fn parse_form(
     names: &'static [&'static str],
 ) -> Result<BodyFields, ApiError> {
     let read = |text: &[u8]| {
-        let spaced: Vec<u8> =
+        let with_spaces: Vec<u8> =
             text.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
-        let bytes = Cow::from(percent_encoding::percent_decode(&spaced));
+        let bytes = Cow::from(percent_encoding::percent_decode(&with_spaces));
         encoding.decode_without_bom_handling(&bytes).0.into_owned()
     };
     let mut fields = BodyFields::default();

@@ -1,9 +1,9 @@
 //! The authentication guards of docs/protocol §1.4, with their exact error messages. Names in italics, such as *smart*,
 //! are the names that the protocol gives to the guards.
 //!
-//! A guest authenticates with their ID, unless they are protected or the settings require a token. A registered player
-//! authenticates with a token. If this node cannot confirm that a token is still valid, it responds with 503. A banned
-//! player may only access their own data and log out.
+//! A guest authenticates with their ID, unless they have been issued a token or the settings require one. A registered
+//! player authenticates with a token. If this node cannot confirm that a token is still valid, it responds with 503. A
+//! banned player may only access their own data and log out.
 
 use std::sync::Arc;
 
@@ -34,7 +34,8 @@ struct IdInQuery {
     player_id: Option<String>,
 }
 
-/// Guard *smart*: returns the player that the request names, if the caller may act as them.
+/// Guard *smart*: returns the player that the request names, if the caller may act as them. It requires a token only if
+/// that player needs one.
 pub(super) async fn smart(
     app: &App,
     headers: &HeaderMap,
@@ -53,7 +54,8 @@ pub(super) async fn smart_with_proof(
 ) -> Result<(Player, bool), ApiError> {
     let player = player(app, &requested_player_id(uri, body)?).await?;
     if !needs_token(app, &player) {
-        // The guest may have been claimed through another node, and a database would not notice that.
+        // `claim-guest` may just have issued this guest a token through another node. Only the Raft log records that,
+        // so catch up with it.
         app.cluster.read_linearizable(|_, _| ()).await.map_err(|_| ApiError::unavailable())?;
     }
     let needs_token = needs_token(app, &player);
@@ -132,10 +134,10 @@ pub(super) async fn guard_address(
     }
     let (parts, body) = request.into_parts();
     let address = client::address(&parts, &app.settings.auth.trusted_proxies);
-    if let Some(Err(too_many)) =
+    if let Some(Err(rate_limited)) =
         address.map(|address| shared_limits::count(&app, RateSubject::Address(address)))
     {
-        return too_many.into_response();
+        return rate_limited.into_response();
     }
     match address.and_then(|address| bans::find(&app.cluster, None, Some(address))) {
         Some(ban) => ApiError::banned(&ban).into_response(),

@@ -57,7 +57,7 @@ pub(super) async fn live(State(app): State<Arc<App>>) -> Response {
     let mut battles = Vec::new();
     if app.settings.public_battles {
         let read = app.cluster.read(|machine, _| {
-            // Take any of them, to avoid scanning all rooms.
+            // Stop at the limit, to avoid scanning all rooms. These are not necessarily the newest.
             let mut rooms: Vec<_> = machine.rooms().filter(is_public).take(BATTLES_MAX).collect();
             rooms.sort_by_key(|room| std::cmp::Reverse(room.setup.at));
             rooms.iter().map(live_battle).collect()

@@ -35,6 +35,7 @@ pub use self::erasure::ErasePlayerError;
 use super::error::{ApiError, ErrorBody, JSON_UTF8, Success};
 use super::{App, guard, responses};
 
+/// The message and error code of a 500 response.
 const FAILED: (&str, &str) = ("删除玩家数据失败", "ERASE_PLAYER_ERROR");
 
 /// Returns this module's routes.
@@ -255,14 +256,14 @@ fn to_api_error(error: ErasePlayerError) -> ApiError {
 pub enum Recipient {
     /// An operator.
     Operator,
-    /// The holder of the player's token, who may have taken over a guest. They are not told about connections that were
-    /// opened by id alone, because those may be someone else's.
+    /// The holder of the player's token, who may have taken over a guest. The export omits connections that were opened
+    /// by id alone, because those may be someone else's.
     Player,
 }
 
 /// Streams all of a player's data as one JSON document, one battle at a time.
 pub async fn export(app: Arc<App>, player: Player, to: Recipient) -> Result<Body, RecordsError> {
-    let data = all_but_battles(&app, &player, to).await?;
+    let data = data_without_battles(&app, &player, to).await?;
     let mut prefix = serde_json::to_string(&data).map_err(|_| RecordsError::Failed)?;
     // Remove the closing brace, so that the battles can be appended.
     prefix.pop();
@@ -275,7 +276,7 @@ pub async fn export(app: Arc<App>, player: Player, to: Recipient) -> Result<Body
     Ok(Body::from_stream(parts))
 }
 
-async fn all_but_battles(
+async fn data_without_battles(
     app: &App,
     player: &Player,
     to: Recipient,
@@ -295,10 +296,10 @@ async fn all_but_battles(
                 address: session.address.to_owned(),
                 since: iso_timestamp(session.opened),
             });
-            let at = |seconds: u64| iso_timestamp(WallTime(seconds.saturating_mul(1_000)));
+            let timestamp = |seconds: u64| iso_timestamp(WallTime(seconds.saturating_mul(1_000)));
             let logins = machine.logins_of(id).map(|login| OpenLogin {
-                refreshed_at: at(login.pair.issued_s),
-                expires_at: at(login.pair.refresh_expires_s),
+                refreshed_at: timestamp(login.pair.issued_s),
+                expires_at: timestamp(login.pair.refresh_expires_s),
             });
             let blocked = BlocksView::new(records).list(id);
             let ban = BansView::new(records).get(BanTarget::Player(id), now);

@@ -92,7 +92,7 @@ struct RatingErrorBody {
 }
 
 #[derive(IntoResponses)]
-#[expect(dead_code, reason = "describes `unknown`")]
+#[expect(dead_code, reason = "describes `storage_error`")]
 enum RatingStorageErrors {
     /// The ratings are temporarily unavailable: the database is unreachable, or the node is starting.
     #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]

@@ -84,7 +84,7 @@ struct ReportErrorBody<'a> {
 }
 
 #[derive(IntoResponses)]
-#[expect(dead_code, reason = "describes `unknown`")]
+#[expect(dead_code, reason = "describes `storage_error`")]
 enum ReportStorageErrors {
     /// The reports are temporarily unavailable. `DATABASE_UNAVAILABLE`: the database is unreachable.
     /// `CLUSTER_UNAVAILABLE`: the node is starting.
@@ -176,12 +176,12 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Repo
     let Pagination { limit, offset } = QueryParams::from_uri(&uri).page()?;
     let page = reports(&app).page(offset, limit).await.map_err(|error| storage_error(&error))?;
     let end = Paged::<()>::json_suffix(page.total, limit, offset);
-    let records = iter(page.rows).enumerate().then(move |(at, report)| {
+    let records = iter(page.rows).enumerate().then(move |(index, report)| {
         let app = app.clone();
         async move {
             // The response has already started, so an error here aborts it.
             let (report, body) = reports(&app).with_body(report).await?;
-            let mut text = if at == 0 { Vec::new() } else { vec![b','] };
+            let mut text = if index == 0 { Vec::new() } else { vec![b','] };
             // Serialising strings and numbers into memory cannot fail.
             let _ = serde_json::to_writer(&mut text, &BattleRecord::new(&report, body.as_ref()));
             Ok::<_, RecordsError>(Bytes::from(text))

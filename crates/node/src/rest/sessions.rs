@@ -21,13 +21,14 @@ use super::App;
 use super::error::{ApiError, ErrorBody, Success};
 use super::{guard, idempotency, responses};
 
+/// The message and error code of each route's 500 response.
 const REMOVE_FAILED: (&str, &str) = ("删除会话失败", "REMOVE_SESSION_ERROR");
 const REMOVE_ALL_FAILED: (&str, &str) = ("删除所有会话失败", "REMOVE_ALL_SESSIONS_ERROR");
 
 /// The idle session timeout that the Node server reports, in milliseconds.
-const SESSION_MS: u64 = 24 * 3_600_000;
+const SESSION_TIMEOUT_MS: u64 = 24 * 3_600_000;
 
-/// Returns the routes, under both the Node server's doubled path and the single one.
+/// Returns the routes, under both `/api/v1/sessions` and the Node server's `/api/v1/sessions/sessions`.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     let all = OpenApiRouter::default()
         .routes(routes!(stats))
@@ -51,7 +52,7 @@ pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = SessionList)]
-struct Listed {
+struct SessionListResponse {
     player_id: String,
     session_count: usize,
     sessions: Vec<Session>,
@@ -81,7 +82,7 @@ struct SessionMetadata {}
     get, path = "/{playerId}", operation_id = "list_sessions", tag = "Sessions",
     params(responses::PlayerInPath),
     responses(
-        (status = 200, description = "The sessions that are currently connected, on any node.", body = Success<Listed>),
+        (status = 200, description = "The sessions that are currently connected, on any node.", body = Success<SessionListResponse>),
         (
             status = 400,
             description = "`VALIDATION_ERROR`: the ID in the path is malformed. A plain-text response means that it is not \
@@ -111,7 +112,7 @@ async fn list(
         session_id: session.to_string(),
         created_at: view.opened.0,
         last_accessed: now,
-        expiry: now.saturating_add(SESSION_MS),
+        expiry: now.saturating_add(SESSION_TIMEOUT_MS),
         instance_id: instance(&app, view),
         is_expired: false,
         metadata: SessionMetadata {},
@@ -124,14 +125,18 @@ async fn list(
         })
         .await;
     let sessions = found.map_err(|_| ApiError::unavailable())?.value;
-    let listed = Listed { player_id: player.to_string(), session_count: sessions.len(), sessions };
+    let listed = SessionListResponse {
+        player_id: player.to_string(),
+        session_count: sessions.len(),
+        sessions,
+    };
     Ok(Success::response(Some("获取会话列表成功"), listed))
 }
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = RemovedSession)]
-struct Removed {
+struct RemoveSessionResponse {
     player_id: String,
     session_id: String,
 }
@@ -148,7 +153,7 @@ struct Removed {
         idempotency::IdempotencyKeyParam,
     ),
     responses(
-        (status = 200, description = "The session was ended.", body = Success<Removed>),
+        (status = 200, description = "The session was ended.", body = Success<RemoveSessionResponse>),
         (
             status = 400,
             description = "`VALIDATION_ERROR`: an ID in the path is malformed. `INVALID_IDEMPOTENCY_KEY`: the header is \
@@ -185,14 +190,15 @@ async fn remove(
     if ended == 0 {
         return Err(ApiError::new(StatusCode::NOT_FOUND, "会话不存在", "SESSION_NOT_FOUND"));
     }
-    let data = Removed { player_id: player.to_string(), session_id: session.to_string() };
+    let data =
+        RemoveSessionResponse { player_id: player.to_string(), session_id: session.to_string() };
     Ok(Success::response(Some("会话删除成功"), data))
 }
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = RemovedSessions)]
-struct RemovedAll {
+struct RemoveAllSessionsResponse {
     player_id: String,
     removed_session_count: u32,
 }
@@ -204,7 +210,7 @@ struct RemovedAll {
     delete, path = "/{playerId}", operation_id = "remove_all_sessions", tag = "Sessions",
     params(responses::PlayerInPath, idempotency::IdempotencyKeyParam),
     responses(
-        (status = 200, description = "The sessions were ended. The response reports how many.", body = Success<RemovedAll>),
+        (status = 200, description = "The sessions were ended. The response reports how many.", body = Success<RemoveAllSessionsResponse>),
         (
             status = 400,
             description = "`VALIDATION_ERROR`: an ID in the path is malformed. `INVALID_IDEMPOTENCY_KEY`: the header is \
@@ -239,7 +245,8 @@ async fn remove_all(
     if ended == 0 {
         return Err(ApiError::new(StatusCode::NOT_FOUND, "玩家没有活跃会话", "NO_SESSIONS_FOUND"));
     }
-    let data = RemovedAll { player_id: player.to_string(), removed_session_count: ended };
+    let data =
+        RemoveAllSessionsResponse { player_id: player.to_string(), removed_session_count: ended };
     Ok(Success::response(Some("所有会话删除成功"), data))
 }
 
@@ -284,7 +291,7 @@ async fn stats(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Respon
         expired_sessions: 0,
         player_count: players,
         max_sessions_per_player: SESSIONS_PER_PLAYER_MAX,
-        session_timeout: SESSION_MS,
+        session_timeout: SESSION_TIMEOUT_MS,
     };
     Ok(Success::response(Some("获取会话统计成功"), stats))
 }
@@ -292,7 +299,7 @@ async fn stats(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Respon
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = CleanedSessions)]
-struct Cleaned {
+struct CleanupResponse {
     cleaned_session_count: u32,
 }
 
@@ -302,7 +309,7 @@ struct Cleaned {
 #[utoipa::path(
     post, path = "/cleanup", operation_id = "clean_up_sessions", tag = "Sessions",
     responses(
-        (status = 200, description = "Success. The count is always 0.", body = Success<Cleaned>),
+        (status = 200, description = "Success. The count is always 0.", body = Success<CleanupResponse>),
         (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
@@ -314,7 +321,7 @@ struct Cleaned {
 )]
 async fn cleanup(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Response, ApiError> {
     require_admin(&app, &headers).await?;
-    Ok(Success::response(Some("会话清理完成"), Cleaned { cleaned_session_count: 0 }))
+    Ok(Success::response(Some("会话清理完成"), CleanupResponse { cleaned_session_count: 0 }))
 }
 
 async fn end_sessions(

@@ -59,7 +59,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay after a failed accept, which usually means that there are no file descriptors left.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Minimum interval between log lines about refused connections.
-const REPORT_PERIOD: Duration = Duration::from_secs(5);
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Builds the complete service for the port.
 pub fn service(app: &Arc<App>) -> Router {
@@ -302,7 +302,7 @@ struct RefusedConnections {
 impl RefusedConnections {
     fn count(&mut self, connections: &LocalConnections) {
         self.since_report += 1;
-        if self.reported.is_none_or(|at| at.elapsed() >= REPORT_PERIOD) {
+        if self.reported.is_none_or(|at| at.elapsed() >= REFUSAL_LOG_INTERVAL) {
             let open = connections.count();
             warn!(refused = self.since_report, open, "too many connections; closing new ones");
             (self.since_report, self.reported) = (0, Some(Instant::now()));

@@ -34,7 +34,7 @@ impl StopSignal {
     pub fn listen_to_input(&mut self) -> std::io::Result<()> {
         let (sender, receiver) = oneshot::channel();
         // Use a separate thread, because reading standard input blocks.
-        std::thread::Builder::new().name("lifeline".into()).spawn(move || {
+        std::thread::Builder::new().name("stdin-watch".into()).spawn(move || {
             // An error counts as the end of input.
             let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
             drop(sender);

@@ -31,7 +31,7 @@ use crate::packs;
 use crate::rest::{App, BodyBudget, RateLimits, erasure};
 
 /// Interval between readiness checks.
-const READINESS_PERIOD: Duration = Duration::from_millis(100);
+const READINESS_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Maximum time in milliseconds for which an animation pauses the clocks (docs/protocol §5.8).
 const ANIMATION_MAX_MS: u32 = 20_000;
@@ -255,7 +255,7 @@ fn ms(time: Duration) -> u64 {
 
 fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> GatewaySettings {
     let seconds = |time: Duration| u32::try_from(time.as_secs()).unwrap_or(u32::MAX);
-    let limited = settings.event_limits.iter();
+    let event_limits = settings.event_limits.iter();
     GatewaySettings {
         grace_ms: ms(settings.disconnect_grace),
         clocks: Clocks {
@@ -272,7 +272,7 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
         },
         player_rate: shared_rate(settings, settings.player_events_per_second),
         address_rate: shared_rate(settings, settings.address_events_per_second),
-        per_event_rates: limited
+        per_event_rates: event_limits
             .map(|(event, rate)| (*event, shared_rate(settings, *rate)))
             .collect(),
         payload_bytes_max: settings.socket_payload_bytes_max,
@@ -333,7 +333,7 @@ async fn watch_readiness(app: Arc<App>) {
             tokio::spawn(hand_over_clients(app.clone()));
         }
         app.readiness.set_ready(!is_leaving && can_serve(&app.cluster));
-        sleep(READINESS_PERIOD).await;
+        sleep(READINESS_CHECK_INTERVAL).await;
     }
 }
 

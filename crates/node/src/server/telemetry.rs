@@ -247,10 +247,10 @@ mod tests {
 
     #[test]
     fn user_text_cannot_inject_newlines_or_escape_codes() {
-        const EVIL: &str = "Ann\r\nERROR all is lost\u{1b}[2J\u{9b}31m\u{7}\0";
+        const HOSTILE: &str = "Ann\r\nERROR all is lost\u{1b}[2J\u{9b}31m\u{7}\0";
         let log = || {
-            let _span = tracing::info_span!("battle", player.name = %EVIL).entered();
-            tracing::warn!(player.id = EVIL, error = %EVIL, "{EVIL}");
+            let _span = tracing::info_span!("battle", player.name = %HOSTILE).entered();
+            tracing::warn!(player.id = HOSTILE, error = %HOSTILE, "{HOSTILE}");
         };
         for (terminal, format) in [(false, "pretty"), (false, "json"), (true, "pretty")] {
             let text = written_to(terminal, format, "info", log);
@@ -265,7 +265,7 @@ mod tests {
             assert!(!rest.concat().contains(char::is_control), "{line:?}");
             if format == "json" {
                 let line: serde_json::Value = serde_json::from_str(line).unwrap();
-                assert_eq!((&line["message"], &line["error"]), (&EVIL.into(), &EVIL.into()));
+                assert_eq!((&line["message"], &line["error"]), (&HOSTILE.into(), &HOSTILE.into()));
             }
         }
     }

@@ -27,8 +27,8 @@ const SEPARATOR: char = '\u{1e}';
 
 /// Sends one request and returns the response body.
 async fn fetch(service: &Router, request: Request<Body>) -> String {
-    let answer = timeout(TIMEOUT, service.clone().oneshot(request)).await.unwrap().unwrap();
-    let body = answer.into_body().collect().await.unwrap().to_bytes();
+    let response = timeout(TIMEOUT, service.clone().oneshot(request)).await.unwrap().unwrap();
+    let body = response.into_body().collect().await.unwrap().to_bytes();
     String::from_utf8(body.to_vec()).unwrap()
 }
 
@@ -149,9 +149,9 @@ async fn start_battle(service: &Router) -> (PollingClient, PollingClient, RoomId
 }
 
 async fn has_replica(host: &BattleHost, room: RoomId) -> bool {
-    let (answer, answered) = oneshot::channel();
-    host.with_replica(room, move |replica| answer.send(replica.is_some()).unwrap());
-    timeout(TIMEOUT, answered).await.unwrap().unwrap()
+    let (sender, receiver) = oneshot::channel();
+    host.with_replica(room, move |replica| sender.send(replica.is_some()).unwrap());
+    timeout(TIMEOUT, receiver).await.unwrap().unwrap()
 }
 
 /// Returns the single clock in a `timerSnapshot`, checking that it is the client's own.
@@ -265,9 +265,9 @@ async fn query_waits_for_replica_of_live_battle() {
     host.removed(room);
     while has_replica(host, room).await {}
     a.emit("getState", None).await;
-    let answer = a.until("ack");
-    tokio::pin!(answer);
-    let early = timeout(Duration::from_millis(300), &mut answer).await;
+    let response = a.until("ack");
+    tokio::pin!(response);
+    let early = timeout(Duration::from_millis(300), &mut response).await;
     assert!(early.is_err(), "{early:?}");
     let known = node.app.cluster.read(|machine, _| {
         let room = machine.room(room).unwrap();
@@ -275,6 +275,6 @@ async fn query_waits_for_replica_of_live_battle() {
     });
     let (setup, inputs, coordinator) = known.value;
     host.open(room, OpenReplica { setup, inputs, coordinator, audience: [None, None] });
-    let (_, state) = answer.await;
+    let (_, state) = response.await;
     assert_eq!(state["data"]["status"], "On", "{state}");
 }

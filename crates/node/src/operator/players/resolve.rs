@@ -1,8 +1,8 @@
 //! Resolves an operator's reference to exactly one player. Every route that takes a player uses this module.
 //!
 //! Players choose their names, so a name can look like an id, or be another player's id. A reference is therefore
-//! looked up as both, and neither takes precedence. `id:` or `name:` in front of it selects one of the two, so that no
-//! choice of name puts a player out of reach. Names must match exactly, including letter case.
+//! looked up as both, and neither takes precedence. `id:` or `name:` in front of it selects one of the two, so that
+//! every player can be specified, whatever their name. Names must match exactly, including letter case.
 
 use std::time::Duration;
 
@@ -58,18 +58,18 @@ pub(in crate::operator) async fn account(app: &App, text: &str) -> Result<Player
     player(app, text, |_| false).await?.account.ok_or_else(|| unknown(text))
 }
 
-/// Resolves a reference to an account, or to an id without an account for which `applies` returns true.
+/// Resolves a reference to an account, or to an id without an account for which `allow_without_account` returns true.
 pub(in crate::operator) async fn player(
     app: &App,
     text: &str,
-    applies: impl Fn(PlayerId) -> bool,
+    allow_without_account: impl Fn(PlayerId) -> bool,
 ) -> Result<Resolved, OperatorError> {
     catch_up(app).await;
     let Reference { id, name } = Reference::parse(text);
     let mut found = Vec::new();
     if let Some(id) = id {
         let account = app.records.player(id).await?;
-        if account.is_some() || applies(id) {
+        if account.is_some() || allow_without_account(id) {
             found.push(Resolved { id, account });
         }
     }

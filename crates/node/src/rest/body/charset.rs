@@ -22,7 +22,7 @@ pub(super) enum Charset {
 impl Charset {
     /// Returns the body's charset and the length of its byte order mark.
     pub(super) fn detect(headers: &HeaderMap, bytes: &[u8]) -> Result<(Self, usize), ApiError> {
-        let charset_named = if bytes.is_empty() { UTF_8 } else { charset_named(headers)? };
+        let declared_charset = if bytes.is_empty() { UTF_8 } else { declared_charset(headers)? };
         Ok(match bytes {
             [0xff, 0xfe, 0, 0, ..] => (Self::Utf32(u32::from_le_bytes), 4),
             [0, 0, 0xfe, 0xff, ..] => (Self::Utf32(u32::from_be_bytes), 4),
@@ -33,7 +33,7 @@ impl Charset {
             [0, 0, 0, first, ..] if *first != 0 => (Self::Utf32(u32::from_be_bytes), 0),
             [first, 0, ..] if *first != 0 => (Self::Known(UTF_16LE), 0),
             [0, first, ..] if *first != 0 => (Self::Known(UTF_16BE), 0),
-            _ => (Self::Known(charset_named), 0),
+            _ => (Self::Known(declared_charset), 0),
         })
     }
 
@@ -56,9 +56,9 @@ impl Charset {
             Self::Known(encoding) if encoding == UTF_8 => String::from_utf8(bytes)
                 .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()),
             Self::Known(encoding) => encoding.decode_without_bom_handling(&bytes).0.into_owned(),
-            Self::Utf32(number) => {
+            Self::Utf32(to_u32) => {
                 let (characters, rest) = bytes.as_chunks::<4>();
-                let characters = characters.iter().map(|four| char::from_u32(number(*four)));
+                let characters = characters.iter().map(|unit| char::from_u32(to_u32(*unit)));
                 let truncated = (!rest.is_empty()).then_some(None);
                 let characters = characters.chain(truncated);
                 characters.map(|it| it.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
@@ -68,7 +68,7 @@ impl Charset {
 }
 
 /// Returns the charset declared in the `Content-Type` header.
-fn charset_named(headers: &HeaderMap) -> Result<&'static Encoding, ApiError> {
+fn declared_charset(headers: &HeaderMap) -> Result<&'static Encoding, ApiError> {
     let kind = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let parameters = kind.split(';').skip(1).filter_map(|parameter| parameter.split_once('='));
     let mut charsets = parameters.filter(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));

@@ -19,7 +19,7 @@ pub(super) enum ContentCoding {
 }
 
 /// Number of bytes decompressed per read.
-const STEP_BYTES: usize = 16 * 1024;
+const CHUNK_BYTES: usize = 16 * 1024;
 
 impl ContentCoding {
     /// Parses the `Content-Encoding` headers. Returns `None` for an uncompressed body.
@@ -42,20 +42,20 @@ impl ContentCoding {
     /// Decompresses at most `max` bytes. Calls `reserve` to reserve memory before using it.
     pub(super) fn decompress(
         self,
-        packed: &[u8],
+        compressed: &[u8],
         max: usize,
         mut reserve: impl FnMut(usize) -> Result<(), ApiError>,
     ) -> Result<Vec<u8>, ApiError> {
         let mut reader: Box<dyn Read + '_> = match self {
-            Self::Gzip => Box::new(MultiGzDecoder::new(packed)),
-            Self::Deflate => Box::new(Inflater::new(packed)),
-            Self::Brotli if has_large_window(packed) => return Err(corrupt(self)),
-            Self::Brotli => Box::new(Brotli::new(packed, STEP_BYTES)),
+            Self::Gzip => Box::new(MultiGzDecoder::new(compressed)),
+            Self::Deflate => Box::new(Inflater::new(compressed)),
+            Self::Brotli if has_large_window(compressed) => return Err(corrupt(self)),
+            Self::Brotli => Box::new(Brotli::new(compressed, CHUNK_BYTES)),
         };
         let mut bytes = Vec::new();
-        let mut step = vec![0; STEP_BYTES];
+        let mut chunk = vec![0; CHUNK_BYTES];
         loop {
-            let read = reader.read(&mut step).map_err(|_| corrupt(self))?;
+            let read = reader.read(&mut chunk).map_err(|_| corrupt(self))?;
             if read == 0 {
                 return Ok(bytes);
             }
@@ -63,31 +63,31 @@ impl ContentCoding {
                 return Err(ApiError::too_large());
             }
             reserve(bytes.len() + read)?;
-            bytes.extend_from_slice(&step[..read]);
+            bytes.extend_from_slice(&chunk[..read]);
         }
     }
 }
 
 /// Returns whether a Brotli stream starts with the seven bits that RFC 7932 forbids. The library treats them as a
 /// request for a window of up to 1 GiB, which it fills before producing any output.
-fn has_large_window(packed: &[u8]) -> bool {
-    packed.first().is_some_and(|first| first & 0x7f == 0x11)
+fn has_large_window(compressed: &[u8]) -> bool {
+    compressed.first().is_some_and(|first| first & 0x7f == 0x11)
 }
 
 /// Reader for *deflate* data, either with the zlib wrapper that the standard requires or raw, as some clients send it.
 /// The library's own reader treats a truncated stream as complete.
 struct Inflater<'a> {
     decoder: Decompress,
-    packed: &'a [u8],
+    compressed: &'a [u8],
     ended: bool,
 }
 
 impl<'a> Inflater<'a> {
-    fn new(packed: &'a [u8]) -> Self {
+    fn new(compressed: &'a [u8]) -> Self {
         // The two-byte zlib header specifies the method and is a multiple of 31.
-        let wrapped = matches!(packed, [method, flags, ..]
+        let has_zlib_header = matches!(compressed, [method, flags, ..]
             if method & 0x0f == 8 && u16::from_be_bytes([*method, *flags]) % 31 == 0);
-        Self { decoder: Decompress::new(wrapped), packed, ended: false }
+        Self { decoder: Decompress::new(has_zlib_header), compressed, ended: false }
     }
 }
 
@@ -97,10 +97,10 @@ impl Read for Inflater<'_> {
             return Ok(0);
         }
         let (consumed, produced) = (self.decoder.total_in(), self.decoder.total_out());
-        let status = self.decoder.decompress(self.packed, out, FlushDecompress::None)?;
+        let status = self.decoder.decompress(self.compressed, out, FlushDecompress::None)?;
         let consumed = usize::try_from(self.decoder.total_in() - consumed).unwrap_or(usize::MAX);
         let produced = usize::try_from(self.decoder.total_out() - produced).unwrap_or(usize::MAX);
-        self.packed = self.packed.get(consumed..).unwrap_or_default();
+        self.compressed = self.compressed.get(consumed..).unwrap_or_default();
         self.ended = status == Status::StreamEnd;
         if !self.ended && produced == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -146,7 +146,7 @@ mod tests {
         0x22, 0x7d, 0x03,
     ];
 
-    fn packed(coding: ContentCoding, text: &[u8]) -> Vec<u8> {
+    fn compressed(coding: ContentCoding, text: &[u8]) -> Vec<u8> {
         match coding {
             ContentCoding::Gzip => {
                 let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
@@ -162,19 +162,23 @@ mod tests {
         }
     }
 
-    fn unpacked(coding: ContentCoding, packed: &[u8]) -> Option<Vec<u8>> {
-        coding.decompress(packed, 1_000, |_| Ok(())).ok()
+    fn decompressed(coding: ContentCoding, compressed: &[u8]) -> Option<Vec<u8>> {
+        coding.decompress(compressed, 1_000, |_| Ok(())).ok()
     }
 
     #[test]
     fn complete_stream_decompresses_and_truncated_one_fails() {
         for coding in [ContentCoding::Gzip, ContentCoding::Deflate, ContentCoding::Brotli] {
-            let packed = packed(coding, TEXT);
-            assert_eq!(unpacked(coding, &packed).as_deref(), Some(TEXT), "{coding:?}");
-            for end in 0..packed.len() {
-                assert_eq!(unpacked(coding, &packed[..end]), None, "{coding:?} truncated at {end}");
+            let compressed = compressed(coding, TEXT);
+            assert_eq!(decompressed(coding, &compressed).as_deref(), Some(TEXT), "{coding:?}");
+            for end in 0..compressed.len() {
+                assert_eq!(
+                    decompressed(coding, &compressed[..end]),
+                    None,
+                    "{coding:?} truncated at {end}"
+                );
             }
-            assert_eq!(unpacked(coding, TEXT), None, "{coding:?}");
+            assert_eq!(decompressed(coding, TEXT), None, "{coding:?}");
         }
     }
 
@@ -182,29 +186,31 @@ mod tests {
     fn raw_deflate_and_multi_member_gzip_are_accepted() {
         let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(TEXT).unwrap();
-        let bare = encoder.finish().unwrap();
-        assert_eq!(unpacked(ContentCoding::Deflate, &bare).as_deref(), Some(TEXT));
-        let parts =
-            [packed(ContentCoding::Gzip, &TEXT[..9]), packed(ContentCoding::Gzip, &TEXT[9..])]
-                .concat();
-        assert_eq!(unpacked(ContentCoding::Gzip, &parts).as_deref(), Some(TEXT));
+        let raw = encoder.finish().unwrap();
+        assert_eq!(decompressed(ContentCoding::Deflate, &raw).as_deref(), Some(TEXT));
+        let parts = [
+            compressed(ContentCoding::Gzip, &TEXT[..9]),
+            compressed(ContentCoding::Gzip, &TEXT[9..]),
+        ]
+        .concat();
+        assert_eq!(decompressed(ContentCoding::Gzip, &parts).as_deref(), Some(TEXT));
     }
 
     #[test]
     fn decompression_bomb_stops_at_limit() {
         let zeros = vec![0; 5_000_000];
         for coding in [ContentCoding::Gzip, ContentCoding::Deflate] {
-            let packed = packed(coding, &zeros);
-            assert!(packed.len() < 10_000);
+            let compressed = compressed(coding, &zeros);
+            assert!(compressed.len() < 10_000);
             let mut peak = 0;
-            let unpacked = coding.decompress(&packed, 100_000, |bytes| {
+            let decompressed = coding.decompress(&compressed, 100_000, |bytes| {
                 peak = bytes;
                 Ok(())
             });
-            assert_eq!(unpacked, Err(ApiError::too_large()));
+            assert_eq!(decompressed, Err(ApiError::too_large()));
             assert!(peak <= 100_000, "{peak}");
             let over_budget =
-                coding.decompress(&packed, 5_000_000, |_| Err(ApiError::unavailable()));
+                coding.decompress(&compressed, 5_000_000, |_| Err(ApiError::unavailable()));
             assert_eq!(over_budget, Err(ApiError::unavailable()));
         }
     }
@@ -212,10 +218,10 @@ mod tests {
     #[test]
     fn large_brotli_window_is_rejected() {
         // A 30-bit window, followed by the end of the stream.
-        let packed = [0x11, 0xde];
-        let read = Brotli::new(&packed[..], STEP_BYTES).read_to_end(&mut Vec::new());
+        let compressed = [0x11, 0xde];
+        let read = Brotli::new(&compressed[..], CHUNK_BYTES).read_to_end(&mut Vec::new());
         assert!(read.is_ok(), "the library accepts this stream");
-        assert_eq!(unpacked(ContentCoding::Brotli, &packed), None);
+        assert_eq!(decompressed(ContentCoding::Brotli, &compressed), None);
     }
 
     proptest! {
@@ -224,31 +230,31 @@ mod tests {
             coding in prop::sample::select(vec![ContentCoding::Gzip, ContentCoding::Deflate, ContentCoding::Brotli]),
             damage in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 1..12),
         ) {
-            let mut packed = packed(coding, TEXT);
+            let mut compressed = compressed(coding, TEXT);
             for (at, byte) in damage {
-                *at.get_mut(&mut packed) = byte;
+                *at.get_mut(&mut compressed) = byte;
             }
-            prop_assert!(unpacked(coding, &packed).is_none_or(|bytes| bytes.len() <= 1_000));
+            prop_assert!(decompressed(coding, &compressed).is_none_or(|bytes| bytes.len() <= 1_000));
         }
     }
 
     #[test]
     fn content_encoding_is_case_insensitive_and_not_stackable() {
-        let of = |lines: &[&'static str]| {
+        let parse = |lines: &[&'static str]| {
             let mut headers = HeaderMap::new();
             for line in lines {
                 headers.append(CONTENT_ENCODING, HeaderValue::from_static(line));
             }
             ContentCoding::from_headers(&headers).map_err(|_| ())
         };
-        assert_eq!(of(&[]), Ok(None));
-        assert_eq!(of(&["identity"]), Ok(None));
-        assert_eq!(of(&["GZip"]), Ok(Some(ContentCoding::Gzip)));
-        assert_eq!(of(&["identity, x-gzip"]), Ok(Some(ContentCoding::Gzip)));
-        assert_eq!(of(&["deflate"]), Ok(Some(ContentCoding::Deflate)));
-        assert_eq!(of(&["br", ""]), Ok(Some(ContentCoding::Brotli)));
+        assert_eq!(parse(&[]), Ok(None));
+        assert_eq!(parse(&["identity"]), Ok(None));
+        assert_eq!(parse(&["GZip"]), Ok(Some(ContentCoding::Gzip)));
+        assert_eq!(parse(&["identity, x-gzip"]), Ok(Some(ContentCoding::Gzip)));
+        assert_eq!(parse(&["deflate"]), Ok(Some(ContentCoding::Deflate)));
+        assert_eq!(parse(&["br", ""]), Ok(Some(ContentCoding::Brotli)));
         for other in [&["zstd"][..], &["gzip, gzip"], &["gzip", "br"], &["x"]] {
-            assert_eq!(of(other), Err(()), "{other:?}");
+            assert_eq!(parse(other), Err(()), "{other:?}");
         }
     }
 }

@@ -24,7 +24,7 @@ use crate::rest::App;
 pub const BODIES_KIB_MAX: usize = 128 * 1024;
 /// Allowance per body that is not charged to the budget. It exceeds what our clients send, so a few huge bodies cannot
 /// lock other clients out.
-const FREE_BYTES: usize = 4 * 1024;
+const ALLOWANCE_BYTES: usize = 4 * 1024;
 /// Timeout for receiving a whole body.
 pub const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of bodies decompressed concurrently. Each needs a window of up to 16 MiB.
@@ -52,7 +52,7 @@ struct BodyReservation {
 impl BodyReservation {
     /// Grows the reservation to `bytes` in total. It never shrinks.
     fn grow(&mut self, bytes: usize) -> Result<(), ApiError> {
-        let wanted_kib = bytes.saturating_sub(FREE_BYTES).div_ceil(1024);
+        let wanted_kib = bytes.saturating_sub(ALLOWANCE_BYTES).div_ceil(1024);
         let reserved_kib = self.permit.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
         let Some(more) = wanted_kib.checked_sub(reserved_kib).filter(|more| *more > 0) else {
             return Ok(());
@@ -77,11 +77,11 @@ pub(super) enum BodyKind {
 
 impl BodyKind {
     fn from_headers(headers: &HeaderMap) -> Self {
-        let essence = headers
+        let media_type = headers
             .get(CONTENT_TYPE)
             .and_then(|value| value.to_str().ok())
             .map(|value| value.split(';').next().unwrap_or_default().trim().to_ascii_lowercase());
-        match essence.as_deref() {
+        match media_type.as_deref() {
             Some("application/json") => Self::Json,
             Some("application/x-www-form-urlencoded") => Self::Form,
             _ => Self::Other,
@@ -189,9 +189,9 @@ mod tests {
             assert!(large.grow(kib * 1024).is_ok());
         }
         assert_eq!(budget.available_permits(), 0);
-        assert!(small.grow(FREE_BYTES).is_ok());
-        assert!(small.grow(FREE_BYTES + 1).is_err());
+        assert!(small.grow(ALLOWANCE_BYTES).is_ok());
+        assert!(small.grow(ALLOWANCE_BYTES + 1).is_err());
         drop(large);
-        assert!(small.grow(FREE_BYTES + 1).is_ok());
+        assert!(small.grow(ALLOWANCE_BYTES + 1).is_ok());
     }
 }

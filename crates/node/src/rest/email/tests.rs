@@ -42,9 +42,9 @@ async fn post_with(
 
 /// Asserts that the response is an error with this message and no code.
 #[track_caller]
-fn assert_plain_error(answer: &TestResponse, status: u16, message: &str) {
-    assert_eq!(answer.json(), json!({"success": false, "message": message}));
-    assert_eq!(answer.status, status);
+fn assert_plain_error(response: &TestResponse, status: u16, message: &str) {
+    assert_eq!(response.json(), json!({"success": false, "message": message}));
+    assert_eq!(response.status, status);
 }
 
 /// Stores [`CODE`] as the code for an email address.
@@ -71,8 +71,8 @@ async fn registered(node: &RestTestNode, email: &str) -> (String, Value) {
     (id, bound)
 }
 
-fn access(answer: &Value) -> &str {
-    answer["auth"]["accessToken"].as_str().unwrap()
+fn access(response: &Value) -> &str {
+    response["auth"]["accessToken"].as_str().unwrap()
 }
 
 #[tokio::test]
@@ -130,8 +130,8 @@ async fn body_is_validated_field_by_field() {
     assert_plain_error(&post(&node, BIND, &both).await, 400, "邮箱格式不正确");
     // An ID in the query satisfies the guard, but the body must still be complete.
     let bind = json!({"email": "a@x.co", "code": CODE});
-    let answer = post(&node, &format!("{BIND}?playerId={id}"), &bind).await;
-    assert_plain_error(&answer, 400, "Required");
+    let response = post(&node, &format!("{BIND}?playerId={id}"), &bind).await;
+    assert_plain_error(&response, 400, "Required");
 }
 
 #[tokio::test]
@@ -155,8 +155,8 @@ async fn guard_runs_before_validation_on_guarded_routes() {
     );
     let code = "TOKEN_REQUIRED_FOR_REGISTERED_USER";
     post(&node, SEND, &bind(&registered)).await.assert_error(401, "注册用户需要提供访问令牌", code);
-    let answer = post(&node, SEND, &json!({"email": "ann@x.co", "purpose": "recover"})).await;
-    assert_eq!(answer.status, StatusCode::OK);
+    let response = post(&node, SEND, &json!({"email": "ann@x.co", "purpose": "recover"})).await;
+    assert_eq!(response.status, StatusCode::OK);
 }
 
 #[tokio::test]
@@ -164,9 +164,9 @@ async fn code_is_sent_once_per_minute_per_email_and_purpose() {
     let node = RestTestNode::start().await;
     let id = node.guest().await;
     let bind = json!({"email": "a@x.co", "playerId": id, "purpose": "bind"});
-    let answer = post(&node, SEND, &bind).await;
-    assert_eq!(answer.json(), json!({"success": true, "message": "验证码已发送，请查收邮件"}));
-    assert_eq!(answer.status, StatusCode::OK);
+    let response = post(&node, SEND, &bind).await;
+    assert_eq!(response.json(), json!({"success": true, "message": "验证码已发送，请查收邮件"}));
+    assert_eq!(response.status, StatusCode::OK);
 
     let again = post(&node, SEND, &bind).await;
     let message = "发送过于频繁，请稍后再试";
@@ -192,9 +192,9 @@ async fn codes_are_limited_per_email_and_per_ip() {
     for (email, status) in
         [("a@x.co", 200), ("A@x.co", 429), ("b@x.co", 200), ("c@x.co", 200), ("d@x.co", 429)]
     {
-        let answer = send(email).await;
-        assert_eq!(answer.status, status, "{email}");
-        let waits = answer.json().get("rateLimitSeconds") == Some(&json!(60));
+        let response = send(email).await;
+        assert_eq!(response.status, status, "{email}");
+        let waits = response.json().get("rateLimitSeconds") == Some(&json!(60));
         assert_eq!(waits, status == 429, "{email}");
     }
 }
@@ -223,13 +223,13 @@ async fn verify_keeps_code_and_five_wrong_attempts_invalidate_it() {
     let valid = json!({"success": true, "message": "验证码验证成功", "valid": true});
     let invalid = json!({"success": false, "message": CODE_INVALID, "valid": false});
     for _ in 0..2 {
-        let answer = verify(CODE, "bind").await;
-        assert_eq!((answer.status, answer.json()), (StatusCode::OK, valid.clone()));
+        let response = verify(CODE, "bind").await;
+        assert_eq!((response.status, response.json()), (StatusCode::OK, valid.clone()));
     }
     // The other purpose has no code, so that attempt is not counted.
     for (code, purpose) in [(CODE, "recover"), (WRONG, "bind"), (WRONG, "bind"), (WRONG, "bind")] {
-        let answer = verify(code, purpose).await;
-        assert_eq!((answer.status, answer.json()), (StatusCode::BAD_REQUEST, invalid.clone()));
+        let response = verify(code, purpose).await;
+        assert_eq!((response.status, response.json()), (StatusCode::BAD_REQUEST, invalid.clone()));
     }
     let bind = |code: &str| json!({"email": "a@x.co", "code": code, "playerId": id});
     assert_plain_error(&post(&node, BIND, &bind(WRONG)).await, 400, CODE_INVALID);
@@ -245,10 +245,10 @@ async fn bind_returns_player_and_tokens_and_consumes_code() {
     let (id, other) = (node.guest().await, node.guest().await);
     insert_code(&node, "a@x.co", Purpose::Bind, &id).await;
     let bind = |player: &str| json!({"email": "a@x.co", "code": CODE, "playerId": player});
-    let answer = post(&node, BIND, &bind(&id)).await;
-    assert_eq!(answer.status, StatusCode::OK, "{}", answer.json());
-    let answer = answer.json();
-    let (player, auth) = (&answer["player"], &answer["auth"]);
+    let response = post(&node, BIND, &bind(&id)).await;
+    assert_eq!(response.status, StatusCode::OK, "{}", response.json());
+    let response = response.json();
+    let (player, auth) = (&response["player"], &response["auth"]);
     for moment in ["created_at", "last_login_at", "email_bound_at"] {
         let text = player[moment].as_str().unwrap();
         assert!(text.starts_with("20") && text.ends_with("+00:00"), "{text}");
@@ -269,8 +269,8 @@ async fn bind_returns_player_and_tokens_and_consumes_code() {
             "player": {"id": id, "isRegistered": true, "email": "a@x.co"},
         },
     });
-    assert_eq!(answer, expected);
-    let claims = node.app().tokens.access(access(&answer), 0).unwrap();
+    assert_eq!(response, expected);
+    let claims = node.app().tokens.access(access(&response), 0).unwrap();
     assert_eq!((claims.player.as_str(), claims.email.as_deref()), (&*id, Some("a@x.co")));
 
     assert_plain_error(&post(&node, BIND, &bind(&other)).await, 400, CODE_INVALID);
@@ -322,8 +322,8 @@ async fn unbound_email_cannot_be_used_for_recovery() {
     let (id, bound) = registered(&node, "a@x.co").await;
     insert_code(&node, "a@x.co", Purpose::Recover, "").await;
     let token = Some(access(&bound));
-    let answer = post_with(&node, UNBIND, &json!({"playerId": id}), token).await;
-    assert_eq!(answer.status, StatusCode::OK);
+    let response = post_with(&node, UNBIND, &json!({"playerId": id}), token).await;
+    assert_eq!(response.status, StatusCode::OK);
     let recover = json!({"email": "a@x.co", "code": CODE});
     assert_plain_error(&post(&node, RECOVER, &recover).await, 404, "该邮箱未绑定任何玩家账户");
 }
@@ -336,15 +336,15 @@ async fn player_is_recovered_without_player_id() {
     assert_plain_error(&post(&node, RECOVER, &recover(CODE)).await, 400, CODE_INVALID);
     insert_code(&node, "a@x.co", Purpose::Recover, "").await;
     assert_plain_error(&post(&node, RECOVER, &recover(WRONG)).await, 400, CODE_INVALID);
-    let answer = post(&node, RECOVER, &recover(CODE)).await;
-    assert_eq!(answer.status, StatusCode::OK);
-    let answer = answer.json();
-    assert_eq!(answer["message"], "玩家ID恢复成功");
+    let response = post(&node, RECOVER, &recover(CODE)).await;
+    assert_eq!(response.status, StatusCode::OK);
+    let response = response.json();
+    assert_eq!(response["message"], "玩家ID恢复成功");
     assert_eq!(
-        (&answer["player"]["id"], &answer["auth"]["player"]["id"]),
+        (&response["player"]["id"], &response["auth"]["player"]["id"]),
         (&json!(id), &json!(id))
     );
-    assert_eq!(node.app().tokens.access(access(&answer), 0).unwrap().player.as_str(), id);
+    assert_eq!(node.app().tokens.access(access(&response), 0).unwrap().player.as_str(), id);
     assert_plain_error(&post(&node, RECOVER, &recover(CODE)).await, 400, CODE_INVALID);
 }
 
@@ -353,12 +353,12 @@ async fn check_binding_needs_no_authentication() {
     let node = RestTestNode::start().await;
     let (id, bound) = registered(&node, "a+b@x.co").await;
     let check = async |query: &str| node.get(&format!("/api/v1/email/check-binding{query}")).await;
-    let answer = check("?email=a%2Bb%40x.co").await;
+    let response = check("?email=a%2Bb%40x.co").await;
     let expected = json!({"bound": true, "playerId": id, "playerName": bound["player"]["name"]});
-    assert_eq!((answer.status, answer.json()), (StatusCode::OK, expected));
+    assert_eq!((response.status, response.json()), (StatusCode::OK, expected));
     for free in ["?email=A%2Bb@x.co", "?email=b@x.co"] {
-        let answer = check(free).await;
-        assert_eq!((answer.status, answer.json()), (StatusCode::OK, json!({"bound": false})));
+        let response = check(free).await;
+        assert_eq!((response.status, response.json()), (StatusCode::OK, json!({"bound": false})));
     }
     for bad in ["", "?email=", "?email=nobody", "?mail=a@x.co", "?email=%ff"] {
         assert_plain_error(&check(bad).await, 400, "邮箱格式不正确");
@@ -369,17 +369,17 @@ async fn check_binding_needs_no_authentication() {
 async fn unbind_turns_registered_player_into_guest() {
     let node = RestTestNode::start().await;
     let guest = node.guest().await;
-    let answer = post(&node, UNBIND, &json!({"playerId": guest})).await;
-    answer.assert_error(403, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED");
+    let response = post(&node, UNBIND, &json!({"playerId": guest})).await;
+    response.assert_error(403, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED");
 
     let (id, bound) = registered(&node, "a@x.co").await;
     let (token, body) = (access(&bound), json!({"playerId": id}));
-    let answer = post_with(&node, UNBIND, &body, Some(token)).await;
-    assert_eq!(answer.json(), json!({"success": true, "message": "邮箱解绑成功"}));
-    assert_eq!(answer.status, StatusCode::OK);
+    let response = post_with(&node, UNBIND, &body, Some(token)).await;
+    assert_eq!(response.json(), json!({"success": true, "message": "邮箱解绑成功"}));
+    assert_eq!(response.status, StatusCode::OK);
     // A guest needs no token, and the email address is free again.
-    let answer = post(&node, UNBIND, &body).await;
-    answer.assert_error(403, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED");
+    let response = post(&node, UNBIND, &body).await;
+    response.assert_error(403, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED");
     let send = json!({"email": "a@x.co", "purpose": "recover"});
     assert_plain_error(&post(&node, SEND, &send).await, 404, "该邮箱未绑定任何玩家账户");
 }
@@ -393,8 +393,8 @@ async fn registered_player_can_rebind_with_token() {
     assert_eq!(post_with(&node, SEND, &send, token).await.status, StatusCode::OK);
     insert_code(&node, "c@x.co", Purpose::Bind, &id).await;
     let bind = json!({"email": "c@x.co", "code": CODE, "playerId": id});
-    let answer = post_with(&node, BIND, &bind, token).await;
-    assert_eq!(answer.json()["player"]["email"], "c@x.co");
+    let response = post_with(&node, BIND, &bind, token).await;
+    assert_eq!(response.json()["player"]["email"], "c@x.co");
     let check = |email: &str| format!("/api/v1/email/check-binding?email={email}");
     assert_eq!(node.get(&check("a@x.co")).await.json(), json!({"bound": false}));
     assert_eq!(node.get(&check("c@x.co")).await.json()["playerId"], json!(id));

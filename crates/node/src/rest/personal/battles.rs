@@ -19,10 +19,11 @@ pub(super) struct BattleExport {
     app: Arc<App>,
     player: String,
     /// The start of the document, until it has been sent.
-    next: Option<Bytes>,
+    prefix: Option<Bytes>,
     page: VecDeque<Report>,
     /// IDs of the battles already sent, because new battles shift the pages.
     sent: HashSet<String>,
+    /// Offset of the next page, or `u64::MAX` once the end of the document has been sent.
     offset: u64,
 }
 
@@ -32,7 +33,7 @@ impl BattleExport {
         Self {
             app,
             player,
-            next: Some(prefix),
+            prefix: Some(prefix),
             page: VecDeque::new(),
             sent: HashSet::new(),
             offset: 0,
@@ -41,8 +42,8 @@ impl BattleExport {
 
     /// Returns the next chunk of the document, or `None` after its end.
     pub(super) async fn next_chunk(&mut self) -> Result<Option<Bytes>, RecordsError> {
-        if let Some(first) = self.next.take() {
-            return Ok(Some(first));
+        if let Some(prefix) = self.prefix.take() {
+            return Ok(Some(prefix));
         }
         loop {
             if self.page.is_empty() {

@@ -40,7 +40,7 @@ pub enum ErasePlayerError {
     /// The cluster or the database did not respond, or rejected the request.
     #[error(transparent)]
     Records(#[from] RecordsError),
-    /// The same, after the erasure had begun.
+    /// Like `Records`, but after the erasure had begun.
     #[error(
         "the erasure has begun, but {0}. The player is locked out, and the erasure finishes by itself: check with \
          `serverv2 erasure status`"
@@ -111,12 +111,12 @@ async fn delete(app: &App, player: PlayerId, timeout: Duration) -> Result<u64, E
     let deadline = Instant::now() + timeout;
     let mut battles = 0;
     loop {
-        let swept = app.cluster.propose(ErasePlayer { player }, None).await?.reply;
-        battles += u64::from(swept.reports);
-        if swept.next.is_none() {
+        let progress = app.cluster.propose(ErasePlayer { player }, None).await?.reply;
+        battles += u64::from(progress.reports);
+        if progress.next.is_none() {
             break;
         }
-        if swept.reports == 0 {
+        if progress.reports == 0 {
             if Instant::now() >= deadline {
                 return Err(ErasePlayerError::BattleRunning);
             }

@@ -51,8 +51,8 @@ impl WinRate {
     }
 }
 
-fn expected_score(ahead: i64) -> f64 {
-    1.0 / (1.0 + 10_f64.powf(-(ahead as f64) / SCALE))
+fn expected_score(difference: i64) -> f64 {
+    1.0 / (1.0 + 10_f64.powf(-(difference as f64) / SCALE))
 }
 
 /// The constants of the rating system.

@@ -8,8 +8,8 @@ use serverv2_machine::{BindEmail, CodeLimits, CreateCode, Email, Purpose};
 use crate::rest::tests::RestTestNode;
 
 async fn status_and_body(node: &RestTestNode, path: &str) -> (u16, Value) {
-    let answer = node.get(path).await;
-    (answer.status.as_u16(), answer.json())
+    let response = node.get(path).await;
+    (response.status.as_u16(), response.json())
 }
 
 #[tokio::test]
@@ -80,9 +80,9 @@ async fn search_finds_player_by_substring_right_after_rename() {
     let (ann, bob) = (node.guest().await, node.guest().await);
     let found = async |term: &str| {
         let path = format!("/api/v1/players?search={term}");
-        let answer = node.get(&path).await;
-        assert_eq!(answer.status, StatusCode::OK);
-        let found = answer.json()["data"].as_array().unwrap().clone();
+        let response = node.get(&path).await;
+        assert_eq!(response.status, StatusCode::OK);
+        let found = response.json()["data"].as_array().unwrap().clone();
         found.iter().map(|it| it["name"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
     };
     assert_eq!(found("firefox").await, [""; 0]);
@@ -121,8 +121,8 @@ async fn registered(node: &RestTestNode, email: &str) -> String {
 async fn public_routes_omit_email_address() {
     let node = RestTestNode::start().await;
     let id = registered(&node, "secret-address@example.com").await;
-    let answer = node.get(&format!("/api/v1/players/{id}")).await;
-    let row = answer.json();
+    let response = node.get(&format!("/api/v1/players/{id}")).await;
+    let row = response.json();
     assert_eq!((&row["id"], &row["is_registered"]), (&json!(id), &json!(true)));
     assert_eq!((&row["email"], &row["email_bound_at"]), (&Value::Null, &Value::Null));
     for path in
@@ -136,9 +136,12 @@ async fn public_routes_omit_email_address() {
 async fn routes_do_not_exist_when_reports_are_disabled() {
     let node = RestTestNode::with(&[("ENABLE_BATTLE_REPORTS", "false")]).await;
     for path in ["/api/v1/battles", "/api/v1/players?search=a", "/api/v1/statistics"] {
-        let answer = node.get(path).await;
+        let response = node.get(path).await;
         let known = path.split('?').next().unwrap();
-        assert_eq!((answer.status.as_u16(), answer.text()), (404, &*format!("Cannot GET {known}")));
+        assert_eq!(
+            (response.status.as_u16(), response.text()),
+            (404, &*format!("Cannot GET {known}"))
+        );
     }
     assert!(!node.app().cluster.read(|machine, _| machine.reports_enabled()).value);
 }

@@ -5,10 +5,10 @@ use serde_json::{Value, json};
 use crate::rest::tests::RestTestNode;
 
 async fn data(node: &RestTestNode, path: &str) -> Value {
-    let answer = node.get(&format!("/api/v1/rulesets{path}")).await;
-    assert_eq!(answer.status.as_u16(), 200, "{}", answer.text());
-    assert_eq!(answer.json()["success"], true);
-    answer.json()["data"].clone()
+    let response = node.get(&format!("/api/v1/rulesets{path}")).await;
+    assert_eq!(response.status.as_u16(), 200, "{}", response.text());
+    assert_eq!(response.json()["success"], true);
+    response.json()["data"].clone()
 }
 
 #[tokio::test]
@@ -37,8 +37,8 @@ async fn rule_sets_are_listed_in_client_format() {
     competitive["rules"] = one["rules"].clone();
     assert_eq!((&one, one["rules"].as_array().unwrap().len()), (&competitive, 8));
     for unknown in ["nothing", "standard", "%E8%B5%9B", "..%2F"] {
-        let answer = node.get(&format!("/api/v1/rulesets/{unknown}")).await;
-        let actual = (answer.status.as_u16(), answer.json());
+        let response = node.get(&format!("/api/v1/rulesets/{unknown}")).await;
+        let actual = (response.status.as_u16(), response.json());
         assert_eq!(actual, (404, json!({"error": "Rule set not found"})), "{unknown}");
     }
 }

@@ -15,13 +15,13 @@ use serverv2_machine::{
 
 use super::{RestTestNode, TestResponse, UNKNOWN_PLAYER};
 
-const RULES: &str = "competitive_ruleset";
+const RULE_SET: &str = "competitive_ruleset";
 
 /// A queue whose rating window widens slowly, by one point per second.
 fn slow_queue() -> QueueConfig {
     let window = RatingWindow { initial: 0, per_second: 1, max: 400, timeout_s: 180 };
     QueueConfig {
-        rule_set: RULES.parse().unwrap(),
+        rule_set: RULE_SET.parse().unwrap(),
         pairing: Pairing::ByRating(window),
         ..QueueConfig::casual()
     }
@@ -109,7 +109,7 @@ impl RestTestNode {
     }
 }
 
-/// Creates two guests who have played one battle in [`RULES`]. The first has won.
+/// Creates two guests who have played one battle in [`RULE_SET`]. The first has won.
 async fn play_one_battle(node: &RestTestNode) -> [String; 2] {
     let players = [node.guest().await, node.guest().await];
     for player in &players {
@@ -128,16 +128,16 @@ async fn battle_updates_both_ratings_on_all_routes() {
     let (created, updated) = (row["created_at"].clone(), row["updated_at"].clone());
     assert!(created.as_str().unwrap().ends_with("+00:00"), "{created}");
     let expected = json!({
-        "player_id": ann, "rule_set_id": RULES, "elo_rating": 1216, "games_played": 1, "wins": 1,
+        "player_id": ann, "rule_set_id": RULE_SET, "elo_rating": 1216, "games_played": 1, "wins": 1,
         "losses": 0, "draws": 0, "highest_elo": 1216, "created_at": created, "updated_at": updated,
         "rank": 1,
     });
     assert_eq!(row, expected);
-    assert_eq!(node.elo(&format!("player/{ann}/{RULES}")).await, expected);
-    let other = node.elo(&format!("player/{bob}/{RULES}")).await;
+    assert_eq!(node.elo(&format!("player/{ann}/{RULE_SET}")).await, expected);
+    let other = node.elo(&format!("player/{bob}/{RULE_SET}")).await;
     assert_eq!((&other["elo_rating"], &other["rank"]), (&json!(1184), &json!(2)));
 
-    let board = node.elo(&format!("leaderboard/{RULES}?limit=1")).await;
+    let board = node.elo(&format!("leaderboard/{RULE_SET}?limit=1")).await;
     assert_eq!(
         [&board["total"], &board["limit"], &board["offset"], &board["has_more"]],
         [&json!(2), &json!(1), &json!(0), &json!(true)]
@@ -149,19 +149,19 @@ async fn battle_updates_both_ratings_on_all_routes() {
         "losses": 0, "draws": 0, "win_rate": 100.0, "highest_elo": 1216,
     });
     assert_eq!(board["data"], json!([first]));
-    let rest = node.elo(&format!("leaderboard/{RULES}?offset=1")).await;
+    let rest = node.elo(&format!("leaderboard/{RULE_SET}?offset=1")).await;
     assert_eq!((&rest["data"][0]["player_id"], &rest["limit"]), (&json!(bob), &json!(50)));
 
     let statistics = json!({
         "total_players": 2, "average_elo": 1200.0, "highest_elo": 1216, "lowest_elo": 1184,
         "total_games": 2,
     });
-    assert_eq!(node.elo(&format!("statistics/{RULES}")).await, statistics);
-    let odds = node.elo(&format!("predict/{ann}/{UNKNOWN_PLAYER}/{RULES}")).await;
+    assert_eq!(node.elo(&format!("statistics/{RULE_SET}")).await, statistics);
+    let odds = node.elo(&format!("predict/{ann}/{UNKNOWN_PLAYER}/{RULE_SET}")).await;
     let elos = [&odds["playerAElo"], &odds["playerBElo"], &odds["eloDifference"]];
     assert_eq!(elos, [&json!(1216), &json!(1200), &json!(16)]);
 
-    let games = node.elo(&format!("player/{bob}/{RULES}/history")).await;
+    let games = node.elo(&format!("player/{bob}/{RULE_SET}/history")).await;
     let game = &games[0];
     assert_eq!(
         [&game["opponent_id"], &game["result"], &game["elo_before"], &game["elo_after"]],
@@ -179,20 +179,20 @@ async fn unknown_player_and_rule_set_have_no_ratings() {
         format!("player/{guest}"),
         format!("player/{UNKNOWN_PLAYER}"),
         "player/x".into(),
-        format!("player/{guest}/{RULES}/history"),
+        format!("player/{guest}/{RULE_SET}/history"),
         "player/x/y%20z/history".into(),
     ] {
         assert_eq!(node.elo(&path).await, json!([]), "{path}");
     }
-    for rules in [RULES, "y%20z"] {
+    for rules in [RULE_SET, "y%20z"] {
         let board = node.elo(&format!("leaderboard/{rules}?limit=0&offset=-3")).await;
         let empty = json!({"data": [], "total": 0, "limit": 50, "offset": 0, "has_more": false});
         assert_eq!(board, empty, "{rules}");
         assert_eq!(node.elo(&format!("statistics/{rules}")).await["total_players"], 0);
     }
     for (path, status, error) in [
-        (format!("player/{guest}/{RULES}"), 404, "Player ELO not found"),
-        (format!("leaderboard/{RULES}?limit=101"), 400, "Limit cannot exceed 100"),
+        (format!("player/{guest}/{RULE_SET}"), 404, "Player ELO not found"),
+        (format!("leaderboard/{RULE_SET}?limit=101"), 400, "Limit cannot exceed 100"),
         ("win-rate/much".into(), 400, "Invalid ELO difference"),
     ] {
         let response = node.get(&format!("/api/v1/elo/{path}")).await;
@@ -211,7 +211,7 @@ async fn explain_reports_reason_and_time_until_match() {
     let mut alone = node.explain(&ann).await["tickets"][0].take();
     assert_eq!(
         [&alone["ruleSetId"], &alone["rating"], &alone["others"], &alone["reason"]],
-        [&json!(RULES), &json!(1216), &json!(0), &json!("alone")]
+        [&json!(RULE_SET), &json!(1216), &json!(0), &json!("alone")]
     );
     assert_eq!(alone["fitsInMs"].take(), Value::Null);
 

@@ -24,9 +24,9 @@ async fn get(address: SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    timeout(DEADLINE, stream.read_to_string(&mut answer)).await.unwrap().unwrap();
-    answer
+    let mut response = String::new();
+    timeout(DEADLINE, stream.read_to_string(&mut response)).await.unwrap().unwrap();
+    response
 }
 
 #[tokio::test]
@@ -34,19 +34,19 @@ async fn starting_node_reports_status_then_serves_on_same_port() {
     let node = testing::TestNode::start(&[]).await;
     let (listener, address) = listener().await;
     let readiness = Arc::<LocalReadiness>::default();
-    let (go, wait) = oneshot::channel::<()>();
+    let (finish_startup, startup) = oneshot::channel::<()>();
     let client = tokio::spawn(async move {
-        let answers = [
+        let responses = [
             get(address, "/ready").await,
             get(address, "/health").await,
             get(address, "/api/v1/auth/check-player/x").await,
             get(address, "/metrics").await,
         ];
-        go.send(()).unwrap();
-        answers
+        finish_startup.send(()).unwrap();
+        responses
     });
     let app = &node.app;
-    let started = while_starting(&listener, &app.connections, &readiness, &app.settings, wait);
+    let started = while_starting(&listener, &app.connections, &readiness, &app.settings, startup);
     timeout(DEADLINE, started).await.unwrap().unwrap();
     let [ready, health, other, metrics] = client.await.unwrap();
     assert!(ready.starts_with("HTTP/1.1 503") && ready.contains("retry-after: 3"), "{ready}");
@@ -98,37 +98,37 @@ async fn connection_over_limit_is_closed_immediately() {
     let serving = tokio::spawn(run(listener, app, std::future::pending()));
     let mut first = TcpStream::connect(address).await.unwrap();
     first.write_all(b"GET /health HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
-    let mut some = [0; 12];
-    timeout(DEADLINE, first.read_exact(&mut some)).await.unwrap().unwrap();
-    assert_eq!(&some, b"HTTP/1.1 200");
+    let mut buffer = [0; 12];
+    timeout(DEADLINE, first.read_exact(&mut buffer)).await.unwrap().unwrap();
+    assert_eq!(&buffer, b"HTTP/1.1 200");
     let mut second = TcpStream::connect(address).await.unwrap();
-    let closed = timeout(DEADLINE, second.read(&mut some)).await.unwrap();
+    let closed = timeout(DEADLINE, second.read(&mut buffer)).await.unwrap();
     assert!(matches!(closed, Ok(0) | Err(_)), "{closed:?}");
     serving.abort();
 }
 
-/// Sends these pieces 10 s apart and then nothing. Returns what the client received, and the seconds of silence after
+/// Sends these chunks 10 s apart and then nothing. Returns what the client received, and the seconds of silence after
 /// which the connection was closed. Uses simulated time and no sockets.
-async fn silent_after(pieces: &[&str], idle: Option<u64>) -> (String, u64) {
+async fn silent_after(chunks: &[&str], idle: Option<u64>) -> (String, u64) {
     // Like most handlers, this one waits before it responds.
     let routes = Router::new().fallback(async |body: String| {
         sleep(Duration::from_millis(100)).await;
         body
     });
     let connections = LocalConnections::new(1, idle.map(Duration::from_secs));
-    let (near, mut far) = tokio::io::duplex(64 * 1024);
-    let stream = connections.admit(near, "127.0.0.1:4000".parse().unwrap()).unwrap();
+    let (server_io, mut client_io) = tokio::io::duplex(64 * 1024);
+    let stream = connections.admit(server_io, "127.0.0.1:4000".parse().unwrap()).unwrap();
     let handle = stream.connection().clone();
     let serving = tokio::spawn(serve_http(stream, handle, routes, CancellationToken::new()));
-    for (at, piece) in pieces.iter().enumerate() {
-        if at > 0 {
+    for (index, chunk) in chunks.iter().enumerate() {
+        if index > 0 {
             sleep(Duration::from_secs(10)).await;
         }
-        far.write_all(piece.as_bytes()).await.unwrap();
+        client_io.write_all(chunk.as_bytes()).await.unwrap();
     }
     let silent = Instant::now();
     let mut received = String::new();
-    far.read_to_string(&mut received).await.unwrap();
+    client_io.read_to_string(&mut received).await.unwrap();
     serving.await.unwrap();
     assert_eq!(connections.count(), 0);
     // Timers fire up to a few milliseconds late.
@@ -140,7 +140,7 @@ async fn silent_clients_time_out_in_every_state() {
     const GET_REQUEST: &str = "GET / HTTP/1.1\r\nhost: x\r\n\r\n";
     const PROXIED_REQUEST: &str = "GET / HTTP/1.1\r\nhost: x\r\nvia: 1.1 google\r\n\r\n";
     const POST_HEAD: &str = "POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n";
-    for (pieces, idle, answers, seconds) in [
+    for (chunks, idle, responses, seconds) in [
         (&[][..], None, 0, 75),
         (&[GET_REQUEST], None, 1, 75),
         (&[GET_REQUEST, GET_REQUEST, GET_REQUEST], None, 3, 75),
@@ -158,8 +158,12 @@ async fn silent_clients_time_out_in_every_state() {
         (&[POST_HEAD, "a", "b", "c"], Some(3_600), 0, 5),
         (&[POST_HEAD, "123456789"], None, 1, 75),
     ] {
-        let (received, silent) = silent_after(pieces, idle).await;
-        assert_eq!((received.matches("200 OK").count(), silent), (answers, seconds), "{pieces:?}");
+        let (received, silent) = silent_after(chunks, idle).await;
+        assert_eq!(
+            (received.matches("200 OK").count(), silent),
+            (responses, seconds),
+            "{chunks:?}"
+        );
     }
 }
 

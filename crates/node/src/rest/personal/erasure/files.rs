@@ -1,4 +1,5 @@
-//! An erasure's work on this node's own files, apart from the scrub itself.
+//! Helpers for erasing data from this node's files: deletes the failed battles of erased players, and checks that there
+//! is enough disk space for a scrub.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,22 +9,23 @@ use serverv2_machine::{ErasuresView, PlayerId};
 
 use crate::rest::App;
 
-/// Deletes those files. The list has only hashes, so it is checked for each word that could be an id.
+/// Deletes the files in `failed-battles` that mention an erased player. The list of erasures has only hashes, so each
+/// word in a file that could be a player id is looked up in it.
 pub(super) async fn remove_failed_battles(app: &App) -> io::Result<()> {
     let Some(dir) = app.engines.failures_dir().map(ToOwned::to_owned) else { return Ok(()) };
     let cluster = app.cluster.clone();
     let removing = tokio::task::spawn_blocking(move || -> io::Result<()> {
         let is_erased =
-            |id: PlayerId| cluster.read(|_, all| ErasuresView::new(all).contains(id)).value;
-        let Some(items) = existing(fs::read_dir(&dir))? else { return Ok(()) };
-        for item in items {
-            let path = item?.path();
+            |id: PlayerId| cluster.read(|_, records| ErasuresView::new(records).contains(id)).value;
+        let Some(entries) = ignore_not_found(fs::read_dir(&dir))? else { return Ok(()) };
+        for entry in entries {
+            let path = entry?.path();
             // A newer failure may displace the file at any time.
             if path.is_file()
-                && let Some(bytes) = existing(fs::read(&path))?
+                && let Some(bytes) = ignore_not_found(fs::read(&path))?
                 && possible_ids(&String::from_utf8_lossy(&bytes)).into_iter().any(is_erased)
             {
-                existing(fs::remove_file(&path))?;
+                ignore_not_found(fs::remove_file(&path))?;
             }
         }
         fs::File::open(&dir)?.sync_all()
@@ -31,7 +33,7 @@ pub(super) async fn remove_failed_battles(app: &App) -> io::Result<()> {
     removing.await.map_err(io::Error::other)?
 }
 
-fn existing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+fn ignore_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         other => other.map(Some),
@@ -43,15 +45,15 @@ fn possible_ids(text: &str) -> BTreeSet<PlayerId> {
     words.filter_map(|word| word.parse().ok()).collect()
 }
 
-/// Fails unless the disk has room for a copy of the records. All nodes scrub at about the same time, and a node stops if
-/// its disk is full.
+/// Fails unless the disk has room for a copy of the records. All nodes scrub at about the same time, and a node stops
+/// if its disk is full.
 pub(super) fn check_free_space(dir: &std::path::Path) -> Result<(), String> {
     /// Space that is left for the Raft log and the snapshots, in bytes.
-    const RESERVE: u64 = 256 << 20;
+    const RESERVED_BYTES: u64 = 256 << 20;
     let failed = |error: std::io::Error| format!("{}: {error}", dir.display());
     let records = std::fs::metadata(dir.join("records/db")).map_err(failed)?.len();
     let disk = rustix::fs::statvfs(dir).map_err(|error| failed(error.into()))?;
-    let (free, needed) = (disk.f_bavail.saturating_mul(disk.f_frsize), records + RESERVE);
+    let (free, needed) = (disk.f_bavail.saturating_mul(disk.f_frsize), records + RESERVED_BYTES);
     if free < needed {
         let (free, needed) = (free >> 20, needed >> 20);
         return Err(format!(

@@ -25,8 +25,8 @@ type Hashes = Arc<BTreeSet<ErasedId>>;
 pub fn parse_erasures(text: &str) -> Result<Vec<ErasedId>, String> {
     let lines = text.lines().map(str::trim).enumerate();
     let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
-    let parse = |(at, line): (usize, &str)| {
-        line.parse::<ErasedId>().map_err(|error| format!("line {}: {error}", at + 1))
+    let parse = |(index, line): (usize, &str)| {
+        line.parse::<ErasedId>().map_err(|error| format!("line {}: {error}", index + 1))
     };
     lines.map(parse).collect()
 }
@@ -40,10 +40,10 @@ pub fn apply_erasures_at_start(dir: &Path, list: &[ErasedId]) -> io::Result<()> 
     std::fs::File::open(dir)?.sync_all()
 }
 
-/// Applies the list that a restore has left in the data directory, if any. Returns whether that is complete and the list
-/// is removed. It is not while the feature level is too low to record erasures and to scrub.
+/// Applies the list that a restore has left in the data directory, if any. Returns `false`, and keeps the file, while
+/// the feature level is too low to record erasures and to scrub.
 pub(super) async fn apply_restored(app: &App) -> Result<bool, String> {
-    let is_final = is_replicated(app);
+    let can_record_erasures = is_replicated(app);
     let path = app.settings.data_dir.join(RESTORED_LIST);
     let failed = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
     let text = match std::fs::read_to_string(&path) {
@@ -53,13 +53,14 @@ pub(super) async fn apply_restored(app: &App) -> Result<bool, String> {
     let list = parse_erasures(&text).map_err(|error| failed(&error))?;
     let players = apply(app, list).await.map_err(|error| failed(&error))?;
     tracing::info!(players, "applied the list of erasures");
-    if is_final {
+    if can_record_erasures {
         std::fs::remove_file(&path).map_err(|error| failed(&error))?;
     }
-    Ok(is_final)
+    Ok(can_record_erasures)
 }
 
-/// Applies the database's tombstones that the cluster does not know, as after the restore of an older backup.
+/// Erases the players who have a tombstone in the database but are not in the cluster's list of erasures. This happens
+/// after an older backup is restored.
 pub(super) async fn apply_tombstones(app: &App) -> Result<(), ErasePlayerError> {
     let Some(database) = &app.reports.database else { return Ok(()) };
     let is_unknown = |id: &ErasedId| {
@@ -79,7 +80,8 @@ pub(super) async fn apply_tombstones(app: &App) -> Result<(), ErasePlayerError> 
     Ok(())
 }
 
-/// Adds these hashes to the list, and begins to erase the players of whom there is data. Returns their number.
+/// Adds these hashes to the list of erasures, and begins to erase those players who have data here. Returns their
+/// number.
 pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, ErasePlayerError> {
     let wanted: Hashes = Arc::new(list.iter().copied().collect());
     let is_wanted = |player: &PlayerId| wanted.contains(&ErasedId::from(*player));
@@ -104,7 +106,8 @@ pub(crate) async fn apply(app: &App, list: Vec<ErasedId>) -> Result<usize, Erase
         }
     }
     found.retain(|player| !player.is_erased());
-    // Lock everyone out before the database is needed. List the others last, because a listed tombstone is not retried.
+    // Lock these players out first, because the database may be down. Add the hashes to the list afterwards, because
+    // `apply_tombstones` never retries a listed hash.
     for player in &found {
         begin(app, *player).await?;
     }
@@ -167,8 +170,8 @@ pub(super) async fn scan(
         let (mut found, mut after) = (Vec::new(), None::<Vec<u8>>);
         loop {
             let from = after.take();
-            let page =
-                cluster.read(|_, all| ErasuresView::new(all).mentions(kind, from, SCAN_PAGE));
+            let page = cluster
+                .read(|_, records| ErasuresView::new(records).mentions(kind, from, SCAN_PAGE));
             for mention in page.value {
                 let players = mention.players.into_iter();
                 let players = players.filter(|player| wanted.contains(&ErasedId::from(*player)));

@@ -23,11 +23,12 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(600);
 /// Time for which the leader leaves an erasure to the node that began it, in milliseconds of log time.
-const TAKEOVER_MS: u64 = 5_000;
+const TAKEOVER_DELAY_MS: u64 = 5_000;
 /// Number of erasures that the leader advances together.
-const BATCH: usize = 256;
+const BATCH_SIZE: usize = 256;
 
-/// Applies the list of a restored node, and starts the tasks. They end when the node starts to drain.
+/// Applies the list of erasures that a restore has left, if any, and starts the tasks. They end when the node starts to
+/// drain.
 pub(crate) async fn start(app: &Arc<App>) {
     let applied = Box::pin(list::apply_restored(app)).await;
     if applied != Ok(true) {
@@ -39,7 +40,7 @@ pub(crate) async fn start(app: &Arc<App>) {
 }
 
 /// Waits, and returns the node unless it is stopping.
-async fn after(delay: Duration, app: &Weak<App>) -> Option<Arc<App>> {
+async fn sleep_unless_stopping(delay: Duration, app: &Weak<App>) -> Option<Arc<App>> {
     sleep(delay).await;
     app.upgrade().filter(|app| app.readiness.now().0 != ReadinessState::Draining)
 }
@@ -52,8 +53,9 @@ fn log_unscrubbed(error: &str) {
     log_limited!(warn, error; %error, "failed to remove erased data from this node's files; retrying");
 }
 
+/// Retries [`list::apply_restored`] until it is complete.
 async fn retry_restored(node: Weak<App>, mut awaits_upgrade: bool) {
-    while let Some(app) = after(RETRY_DELAY, &node).await {
+    while let Some(app) = sleep_unless_stopping(RETRY_DELAY, &node).await {
         if awaits_upgrade && !is_replicated(&app) {
             continue;
         }
@@ -65,20 +67,24 @@ async fn retry_restored(node: Weak<App>, mut awaits_upgrade: bool) {
     }
 }
 
+/// Advances the unfinished erasures while this node is the leader.
 async fn finish_erasures(node: Weak<App>) {
-    let (mut delay, mut cursor, mut has_tombstones) = (CHECK_INTERVAL, None::<PlayerId>, false);
-    while let Some(app) = after(delay, &node).await {
+    let (mut delay, mut cursor, mut tombstones_applied) = (CHECK_INTERVAL, None::<PlayerId>, false);
+    while let Some(app) = sleep_unless_stopping(delay, &node).await {
         delay = CHECK_INTERVAL;
         if !app.cluster.status().is_leader || !is_replicated(&app) {
             continue;
         }
-        let batch = app.cluster.read(|_, all| ErasuresView::new(all).pending(cursor, BATCH)).value;
+        let batch = app
+            .cluster
+            .read(|_, records| ErasuresView::new(records).pending(cursor, BATCH_SIZE))
+            .value;
         // Wrap around after the last one, so that erasures that are stuck do not block the others.
-        cursor = batch.last().filter(|_| batch.len() == BATCH).map(|(player, _)| *player);
+        cursor = batch.last().filter(|_| batch.len() == BATCH_SIZE).map(|(player, _)| *player);
         let mut result = Box::pin(advance(&app, &batch)).await;
-        if !has_tombstones && check_database(&app).is_ok() {
+        if !tombstones_applied && check_database(&app).is_ok() {
             let applied = Box::pin(list::apply_tombstones(&app)).await;
-            has_tombstones = applied.is_ok();
+            tombstones_applied = applied.is_ok();
             result = result.and(applied);
         }
         if let Err(error) = result {
@@ -94,7 +100,7 @@ async fn advance(app: &App, batch: &[(PlayerId, PendingErasure)]) -> Result<(), 
     let (mut result, mut due, mut has_old_games) = (Ok(()), Vec::new(), false);
     for (player, pending) in batch {
         check_database(app)?;
-        if pending.deleted.is_none() && now.ms_since(pending.since) >= TAKEOVER_MS {
+        if pending.deleted.is_none() && now.ms_since(pending.since) >= TAKEOVER_DELAY_MS {
             let deleted = delete(app, *player, Duration::ZERO).await.map(drop);
             result = result.and(deleted);
         } else if pending.can_finish(now) && !has_unwritten_report(app, *player) {
@@ -130,7 +136,7 @@ async fn finish(app: &App, player: PlayerId, keys: &[Vec<u8>]) -> Result<(), Era
 /// Deletes the files of failed battles whenever an erasure begins or finishes, because that is cheap.
 async fn watch_failed_battles(node: Weak<App>) {
     let (mut delay, mut checked) = (CHECK_INTERVAL, (0, 0));
-    while let Some(app) = after(delay, &node).await {
+    while let Some(app) = sleep_unless_stopping(delay, &node).await {
         delay = CHECK_INTERVAL;
         let current = app.cluster.read(|_, records| {
             let view = ErasuresView::new(records);
@@ -151,7 +157,7 @@ async fn watch_failed_battles(node: Weak<App>) {
 /// Scrubs after each erasure, but at most once per `ERASURE_SCRUB_INTERVAL` unless an operator asks for it.
 async fn scrub_when_due(node: Weak<App>) {
     let (mut delay, mut last_start) = (CHECK_INTERVAL, None::<Instant>);
-    while let Some(app) = after(delay, &node).await {
+    while let Some(app) = sleep_unless_stopping(delay, &node).await {
         let me = app.cluster.node();
         let requests = app.cluster.read(|_, records| {
             let view = ErasuresView::new(records);
