@@ -209,11 +209,11 @@ pub enum OpenRecordsError {
     Stopped,
 }
 
-const NEEDS_DATABASE: &str = "this cluster stores its players in a PostgreSQL database, but this node has none configured: set DATABASE_URL as \
+const DATABASE_URL_MISSING: &str = "this cluster stores its players in a PostgreSQL database, but this node has none configured: set DATABASE_URL as \
  on the other nodes. (Players cannot be moved from the database into the cluster.)";
-const HAS_RECORDS: &str = "DATABASE_URL is set, but this cluster stores its players in its embedded records: unset it. To use the players \
+const DATABASE_URL_UNEXPECTED: &str = "DATABASE_URL is set, but this cluster stores its players in its embedded records: unset it. To use the players \
  in the database, start a new cluster with empty data directories";
-/// Also used when the mismatch is detected after startup.
+/// Error message for the wrong database. Also used when the mismatch is detected after startup.
 const OTHER_DATABASE: &str = "DATABASE_URL points to a different database than the one that stores this cluster's players: set it as on the \
  other nodes";
 
@@ -231,7 +231,7 @@ pub async fn open(
     settings: &DatabaseSettings,
     codes: Arc<CodeKey>,
 ) -> Result<OpenedRecords, OpenRecordsError> {
-    let (decided, players) =
+    let (recorded, players) =
         cluster.read(|machine, records| (machine.records_location(), records.player_count())).value;
     let Some(target) = &settings.target else {
         record_backend(cluster, RecordsLocation::Cluster).await?;
@@ -239,10 +239,10 @@ pub async fn open(
         return Ok(OpenedRecords { accounts, database: None });
     };
     // Check before anything is created in the database.
-    if decided == Some(RecordsLocation::Cluster) || (decided.is_none() && players > 0) {
-        return Err(OpenRecordsError::BackendMismatch(HAS_RECORDS));
+    if recorded == Some(RecordsLocation::Cluster) || (recorded.is_none() && players > 0) {
+        return Err(OpenRecordsError::BackendMismatch(DATABASE_URL_UNEXPECTED));
     }
-    let expected = match decided {
+    let expected = match recorded {
         Some(RecordsLocation::Database(id)) => Some(id),
         Some(RecordsLocation::Cluster) | None => None,
     };
@@ -266,17 +266,17 @@ async fn record_backend(
     backend: RecordsLocation,
 ) -> Result<(), OpenRecordsError> {
     loop {
-        let decided = cluster.read(|machine, _| machine.records_location()).value;
-        match (decided, backend) {
-            (Some(decided), backend) if decided == backend => return Ok(()),
+        let recorded = cluster.read(|machine, _| machine.records_location()).value;
+        match (recorded, backend) {
+            (Some(recorded), backend) if recorded == backend => return Ok(()),
             (Some(RecordsLocation::Database(_)), RecordsLocation::Cluster) => {
-                return Err(OpenRecordsError::BackendMismatch(NEEDS_DATABASE));
+                return Err(OpenRecordsError::BackendMismatch(DATABASE_URL_MISSING));
             }
             (Some(RecordsLocation::Database(_)), RecordsLocation::Database(_)) => {
                 return Err(OpenRecordsError::BackendMismatch(OTHER_DATABASE));
             }
             (Some(RecordsLocation::Cluster), _) => {
-                return Err(OpenRecordsError::BackendMismatch(HAS_RECORDS));
+                return Err(OpenRecordsError::BackendMismatch(DATABASE_URL_UNEXPECTED));
             }
             (None, _) => {}
         }
@@ -284,9 +284,9 @@ async fn record_backend(
             Ok(_) => {}
             // Another node recorded a different backend first, or players already exist.
             Err(ProposeError::Rejected(Rejection::WrongAccountStore)) => {
-                let decided = cluster.read(|machine, _| machine.records_location()).value;
-                if decided.is_none() {
-                    return Err(OpenRecordsError::BackendMismatch(HAS_RECORDS));
+                let recorded = cluster.read(|machine, _| machine.records_location()).value;
+                if recorded.is_none() {
+                    return Err(OpenRecordsError::BackendMismatch(DATABASE_URL_UNEXPECTED));
                 }
             }
             Err(ProposeError::Stopped) => return Err(OpenRecordsError::Stopped),

@@ -91,6 +91,7 @@ struct RedisInner {
     prefix: String,
     timeout: Duration,
     initial_backoff: Duration,
+    /// The current connection, or `None` while the circuit is open.
     link: RwLock<Option<RedisConnection>>,
     call_permits: Semaphore,
     status: watch::Sender<RedisStatus>,
@@ -325,7 +326,7 @@ impl Redis {
 impl RedisInner {
     /// Installs a new connection. The lock is held while the state is published; otherwise a connection that fails at
     /// once could be reported as up after its removal, and would never be replaced.
-    fn connection(&self, connection: RedisConnection) {
+    fn set_connection(&self, connection: RedisConnection) {
         let mut link = self.link.write();
         let number = connection.number;
         *link = Some(connection);

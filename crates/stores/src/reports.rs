@@ -52,7 +52,7 @@ pub struct LocalReports {
     cluster: Cluster,
     render_queue: SyncSender<RoomId>,
     /// Queue of battles that started on this node and need a row in the database.
-    openings: Option<tokio::sync::mpsc::Sender<RoomId>>,
+    open_queue: Option<tokio::sync::mpsc::Sender<RoomId>>,
     names: Arc<LocalNames>,
     /// The storage from which reports are read.
     pub store: Arc<dyn Reports>,
@@ -130,7 +130,7 @@ impl LocalReports {
             Some(database) => database.clone(),
             None => Arc::new(embedded()),
         };
-        let openings = database.clone().map(|database| opener::start(cluster, database));
+        let open_queue = database.clone().map(|database| opener::start(cluster, database));
         if let Some(database) = &database {
             tokio::spawn(ratings::writer::run(cluster.clone(), database.clone()));
         }
@@ -139,7 +139,7 @@ impl LocalReports {
         Ok(Arc::new(Self {
             cluster,
             render_queue,
-            openings,
+            open_queue,
             names,
             store,
             database,
@@ -151,9 +151,9 @@ impl LocalReports {
 
     /// Handles a battle that has started with this node as its coordinator, or has moved to this node.
     pub fn opened(&self, room: RoomId) {
-        let Some(openings) = &self.openings else { return };
+        let Some(open_queue) = &self.open_queue else { return };
         // If the queue is full, the row is inserted when the battle ends.
-        let _ = openings.try_send(room);
+        let _ = open_queue.try_send(room);
     }
 
     /// Handles a newly paired battle that this node coordinates. Counts it if there was no capacity for its report.
@@ -171,7 +171,7 @@ impl LocalReports {
         }
     }
 
-    /// Handles a closed report. Called in log order.
+    /// Handles a report that was closed because its battle ended. Called in log order.
     pub fn closed(&self, me: NodeId, room: RoomId, coordinator: NodeId, messages: ReportMessages) {
         self.names.counted(room);
         if coordinator != me {
@@ -198,7 +198,8 @@ impl LocalReports {
         self.names.erased(player);
     }
 
-    /// Handles skipped effects.
+    /// Handles effects up to `index` having been skipped, because the effect feed overflowed or a snapshot was
+    /// installed.
     pub fn skipped(&self, index: u64) {
         self.names.skipped(index);
     }

@@ -56,9 +56,9 @@ impl Signer<Vec<u8>> for Hs256 {
 
 impl Verifier<Vec<u8>> for Hs256 {
     /// Compares in constant time.
-    fn verify(&self, message: &[u8], given: &Vec<u8>) -> Result<(), signature::Error> {
+    fn verify(&self, message: &[u8], signature_bytes: &Vec<u8>) -> Result<(), signature::Error> {
         let mac = self.0.clone().chain_update(message);
-        mac.verify_slice(given).map_err(|_| signature::Error::new())
+        mac.verify_slice(signature_bytes).map_err(|_| signature::Error::new())
     }
 }
 

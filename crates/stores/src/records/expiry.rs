@@ -27,16 +27,18 @@ const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(86_400);
 /// Delay between the pages and commands of a scan.
 const STEP_DELAY: Duration = Duration::from_millis(50);
 /// Number of accounts read at a time. Applying entries is blocked while they are checked.
-const PAGE: u16 = 250;
+const PAGE_SIZE: u16 = 250;
 /// Number of locked-out guests at which a scan stops to delete their rows.
 const EXPIRING_MAX: usize = 2_000;
-/// Minimum time for which a guest is locked out. Requests that found their row before must arrive within it.
+/// Minimum time for which a guest is locked out. Requests that had already read the guest's row must reach the Raft log
+/// within this time.
 const LOCKOUT: Duration = Duration::from_secs(5);
 /// Time for which a request waits for its visit to be committed.
 const VISIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Records that a player has made a request, if expiry needs to know. Returns `false` if that reveals that they have no
-/// account. An outage of the cluster or the database does not fail the request.
+/// Records a *visit*, the time of a player's latest request, if expiry is enabled and the stored time is outdated.
+/// Returns `false` if the player turns out to have no account. An outage of the cluster or the database does not fail
+/// the request.
 pub async fn record_visit(cluster: &Cluster, accounts: &dyn Records, player: PlayerId) -> bool {
     let now = cluster.log_time();
     if !cluster.read(|_, records| VisitsView::new(records).is_outdated(player, now)).value {
@@ -50,12 +52,12 @@ pub async fn record_visit(cluster: &Cluster, accounts: &dyn Records, player: Pla
     !matches!(recorded.await, Ok(Err(ProposeError::Rejected(Rejection::PlayerUnknown))))
 }
 
-/// Runs for as long as the process. Only the leader works, and its `period_ms` applies to the cluster.
+/// Runs for as long as the process. Only the leader expires guests, and its `period_ms` applies to the cluster.
 pub async fn run(cluster: Cluster, database: Option<Arc<Database>>, period_ms: Option<u64>) {
-    let mut expiry = Expiry { cluster, database, scan: None, scanned: None };
+    let mut expiry = Expiry { cluster, database, scan: None, last_scan: None };
     loop {
         sleep(CHECK_INTERVAL).await;
-        if let Err(error) = Box::pin(expiry.work(period_ms)).await {
+        if let Err(error) = Box::pin(expiry.tick(period_ms)).await {
             debug!(%error, "failed to expire guests; will retry");
         }
     }
@@ -67,7 +69,7 @@ struct Expiry {
     /// The unfinished scan, which continues after an error.
     scan: Option<Scan>,
     /// The time at which this node last finished a scan.
-    scanned: Option<Instant>,
+    last_scan: Option<Instant>,
 }
 
 struct Scan {
@@ -84,18 +86,18 @@ impl Expiry {
         self.cluster.status().is_leader
     }
 
-    async fn work(&mut self, period_ms: Option<u64>) -> Result<(), RecordsError> {
+    async fn tick(&mut self, period_ms: Option<u64>) -> Result<(), RecordsError> {
         let now = self.cluster.log_time();
         let state = self.cluster.read(|machine, records| {
             let view = VisitsView::new(records);
             (machine.level(), view.period_ms(), view.covers_period(now))
         });
-        let (level, replicated, covers_period) = state.value;
+        let (level, cluster_period_ms, covers_period) = state.value;
         if !self.is_leader() || level < EXPIRY_LEVEL {
             self.scan = None;
             return Ok(());
         }
-        if replicated != period_ms {
+        if cluster_period_ms != period_ms {
             let period_ms = period_ms.unwrap_or(0);
             self.cluster.propose(SetGuestExpiry { period_ms }, None).await?;
             info!(period_ms, "changed the period after which guests expire");
@@ -104,13 +106,13 @@ impl Expiry {
         self.delete_rows().await?;
         let Some(period_ms) = period_ms.filter(|_| covers_period) else { return Ok(()) };
         let interval = Duration::from_millis(period_ms / 24).min(SCAN_INTERVAL_MAX);
-        if self.scanned.is_some_and(|at| at.elapsed() < interval) {
+        if self.last_scan.is_some_and(|at| at.elapsed() < interval) {
             return Ok(());
         }
         let mut scan = self.scan.take().unwrap_or_else(|| self.new_scan());
         match self.advance(&mut scan, period_ms).await {
             Ok(true) => {
-                self.scanned = Some(Instant::now());
+                self.last_scan = Some(Instant::now());
                 if scan.expired > 0 {
                     info!(guests = scan.expired, "expired inactive guests");
                 }
@@ -163,12 +165,14 @@ impl Expiry {
         period_ms: u64,
     ) -> Result<Option<(String, Vec<PlayerId>)>, RecordsError> {
         if let Some(database) = &self.database {
-            return database.query(|_| rows::page(&database.pool, after, period_ms, PAGE)).await;
+            return database
+                .query(|_| rows::page(&database.pool, after, period_ms, PAGE_SIZE))
+                .await;
         }
         let after: Option<PlayerId> = after.parse().ok();
-        let read = self
-            .cluster
-            .read(|_, records| ReportsView::new(records).accounts_after(after, usize::from(PAGE)));
+        let read = self.cluster.read(|_, records| {
+            ReportsView::new(records).accounts_after(after, usize::from(PAGE_SIZE))
+        });
         let Some(last) = read.value.last() else { return Ok(None) };
         let guests = read.value.iter().filter(|account| !account.is_registered());
         Ok(Some((last.id.to_string(), guests.map(|guest| guest.id).collect())))
@@ -177,15 +181,17 @@ impl Expiry {
     /// Deletes the rows of the guests who are locked out, and finishes their expiry.
     async fn delete_rows(&self) -> Result<(), RecordsError> {
         let Some(database) = &self.database else { return Ok(()) };
-        let is_idle = self.cluster.read(|_, all| VisitsView::new(all).expiring(1).is_empty()).value;
+        let is_idle =
+            self.cluster.read(|_, records| VisitsView::new(records).expiring(1).is_empty()).value;
         if is_idle {
             return Ok(());
         }
-        let limit = EXPIRING_MAX + usize::from(PAGE);
-        let read = self.cluster.read_linearizable(|_, all| VisitsView::new(all).expiring(limit));
+        let limit = EXPIRING_MAX + usize::from(PAGE_SIZE);
+        let read =
+            self.cluster.read_linearizable(|_, records| VisitsView::new(records).expiring(limit));
         let expiring = read.await?.value;
         sleep(LOCKOUT).await;
-        for players in expiring.chunks(usize::from(PAGE)) {
+        for players in expiring.chunks(usize::from(PAGE_SIZE)) {
             let (mut deleted, mut kept) = (Vec::new(), Vec::new());
             for &player in players {
                 if !self.is_leader() {
@@ -213,9 +219,12 @@ impl Expiry {
         let mut affected = 0;
         while !players.is_empty() {
             let command = ExpireGuests { step, players: players.clone() };
-            let swept = self.cluster.propose(command, None).await?.reply;
-            affected += u64::from(swept.reports);
-            let Some(next) = swept.next.and_then(|next| usize::try_from(next).ok()) else { break };
+            let progress = self.cluster.propose(command, None).await?.reply;
+            // The reply type is shared with report sweeps. Here `reports` counts guests.
+            affected += u64::from(progress.reports);
+            let Some(next) = progress.next.and_then(|next| usize::try_from(next).ok()) else {
+                break;
+            };
             players.drain(..next.min(players.len()));
             sleep(STEP_DELAY).await;
         }

@@ -113,7 +113,7 @@ impl Database {
         }
         let _permit = self.query_permits.try_acquire().map_err(|_| RecordsError::NoDatabase)?;
         let attempts = async {
-            let (mut tries, mut maybe_committed) = (1, false);
+            let (mut attempt, mut maybe_committed) = (1, false);
             loop {
                 let error = match work(maybe_committed).await {
                     Err(error) if error.is_retryable() => error,
@@ -122,10 +122,10 @@ impl Database {
                 if error.is_connection_error() {
                     self.pool.invalidate_connections();
                 }
-                if tries == ATTEMPTS_MAX {
+                if attempt == ATTEMPTS_MAX {
                     return Err(error);
                 }
-                tries += 1;
+                attempt += 1;
                 maybe_committed |= matches!(error, QueryError::CommitUnknown(_));
                 sleep(ATTEMPT_DELAY).await;
             }
@@ -250,7 +250,7 @@ impl Records for PostgresRecords {
 
     fn player_for_auth(&self, id: PlayerId) -> RecordsFuture<'_, Option<Player>> {
         Box::pin(async move {
-            if let Some(player) = self.auth_cache.entries(id, Instant::now().into_std()) {
+            if let Some(player) = self.auth_cache.get(id, Instant::now().into_std()) {
                 return Ok(Some(player));
             }
             let generation = self.auth_cache.generation();
@@ -314,9 +314,10 @@ impl Records for PostgresRecords {
 
     fn rename(&self, rename: RenamePlayer, key: Option<ScopedKey>) -> RecordsFuture<'_, Player> {
         Box::pin(async move {
-            let in_log =
-                |key| self.cluster.read(|log, _| log.cached_reply_for_key(key).is_some()).value;
-            if key.as_ref().is_some_and(in_log) {
+            let is_used_in_raft_log = |key| {
+                self.cluster.read(|machine, _| machine.cached_reply_for_key(key).is_some()).value
+            };
+            if key.as_ref().is_some_and(is_used_in_raft_log) {
                 return Err(Rejection::KeyReused.into());
             }
             let change = |_| players::rename(&self.database.pool, &rename, key.as_ref());

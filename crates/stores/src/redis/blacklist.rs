@@ -34,7 +34,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Interval between unconditional rewrites, in case a key was deleted.
 const REWRITE_INTERVAL: Duration = Duration::from_secs(600);
 /// Number of revocations per command.
-const BATCH: usize = 200;
+const WRITE_BATCH_SIZE: usize = 200;
 /// Maximum number of tokens per lookup.
 pub const PAGE: usize = 200;
 /// Number of concurrent commands when tokens are looked up individually.
@@ -152,15 +152,16 @@ impl Blacklist {
             ticker.tick().await;
             let status = self.redis.status();
             let is_leader = cluster.status().is_leader;
-            // The mirror detects a flush of Redis even if the connection stays up.
-            let now = (status.connection, mirror.projections());
-            let done =
-                written.is_some_and(|(at, when)| at == now && when.elapsed() < REWRITE_INTERVAL);
+            // Changes whenever Redis may have lost data. The mirror detects a flush even if the connection stays up.
+            let generation = (status.connection, mirror.projections());
+            let is_current = written.is_some_and(|(written_generation, written_at)| {
+                written_generation == generation && written_at.elapsed() < REWRITE_INTERVAL
+            });
             if !is_leader {
                 written = None;
             }
-            let due = (is_leader && !done) || self.write_failed.load(Ordering::Relaxed);
-            if !status.up || !due {
+            let is_due = (is_leader && !is_current) || self.write_failed.load(Ordering::Relaxed);
+            if !status.up || !is_due {
                 continue;
             }
             // Clear the flag first, so that a write that fails in the meantime sets it again.
@@ -170,7 +171,7 @@ impl Blacklist {
                     if count > 0 {
                         info!(revocations = count, "wrote the full blacklist to Redis");
                     }
-                    written = is_leader.then(|| (now, Instant::now()));
+                    written = is_leader.then(|| (generation, Instant::now()));
                 }
                 Err(error) => {
                     debug!(%error, "failed to write the blacklist");
@@ -184,7 +185,7 @@ impl Blacklist {
         let revoked: Vec<(TokenId, LogTime)> =
             cluster.read(|machine, _| machine.revocations().collect()).value;
         let now = cluster.log_time();
-        let batch = if self.is_cluster() { 1 } else { BATCH };
+        let batch = if self.is_cluster() { 1 } else { WRITE_BATCH_SIZE };
         for chunk in revoked.chunks(batch) {
             let remaining: Vec<(TokenId, u64)> =
                 chunk.iter().map(|(token, end)| (*token, end.ms_since(now))).collect();
@@ -201,16 +202,16 @@ impl Blacklist {
         if live.is_empty() {
             return Ok(());
         }
-        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-        let wall = u64::try_from(wall).unwrap_or(u64::MAX);
+        let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        let now_ms = u64::try_from(now_ms).unwrap_or(u64::MAX);
         let mut command = cmd("EVAL");
         command.arg(WRITE_SCRIPT).arg(live.len());
         for (token, _) in &live {
             command.arg(keys::revoked(self.redis.prefix(), token));
         }
-        command.arg(wall);
+        command.arg(now_ms);
         for (token, remaining_ms) in live {
-            command.arg(token.as_str()).arg(wall.saturating_add(remaining_ms));
+            command.arg(token.as_str()).arg(now_ms.saturating_add(remaining_ms));
             command.arg(remaining_ms.min(TTL_MS_MAX));
         }
         self.redis.call(Operation::Blacklist, &command).await

@@ -2,10 +2,10 @@
 //! readers. The leader writes it asynchronously, outside the request path. The server never reads state from it.
 //!
 //! There is no queue of changes. Effects mark entities as dirty ([`DirtySet`]); the writer takes the dirty set, reads
-//! those entities at one log index, and writes them with that index as the fence (`scripts`). The whole state is
-//! projected again when a node becomes leader, after a Redis outage, when `mirror:applied` is missing (`FLUSHALL`, or a
-//! restart without data) and when marks were lost. It is also projected periodically, because individual keys may be
-//! deleted or added. Orphaned keys are removed after each full projection.
+//! those entities at one log index, and writes them with that index as the fence (`scripts`). A *full projection*
+//! rewrites the whole state. It runs when a node becomes leader, after a Redis outage, when `mirror:applied` is missing
+//! (`FLUSHALL`, or a restart without data) and when the dirty set has missed changes. It also runs periodically,
+//! because individual keys may be deleted or added. Orphaned keys are removed after each full projection.
 //!
 //! Logins (`session:*`) are mirrored the same way: each player's five newest, until they expire. The tokens themselves
 //! are included only if the operator enables that (`signed`). A login's start time is not in the Raft log: Redis keeps

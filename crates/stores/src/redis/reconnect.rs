@@ -51,23 +51,23 @@ pub(super) fn initial_backoff(configured: Duration) -> Duration {
 }
 
 /// Maintains the connection until the last handle is dropped.
-pub(super) async fn maintain_connection(inner: Weak<RedisInner>, initial_backoff: Duration) {
+pub(super) async fn maintain_connection(weak_inner: Weak<RedisInner>, initial_backoff: Duration) {
     let (mut number, mut backoff, mut stale_backoff) = (0, initial_backoff, initial_backoff);
     loop {
-        let Some(it) = inner.upgrade() else { return };
-        it.stale.store(false, Ordering::Relaxed);
-        match connect(&it, number + 1).await {
+        let Some(inner) = weak_inner.upgrade() else { return };
+        inner.stale.store(false, Ordering::Relaxed);
+        match connect(&inner, number + 1).await {
             Ok((link, server)) => {
                 number += 1;
                 let started = Instant::now();
-                if it.log.unreachable.resolve() || number == 1 {
-                    info!(redis = %it.address, cluster = server.cluster, "connected to Redis");
+                if inner.log.unreachable.resolve() || number == 1 {
+                    info!(redis = %inner.address, cluster = server.cluster, "connected to Redis");
                 }
-                *it.info.write() = Some(server);
+                *inner.info.write() = Some(server);
                 let server = link.server.clone();
-                it.connection(link);
-                drop(it);
-                let end = monitor(&inner, &server, started + stale_backoff).await;
+                inner.set_connection(link);
+                drop(inner);
+                let end = monitor(&weak_inner, &server, started + stale_backoff).await;
                 if started.elapsed() >= STABLE_AFTER {
                     (backoff, stale_backoff) = (initial_backoff, initial_backoff);
                     continue;
@@ -84,12 +84,12 @@ pub(super) async fn maintain_connection(inner: Weak<RedisInner>, initial_backoff
                 }
             }
             Err(error) => {
-                if let Some(times) = it.log.unreachable.occurred(&error) {
-                    info!(redis = %it.address, %error, times, "Redis is not reachable yet");
+                if let Some(times) = inner.log.unreachable.occurred(&error) {
+                    info!(redis = %inner.address, %error, times, "Redis is not reachable yet");
                 } else {
-                    debug!(redis = %it.address, %error, "failed to connect to Redis");
+                    debug!(redis = %inner.address, %error, "failed to connect to Redis");
                 }
-                drop(it);
+                drop(inner);
                 sleep(jittered(backoff)).await;
                 backoff = (backoff * 2).min(BACKOFF_MAX);
             }
@@ -128,38 +128,38 @@ async fn connect(
 
 /// Monitors the connection. Returns when it is lost, or when it is stale and `keep_until` has passed.
 async fn monitor(
-    inner: &Weak<RedisInner>,
+    weak_inner: &Weak<RedisInner>,
     server: &ConnectionAddr,
     keep_until: Instant,
 ) -> MonitorExit {
     let mut last_poll = Instant::now();
     loop {
-        let Some(it) = inner.upgrade() else { return MonitorExit::Disconnected };
-        let redis = Redis(Arc::clone(&it));
+        let Some(inner) = weak_inner.upgrade() else { return MonitorExit::Disconnected };
+        let redis = Redis(Arc::clone(&inner));
         tokio::select! {
-            () = it.failed.notified() => {}
+            () = inner.failed.notified() => {}
             () = sleep(HEARTBEAT_INTERVAL) => {
                 let heartbeat = redis.run_measured(Operation::Heartbeat, |mut link| {
-                    let it = Arc::clone(&it);
-                    async move { query_info(&it, &mut link).await }
+                    let inner = Arc::clone(&inner);
+                    async move { query_info(&inner, &mut link).await }
                 });
                 if let Ok(server) = heartbeat.await {
-                    *it.info.write() = Some(server);
+                    *inner.info.write() = Some(server);
                 }
             }
         }
-        it.expire_write_rejection();
+        inner.expire_write_rejection();
         if !redis.status().up {
-            *it.info.write() = None;
+            *inner.info.write() = None;
             return MonitorExit::Disconnected;
         }
-        if it.address.sentinel().is_some() && last_poll.elapsed() >= SENTINEL_POLL_INTERVAL {
+        if inner.address.sentinel().is_some() && last_poll.elapsed() >= SENTINEL_POLL_INTERVAL {
             last_poll = Instant::now();
-            if sentinel::primary_changed(&it.address, server, it.timeout).await {
-                it.stale.store(true, Ordering::Relaxed);
+            if sentinel::primary_changed(&inner.address, server, inner.timeout).await {
+                inner.stale.store(true, Ordering::Relaxed);
             }
         }
-        if it.stale.load(Ordering::Relaxed) && Instant::now() >= keep_until {
+        if inner.stale.load(Ordering::Relaxed) && Instant::now() >= keep_until {
             return MonitorExit::Stale;
         }
     }

@@ -61,8 +61,8 @@ async fn query_primary(
     let mut connection = client.get_multiplexed_async_connection_with_config(&config).await?;
     let mut command = cmd("SENTINEL");
     command.arg("GET-MASTER-ADDR-BY-NAME").arg(&settings.name);
-    let named: Option<(String, u16)> = command.query_async(&mut connection).await?;
-    let Some((host, port)) = named else {
+    let reported: Option<(String, u16)> = command.query_async(&mut connection).await?;
+    let Some((host, port)) = reported else {
         let message =
             "the Sentinels do not monitor a master with the name in REDIS_SENTINEL_MASTER";
         return Err((ErrorKind::InvalidClientConfig, message).into());
@@ -85,6 +85,6 @@ pub(super) async fn primary_changed(
     server: &ConnectionAddr,
     timeout: Duration,
 ) -> bool {
-    let named = servers(address, timeout).await;
-    named.is_ok_and(|named| named.first().is_some_and(|first| first.addr() != server))
+    let reported = servers(address, timeout).await;
+    reported.is_ok_and(|reported| reported.first().is_some_and(|first| first.addr() != server))
 }

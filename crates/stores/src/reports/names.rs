@@ -28,9 +28,9 @@ const READ_CHUNK: usize = 1_000;
 /// Timeout for the index to catch up with the applied log.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Overlay size above which a search rebuilds the index.
-const RECENT_MAX: usize = 20_000;
+const OVERLAY_REBUILD_SIZE: usize = 20_000;
 /// Overlay size, reached only without searches, above which the index is dropped until the next search.
-const UNUSED_MAX: usize = 200_000;
+const OVERLAY_DROP_SIZE: usize = 200_000;
 
 /// Error returned while the name index is not ready.
 #[derive(Debug, thiserror::Error)]
@@ -107,7 +107,7 @@ impl LocalNames {
                 self.state.lock().change(player.id, |recent| recent.name = name);
             }
         }
-        if self.state.lock().recent.len() > UNUSED_MAX {
+        if self.state.lock().recent.len() > OVERLAY_DROP_SIZE {
             self.drop_index();
         }
     }
@@ -119,7 +119,7 @@ impl LocalNames {
         }
     }
 
-    /// Updates the players' ranks after a battle was counted. Called in log order.
+    /// Updates the players' ranks after a battle was added to their statistics. Called in log order.
     pub(super) fn counted(&self, room: RoomId) {
         if !self.is_active.load(Ordering::Acquire) {
             return;
@@ -177,13 +177,13 @@ impl LocalNames {
         let (index, recent) = self.caught_up().await?;
         let (cluster, name) = (self.cluster.clone(), name.to_owned());
         let searching = tokio::task::spawn_blocking(move || {
-            // The index ignores letter case, so the accounts decide.
+            // The index ignores letter case, so compare each candidate with the name in its account.
             let has_name = |id: &PlayerId| {
                 let account = cluster.read(|_, records| records.player(*id)).value;
                 account.is_some_and(|account| *account.name == *name)
             };
-            let similar = index.named(&recent, &lower(&name));
-            similar.into_iter().filter(has_name).take(limit).collect::<Vec<_>>()
+            let candidates = index.named(&recent, &lower(&name));
+            candidates.into_iter().filter(has_name).take(limit).collect::<Vec<_>>()
         });
         searching.await.map_err(|_| NameSearchError)
     }
@@ -204,7 +204,7 @@ impl LocalNames {
     /// Returns the index and the overlay, building or rebuilding the index if needed.
     async fn current(&self) -> Result<(Arc<NameIndex>, NameChanges), NameSearchError> {
         let _build_guard = self.build_lock.lock().await;
-        let (generation, stamp, index, recent) = {
+        let (generation, changes_at_start, index, recent) = {
             let state = self.state.lock();
             if state.index.is_none() {
                 // From here on, changes go into the overlay, which takes precedence over the names being read.
@@ -214,7 +214,7 @@ impl LocalNames {
         };
         let cluster = self.cluster.clone();
         let building = match index {
-            Some(index) if recent.len() <= RECENT_MAX => return Ok((index, recent)),
+            Some(index) if recent.len() <= OVERLAY_REBUILD_SIZE => return Ok((index, recent)),
             Some(index) => tokio::task::spawn_blocking(move || index.merged_with(&recent)),
             None => tokio::task::spawn_blocking(move || build_index(&cluster)),
         };
@@ -223,7 +223,7 @@ impl LocalNames {
         if state.generation != generation {
             return Err(NameSearchError);
         }
-        Arc::make_mut(&mut state.recent).retain(|_, recent| recent.sequence > stamp);
+        Arc::make_mut(&mut state.recent).retain(|_, recent| recent.sequence > changes_at_start);
         state.index = Some(index.clone());
         Ok((index, state.recent.clone()))
     }

@@ -13,12 +13,12 @@ use tracing::debug;
 use super::postgres::PostgresReports;
 
 /// Maximum number of queued rows. Further rows are inserted only when their battle ends.
-const OPENINGS_MAX: usize = 1_024;
+const QUEUE_MAX: usize = 1_024;
 
 /// Starts the task, which exits when all senders have been dropped.
 pub(super) fn start(cluster: &Cluster, database: Arc<PostgresReports>) -> Sender<RoomId> {
     let cluster = cluster.clone();
-    let (opened, mut rooms) = channel(OPENINGS_MAX);
+    let (sender, mut rooms) = channel(QUEUE_MAX);
     tokio::spawn(async move {
         while let Some(room) = rooms.recv().await {
             let row =
@@ -29,5 +29,5 @@ pub(super) fn start(cluster: &Cluster, database: Arc<PostgresReports>) -> Sender
             }
         }
     });
-    opened
+    sender
 }

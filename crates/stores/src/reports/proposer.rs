@@ -27,7 +27,7 @@ pub(super) struct ReportProposer {
     cluster: Cluster,
     runtime: Handle,
     counters: Arc<ReportCounters>,
-    room: Arc<Semaphore>,
+    byte_permits: Arc<Semaphore>,
     in_flight: Arc<Mutex<HashSet<RoomId>>>,
     stopped: Arc<AtomicBool>,
 }
@@ -35,8 +35,8 @@ pub(super) struct ReportProposer {
 impl ReportProposer {
     pub(super) fn new(cluster: Cluster, runtime: Handle, counters: Arc<ReportCounters>) -> Self {
         let (in_flight, stopped) = Default::default();
-        let room = Arc::new(Semaphore::new(BYTES_MAX));
-        Self { cluster, runtime, counters, room, in_flight, stopped }
+        let byte_permits = Arc::new(Semaphore::new(BYTES_MAX));
+        Self { cluster, runtime, counters, byte_permits, in_flight, stopped }
     }
 
     /// Returns whether this room's report is being proposed.
@@ -59,7 +59,8 @@ impl ReportProposer {
             _ => BYTES_MIN,
         };
         let bytes = u32::try_from(bytes).expect("the size is clamped to BYTES_MAX");
-        let permit = self.runtime.block_on(Arc::clone(&self.room).acquire_many_owned(bytes));
+        let permit =
+            self.runtime.block_on(Arc::clone(&self.byte_permits).acquire_many_owned(bytes));
         if self.stopped.load(Ordering::Acquire) {
             return Err(NodeStopped);
         }

@@ -121,7 +121,7 @@ const END_REASON_VALUES: [&str; 4] = ["all_pet_fainted", "surrender", "timeout",
 /// Returns a battle's end reason: a value from docs/protocol §6.2, or one defined by the rules.
 pub fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, str> {
     match (reason, &details.reason) {
-        (EndReason::Rules, Some(word)) => word.replace('\0', "\u{fffd}").into(),
+        (EndReason::Rules, Some(value)) => value.replace('\0', "\u{fffd}").into(),
         // Below feature level 7, the rules' reason was not stored.
         (EndReason::AllPetFainted | EndReason::Rules, _) => "all_pet_fainted".into(),
         (EndReason::Surrender, _) if details.disconnected => DISCONNECT.into(),
@@ -135,7 +135,7 @@ impl Report {
     pub(crate) fn reason_in_column(&self) -> &'static str {
         END_REASON_VALUES
             .into_iter()
-            .find(|word| *word == self.reason)
+            .find(|value| *value == self.reason)
             .unwrap_or(END_REASON_VALUES[0])
     }
 

@@ -169,15 +169,15 @@ impl Ratings {
     }
 
     fn sampled(&self, rule_set: &RuleSetId, players: u64, unranked: &Unranked) -> RatingStatistics {
-        let from = |offset: u64, count: u64| {
+        let ratings_from = |offset: u64, count: u64| {
             let read = self.cluster.read(|_, records| {
                 unranked.leaderboard(RatingsView::new(records), rule_set, offset, count as usize)
             });
             read.value.into_iter().map(|(_, rating)| rating)
         };
-        let rating_at = |offset| from(offset, 1).next().map_or(0, |rating| rating.value);
+        let rating_at = |offset| ratings_from(offset, 1).next().map_or(0, |rating| rating.value);
         let sample: Vec<Rating> =
-            sample_offsets(players).flat_map(|offset| from(offset, SAMPLE_CHUNK)).collect();
+            sample_offsets(players).flat_map(|offset| ratings_from(offset, SAMPLE_CHUNK)).collect();
         let mean = |number: fn(&Rating) -> u32| {
             let sum: u64 = sample.iter().map(|rating| u64::from(number(rating))).sum();
             sum as f64 / sample.len().max(1) as f64
@@ -280,8 +280,8 @@ fn unwritten(
 /// Returns whether the cluster rates battles. Ratings start at the same feature level as the command that records their
 /// write to the database.
 fn is_rated(machine: &Machine) -> bool {
-    let keep = Command::from(MarkRatingsStored { stored: Vec::new(), found: Vec::new() });
-    machine.level() >= keep.since_level()
+    let command = Command::from(MarkRatingsStored { stored: Vec::new(), found: Vec::new() });
+    machine.level() >= command.since_level()
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ struct Renderer {
     /// Time of the next database ping.
     next_ping: Instant,
     /// Number of the report at which the next scan starts.
-    from: u64,
+    scan_cursor: u64,
     /// Reports that the database rejected, with the time of their next attempt.
     rejected: HashMap<RoomId, Instant>,
     proposer: ReportProposer,
@@ -85,7 +85,7 @@ pub(super) fn start(
         counters,
         database,
         next_ping,
-        from: 0,
+        scan_cursor: 0,
         rejected: HashMap::new(),
         proposer,
     };
@@ -129,8 +129,8 @@ impl Renderer {
         if !self.is_database_reachable() {
             return Ok(());
         }
-        let (me, is_leader, from) =
-            (self.cluster.node(), self.cluster.status().is_leader, self.from);
+        let (me, is_leader, scan_cursor) =
+            (self.cluster.node(), self.cluster.status().is_leader, self.scan_cursor);
         let now = self.cluster.log_time();
         let found = self.cluster.read(|machine, records| {
             let view = ReportsView::new(records);
@@ -147,7 +147,7 @@ impl Renderer {
                 };
                 pending.coordinator == me || other.is_some_and(is_chosen)
             };
-            let found = view.pending_from(from, SCAN_MAX);
+            let found = view.pending_from(scan_cursor, SCAN_MAX);
             // Wrap around after the last one, so that reports that cannot be stored do not block the others.
             let last = found.last().filter(|_| found.len() == SCAN_MAX);
             let next = last.map_or(0, |(number, _)| number.saturating_add(1));
@@ -155,7 +155,7 @@ impl Renderer {
             (found.map(|(_, pending)| pending.room).collect(), next)
         });
         let (rooms, next) = found.value;
-        self.from = next;
+        self.scan_cursor = next;
         for room in rooms {
             self.process(room)?;
             if self.database.as_ref().is_some_and(|it| it.is_unreachable()) {
@@ -289,8 +289,8 @@ fn substitute(live: &[NodeId], coordinator: NodeId, number: u64, age_ms: u64) ->
         return None;
     }
     let mut others = live.iter().copied().filter(|node| *node != coordinator);
-    let at = number.wrapping_add(timeouts).checked_rem(others.clone().count() as u64)?;
-    others.nth(usize::try_from(at).ok()?)
+    let index = number.wrapping_add(timeouts).checked_rem(others.clone().count() as u64)?;
+    others.nth(usize::try_from(index).ok()?)
 }
 
 #[cfg(test)]

@@ -78,7 +78,7 @@ pub(super) fn render(
     digest: Digest,
     recorded: Option<Recording>,
 ) -> Result<Vec<u8>, RenderError> {
-    let replay = || match play(engines, battle, 0)? {
+    let replay = || match replay_inputs(engines, battle, 0)? {
         (Some(replayed), recording) if replayed == digest => Ok(recording),
         _ => Err(RenderError::DigestMismatch),
     };
@@ -94,7 +94,7 @@ pub(super) fn render(
 }
 
 /// Replays a battle and records its messages from number `from` on. Also returns their digest if the battle has ended.
-fn play(
+fn replay_inputs(
     engines: &Engines,
     ReplaySource { room, setup, rule_set, inputs }: &ReplaySource,
     from: u64,
@@ -122,7 +122,7 @@ pub async fn watch(
     let _permit = REPLAY_PERMITS.acquire().await.map_err(|_| RenderError::Panic)?;
     let engines = engines.clone();
     let playing = tokio::task::spawn_blocking(move || {
-        let (_, Recording { messages, state }) = play(&engines, &battle, from)?;
+        let (_, Recording { messages, state }) = replay_inputs(&engines, &battle, from)?;
         let raw = |bytes: Vec<u8>| {
             let text = String::from_utf8(bytes).ok();
             text.and_then(|text| RawValue::from_string(text).ok()).ok_or(RenderError::Panic)

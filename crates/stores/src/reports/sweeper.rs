@@ -44,15 +44,15 @@ pub async fn sync_reports_enabled(cluster: &Cluster, enabled: bool) {
 
 /// Runs until the node stops. Only the leader sweeps.
 pub async fn run(cluster: Cluster, database: Option<Arc<PostgresReports>>, retention: Retention) {
-    let mut swept: Option<Instant> = None;
+    let mut last_sweep: Option<Instant> = None;
     loop {
         sleep(CHECK_INTERVAL).await;
         if !cluster.status().is_leader {
-            swept = None;
+            last_sweep = None;
             continue;
         }
         sync_reports_enabled(&cluster, retention.enabled).await;
-        if swept.is_some_and(|at| at.elapsed() < sweep_period(retention)) {
+        if last_sweep.is_some_and(|at| at.elapsed() < sweep_period(retention)) {
             continue;
         }
         match sweep(&cluster, retention).await {
@@ -75,7 +75,7 @@ pub async fn run(cluster: Cluster, database: Option<Arc<PostgresReports>>, reten
                 }
             }
         }
-        swept = Some(Instant::now());
+        last_sweep = Some(Instant::now());
     }
 }
 
@@ -90,8 +90,8 @@ async fn sweep(cluster: &Cluster, retention: Retention) -> Result<(), ProposeErr
     let mut from = has_open.then_some(0);
     while let Some(start) = from {
         let close = CloseStaleReports { older_than_ms: retention.open_ms, from: start };
-        let swept = cluster.propose(close, None).await?.reply;
-        (from, closed) = (swept.next, closed + u64::from(swept.reports));
+        let progress = cluster.propose(close, None).await?.reply;
+        (from, closed) = (progress.next, closed + u64::from(progress.reports));
         sleep(SWEEP_STEP_DELAY).await;
     }
     let mut more = has_reports;
@@ -99,9 +99,9 @@ async fn sweep(cluster: &Cluster, retention: Retention) -> Result<(), ProposeErr
         let before = WallTime(random::wall_ms().saturating_sub(retention.reports_ms));
         let older_than_ms = retention.reports_ms;
         let expire = ExpireReports { before, older_than_ms, at_most: REPORTS_SWEPT_MAX };
-        let swept = cluster.propose(expire, None).await?.reply;
-        deleted += u64::from(swept.reports);
-        more = swept.next.is_some();
+        let progress = cluster.propose(expire, None).await?.reply;
+        deleted += u64::from(progress.reports);
+        more = progress.next.is_some();
         sleep(SWEEP_STEP_DELAY).await;
     }
     log_sweep(closed, deleted);

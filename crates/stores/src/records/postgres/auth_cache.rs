@@ -33,7 +33,7 @@ pub(super) struct CacheGeneration(u64);
 
 impl AuthCache {
     /// Returns the cached player, unless the entry has expired.
-    pub(super) fn entries(&self, id: PlayerId, now: Instant) -> Option<Player> {
+    pub(super) fn get(&self, id: PlayerId, now: Instant) -> Option<Player> {
         let entries = self.0.lock();
         let (at, player) = entries.players.get(&id)?;
         is_fresh(*at, now).then(|| player.clone())
@@ -97,8 +97,8 @@ mod tests {
             (AuthCache::default(), player("AAAAAAAAAAAAAAAAAAAAA"), Instant::now());
         cache.insert(cache.generation(), &ann, at);
         let last = at + CACHE_TTL - Duration::from_millis(1);
-        assert_eq!(cache.entries(ann.id, last), Some(ann.clone()));
-        assert_eq!(cache.entries(ann.id, at + CACHE_TTL), None);
+        assert_eq!(cache.get(ann.id, last), Some(ann.clone()));
+        assert_eq!(cache.get(ann.id, at + CACHE_TTL), None);
     }
 
     #[test]
@@ -108,11 +108,11 @@ mod tests {
         let generation = cache.generation();
         cache.invalidate(ann.id);
         cache.insert(generation, &ann, at);
-        assert_eq!(cache.entries(ann.id, at), None);
+        assert_eq!(cache.get(ann.id, at), None);
         cache.insert(cache.generation(), &ann, at);
-        assert_eq!(cache.entries(ann.id, at), Some(ann.clone()));
+        assert_eq!(cache.get(ann.id, at), Some(ann.clone()));
         cache.invalidate_all();
-        assert_eq!(cache.entries(ann.id, at), None);
+        assert_eq!(cache.get(ann.id, at), None);
     }
 
     #[test]
@@ -123,6 +123,6 @@ mod tests {
         }
         assert!(cache.0.lock().players.len() <= PLAYERS_MAX);
         let newest = player(&format!("{PLAYERS_MAX:021}"));
-        assert_eq!(cache.entries(newest.id, at), Some(newest));
+        assert_eq!(cache.get(newest.id, at), Some(newest));
     }
 }

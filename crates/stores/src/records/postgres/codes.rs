@@ -188,9 +188,9 @@ async fn verify(
     let values =
         [submitted.email.as_str().into(), submitted.purpose.to_string().into(), used_since.into()];
     let Some(row) = tx.row(sql, &values).await? else { return Ok(Err(Rejection::CodeInvalid)) };
-    let (id, code, wrong): (String, String, i32) =
+    let (id, code, failed_attempts): (String, String, i32) =
         (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
-    if wrong >= i32::from(CODE_TRIES_MAX) {
+    if failed_attempts >= i32::from(CODE_TRIES_MAX) {
         return Ok(Err(Rejection::CodeInvalid));
     }
     let hash = |code: &str| key.short_hash(&submitted.email, submitted.purpose, code);

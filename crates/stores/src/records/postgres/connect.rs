@@ -64,9 +64,9 @@ impl PgConnector {
         for index in (first..first + count).map(|index| index % count) {
             let connecting = self.connect_to(&self.target.hosts[index], true);
             match timeout(HOST_TIMEOUT, connecting).await.unwrap_or(Err(QueryError::Timeout)) {
-                Ok(link) => {
+                Ok(connection) => {
                     self.last_host.store(index, Ordering::Relaxed);
-                    return Ok(link);
+                    return Ok(connection);
                 }
                 Err(QueryError::Connect(error)) if is_read_only(&error) => {
                     read_only_host.get_or_insert(index);

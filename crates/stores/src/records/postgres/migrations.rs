@@ -42,10 +42,10 @@ const LOCK_KEY_FACTOR: i64 = 0x3d32_ad9e;
 #[derive(Debug, thiserror::Error)]
 pub enum DatabaseError {
     /// The database is unreachable or refuses the connection.
-    #[error("cannot connect to the database: {what}{}", advice_suffix(.advice))]
+    #[error("cannot connect to the database: {message}{}", advice_suffix(.advice))]
     Connect {
         /// The underlying error message.
-        what: String,
+        message: String,
         /// Advice for the operator, or `None` if the error may be transient.
         advice: Option<&'static str>,
     },
@@ -53,10 +53,10 @@ pub enum DatabaseError {
     #[error("{}", crate::records::OTHER_DATABASE)]
     WrongDatabase,
     /// The tables cannot be created or adopted.
-    #[error("cannot create the tables in the database: {what}{}", advice_suffix(.advice))]
+    #[error("cannot create the tables in the database: {message}{}", advice_suffix(.advice))]
     Tables {
         /// The underlying error message.
-        what: String,
+        message: String,
         /// Advice for the operator, or `None` if the error may be transient.
         advice: Option<&'static str>,
     },
@@ -79,19 +79,19 @@ impl DatabaseError {
     }
 
     fn connect(error: &QueryError) -> Self {
-        Self::Connect { what: error.describe(), advice: Self::advice(error) }
+        Self::Connect { message: error.describe(), advice: Self::advice(error) }
     }
 
     fn tables(error: &QueryError) -> Self {
-        Self::Tables { what: error.describe(), advice: Self::advice(error) }
+        Self::Tables { message: error.describe(), advice: Self::advice(error) }
     }
 
     fn advice(error: &QueryError) -> Option<&'static str> {
         (!error.is_transient()).then(|| error.advice().unwrap_or(DEFAULT_ADVICE))
     }
 
-    fn permanent_tables_error(what: impl Into<String>) -> Self {
-        Self::Tables { what: what.into(), advice: Some(DEFAULT_ADVICE) }
+    fn permanent_tables_error(message: impl Into<String>) -> Self {
+        Self::Tables { message: message.into(), advice: Some(DEFAULT_ADVICE) }
     }
 }
 
@@ -102,15 +102,15 @@ pub(super) async fn prepare(
     expected: Option<[u8; 16]>,
 ) -> Result<[u8; 16], DatabaseError> {
     let connected = timeout(CONNECT_TIMEOUT, connector.connect()).await;
-    let link =
+    let connection =
         connected.unwrap_or(Err(QueryError::Timeout)).map_err(|it| DatabaseError::connect(&it))?;
     let work = async {
-        let client = &link.client;
-        let tables = |error| DatabaseError::tables(&QueryError::Sql(error));
+        let client = &connection.client;
+        let tables_error = |error| DatabaseError::tables(&QueryError::Sql(error));
         // After waiting for another node, this transaction must see that node's changes, whatever the default isolation
         // level is.
         let begin = "begin isolation level read committed";
-        client.batch_execute(begin).await.map_err(tables)?;
+        client.batch_execute(begin).await.map_err(tables_error)?;
         if expected.is_some() && database_id(client).await? != expected {
             return Err(DatabaseError::WrongDatabase);
         }
@@ -118,11 +118,11 @@ pub(super) async fn prepare(
             migrate(client).await?;
         }
         let id = database_id(client).await?;
-        client.batch_execute("commit").await.map_err(tables)?;
+        client.batch_execute("commit").await.map_err(tables_error)?;
         Ok(id)
     };
     let id = timeout(MIGRATE_TIMEOUT, work).await.unwrap_or_else(|_| {
-        Err(DatabaseError::Tables { what: "timed out".into(), advice: None })
+        Err(DatabaseError::Tables { message: "timed out".into(), advice: None })
     })?;
     id.ok_or_else(|| DatabaseError::permanent_tables_error("serverv2.identity contains no ID"))
 }
@@ -173,11 +173,11 @@ async fn pending_migrations(
 
 /// Applies the pending migrations, unless another node does so first.
 async fn migrate(client: &Client) -> Result<(), DatabaseError> {
-    let tables = |error| {
+    let tables_error = |error| {
         let error = QueryError::Sql(error);
         match DatabaseError::tables(&error) {
-            DatabaseError::Tables { what, .. } if error.is_permission_denied() => {
-                DatabaseError::Tables { what, advice: Some(CREATE_PRIVILEGE_ADVICE) }
+            DatabaseError::Tables { message, .. } if error.is_permission_denied() => {
+                DatabaseError::Tables { message, advice: Some(CREATE_PRIVILEGE_ADVICE) }
             }
             other => other,
         }
@@ -194,15 +194,15 @@ async fn migrate(client: &Client) -> Result<(), DatabaseError> {
     } else {
         0
     };
-    client.batch_execute(&CREATE_MIGRATIONS_TABLE[from..]).await.map_err(tables)?;
+    client.batch_execute(&CREATE_MIGRATIONS_TABLE[from..]).await.map_err(tables_error)?;
     for (version, description, sql) in pending_migrations(client).await? {
-        client.batch_execute(sql).await.map_err(tables)?;
-        let done = "insert into serverv2.migrations (version, description, success, checksum, execution_time) \
+        client.batch_execute(sql).await.map_err(tables_error)?;
+        let insert_sql = "insert into serverv2.migrations (version, description, success, checksum, execution_time) \
                     values ($1, $2, true, $3, -1)";
-        let sum = Sha384::digest(sql).to_vec();
-        let values = [version.into(), description.into(), sum.into()];
+        let checksum = Sha384::digest(sql).to_vec();
+        let values = [version.into(), description.into(), checksum.into()];
         let values: Vec<_> = values.iter().map(SqlValue::typed).collect();
-        client.execute_typed(done, &values).await.map_err(tables)?;
+        client.execute_typed(insert_sql, &values).await.map_err(tables_error)?;
     }
     Ok(())
 }

@@ -136,7 +136,7 @@ impl PgPool {
         if let Ok(result) = timeout(LIVENESS_TIMEOUT, &mut beginning).await {
             return to_outcome(result);
         }
-        let another = async {
+        let new_connection = async {
             match self.begin_on_new().await {
                 Ok(connection) => connection,
                 Err(_) => std::future::pending().await,
@@ -144,7 +144,7 @@ impl PgPool {
         };
         tokio::select! {
             result = beginning => to_outcome(result),
-            connection = another => ProbeOutcome::Replaced(connection),
+            connection = new_connection => ProbeOutcome::Replaced(connection),
             () = sleep_until(deadline) => ProbeOutcome::TimedOut,
         }
     }
@@ -158,12 +158,12 @@ impl PgPool {
     /// Starts a transaction on a new connection, or on one that is returned in the meantime.
     async fn new_or_returned(&self, deadline: Instant) -> Result<PgConnection, QueryError> {
         let accept_returned_at = Instant::now() + PREFER_NEW_FOR;
-        let connect = |pause| async move {
-            sleep(pause).await;
+        let connect = |delay| async move {
+            sleep(delay).await;
             self.begin_on_new().await
         };
         let mut connecting = Box::pin(connect(Duration::ZERO));
-        let mut problem = None;
+        let mut last_error = None;
         loop {
             let returned = async {
                 sleep_until(accept_returned_at).await;
@@ -173,7 +173,7 @@ impl PgPool {
                 connected = &mut connecting => match connected {
                     Ok(connection) => return Ok(connection),
                     Err(error) if error.is_transient() => {
-                        problem = Some(error);
+                        last_error = Some(error);
                         if let Some(connection) = self.idle(deadline).await {
                             return Ok(connection);
                         }
@@ -186,7 +186,7 @@ impl PgPool {
                         return Ok(connection);
                     }
                 }
-                () = sleep_until(deadline) => return Err(problem.unwrap_or(QueryError::Timeout)),
+                () = sleep_until(deadline) => return Err(last_error.unwrap_or(QueryError::Timeout)),
             }
         }
     }

@@ -21,30 +21,30 @@ use tokio_rustls::rustls::{self, CertificateError, ClientConfig, RootCertStore};
 
 /// Error in setting up TLS with a database server.
 #[derive(Debug, thiserror::Error)]
-#[error("{what}")]
+#[error("{message}")]
 pub(crate) struct PgTlsError {
-    what: String,
+    message: String,
     /// Whether the cause is the network rather than the certificates.
     pub(super) is_transient: bool,
 }
 
 impl PgTlsError {
-    fn new(what: String) -> Self {
-        Self { what, is_transient: false }
+    fn new(message: String) -> Self {
+        Self { message, is_transient: false }
     }
 }
 
 impl From<io::Error> for PgTlsError {
     fn from(error: io::Error) -> Self {
         let cause = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
-        let what = match cause {
+        let message = match cause {
             Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => format!(
                 "{error}: no trusted CA has signed the server's certificate; set sslrootcert to the CA's \
                  certificate, or to the server's own if it is self-signed"
             ),
             _ => error.to_string(),
         };
-        Self { what, is_transient: cause.is_none() }
+        Self { message, is_transient: cause.is_none() }
     }
 }
 
@@ -69,7 +69,7 @@ pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, 
     } else {
         roots = default_roots(options.authorities == Some(RootCertificates::System)).clone();
     }
-    let check = match options.mode {
+    let verify_mode = match options.mode {
         SslMode::VerifyFull => VerifyMode::Name,
         _ if options.mode.must_verify() || file.is_some() => VerifyMode::Authority,
         _ => VerifyMode::Skip,
@@ -80,7 +80,10 @@ pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, 
         .map_err(|error| PgTlsError::new(error.to_string()))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(ServiceCertVerifier::new(
-            provider, roots, own, check,
+            provider,
+            roots,
+            own,
+            verify_mode,
         )));
     let mut config = match &options.client {
         None => config.with_no_client_auth(),
@@ -95,7 +98,7 @@ pub(super) fn connector(options: &PostgresTlsOptions) -> Result<PgTlsConnector, 
     }
     Ok(PgTlsConnector {
         config: Arc::new(config),
-        needs_name: check == VerifyMode::Name,
+        needs_name: verify_mode == VerifyMode::Name,
         is_encrypted: Arc::default(),
     })
 }

@@ -1,6 +1,6 @@
-//! Lua scripts that write the mirror. Each checks the key's fence first, which holds the cluster ID and the log index
-//! of the last write. A write of an older state is ignored. A removed key keeps its fence for an hour as a tombstone,
-//! so that a late write cannot recreate it.
+//! Lua scripts that write the mirror. Each first checks the key's *fence*, a fencing token that holds the cluster ID
+//! and the log index of the last write. A write of an older state is ignored. A removed key keeps its fence for an hour
+//! as a tombstone, so that a late write cannot recreate it.
 //!
 //! All keys of a script are in one Redis Cluster slot. On a standalone server the scripts also check `mirror:applied`,
 //! so that a deposed leader cannot write at all, even to keys that have no fence yet.
@@ -56,16 +56,17 @@ impl ScriptOutcome {
 }
 
 /// Prelude of the fenced scripts. Their first arguments are the cluster ID, the term, the index, and 1 to take over
-/// other clusters' keys. The Lua function `leads` checks `mirror:applied`, and `passes` checks a key's fence.
+/// other clusters' keys. The Lua function `check_writer` checks `mirror:applied`, and `check_fence` checks a key's
+/// fence. Both return 1 to allow the write, and otherwise a code of [`ScriptOutcome::from_code`].
 const FENCE_PRELUDE: &str = r"
-local function leads(key)
+local function check_writer(key)
   if not key then return 1 end
-  local told = redis.call('HMGET', key, 'cluster', 'term')
-  if told[1] ~= ARGV[1] then return 2 end
-  if tonumber(told[2]) > tonumber(ARGV[2]) then return 3 end
+  local stored = redis.call('HMGET', key, 'cluster', 'term')
+  if stored[1] ~= ARGV[1] then return 2 end
+  if tonumber(stored[2]) > tonumber(ARGV[2]) then return 3 end
   return 1
 end
-local function passes(key)
+local function check_fence(key)
   local kind = redis.call('TYPE', key).ok
   if kind ~= 'hash' and kind ~= 'none' then redis.call('DEL', key) end
   local fence = redis.call('HGET', key, 'fence')
@@ -85,9 +86,9 @@ pub(super) static PUT: LazyLock<LuaScript> = LazyLock::new(|| {
     LuaScript::new(format!(
         "{FENCE_PRELUDE}{}",
         r"
-local may = leads(KEYS[2])
-if may == 1 then may = passes(KEYS[1]) end
-if may ~= 1 then return may end
+local status = check_writer(KEYS[2])
+if status == 1 then status = check_fence(KEYS[1]) end
+if status ~= 1 then return status end
 redis.call('HSET', KEYS[1], 'fence', fence, unpack(ARGV, 6))
 if ARGV[5] == '0' then redis.call('PERSIST', KEYS[1]) else redis.call('PEXPIRE', KEYS[1], ARGV[5]) end
 return 1
@@ -102,13 +103,13 @@ pub(super) static PUT_LOGIN: LazyLock<LuaScript> = LazyLock::new(|| {
     LuaScript::new(format!(
         "{FENCE_PRELUDE}{}",
         r"
-local may = leads(KEYS[2])
-if may == 1 then may = passes(KEYS[1]) end
-if may ~= 1 then return may end
-local told = redis.call('HMGET', KEYS[1], 'sessionId', 'createdAt')
-local began = told[1] == ARGV[6] and told[2] or ARGV[7]
+local status = check_writer(KEYS[2])
+if status == 1 then status = check_fence(KEYS[1]) end
+if status ~= 1 then return status end
+local stored = redis.call('HMGET', KEYS[1], 'sessionId', 'createdAt')
+local created_at = stored[1] == ARGV[6] and stored[2] or ARGV[7]
 redis.call('HDEL', KEYS[1], 'accessToken', 'refreshToken')
-redis.call('HSET', KEYS[1], 'fence', fence, 'sessionId', ARGV[6], 'createdAt', began, unpack(ARGV, 8))
+redis.call('HSET', KEYS[1], 'fence', fence, 'sessionId', ARGV[6], 'createdAt', created_at, unpack(ARGV, 8))
 redis.call('PEXPIRE', KEYS[1], ARGV[5])
 return 1
 "
@@ -120,17 +121,17 @@ pub(super) static REMOVE: LazyLock<LuaScript> = LazyLock::new(|| {
     LuaScript::new(format!(
         "{FENCE_PRELUDE}{}",
         r"
-local may = leads(KEYS[2])
-if may == 1 then may = passes(KEYS[1]) end
-if may ~= 1 then return may end
+local status = check_writer(KEYS[2])
+if status == 1 then status = check_fence(KEYS[1]) end
+if status ~= 1 then return status end
 if redis.call('HLEN', KEYS[1]) == 1 and redis.call('HEXISTS', KEYS[1], 'fence') == 1 then
   redis.call('HSET', KEYS[1], 'fence', fence)
   return 1
 end
-local there = redis.call('DEL', KEYS[1])
+local deleted = redis.call('DEL', KEYS[1])
 redis.call('HSET', KEYS[1], 'fence', fence)
 redis.call('PEXPIRE', KEYS[1], ARGV[5])
-return there == 1 and 5 or 1
+return deleted == 1 and 5 or 1
 "
     ))
 });
@@ -141,9 +142,9 @@ pub(super) static MEMBERS: LazyLock<LuaScript> = LazyLock::new(|| {
     LuaScript::new(format!(
         "{FENCE_PRELUDE}{}",
         r"
-local may = leads(KEYS[3])
-if may == 1 then may = passes(KEYS[2]) end
-if may ~= 1 then return may end
+local status = check_writer(KEYS[3])
+if status == 1 then status = check_fence(KEYS[2]) end
+if status ~= 1 then return status end
 local kind = redis.call('TYPE', KEYS[1]).ok
 if kind ~= 'set' and kind ~= 'none' then redis.call('DEL', KEYS[1]) end
 local added = tonumber(ARGV[5])
@@ -159,11 +160,11 @@ return 1
 /// projection ID, the wall-clock time. No index is written until the projection is complete.
 pub(super) static CLAIM: LazyLock<LuaScript> = LazyLock::new(|| {
     LuaScript::new(r"
-local told = redis.call('HMGET', KEYS[1], 'cluster', 'term')
-if told[1] and told[1] ~= ARGV[1] then
+local stored = redis.call('HMGET', KEYS[1], 'cluster', 'term')
+if stored[1] and stored[1] ~= ARGV[1] then
   if ARGV[3] ~= '1' then return 4 end
   redis.call('DEL', KEYS[1])
-elseif told[1] and tonumber(told[2]) > tonumber(ARGV[2]) then return 3 end
+elseif stored[1] and tonumber(stored[2]) > tonumber(ARGV[2]) then return 3 end
 redis.call('HSET', KEYS[1], 'cluster', ARGV[1], 'term', ARGV[2], 'projection', ARGV[4], 'at', ARGV[5])
 return 1
 ".to_owned())
@@ -174,11 +175,11 @@ return 1
 pub(super) static ADVANCE: LazyLock<LuaScript> = LazyLock::new(|| {
     LuaScript::new(
         r"
-local told = redis.call('HMGET', KEYS[1], 'cluster', 'term', 'projection', 'index')
-if told[1] ~= ARGV[1] then return 2 end
-if tonumber(told[2]) > tonumber(ARGV[2]) then return 3 end
-if told[3] ~= ARGV[4] then return 2 end
-if told[4] and tonumber(told[4]) > tonumber(ARGV[3]) then return 0 end
+local stored = redis.call('HMGET', KEYS[1], 'cluster', 'term', 'projection', 'index')
+if stored[1] ~= ARGV[1] then return 2 end
+if tonumber(stored[2]) > tonumber(ARGV[2]) then return 3 end
+if stored[3] ~= ARGV[4] then return 2 end
+if stored[4] and tonumber(stored[4]) > tonumber(ARGV[3]) then return 0 end
 redis.call('HSET', KEYS[1], 'index', ARGV[3], 'at', ARGV[5])
 return 1
 "
@@ -192,10 +193,10 @@ pub(super) static BATTLE: LazyLock<LuaScript> = LazyLock::new(|| {
     LuaScript::new(
         r"
 if redis.call('TYPE', KEYS[1]).ok ~= 'hash' then return 2 end
-local told = redis.call('HMGET', KEYS[1], 'id', 'fence', 'battleInput')
-if not told[1] or not told[2] then return 2 end
-if string.match(told[2], '^(%x+):') ~= ARGV[1] then return 4 end
-if told[3] and tonumber(told[3]) > tonumber(ARGV[2]) then return 0 end
+local stored = redis.call('HMGET', KEYS[1], 'id', 'fence', 'battleInput')
+if not stored[1] or not stored[2] then return 2 end
+if string.match(stored[2], '^(%x+):') ~= ARGV[1] then return 4 end
+if stored[3] and tonumber(stored[3]) > tonumber(ARGV[2]) then return 0 end
 redis.call('HSET', KEYS[1], 'battleState', ARGV[3], 'battleInput', ARGV[2])
 return 1
 "

@@ -126,9 +126,9 @@ fn has_entity(machine: &Machine, names: &MirrorNames, key: &str) -> bool {
     match keys::parse_mirror_key(&names.prefix, key) {
         MirrorKey::Room(id) => machine.room(id).is_some(),
         MirrorKey::Connection(id) => {
-            let mut wanted = Vec::new();
-            project::project(machine, names, MirrorEntity::Player(id), &mut wanted);
-            wanted.iter().any(|wanted| matches!(wanted, MirrorWrite::Hash { .. }))
+            let mut writes = Vec::new();
+            project::project(machine, names, MirrorEntity::Player(id), &mut writes);
+            writes.iter().any(|write| matches!(write, MirrorWrite::Hash { .. }))
         }
         MirrorKey::Queued(id) => machine.tickets_of(id).next().is_some(),
         MirrorKey::NewestLogin(id) => machine.logins_of(id).next().is_some(),

@@ -75,11 +75,11 @@ impl MirrorWriter<'_> {
     pub(super) async fn write(
         &self,
         index: u64,
-        wanted: Vec<MirrorWrite>,
+        writes: Vec<MirrorWrite>,
     ) -> Result<(), MirrorStop> {
         let (mut calls, mut added, mut removed) = (Vec::new(), Vec::new(), Vec::new());
-        for wanted in wanted {
-            match wanted {
+        for write in writes {
+            match write {
                 MirrorWrite::Hash { key, fields, ttl_ms } => {
                     let mut call = self.call(&scripts::PUT, vec![key], index);
                     call.arguments.push(ttl_ms.unwrap_or_default().to_string());
@@ -116,8 +116,8 @@ impl MirrorWriter<'_> {
     /// Removes keys that are orphaned at this index. Returns how many of them held more than a fence.
     pub(super) async fn remove(&self, index: u64, keys: Vec<String>) -> Result<u64, MirrorStop> {
         let before = self.metrics.removed.load(Ordering::Relaxed);
-        let wanted = keys.into_iter().map(|key| MirrorWrite::Delete { key }).collect();
-        self.write(index, wanted).await?;
+        let writes = keys.into_iter().map(|key| MirrorWrite::Delete { key }).collect();
+        self.write(index, writes).await?;
         Ok(self.metrics.removed.load(Ordering::Relaxed) - before)
     }
 

@@ -180,11 +180,15 @@ mod tests {
         }
         index.set_rank(player("a"), wins(0));
         index.set_rank(player("c"), wins(7));
-        let nothing = BTreeMap::new();
-        assert_eq!(names(&index.search(&nothing, "fox", 9)), ["c", "a", "b"]);
-        assert_eq!(names(&index.search(&nothing, "fox", 2)), ["c", "a"]);
-        assert_eq!(names(&index.search(&nothing, "o", 9)), ["c", "a", "b", "d"]);
-        assert_eq!(names(&index.search(&nothing, "xf", 9)), [""; 0], "no match across two names");
+        let no_changes = BTreeMap::new();
+        assert_eq!(names(&index.search(&no_changes, "fox", 9)), ["c", "a", "b"]);
+        assert_eq!(names(&index.search(&no_changes, "fox", 2)), ["c", "a"]);
+        assert_eq!(names(&index.search(&no_changes, "o", 9)), ["c", "a", "b", "d"]);
+        assert_eq!(
+            names(&index.search(&no_changes, "xf", 9)),
+            [""; 0],
+            "no match across two names"
+        );
     }
 
     #[test]

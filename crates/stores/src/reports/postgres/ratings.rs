@@ -68,7 +68,7 @@ impl UnwrittenRatings {
     }
 }
 
-/// SQL that turns the arrays of a [`UnwrittenRatings`], from parameter 2 on, into table rows. Parameter 1 is the rule
+/// SQL that turns the arrays of an [`UnwrittenRatings`], from parameter 2 on, into table rows. Parameter 1 is the rule
 /// set.
 macro_rules! overlay_rows {
     () => {
@@ -95,15 +95,15 @@ fn to_millis(WallTime(ms): WallTime) -> i64 {
 /// Reads a rating from a row, starting at column `first`.
 fn rating_of(row: &Row, first: usize) -> Result<Rating, QueryError> {
     let number = |column: usize| Ok::<i64, QueryError>(row.try_get(first + column)?);
-    let small = |column| Ok::<_, QueryError>(u32::try_from(number(column)?).unwrap_or_default());
+    let as_u32 = |column| Ok::<_, QueryError>(u32::try_from(number(column)?).unwrap_or_default());
     let wall =
         |column| Ok::<_, QueryError>(WallTime(number(column)?.try_into().unwrap_or_default()));
     Ok(Rating {
-        value: small(0)?,
-        highest: small(1)?,
-        wins: small(2)?,
-        losses: small(3)?,
-        draws: small(4)?,
+        value: as_u32(0)?,
+        highest: as_u32(1)?,
+        wins: as_u32(2)?,
+        losses: as_u32(3)?,
+        draws: as_u32(4)?,
         created: wall(5)?,
         updated: wall(6)?,
         spread: None,
@@ -273,14 +273,14 @@ async fn leaderboard(
     values.extend([limit.into(), (offset.min(OFFSET_MAX) as i64).into(), banned.to_vec().into()]);
     let rows = tx.rows(sql, &values).await?;
     tx.end_read_only();
-    let placed = |row: &Row| {
+    let to_leaderboard_row = |row: &Row| {
         Ok(LeaderboardRow {
             player: row.try_get(0)?,
             name: row.try_get(1)?,
             rating: rating_of(row, 2)?,
         })
     };
-    let rows = rows.iter().map(placed).collect::<Result<_, QueryError>>()?;
+    let rows = rows.iter().map(to_leaderboard_row).collect::<Result<_, QueryError>>()?;
     Ok(Page { rows, total: total.try_into().unwrap_or_default() })
 }
 

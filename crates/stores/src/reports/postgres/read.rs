@@ -36,7 +36,8 @@ fn report_from_row(row: &Row) -> Result<Report, QueryError> {
         ReportSide { player: text(3)?, name: text(4)? },
     ];
     let winner: Option<String> = row.try_get(9)?;
-    let winner = winner.and_then(|won| sides.iter().position(|side| side.player == won));
+    let winner =
+        winner.and_then(|winner_id| sides.iter().position(|side| side.player == winner_id));
     let ended: Option<i64> = row.try_get(7)?;
     let seconds = count(row.try_get(8)?).try_into().unwrap_or(u32::MAX);
     Ok(Report {
@@ -60,10 +61,10 @@ fn count(number: i64) -> u64 {
     u64::try_from(number).unwrap_or_default()
 }
 
-/// Wraps JSON text from the database. Falls back to `otherwise` if it does not parse.
-fn raw_json(text: String, otherwise: &str) -> Box<RawValue> {
+/// Wraps JSON text from the database. Falls back to `fallback` if it does not parse.
+fn raw_json(text: String, fallback: &str) -> Box<RawValue> {
     RawValue::from_string(text).unwrap_or_else(|_| {
-        RawValue::from_string(otherwise.to_owned()).expect("the fallback is valid JSON")
+        RawValue::from_string(fallback.to_owned()).expect("the fallback is valid JSON")
     })
 }
 

@@ -19,10 +19,10 @@ const BANS_CHUNK: usize = 200;
 /// How long the result is reused if there are more bans than one chunk.
 const CACHE_TTL: Duration = Duration::from_secs(3);
 
-/// A position on a leaderboard. It sorts as the leaderboard does.
-type Place = (Reverse<u32>, Reverse<u32>, PlayerId);
+/// The sort key of a leaderboard: rating and games played, both descending, then player id.
+type SortKey = (Reverse<u32>, Reverse<u32>, PlayerId);
 
-fn place(player: PlayerId, rating: &Rating) -> Place {
+fn sort_key(player: PlayerId, rating: &Rating) -> SortKey {
     (Reverse(rating.value), Reverse(rating.games()), player)
 }
 
@@ -30,8 +30,8 @@ fn place(player: PlayerId, rating: &Rating) -> Place {
 #[derive(Debug, Default)]
 pub(super) struct Unranked {
     players: BTreeSet<PlayerId>,
-    /// Their places in the cluster's own leaderboards.
-    places: BTreeMap<RuleSetId, BTreeSet<Place>>,
+    /// Their sort keys in the cluster's own leaderboards.
+    sort_keys: BTreeMap<RuleSetId, BTreeSet<SortKey>>,
 }
 
 impl Unranked {
@@ -55,7 +55,7 @@ impl Unranked {
             let (BanTarget::Player(player), None) = (*target, ban.until) else { continue };
             self.players.insert(player);
             for (rule_set, rating) in RatingsView::new(records).for_player(player) {
-                self.places.entry(rule_set).or_default().insert(place(player, &rating));
+                self.sort_keys.entry(rule_set).or_default().insert(sort_key(player, &rating));
             }
         }
         bans.last().filter(|_| bans.len() == limit).map(|(target, _)| *target)
@@ -70,18 +70,18 @@ impl Unranked {
         self.players.iter().map(ToString::to_string).collect()
     }
 
-    fn places_in(&self, rule_set: &RuleSetId) -> impl Iterator<Item = &Place> {
-        self.places.get(rule_set).into_iter().flatten()
+    fn sort_keys_in(&self, rule_set: &RuleSetId) -> impl Iterator<Item = &SortKey> {
+        self.sort_keys.get(rule_set).into_iter().flatten()
     }
 
     /// Returns the number of ranked players in a rule set.
     pub(super) fn count(&self, view: RatingsView<'_>, rule_set: &RuleSetId) -> u64 {
-        view.count(rule_set).saturating_sub(self.places_in(rule_set).count() as u64)
+        view.count(rule_set).saturating_sub(self.sort_keys_in(rule_set).count() as u64)
     }
 
     /// Returns 1 plus the number of ranked players with a higher rating.
     pub(super) fn rank(&self, view: RatingsView<'_>, rule_set: &RuleSetId, rating: u32) -> u64 {
-        let above = self.places_in(rule_set).take_while(|(value, ..)| value.0 > rating);
+        let above = self.sort_keys_in(rule_set).take_while(|(value, ..)| value.0 > rating);
         view.rank(rule_set, rating).saturating_sub(above.count() as u64).max(1)
     }
 
@@ -93,25 +93,27 @@ impl Unranked {
         offset: u64,
         limit: usize,
     ) -> Vec<(PlayerId, Rating)> {
-        let hidden: Vec<Place> = self.places_in(rule_set).copied().collect();
+        let hidden: Vec<SortKey> = self.sort_keys_in(rule_set).copied().collect();
         page_without(&hidden, offset, limit, |from, count| view.leaderboard(rule_set, from, count))
     }
 }
 
-/// Returns a page of a leaderboard without the sorted places `hidden`. `read` returns a page of the full leaderboard.
+/// Returns a page of a leaderboard without the players in `hidden`, which must be sorted. `read` returns a page of the
+/// full leaderboard.
 fn page_without(
-    hidden: &[Place],
+    hidden: &[SortKey],
     offset: u64,
     limit: usize,
     read: impl Fn(u64, usize) -> Vec<(PlayerId, Rating)>,
 ) -> Vec<(PlayerId, Rating)> {
-    // Binary search for the first position up to which, inclusively, more than `offset` players are shown.
+    // Binary search for the start of the page: the first position in the full leaderboard that has more than `offset`
+    // visible players at or before it.
     let (mut from, mut to) = (offset, offset.saturating_add(hidden.len() as u64));
     while from < to {
         let middle = from.midpoint(to);
         let is_before_page = read(middle, 1).first().is_some_and(|(player, rating)| {
-            let here = place(*player, rating);
-            hidden.partition_point(|other| *other <= here) as u64 > middle - offset
+            let key = sort_key(*player, rating);
+            hidden.partition_point(|other| *other <= key) as u64 > middle - offset
         });
         if is_before_page {
             from = middle + 1;
@@ -125,7 +127,7 @@ fn page_without(
         let is_last = rows.len() < limit;
         from = from.saturating_add(limit as u64);
         let is_shown = |(player, rating): &(PlayerId, Rating)| {
-            hidden.binary_search(&place(*player, rating)).is_err()
+            hidden.binary_search(&sort_key(*player, rating)).is_err()
         };
         page.extend(rows.into_iter().filter(is_shown));
         if is_last {
@@ -136,7 +138,7 @@ fn page_without(
     page
 }
 
-/// Spares public queries from reading a long list of bans each time.
+/// Cache of the banned players, so that public queries do not read a long list of bans each time.
 #[derive(Default)]
 pub(super) struct UnrankedCache(Mutex<Option<(Instant, Arc<Unranked>)>>);
 
@@ -194,8 +196,8 @@ mod tests {
         for mask in 0..128_u32 {
             let (hidden, shown): (Vec<u32>, Vec<u32>) =
                 (0..7_u32).partition(|number| mask & (1 << *number) != 0);
-            let hidden: Vec<Place> =
-                hidden.into_iter().map(row).map(|(player, it)| place(player, &it)).collect();
+            let hidden: Vec<SortKey> =
+                hidden.into_iter().map(row).map(|(player, it)| sort_key(player, &it)).collect();
             for offset in 0..9_usize {
                 for limit in [1, 2, 3, 9] {
                     let expected: Vec<_> =

@@ -71,7 +71,9 @@ async fn write_batch(
     fail::fail_point!("ratings-written");
     let has_more = unwritten.len() == RATINGS_SYNCED_MAX || !found.is_empty();
     let is_written = |player: PlayerId, rule_set: &RuleSetId| {
-        !found.iter().any(|(other, by, _)| *other == player && by == rule_set)
+        !found
+            .iter()
+            .any(|(other, other_rule_set, _)| *other == player && other_rule_set == rule_set)
     };
     let stored =
         unwritten.into_iter().filter(|(player, rule_set, _)| is_written(*player, rule_set));
