@@ -1,5 +1,5 @@
 //! The built-in battle rules. They implement the wire behaviour of docs/protocol §5.2 to 5.9, without the scripting
-//! language of the original engine.
+//! language of the Node server (docs/glossary.md).
 //!
 //! Each call that advances a battle carries its time and input number. A battle never reads a clock and only uses the
 //! call's own random stream, so equal inputs produce equal messages on every node. No choice, team or id from a client
@@ -62,11 +62,12 @@ impl BuiltinEngine {
         serde_json::from_str(team).is_ok_and(|team| self.pack.contains_team(&team))
     }
 
+    /// Builds one player's side. `used_ids` collects the pet ids of both teams.
     fn side(
         &self,
         setup: &BattleSetup,
         seat: Seat,
-        taken: &mut BTreeSet<NanoId>,
+        used_ids: &mut BTreeSet<NanoId>,
         random: &mut RandomStream,
     ) -> Result<Side, SetupError> {
         let reject = |reason: &str| SetupError(format!("team of player {seat}: {reason}"));
@@ -79,7 +80,7 @@ impl BuiltinEngine {
         }
         // Pet ids must be unique across both teams. On a clash, the newer ticket's pet gets a new id.
         for pet in &mut team.team {
-            while !taken.insert(pet.id) {
+            while !used_ids.insert(pet.id) {
                 pet.id = random.id();
             }
         }
@@ -106,9 +107,9 @@ impl BattleEngine for BuiltinEngine {
         }
         let mut random = RandomStream::new(&setup.seed, 0);
         let battle_id = random.id();
-        let mut taken = BTreeSet::new();
-        let a = self.side(setup, Seat::A, &mut taken, &mut random)?;
-        let b = self.side(setup, Seat::B, &mut taken, &mut random)?;
+        let mut used_ids = BTreeSet::new();
+        let a = self.side(setup, Seat::A, &mut used_ids, &mut random)?;
+        let b = self.side(setup, Seat::B, &mut used_ids, &mut random)?;
         Ok(Box::new(BuiltinBattle {
             pack: self.pack.clone(),
             seed: setup.seed,
@@ -138,6 +139,7 @@ struct BuiltinBattle {
     /// Sequence id of the next message.
     next_sequence: u64,
     sides: [Side; 2],
+    /// What each seat is asked to choose, if anything.
     prompts: [Option<Prompt>; 2],
     chosen: [Option<Choice>; 2],
     clocks: Clocks,
@@ -180,8 +182,8 @@ impl BuiltinBattle {
 impl Visible for BuiltinBattle {
     fn view(&self, viewer: Viewer) -> View {
         let side = |seat: Seat| {
-            let own = viewer == Viewer::Unrestricted || viewer == Viewer::Player(seat);
-            self.sides[seat.index()].view(own)
+            let is_owner = viewer == Viewer::Unrestricted || viewer == Viewer::Player(seat);
+            self.sides[seat.index()].view(is_owner)
         };
         View::Pets(BattleView {
             status: self.status,

@@ -124,8 +124,8 @@ impl Clocks {
 
     fn run_deferred(&mut self) {
         let deferred = std::mem::take(&mut self.deferred);
-        for (seat, runs) in self.seats.iter_mut().zip(deferred) {
-            if runs {
+        for (seat, is_running) in self.seats.iter_mut().zip(deferred) {
+            if is_running {
                 seat.turn_ms = limit_ms(self.limits.turn_s);
                 seat.phase = TimerPhase::Running;
             }
@@ -259,8 +259,8 @@ impl Clocks {
 impl ClockSnapshot {
     /// Whether a client that received this snapshot would display `later`, within the tolerance, just by counting down.
     pub(crate) fn predicts(&self, later: &Self) -> bool {
-        let runs = self.state == TimerPhase::Running && !self.has_active_animations;
-        let passed_ms = if runs { later.timestamp.saturating_sub(self.timestamp) } else { 0 };
+        let is_running = self.state == TimerPhase::Running && !self.has_active_animations;
+        let passed_ms = if is_running { later.timestamp.saturating_sub(self.timestamp) } else { 0 };
         let is_close = |left: f64, actual: f64| {
             ((left - passed_ms as f64 / 1000.0).max(0.0) - actual).abs() < DISPLAY_TOLERANCE_S
         };

@@ -39,7 +39,7 @@ impl<'a> Delta<'a> {
     /// Returns the delta from `old` to `new`, or `None` if they are equal. A missing `old` stands for the empty object.
     pub fn between(old: Option<&'a BattleView>, new: &'a BattleView) -> Option<Self> {
         match old {
-            Some(old) if new.same(old) => None,
+            Some(old) if new.is_unchanged(old) => None,
             old => Some(Self::Pets { old, new }),
         }
     }
@@ -62,7 +62,7 @@ impl Serialize for Delta<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let new = match self {
             Self::Scripted(delta) => return delta.serialize(serializer),
-            Self::Pets { old: Some(old), new } => return new.change(old, serializer),
+            Self::Pets { old: Some(old), new } => return new.serialize_delta(old, serializer),
             Self::Pets { old: None, new } => new,
         };
         let mut map = serializer.serialize_map(Some(5))?;
@@ -78,9 +78,9 @@ impl Serialize for Delta<'_> {
 /// A value that can serialise its difference from an older value.
 trait Diff {
     /// Whether the value is unchanged.
-    fn same(&self, old: &Self) -> bool;
+    fn is_unchanged(&self, old: &Self) -> bool;
     /// Serialises the delta from `old` to `self`. Only called if they differ.
-    fn change<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error>;
+    fn serialize_delta<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error>;
 }
 
 /// A changed value, which is diffed when it is serialised.
@@ -91,7 +91,7 @@ struct Change<'a, T: ?Sized> {
 
 impl<T: Diff + ?Sized> Serialize for Change<'_, T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.new.change(self.old, serializer)
+        self.new.serialize_delta(self.old, serializer)
     }
 }
 
@@ -115,7 +115,7 @@ fn entry<M: SerializeMap, T: Diff + ?Sized>(
     old: &T,
     new: &T,
 ) -> Result<(), M::Error> {
-    if new.same(old) { Ok(()) } else { map.serialize_entry(key, &Change { old, new }) }
+    if new.is_unchanged(old) { Ok(()) } else { map.serialize_entry(key, &Change { old, new }) }
 }
 
 /// Writes the delta of an optional key, if it changed.
@@ -136,26 +136,26 @@ fn optional_entry<M: SerializeMap, T: Diff + Serialize>(
 fn optional_same<T: Diff>(old: &Option<T>, new: &Option<T>) -> bool {
     match (old, new) {
         (None, None) => true,
-        (Some(old), Some(new)) => new.same(old),
+        (Some(old), Some(new)) => new.is_unchanged(old),
         (None, Some(_)) | (Some(_), None) => false,
     }
 }
 
 /// Implements diffing for types that are replaced whole.
-macro_rules! replaced {
+macro_rules! impl_diff_by_replacement {
     ($($type:ty),* $(,)?) => {
         $(impl Diff for $type {
-            fn same(&self, old: &Self) -> bool {
+            fn is_unchanged(&self, old: &Self) -> bool {
                 self == old
             }
-            fn change<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
+            fn serialize_delta<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
                 (old, self).serialize(serializer)
             }
         })*
     };
 }
 
-replaced!(
+impl_diff_by_replacement!(
     bool, u32, i32, str, NanoId, PlayerId, Status, Phase, Element, Category, Target, Multihit,
     Number, ModifierState, serde_json::Map<String, serde_json::Value>, [Arc<str>],
 );
@@ -163,14 +163,14 @@ replaced!(
 /// Implements diffing for objects, key by key. Destructuring makes a missing field a compile error.
 macro_rules! object {
     ($type:ident { $($key:literal: $field:ident),* $(,)? }
-        optional { $($optional_key:literal: $optional:ident),* } unsent { $($unsent:ident),* }) => {
+        optional { $($optional_key:literal: $optional:ident),* } skipped { $($skipped:ident),* }) => {
         impl Diff for $type {
-            fn same(&self, old: &Self) -> bool {
-                let $type { $($field: _,)* $($optional: _,)* $($unsent: _,)* } = self;
-                $(self.$field.same(&old.$field) &&)*
+            fn is_unchanged(&self, old: &Self) -> bool {
+                let $type { $($field: _,)* $($optional: _,)* $($skipped: _,)* } = self;
+                $(self.$field.is_unchanged(&old.$field) &&)*
                 $(optional_same(&old.$optional, &self.$optional) &&)* true
             }
-            fn change<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
+            fn serialize_delta<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
                 let mut map = serializer.serialize_map(None)?;
                 $(entry(&mut map, $key, &old.$field, &self.$field)?;)*
                 $(optional_entry(&mut map, $optional_key, &old.$optional, &self.$optional)?;)*
@@ -183,41 +183,41 @@ macro_rules! object {
 object!(BattleView {
     "status": status, "currentPhase": current_phase, "currentTurn": current_turn, "marks": marks,
     "players": players,
-} optional {} unsent { sequence_id });
+} optional {} skipped { sequence_id });
 
 object!(PlayerView {
     "name": name, "id": id, "rage": rage, "maxRage": max_rage, "activePet": active_pet,
     "teamAlives": team_alives, "team": team,
-} optional { "modifierState": modifier_state } unsent {});
+} optional { "modifierState": modifier_state } skipped {});
 
 object!(PetView {
     "isUnknown": is_unknown, "name": name, "id": id, "speciesID": species_id, "element": element,
     "level": level, "currentHp": current_hp, "maxHp": max_hp, "marks": marks,
-} optional { "skills": skills, "stats": stats, "modifierState": modifier_state } unsent {});
+} optional { "skills": skills, "stats": stats, "modifierState": modifier_state } skipped {});
 
 object!(SkillView {
     "isUnknown": is_unknown, "id": id, "baseId": base_id, "category": category, "element": element,
     "power": power, "rage": rage, "accuracy": accuracy, "priority": priority, "target": target,
     "multihit": multihit, "sureHit": sure_hit, "tag": tag,
-} optional { "modifierState": modifier_state } unsent {});
+} optional { "modifierState": modifier_state } skipped {});
 
 object!(StatsView {
     "maxHp": max_hp, "atk": atk, "def": def, "spa": spa, "spd": spd, "spe": spe,
     "accuracy": accuracy, "evasion": evasion, "critRate": crit_rate,
     "ragePerTurn": rage_per_turn, "weight": weight, "height": height,
-} optional {} unsent {});
+} optional {} skipped {});
 
 object!(MarkView {
     "id": id, "baseId": base_id, "stack": stack, "duration": duration, "isActive": is_active,
     "config": config,
-} optional {} unsent {});
+} optional {} skipped {});
 
 impl<T: Diff + ?Sized> Diff for Arc<T> {
-    fn same(&self, old: &Self) -> bool {
-        Self::ptr_eq(self, old) || (**self).same(old)
+    fn is_unchanged(&self, old: &Self) -> bool {
+        Self::ptr_eq(self, old) || (**self).is_unchanged(old)
     }
-    fn change<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
-        (**self).change(old, serializer)
+    fn serialize_delta<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
+        (**self).serialize_delta(old, serializer)
     }
 }
 
@@ -229,11 +229,11 @@ impl ArrayElement for SkillView {}
 impl ArrayElement for MarkView {}
 
 impl<T: ArrayElement> Diff for [T] {
-    fn same(&self, old: &Self) -> bool {
-        self.len() == old.len() && self.iter().zip(old).all(|(new, old)| new.same(old))
+    fn is_unchanged(&self, old: &Self) -> bool {
+        self.len() == old.len() && self.iter().zip(old).all(|(new, old)| new.is_unchanged(old))
     }
 
-    fn change<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
+    fn serialize_delta<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
         map.serialize_entry("_t", "a")?;
         for (index, (new, old)) in self.iter().zip(old).enumerate() {
@@ -250,20 +250,20 @@ impl<T: ArrayElement> Diff for [T] {
 }
 
 impl<T: ArrayElement> Diff for Vec<T> {
-    fn same(&self, old: &Self) -> bool {
-        self.as_slice().same(old)
+    fn is_unchanged(&self, old: &Self) -> bool {
+        self.as_slice().is_unchanged(old)
     }
-    fn change<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.as_slice().change(old, serializer)
+    fn serialize_delta<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.as_slice().serialize_delta(old, serializer)
     }
 }
 
 impl<T: ArrayElement, const N: usize> Diff for [T; N] {
-    fn same(&self, old: &Self) -> bool {
-        self.as_slice().same(old)
+    fn is_unchanged(&self, old: &Self) -> bool {
+        self.as_slice().is_unchanged(old)
     }
-    fn change<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.as_slice().change(old, serializer)
+    fn serialize_delta<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.as_slice().serialize_delta(old, serializer)
     }
 }
 

@@ -71,10 +71,17 @@ impl BattleHost {
             .map(|number| {
                 let mailbox = Arc::new(Mailbox::new(WORK_ITEMS_MAX));
                 let replicas = Arc::<AtomicUsize>::default();
-                let (mail, count) = (mailbox.clone(), replicas.clone());
+                let (worker_mailbox, count) = (mailbox.clone(), replicas.clone());
                 let (batcher, errors) = (batcher.clone(), errors.clone());
-                let worker =
-                    Worker::new(cluster, engines, recordings, mail, count, errors, batcher);
+                let worker = Worker::new(
+                    cluster,
+                    engines,
+                    recordings,
+                    worker_mailbox,
+                    count,
+                    errors,
+                    batcher,
+                );
                 std::thread::Builder::new()
                     .name(format!("battles-{number}"))
                     .spawn(move || worker.run())?;
@@ -119,8 +126,8 @@ impl BattleHost {
         self.mailbox(room).write(room, |work| work.end(end));
     }
 
-    /// Sends the end of a battle to a socket that has connected since, unless its session has moved on. Call this after
-    /// [`Self::ended`].
+    /// Sends the end of a battle to a socket that has connected since, unless its session is by now queued or in
+    /// another battle. Call this after [`Self::ended`].
     pub fn repeat_end(
         &self,
         (room, seat): (RoomId, Seat),
@@ -134,7 +141,7 @@ impl BattleHost {
                 return;
             }
             if replica.is_some_and(|replica| replica.resend_end(seat, client.as_ref())) {
-                repeat_close::close_again(&cluster, &runtime, (room, seat), &client, None);
+                repeat_close::schedule_room_closed(&cluster, &runtime, (room, seat), &client, None);
             }
             client.room_closed(room);
         });

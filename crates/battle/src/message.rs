@@ -1,4 +1,4 @@
-//! Typed form of the protocol's `BattleMessage` (5.6), which reports battle events to clients.
+//! Typed form of the protocol's `BattleMessage` (docs/protocol §5.6), which reports battle events to clients.
 //!
 //! `data` is the same for every viewer and contains only ids. Anything else that a viewer learns is in its own
 //! `stateDelta`. The sequence id and battle id belong to the message, so all replicas and the report agree on them.

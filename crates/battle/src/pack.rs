@@ -4,7 +4,7 @@
 //! never changes. Nodes compare packs by a digest of their contents, which ignores byte order marks, encodings and line
 //! endings. An invalid pack is rejected as a whole, with the file, line and reason.
 //!
-//! The behaviour of effects and marks is written in the scripting language of the original engine. The built-in rules
+//! The behaviour of effects and marks is written in the scripting language of the Node server. The built-in rules
 //! ignore it and keep only the ids, because teams refer to abilities and emblems and clients display them.
 //! [`Pack::ignored`] returns the counts, which are logged at startup.
 //!

@@ -103,20 +103,20 @@ impl Recordings {
 
     /// Adds the recording of a battle whose messages have this digest.
     pub fn put(&self, room: RoomId, digest: Digest, recording: Recording) {
-        let mut waiting = self.finished.lock();
-        waiting.push_back((room, digest, recording));
+        let mut queue = self.finished.lock();
+        queue.push_back((room, digest, recording));
         let size = |(_, _, it): &(RoomId, Digest, Recording)| it.messages.len() + it.state.len();
-        let mut bytes: usize = waiting.iter().map(size).sum();
+        let mut bytes: usize = queue.iter().map(size).sum();
         while bytes > WAITING_BYTES_MAX {
-            bytes -= waiting.pop_front().as_ref().map_or(bytes, size);
+            bytes -= queue.pop_front().as_ref().map_or(bytes, size);
         }
     }
 
     /// Removes a room's recording, and returns it if its digest matches the committed one.
     pub fn take(&self, room: RoomId, digest: Digest) -> Option<Recording> {
-        let mut waiting = self.finished.lock();
-        let at = waiting.iter().position(|(id, ..)| *id == room)?;
-        let (_, recorded_digest, recording) = waiting.remove(at)?;
+        let mut queue = self.finished.lock();
+        let at = queue.iter().position(|(id, ..)| *id == room)?;
+        let (_, recorded_digest, recording) = queue.remove(at)?;
         (recorded_digest == digest).then_some(recording)
     }
 }

@@ -61,9 +61,9 @@ struct PetForm {
     species: String,
     #[schema(minimum = 1, maximum = 100)]
     level: u32,
-    #[schema(schema_with = efforts)]
+    #[schema(schema_with = effort_values_schema)]
     evs: (),
-    #[schema(schema_with = individuals)]
+    #[schema(schema_with = individual_values_schema)]
     ivs: (),
     nature: Nature,
     #[schema(max_items = 5)]
@@ -84,15 +84,15 @@ struct PetForm {
     emblem: Option<String>,
 }
 
-fn efforts() -> Object {
-    points(255)
+fn effort_values_schema() -> Object {
+    stat_points_schema(255)
 }
 
-fn individuals() -> Object {
-    points(31)
+fn individual_values_schema() -> Object {
+    stat_points_schema(31)
 }
 
-fn points(max: u32) -> Object {
+fn stat_points_schema(max: u32) -> Object {
     let value =
         || ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(0)).maximum(Some(max));
     ["hp", "atk", "def", "spa", "spd", "spe"]

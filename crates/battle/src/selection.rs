@@ -40,7 +40,7 @@ pub enum SelectionError {
 /// Parses a client's payload. `player` is the socket's player.
 pub fn parse(payload: &Value, player: PlayerId) -> Result<Selection, SelectionError> {
     let object = payload.as_object().ok_or(SelectionError::NotAnObject)?;
-    let (selection, keys) = match object.get("type").and_then(Value::as_str) {
+    let (selection, key_count) = match object.get("type").and_then(Value::as_str) {
         Some("use-skill") => {
             let skill = text(object, "skill")?.to_owned();
             let target = match text(object, "target")? {
@@ -59,13 +59,13 @@ pub fn parse(payload: &Value, player: PlayerId) -> Result<Selection, SelectionEr
         Some("surrender") => (Selection::Surrender, 2),
         _ => return Err(SelectionError::UnknownType),
     };
-    let named: PlayerId =
+    let payload_player: PlayerId =
         text(object, "player")?.parse().map_err(|_| SelectionError::BadField("player"))?;
     // Every expected key was found above, so a larger object has an unknown one.
-    if object.len() != keys {
+    if object.len() != key_count {
         return Err(SelectionError::ExtraKey);
     }
-    if named != player {
+    if payload_player != player {
         return Err(SelectionError::ForeignPlayer);
     }
     if selection.to_log().len() > SELECTION_BYTES_MAX {
@@ -83,7 +83,7 @@ impl Selection {
     pub fn to_log(&self) -> String {
         match self {
             Self::Own(text) => text.to_string(),
-            pets => serde_json::to_string(pets).expect("a selection contains only strings"),
+            builtin => serde_json::to_string(builtin).expect("a selection contains only strings"),
         }
     }
 

@@ -205,10 +205,10 @@ pub fn read(
     let draft = reader.team(payload);
     match draft {
         Some((name, id, drafts)) if reader.messages.is_empty() => {
-            let mut taken = BTreeSet::new();
+            let mut used_ids = BTreeSet::new();
             let pets = drafts.into_iter().map(|(id, mut pet)| {
-                pet.id = id.filter(|id| !taken.contains(id)).unwrap_or_else(&mut *new_id);
-                taken.insert(pet.id);
+                pet.id = id.filter(|id| !used_ids.contains(id)).unwrap_or_else(&mut *new_id);
+                used_ids.insert(pet.id);
                 pet
             });
             let team = pets.collect();

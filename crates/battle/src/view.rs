@@ -1,6 +1,6 @@
-//! Typed form of the protocol's `BattleState` (5.4): one viewer's view of a battle.
+//! Typed form of the protocol's `BattleState` (docs/protocol §5.4): one viewer's view of a battle.
 //!
-//! Engines build views with hidden information already removed (5.5), so a view is safe to send to the viewer it was
+//! Engines build views with hidden information already removed (§5.5), so a view is safe to send to the viewer it was
 //! built for. Views are cheap to build, store and compare, because strings and rarely changing parts are shared with
 //! the engine's state.
 //!
@@ -296,11 +296,11 @@ pub struct ModifierState {
 pub struct Number(pub f64);
 
 /// Largest integer up to which an `f64` represents all integers exactly.
-const EXACT_MAX: f64 = 9_007_199_254_740_991.0;
+const SAFE_INTEGER_MAX: f64 = 9_007_199_254_740_991.0;
 
 impl Serialize for Number {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if self.0.trunc() == self.0 && self.0.abs() <= EXACT_MAX {
+        if self.0.trunc() == self.0 && self.0.abs() <= SAFE_INTEGER_MAX {
             serializer.serialize_i64(self.0 as i64)
         } else {
             serializer.serialize_f64(self.0)

@@ -42,7 +42,7 @@ pub(super) fn damage(hit: &Hit) -> u32 {
 mod tests {
     use super::*;
 
-    const PLAIN: Hit = Hit {
+    const BASE_HIT: Hit = Hit {
         target_level: 100,
         power: 60,
         attack: 200.0,
@@ -57,24 +57,24 @@ mod tests {
     fn damage_follows_protocol_formula() {
         let table = [
             // 42 * 60 / 50 + 2 = 52.4
-            (PLAIN, 52),
-            (Hit { same_element: true, ..PLAIN }, 78),
-            (Hit { critical: true, ..PLAIN }, 104),
-            (Hit { element: 2.0, same_element: true, critical: true, ..PLAIN }, 312),
-            (Hit { element: 0.5, ..PLAIN }, 26),
+            (BASE_HIT, 52),
+            (Hit { same_element: true, ..BASE_HIT }, 78),
+            (Hit { critical: true, ..BASE_HIT }, 104),
+            (Hit { element: 2.0, same_element: true, critical: true, ..BASE_HIT }, 312),
+            (Hit { element: 0.5, ..BASE_HIT }, 26),
             // 52 * 0.85 = 44.2
-            (Hit { spread_percent: 85, ..PLAIN }, 44),
+            (Hit { spread_percent: 85, ..BASE_HIT }, 44),
             // 52 * 0.5 * 1.5 = 39, * 0.86 = 33.54
-            (Hit { element: 0.5, same_element: true, spread_percent: 86, ..PLAIN }, 33),
+            (Hit { element: 0.5, same_element: true, spread_percent: 86, ..BASE_HIT }, 33),
             // Stats are not floored: 42 * 60 * 1.1 / 50 + 2 = 57.44
-            (Hit { attack: 100.0 * 1.1, defence: 100.0, ..PLAIN }, 57),
+            (Hit { attack: 100.0 * 1.1, defence: 100.0, ..BASE_HIT }, 57),
             // 2 * 52 / 5 is 20.8, not 20: 22.8 * 60 / 50 + 2 = 29.36
-            (Hit { target_level: 52, ..PLAIN }, 29),
-            (Hit { power: 0, ..PLAIN }, 2),
-            (Hit { power: 0, element: 0.5, spread_percent: 85, ..PLAIN }, 1),
-            (Hit { target_level: 1, power: 1, attack: 4.5, element: 0.5, ..PLAIN }, 1),
-            (Hit { element: 1.25, ..PLAIN }, 65),
-            (Hit { element: 0.0, same_element: true, critical: true, ..PLAIN }, 0),
+            (Hit { target_level: 52, ..BASE_HIT }, 29),
+            (Hit { power: 0, ..BASE_HIT }, 2),
+            (Hit { power: 0, element: 0.5, spread_percent: 85, ..BASE_HIT }, 1),
+            (Hit { target_level: 1, power: 1, attack: 4.5, element: 0.5, ..BASE_HIT }, 1),
+            (Hit { element: 1.25, ..BASE_HIT }, 65),
+            (Hit { element: 0.0, same_element: true, critical: true, ..BASE_HIT }, 0),
         ];
         for (hit, expected) in table {
             assert_eq!(damage(&hit), expected, "{hit:?}");
@@ -90,7 +90,7 @@ mod tests {
             element: 2.0,
             same_element: true,
             critical: true,
-            ..PLAIN
+            ..BASE_HIT
         };
         assert!(damage(&hit) < u32::MAX / 8);
     }

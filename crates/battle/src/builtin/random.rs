@@ -31,12 +31,12 @@ impl RandomStream {
     }
 
     /// Returns a uniform value in `least..=most`.
-    pub(super) fn between(&mut self, least: u32, most: u32) -> u32 {
-        least + self.below(most.saturating_sub(least) + 1)
+    pub(super) fn between(&mut self, low: u32, high: u32) -> u32 {
+        low + self.below(high.saturating_sub(low) + 1)
     }
 
     /// Returns `true` with probability `numerator` / `denominator`.
-    pub(super) fn happens(&mut self, numerator: u32, denominator: u32) -> bool {
+    pub(super) fn roll(&mut self, numerator: u32, denominator: u32) -> bool {
         self.below(denominator) < numerator
     }
 
@@ -79,7 +79,7 @@ mod tests {
             seen[stream.below(16) as usize] = true;
             assert!((2..=5).contains(&stream.between(2, 5)));
             assert_eq!(stream.between(3, 3), 3);
-            assert!(stream.happens(100, 100) && !stream.happens(0, 100));
+            assert!(stream.roll(100, 100) && !stream.roll(0, 100));
         }
         assert_eq!(seen, [true; 16]);
     }

@@ -70,7 +70,7 @@ impl BuiltinBattle {
     fn hit(&mut self, seat: Seat, target_seat: Seat, skill: &Skill, step: &mut Step<'_>) {
         let hits = match skill.multihit {
             Multihit::Fixed(hits) => hits,
-            Multihit::Range([least, most]) => step.random.between(least, most),
+            Multihit::Range([low, high]) => step.random.between(low, high),
         };
         let user = self.sides[seat.index()].active();
         let user_id = user.id;
@@ -97,7 +97,7 @@ impl BuiltinBattle {
             spread_percent: SPREAD_MAX,
         };
         for _ in 0..hits {
-            hit.critical = step.random.happens(CRIT_RATE, 100);
+            hit.critical = step.random.roll(CRIT_RATE, 100);
             hit.spread_percent = step.random.between(SPREAD_MIN, SPREAD_MAX);
             let damage = damage(&hit);
             let target_side = &mut self.sides[target_seat.index()];
@@ -136,5 +136,5 @@ impl BuiltinBattle {
 /// Rolls for accuracy. The probability is the product of three percentages, in parts per million.
 fn roll_accuracy(skill: &Skill, step: &mut Step<'_>) -> bool {
     let evaded = 100_u32.saturating_sub(EVASION);
-    skill.sure_hit || step.random.happens(skill.accuracy * ACCURACY * evaded, 1_000_000)
+    skill.sure_hit || step.random.roll(skill.accuracy * ACCURACY * evaded, 1_000_000)
 }

@@ -31,7 +31,7 @@ pub(super) struct Side {
     pub(super) team: Vec<Pet>,
     /// Whether this side knocked out an opposing pet this turn.
     pub(super) scored_knockout: bool,
-    unmodified: Arc<ModifierState>,
+    no_modifiers: Arc<ModifierState>,
 }
 
 /// A pet, either active or on the bench.
@@ -49,8 +49,8 @@ pub(super) struct Pet {
     appeared: bool,
     marks: Arc<[MarkView]>,
     stats_view: Arc<StatsView>,
-    skills_own: Arc<[SkillView]>,
-    skills_shown: Arc<[SkillView]>,
+    owner_skill_views: Arc<[SkillView]>,
+    opponent_skill_views: Arc<[SkillView]>,
 }
 
 /// A pet's skill.
@@ -63,8 +63,8 @@ pub(super) struct PetSkill {
 impl Side {
     /// Returns `None` if the team refers to anything that is not in the pack.
     pub(super) fn new(team: Team, pack: &Pack, random: &mut RandomStream) -> Option<Self> {
-        let unmodified = Arc::<ModifierState>::default();
-        let pets = team.team.into_iter().map(|pet| Pet::new(pet, pack, &unmodified, random));
+        let no_modifiers = Arc::<ModifierState>::default();
+        let pets = team.team.into_iter().map(|pet| Pet::new(pet, pack, &no_modifiers, random));
         let mut pets = pets.collect::<Option<Vec<_>>>()?;
         pets.first_mut()?.appeared = true;
         Some(Self {
@@ -74,7 +74,7 @@ impl Side {
             active: 0,
             team: pets,
             scored_knockout: false,
-            unmodified,
+            no_modifiers,
         })
     }
 
@@ -105,11 +105,11 @@ impl Side {
     pub(super) fn reveal(&mut self, skill: usize) {
         let pet = &mut self.team[self.active];
         if !std::mem::replace(&mut pet.skills[skill].used, true) {
-            pet.skills_shown = pet.skills.iter().map(PetSkill::shown).collect();
+            pet.opponent_skill_views = pet.skills.iter().map(PetSkill::opponent_view).collect();
         }
     }
 
-    pub(super) fn view(&self, own: bool) -> PlayerView {
+    pub(super) fn view(&self, is_owner: bool) -> PlayerView {
         PlayerView {
             name: self.name.clone(),
             id: self.player,
@@ -120,13 +120,13 @@ impl Side {
             team: self
                 .team
                 .iter()
-                .map(|pet| match (own, pet.appeared) {
-                    (true, _) => pet.own(&self.unmodified),
-                    (false, true) => pet.shown(),
-                    (false, false) => pet.hidden(),
+                .map(|pet| match (is_owner, pet.appeared) {
+                    (true, _) => pet.owner_view(&self.no_modifiers),
+                    (false, true) => pet.opponent_view(),
+                    (false, false) => pet.placeholder_view(),
                 })
                 .collect(),
-            modifier_state: own.then(|| self.unmodified.clone()),
+            modifier_state: is_owner.then(|| self.no_modifiers.clone()),
         }
     }
 }
@@ -135,7 +135,7 @@ impl Pet {
     fn new(
         pet: TeamPet,
         pack: &Pack,
-        unmodified: &Arc<ModifierState>,
+        no_modifiers: &Arc<ModifierState>,
         random: &mut RandomStream,
     ) -> Option<Self> {
         let species = pack.species(&pet.species)?;
@@ -175,13 +175,13 @@ impl Pet {
             appeared: false,
             marks: marks.into(),
             stats_view: Arc::new(stats_view),
-            skills_own: skills.iter().map(|skill| skill.own(unmodified)).collect(),
-            skills_shown: skills.iter().map(PetSkill::shown).collect(),
+            owner_skill_views: skills.iter().map(|skill| skill.owner_view(no_modifiers)).collect(),
+            opponent_skill_views: skills.iter().map(PetSkill::opponent_view).collect(),
             skills,
         })
     }
 
-    fn shown(&self) -> PetView {
+    fn opponent_view(&self) -> PetView {
         PetView {
             is_unknown: false,
             name: self.name.clone(),
@@ -192,22 +192,22 @@ impl Pet {
             current_hp: self.hp,
             max_hp: self.stats.max_hp,
             marks: self.marks.clone(),
-            skills: Some(self.skills_shown.clone()),
+            skills: Some(self.opponent_skill_views.clone()),
             stats: None,
             modifier_state: None,
         }
     }
 
-    fn own(&self, unmodified: &Arc<ModifierState>) -> PetView {
+    fn owner_view(&self, no_modifiers: &Arc<ModifierState>) -> PetView {
         PetView {
-            skills: Some(self.skills_own.clone()),
+            skills: Some(self.owner_skill_views.clone()),
             stats: Some(self.stats_view.clone()),
-            modifier_state: Some(unmodified.clone()),
-            ..self.shown()
+            modifier_state: Some(no_modifiers.clone()),
+            ..self.opponent_view()
         }
     }
 
-    fn hidden(&self) -> PetView {
+    fn placeholder_view(&self) -> PetView {
         PetView {
             is_unknown: true,
             name: Arc::default(),
@@ -226,15 +226,15 @@ impl Pet {
 }
 
 impl PetSkill {
-    fn own(&self, unmodified: &Arc<ModifierState>) -> SkillView {
-        SkillView { modifier_state: Some(unmodified.clone()), ..self.known() }
+    fn owner_view(&self, no_modifiers: &Arc<ModifierState>) -> SkillView {
+        SkillView { modifier_state: Some(no_modifiers.clone()), ..self.revealed_view() }
     }
 
-    fn shown(&self) -> SkillView {
-        if self.used { self.known() } else { self.hidden() }
+    fn opponent_view(&self) -> SkillView {
+        if self.used { self.revealed_view() } else { self.placeholder_view() }
     }
 
-    fn known(&self) -> SkillView {
+    fn revealed_view(&self) -> SkillView {
         let Skill { id, element, category, target, power, rage, accuracy, .. } = &self.data;
         SkillView {
             is_unknown: false,
@@ -254,7 +254,7 @@ impl PetSkill {
         }
     }
 
-    fn hidden(&self) -> SkillView {
+    fn placeholder_view(&self) -> SkillView {
         SkillView {
             is_unknown: true,
             id: self.id,

@@ -26,18 +26,18 @@ pub(super) const RAGE_PER_TURN: u32 = 15;
 /// Calculates all six stats.
 pub(super) fn stats(pet: &TeamPet, base: StatPoints) -> Stats {
     let TeamPet { level, evs, ivs, nature, .. } = pet;
-    let other = |stat: Stat, base, iv, ev| {
+    let non_hp_stat = |stat: Stat, base, iv, ev| {
         f64::from(scaled_by_level(base, iv, ev, *level) + 5) * nature_factor(*nature, stat)
     };
     Stats {
         max_hp: pet
             .max_hp
             .unwrap_or_else(|| scaled_by_level(base.hp, ivs.hp, evs.hp, *level) + level + 10),
-        atk: other(Stat::Atk, base.atk, ivs.atk, evs.atk),
-        def: other(Stat::Def, base.def, ivs.def, evs.def),
-        spa: other(Stat::Spa, base.spa, ivs.spa, evs.spa),
-        spd: other(Stat::Spd, base.spd, ivs.spd, evs.spd),
-        spe: other(Stat::Spe, base.spe, ivs.spe, evs.spe),
+        atk: non_hp_stat(Stat::Atk, base.atk, ivs.atk, evs.atk),
+        def: non_hp_stat(Stat::Def, base.def, ivs.def, evs.def),
+        spa: non_hp_stat(Stat::Spa, base.spa, ivs.spa, evs.spa),
+        spd: non_hp_stat(Stat::Spd, base.spd, ivs.spd, evs.spd),
+        spe: non_hp_stat(Stat::Spe, base.spe, ivs.spe, evs.spe),
     }
 }
 
@@ -108,8 +108,8 @@ mod tests {
             "name": "p", "species": "pet_x", "level": level, "evs": points, "ivs": ivs,
             "nature": nature, "skills": [],
         }]});
-        let mut fresh = || NanoId::from_entropy(&[1; 32]);
-        team::read(Some(&schema), &mut fresh).unwrap().team.remove(0)
+        let mut new_id = || NanoId::from_entropy(&[1; 32]);
+        team::read(Some(&schema), &mut new_id).unwrap().team.remove(0)
     }
 
     #[test]

@@ -31,11 +31,11 @@ pub(crate) fn setup(
     let players = Seat::BOTH.map(|seat| {
         // Client ids are unique only within their team.
         let mut count = 0_u32;
-        let mut fresh = || {
+        let mut new_id = || {
             count += 1;
             format!("pet-{count:017}").parse::<NanoId>().unwrap()
         };
-        let team = normalize(Some(&teams[seat.index()]), player(seat), &mut fresh).unwrap();
+        let team = normalize(Some(&teams[seat.index()]), player(seat), &mut new_id).unwrap();
         assert!(engine.knows_team(&team));
         SetupSeat {
             player: player(seat),

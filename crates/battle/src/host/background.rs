@@ -70,7 +70,7 @@ impl Worker {
         let Some(mut room) = self.rooms.remove(&id) else { return };
         let mut inputs = missed.filter(|_| room.needs_replay).unwrap_or_default();
         inputs
-            .retain(|input| pending.first_watched_input().is_none_or(|first| input.number < first));
+            .retain(|input| pending.first_input_to_send().is_none_or(|first| input.number < first));
         let errors = self.errors.clone();
         self.spawn_replay(id, pending, move || {
             room.needs_replay = false;
@@ -105,8 +105,8 @@ impl Worker {
     /// Puts a replayed room back into the worker and processes its held work.
     pub(super) fn finish_replay(&mut self, Replayed { id, room, work: pending }: Replayed) {
         // Kept to the end, so that the clocks stay paused until the waiting players have been served.
-        let absent = self.replaying.remove(&id);
-        if absent.as_ref().is_some_and(|absent| absent.missed_reconcile) {
+        let placeholder = self.replaying.remove(&id);
+        if placeholder.as_ref().is_some_and(|placeholder| placeholder.missed_reconcile) {
             self.mailbox.request_reconcile();
         }
         match room {
@@ -145,14 +145,14 @@ fn replay(
 ) -> HostedRoom {
     let replica = &mut room.replica;
     replica.set_time_limit_factor(REPLAY_CPU_FACTOR);
-    let all = || {
+    let replay_all = || {
         inputs.iter().all(|input| play(replica, input));
         // Fills the view cache here: the players are about to ask, and a view can take as long as a turn.
         for seat in Seat::BOTH.into_iter().filter(|_| !replica.is_broken()) {
             replica.battle().view(Viewer::Player(seat));
         }
     };
-    if catch_unwind(AssertUnwindSafe(all)).is_err() {
+    if catch_unwind(AssertUnwindSafe(replay_all)).is_err() {
         let (id, reason) = (room.replica.room(), "the engine panicked during a replay");
         error!(room.id = %id, reason, "aborting a battle that cannot continue");
         count(&errors.failed);

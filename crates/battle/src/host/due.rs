@@ -24,7 +24,7 @@ impl Worker {
         let cluster = self.cluster.clone();
         let (now, me) = (cluster.log_time(), cluster.node());
         let level = LazyCell::new(|| cluster.read(|machine, _| machine.level()).value);
-        let alone = !self.cluster.has_peers();
+        let is_single_node = !self.cluster.has_peers();
         let (mut due, mut broken, mut rank) = (Vec::new(), Vec::new(), None);
         for id in touched.into_iter().chain(self.take_due_rooms()) {
             let Some(room) = self.rooms.get_mut(&id) else { continue };
@@ -45,7 +45,7 @@ impl Worker {
                 due.extend(room.checkpoint(id));
             }
             if room.coordinator == me
-                && !alone
+                && !is_single_node
                 && !room.ended
                 && let Some((number, digest)) = room.replica.last_digest()
                 && number > room.digest_published

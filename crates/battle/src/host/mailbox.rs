@@ -33,7 +33,7 @@ use crate::replica::{BattleSubscriber, OnInput, Replica};
 /// Maximum number of queries, and of input waiters, in a work item. Further ones are dropped.
 pub(super) const QUERIES_MAX: usize = 64;
 /// Maximum number of departed sockets per seat in a work item.
-const LEAVERS_MAX: usize = 8;
+const DEPARTED_SOCKETS_MAX: usize = 8;
 /// Maximum number of work items per worker: one for each room that can exist at once, and as many again for rooms that
 /// have come and gone.
 pub(super) const WORK_ITEMS_MAX: usize = 2 * ROOMS_MAX;
@@ -138,8 +138,8 @@ pub(super) struct RoomWork {
     /// Callbacks waiting for the result of an input. At most [`QUERIES_MAX`].
     pub(super) waiters: Vec<(u32, OnInput)>,
     /// The latest socket to join each seat.
-    pub(super) joining: [Option<PendingSeatSocket>; 2],
-    /// Sockets that left each seat and did not return. At most [`LEAVERS_MAX`].
+    pub(super) joining_sockets: [Option<PendingSeatSocket>; 2],
+    /// Sockets that left each seat and did not return. At most [`DEPARTED_SOCKETS_MAX`].
     pub(super) left: [Vec<SocketId>; 2],
     /// Inputs, in ascending order of number.
     pub(super) inputs: Vec<NumberedInput>,
@@ -148,7 +148,7 @@ pub(super) struct RoomWork {
     /// Digests published by other nodes. At most [`QUERIES_MAX`].
     pub(super) peer_digests: Vec<PeerDigest>,
     /// The battle's end, once it is committed.
-    pub(super) ending: Option<CommittedEnd>,
+    pub(super) committed_end: Option<CommittedEnd>,
     /// Queries to run on the replica. At most [`QUERIES_MAX`].
     pub(super) queries: Vec<ReplicaQuery>,
     /// Callbacks to run after everything above, one for each session that was in the room.
@@ -167,7 +167,8 @@ impl RoomWork {
         for later in std::mem::replace(&mut self.inputs, inputs) {
             self.input(later);
         }
-        for ((slot, left), seat_socket) in self.joining.iter_mut().zip(&mut self.left).zip(audience)
+        for ((slot, left), seat_socket) in
+            self.joining_sockets.iter_mut().zip(&mut self.left).zip(audience)
         {
             let Some(seat_socket) = seat_socket else { continue };
             let socket = seat_socket.subscriber.id();
@@ -175,9 +176,9 @@ impl RoomWork {
             left.retain(|other| other != socket);
             match slot {
                 // The socket has received nothing yet, so keep its earlier starting point.
-                Some(seated) if seated.id() == socket => {
-                    seated.reattach |= has_left;
-                    seated.seat_socket.returned |= has_left && seat_socket.returned;
+                Some(pending_socket) if pending_socket.id() == socket => {
+                    pending_socket.reattach |= has_left;
+                    pending_socket.seat_socket.returned |= has_left && seat_socket.returned;
                 }
                 _ => {
                     let reattach = has_left || slot.is_some();
@@ -190,14 +191,14 @@ impl RoomWork {
     }
 
     /// Returns the number of the first input whose messages a joining socket must receive.
-    pub(super) fn first_watched_input(&self) -> Option<u32> {
-        self.joining.iter().flatten().map(|seat_socket| seat_socket.after + 1).min()
+    pub(super) fn first_input_to_send(&self) -> Option<u32> {
+        self.joining_sockets.iter().flatten().map(|seat_socket| seat_socket.after + 1).min()
     }
 
     /// Returns the past inputs: those that no joining socket needs and that did not just arrive from the Raft log.
     pub(super) fn history(&self) -> &[NumberedInput] {
         let first_live = || self.causes.iter().map(|(number, _)| *number).min();
-        let first = self.first_watched_input().or_else(first_live).unwrap_or(u32::MAX);
+        let first = self.first_input_to_send().or_else(first_live).unwrap_or(u32::MAX);
         &self.inputs[..self.inputs.partition_point(|input| input.number < first)]
     }
 
@@ -214,7 +215,7 @@ impl RoomWork {
         let left = &mut self.left[seat.index()];
         // The worker may know the first socket. Those between the first and the last were never attached, so they can
         // be dropped.
-        left.truncate(LEAVERS_MAX - 1);
+        left.truncate(DEPARTED_SOCKETS_MAX - 1);
         left.push(socket);
     }
 
@@ -231,13 +232,13 @@ impl RoomWork {
         }
     }
 
-    pub(super) fn end(&mut self, ending: CommittedEnd) {
-        match &mut self.ending {
+    pub(super) fn end(&mut self, committed_end: CommittedEnd) {
+        match &mut self.committed_end {
             Some(known) => {
-                known.audience.extend(ending.audience);
-                known.before = known.before.take().or(ending.before);
+                known.audience.extend(committed_end.audience);
+                known.before = known.before.take().or(committed_end.before);
             }
-            none => *none = Some(ending),
+            none => *none = Some(committed_end),
         }
     }
 
@@ -292,7 +293,7 @@ struct MailboxState {
 /// scheduled again (priority inversion). It therefore parks and is unparked without holding the lock.
 pub(super) struct Mailbox {
     capacity: usize,
-    waiting: Mutex<MailboxState>,
+    state: Mutex<MailboxState>,
     /// The worker's thread, once known, and whether it is parked.
     worker: OnceLock<Thread>,
     is_parked: AtomicBool,
@@ -304,23 +305,23 @@ impl Mailbox {
     /// Creates an empty mailbox.
     pub(super) fn new(capacity: usize) -> Self {
         let (worker, is_parked, is_wake_due) = Default::default();
-        Self { capacity, waiting: Mutex::default(), worker, is_parked, is_wake_due }
+        Self { capacity, state: Mutex::default(), worker, is_parked, is_wake_due }
     }
 
     /// Applies `add` to a room's work item and returns its result. Returns `None` if the mailbox is full.
     pub(super) fn write<T>(&self, room: RoomId, add: impl FnOnce(&mut RoomWork) -> T) -> Option<T> {
-        let mut waiting = self.waiting.lock();
-        if let Some(work) = waiting.held.get_mut(&room) {
+        let mut locked = self.state.lock();
+        if let Some(work) = locked.held.get_mut(&room) {
             return Some(add(work));
         }
         let MailboxState { delivery: Delivery { work_items, .. }, indices, full, .. } =
-            &mut *waiting;
+            &mut *locked;
         let index = match indices.get(&room) {
             Some(index) => *index,
             None if work_items.len() >= self.capacity => {
                 if !std::mem::replace(full, true) {
                     error!(
-                        letters = work_items.len(),
+                        work_items = work_items.len(),
                         "a battle worker is hung; dropping its work"
                     );
                 }
@@ -333,14 +334,14 @@ impl Mailbox {
             }
         };
         let result = add(&mut work_items[index].1);
-        drop(waiting);
+        drop(locked);
         self.wake();
         Some(result)
     }
 
     /// Holds back a room's work item until [`Self::release`].
     pub(super) fn hold(&self, room: RoomId) {
-        let MailboxState { delivery, indices, held, .. } = &mut *self.waiting.lock();
+        let MailboxState { delivery, indices, held, .. } = &mut *self.state.lock();
         let existing =
             indices.remove(&room).map(|at| std::mem::take(&mut delivery.work_items[at].1));
         held.entry(room).or_insert_with(|| existing.unwrap_or_default());
@@ -348,18 +349,18 @@ impl Mailbox {
 
     /// Whether a room's work item is held back.
     pub(super) fn holds(&self, room: RoomId) -> bool {
-        self.waiting.lock().held.contains_key(&room)
+        self.state.lock().held.contains_key(&room)
     }
 
     /// Returns a replayed room to the worker.
     pub(super) fn return_replayed(&self, replayed: Replayed) {
-        self.waiting.lock().delivery.replayed.push(replayed);
+        self.state.lock().delivery.replayed.push(replayed);
         self.wake();
     }
 
     /// Moves a held work item into the next delivery. Only called by the worker.
     pub(super) fn release(&self, room: RoomId) {
-        let MailboxState { delivery, indices, held, .. } = &mut *self.waiting.lock();
+        let MailboxState { delivery, indices, held, .. } = &mut *self.state.lock();
         if let Some(work) = held.remove(&room) {
             indices.insert(room, delivery.work_items.len());
             delivery.work_items.push((room, work));
@@ -368,13 +369,13 @@ impl Mailbox {
 
     /// Requests that all replicas be reconciled with the replicated state.
     pub(super) fn request_reconcile(&self) {
-        self.waiting.lock().delivery.reconcile = true;
+        self.state.lock().delivery.reconcile = true;
         self.wake();
     }
 
     /// Closes the mailbox.
     pub(super) fn close(&self) {
-        self.waiting.lock().closed = true;
+        self.state.lock().closed = true;
         self.wake();
     }
 
@@ -394,8 +395,8 @@ impl Mailbox {
         self.is_parked.store(true, Ordering::Release);
         // A sender that wrote before the flag was set will not unpark this thread, so check first.
         let is_idle = {
-            let waiting = self.waiting.lock();
-            waiting.delivery.is_empty() && !waiting.closed
+            let locked = self.state.lock();
+            locked.delivery.is_empty() && !locked.closed
         };
         if is_idle {
             thread::park_timeout(timeout);
@@ -405,16 +406,16 @@ impl Mailbox {
 
     /// Takes all pending work. Returns `None` once the mailbox is closed and empty.
     pub(super) fn take(&self) -> Option<Delivery> {
-        let mut waiting = self.waiting.lock();
-        if waiting.delivery.is_empty() && waiting.closed {
+        let mut locked = self.state.lock();
+        if locked.delivery.is_empty() && locked.closed {
             return None;
         }
-        let (closed, held) = (waiting.closed, std::mem::take(&mut waiting.held));
+        let (closed, held) = (locked.closed, std::mem::take(&mut locked.held));
         let taken = std::mem::replace(
-            &mut *waiting,
+            &mut *locked,
             MailboxState { closed, held, ..MailboxState::default() },
         );
-        drop(waiting);
+        drop(locked);
         Some(taken.delivery)
     }
 }

@@ -124,6 +124,7 @@ impl Worker {
             let trace = cause
                 .filter(|_| !matches!(input.input, Input::Tick | Input::Pause { .. }))
                 .and_then(|(_, cause)| {
+                    // `told` is the released name of the delivery span (docs/monitoring.md).
                     traces::start_span(TraceStage::Delivered, "told", cause.request)
                 });
             let replica = &mut room.replica;
@@ -194,7 +195,7 @@ impl Worker {
             return;
         };
         count(&self.errors.differed);
-        error!(room.id = %id, input = number, node = %by, stated = %digest, %own, "replicas of a battle have diverged");
+        error!(room.id = %id, input = number, node = %by, peer_digest = %digest, %own, "replicas of a battle have diverged");
         let Some(room) = self.rooms.get_mut(&id) else { return };
         room.divergent_digest = Some(other);
         if room.rebuilt { self.recheck_divergence(id) } else { self.rebuild(id) }
@@ -227,12 +228,12 @@ impl Worker {
 pub(super) fn play(replica: &mut Replica, input: &NumberedInput) -> bool {
     #[cfg(feature = "failpoints")]
     if input.number > replica.last_input() {
-        falsify(replica);
+        inject_divergence(replica);
     }
     replica.consume(input).is_ok()
 }
 
 #[cfg(feature = "failpoints")]
-fn falsify(replica: &mut Replica) {
+fn inject_divergence(replica: &mut Replica) {
     fail::fail_point!("diverge", |_| replica.corrupt_digest());
 }

@@ -12,14 +12,14 @@ use tokio::time::sleep;
 use super::BattleSubscriber;
 use crate::view::View;
 
-/// The checks of the player's state after which the event is repeated. The page ignores it for 15 s after it has
+/// The checks, one per [`CHECK_INTERVAL`], at which `roomClosed` is repeated. The page ignores it for 15 s after it has
 /// handled `BATTLE_END`, which a slow network or device delays.
 const REPEAT_AT_CHECKS: [u32; 3] = [16, 20, 30];
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Sends this client the final state, if given, after its delay. Later, sends `roomClosed` again. Stops once the player
-/// has moved on, because both events would affect any new battle that they are in.
-pub(super) fn close_again(
+/// is queued or in another battle, because both events would affect the new battle.
+pub(super) fn schedule_room_closed(
     cluster: &Cluster,
     runtime: &Handle,
     (room, seat): (RoomId, Seat),

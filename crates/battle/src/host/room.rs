@@ -17,7 +17,7 @@ pub(super) const PROPOSAL_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Head start of a room's coordinator. Each further node waits this much longer before proposing the same command.
 const HEAD_START: Duration = Duration::from_secs(1);
 /// Time for which a node other than the coordinator keeps a replica without sockets. It is rebuilt on demand.
-const UNWATCHED_MAX: Duration = Duration::from_secs(10);
+const UNUSED_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A digest that another node published for its replica of a battle.
 #[derive(Clone, Copy, Debug)]
@@ -51,11 +51,11 @@ pub(super) struct HostedRoom {
     /// Records the battle for its report.
     pub(super) recorder: Option<Recorder>,
     /// Input number at which a checkpoint was last considered.
-    checkpointed: u32,
+    checkpoint_checked_at: u32,
     /// Input number of the last digest that this node published.
     pub(super) digest_published: u32,
     /// Time since which the replica has been unused on this node.
-    unwatched: Option<Instant>,
+    unused_since: Option<Instant>,
     /// Time of the next poll, unless the room changes first.
     pub(super) poll_at: Instant,
 }
@@ -73,14 +73,15 @@ impl HostedRoom {
             needs_replay: false,
             divergent_digest: None,
             recorder: None,
-            checkpointed: 0,
+            checkpoint_checked_at: 0,
             digest_published: 0,
-            unwatched: None,
+            unused_since: None,
             poll_at: Instant::now(),
         }
     }
 
-    /// Returns the time until a proposal is due, or `None` if none is expected.
+    /// Returns the time until a proposal is due, or `None` if none is expected. `rank` is 0 on the coordinator,
+    /// and otherwise this node's position among the live nodes.
     pub(super) fn time_until_due(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
         let after = self.replica.last_input();
         let has_failed = self.replica.end().is_none() && self.replica.error().is_some();
@@ -100,9 +101,9 @@ impl HostedRoom {
             .filter(|(at, _)| *at == after)
             .unwrap_or_else(|| (after, Instant::now()));
         self.due_since = Some(due_since);
-        let turn = (HEAD_START * rank).saturating_sub(due_since.1.elapsed());
-        let again = self.proposed.filter(|(at, _)| *at == after);
-        Some(turn.max(again.map_or(Duration::ZERO, |(_, when)| {
+        let until_own_turn = (HEAD_START * rank).saturating_sub(due_since.1.elapsed());
+        let last_proposal = self.proposed.filter(|(at, _)| *at == after);
+        Some(until_own_turn.max(last_proposal.map_or(Duration::ZERO, |(_, when)| {
             PROPOSAL_RETRY_INTERVAL.saturating_sub(when.elapsed())
         })))
     }
@@ -143,7 +144,7 @@ impl HostedRoom {
         let last = self.replica.last_input();
         if self.ended
             || self.replica.is_broken()
-            || std::mem::replace(&mut self.checkpointed, last) == last
+            || std::mem::replace(&mut self.checkpoint_checked_at, last) == last
         {
             return None;
         }
@@ -175,10 +176,10 @@ impl HostedRoom {
     /// Whether the replica has been unused for long enough to drop it. `me` is this node.
     pub(super) fn is_idle(&mut self, me: NodeId) -> bool {
         if self.ended || self.coordinator == me || self.replica.is_watched() {
-            self.unwatched = None;
+            self.unused_since = None;
             return false;
         }
-        self.unwatched.get_or_insert_with(Instant::now).elapsed() >= UNWATCHED_MAX
+        self.unused_since.get_or_insert_with(Instant::now).elapsed() >= UNUSED_TIMEOUT
     }
 }
 

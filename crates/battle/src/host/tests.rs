@@ -176,13 +176,13 @@ impl HostFixture {
 
     /// Blocks the room's worker until the returned sender is dropped.
     fn block_worker(&self) -> Sender<()> {
-        let ((release, released), (entered, hanging)) = (channel::<()>(), channel());
+        let ((release, released), (entered, has_entered)) = (channel::<()>(), channel());
         self.host.with_replica(room('r'), move |_| {
             entered.send(()).unwrap();
             // Returns an error when the sender is dropped.
             let _ = released.recv();
         });
-        hanging.recv_timeout(DEADLINE).unwrap();
+        has_entered.recv_timeout(DEADLINE).unwrap();
         release
     }
 }
@@ -225,17 +225,17 @@ async fn only_queries_beyond_the_limit_are_rejected_immediately() {
     fixture.open(&battle()[..1], [Some(&a), None]);
     let release = fixture.block_worker();
     let query = |_| {
-        let (answer, answered) = oneshot::channel();
+        let (reply_tx, reply_rx) = oneshot::channel();
         fixture
             .host
-            .with_replica(room('r'), move |replica| answer.send(replica.is_some()).unwrap());
-        answered
+            .with_replica(room('r'), move |replica| reply_tx.send(replica.is_some()).unwrap());
+        reply_rx
     };
     let wait = |_| {
-        let (answer, answered) = oneshot::channel();
-        let waiter = move |result: Option<&InputResult>| answer.send(result.is_some()).unwrap();
+        let (reply_tx, reply_rx) = oneshot::channel();
+        let waiter = move |result: Option<&InputResult>| reply_tx.send(result.is_some()).unwrap();
         fixture.host.on_input(room('r'), 1, Box::new(waiter));
-        answered
+        reply_rx
     };
     let mut queries: Vec<_> = (0..QUERIES_MAX + 2).map(query).collect();
     let mut waiters: Vec<_> = (0..QUERIES_MAX + 2).map(wait).collect();
@@ -253,8 +253,8 @@ async fn only_queries_beyond_the_limit_are_rejected_immediately() {
     }
     drop(release);
     assert_complete_sequence(&receive_until_marker(&a_rx), 0);
-    for answered in queries.into_iter().chain(waiters) {
-        assert_eq!(answered.await, Ok(true));
+    for reply_rx in queries.into_iter().chain(waiters) {
+        assert_eq!(reply_rx.await, Ok(true));
     }
 }
 
@@ -264,7 +264,7 @@ async fn sockets_of_unplayable_battle_get_room_closed_once() {
     let (a, a_rx) = Socket::new("a");
     let release = fixture.block_worker();
     let setup = sample_setup();
-    let pack = PackRef { engine: "unheard/1".into(), ..setup.pack };
+    let pack = PackRef { engine: "unknown/1".into(), ..setup.pack };
     let setup = Arc::new(BattleSetup { pack, ..setup });
     let audience = [Some(seat_socket(a.clone())), None];
     fixture.host.open(
@@ -282,7 +282,10 @@ async fn sockets_of_unplayable_battle_get_room_closed_once() {
 }
 
 /// Creates a battle with these inputs in the replicated state.
-async fn replicated(fixture: &HostFixture, inputs: &[NumberedInput]) -> (RoomId, Arc<BattleSetup>) {
+async fn create_replicated_battle(
+    fixture: &HostFixture,
+    inputs: &[NumberedInput],
+) -> (RoomId, Arc<BattleSetup>) {
     let cluster = &fixture.node.cluster;
     let BattleSetup { players, clocks, .. } = sample_setup();
     for SetupSeat { player, session, name, team } in players {
@@ -329,7 +332,7 @@ fn session_of(setup: &BattleSetup, seat: Seat) -> SessionKey {
 async fn replica_fetches_missed_inputs_from_state_machine() {
     let fixture = HostFixture::new().await;
     let inputs = &battle()[..2];
-    let (room, setup) = replicated(&fixture, inputs).await;
+    let (room, setup) = create_replicated_battle(&fixture, inputs).await;
     let (a, a_rx) = Socket::new("a");
     let audience = [Some(seat_socket(a)), None];
     fixture
@@ -344,7 +347,7 @@ async fn replica_fetches_missed_inputs_from_state_machine() {
 async fn end_after_feed_gap_follows_the_missed_messages() {
     let fixture = HostFixture::new().await;
     let inputs = battle();
-    let (room, setup) = replicated(&fixture, &inputs).await;
+    let (room, setup) = create_replicated_battle(&fixture, &inputs).await;
     let (a, a_rx) = Socket::new("a");
     let release = fixture.block_worker();
     let audience = [Some(seat_socket(a.clone())), None];
@@ -363,7 +366,7 @@ async fn end_after_feed_gap_follows_the_missed_messages() {
 async fn callback_after_feed_gap_follows_the_missed_messages() {
     let fixture = HostFixture::new().await;
     let inputs = battle();
-    let (room, setup) = replicated(&fixture, &inputs).await;
+    let (room, setup) = create_replicated_battle(&fixture, &inputs).await;
     let (a, a_rx) = Socket::new("a");
     let release = fixture.block_worker();
     let audience = [Some(seat_socket(a.clone())), None];
@@ -423,9 +426,9 @@ fn open_keeps_newer_pending_inputs() {
 #[test]
 fn mailbox_holds_one_item_per_room_up_to_its_capacity() {
     let mailbox = Mailbox::new(2);
-    for (name, taken) in [('a', true), ('b', true), ('a', true), ('c', false), ('b', true)] {
+    for (name, is_accepted) in [('a', true), ('b', true), ('a', true), ('c', false), ('b', true)] {
         let written = mailbox.write(room(name), |work| work.removed = true);
-        assert_eq!(written.is_some(), taken, "{name}");
+        assert_eq!(written.is_some(), is_accepted, "{name}");
     }
     let rooms = |mailbox: &Mailbox| {
         let delivery = mailbox.take()?;

@@ -135,14 +135,14 @@ impl Worker {
             self.open(id, &setup, coordinator, &work.inputs);
         }
         let calls_rules = !(work.inputs.is_empty() && work.queries.is_empty())
-            || work.first_watched_input().is_some();
+            || work.first_input_to_send().is_some();
         if calls_rules && self.rooms.get(&id).is_some_and(|it| it.replica.battle().is_cold()) {
             return self.replay_in_background(id, work);
         }
         self.deliver(id, work, reconcile);
     }
 
-    /// Processes a work item. If `compare` is set, the replica is reconciled before any callbacks run. If a repair
+    /// Processes a work item. With `reconcile`, the replica catches up before any callbacks run. If a repair
     /// interrupts the work, the rest waits for the replay.
     pub(super) fn deliver(&mut self, id: RoomId, mut work: RoomWork, reconcile: bool) {
         let waiters = std::mem::take(&mut work.waiters);
@@ -171,8 +171,8 @@ impl Worker {
         if self.needs_replay(id) {
             return self.replay_in_background(id, work);
         }
-        if let Some(ending) = work.ending {
-            self.end(id, ending);
+        if let Some(committed_end) = work.committed_end {
+            self.end(id, committed_end);
         }
         for query in work.queries {
             query(self.rooms.get_mut(&id).map(|room| &mut room.replica));
@@ -216,12 +216,12 @@ impl Worker {
 
     /// Attaches each joining socket right after the input at which it joined.
     fn attach(&mut self, id: RoomId, work: &mut RoomWork) {
-        let RoomWork { joining, inputs, causes, .. } = work;
+        let RoomWork { joining_sockets, inputs, causes, .. } = work;
         let mut seats = Seat::BOTH;
-        seats.sort_by_key(|seat| joining[seat.index()].as_ref().map(|it| it.after));
+        seats.sort_by_key(|seat| joining_sockets[seat.index()].as_ref().map(|it| it.after));
         for seat in seats {
             let Some(PendingSeatSocket { after, reattach, seat_socket }) =
-                joining[seat.index()].take()
+                joining_sockets[seat.index()].take()
             else {
                 continue;
             };
@@ -231,7 +231,8 @@ impl Worker {
             let before = inputs.partition_point(|input| input.number <= after);
             self.consume(id, &inputs[..before], causes);
             if self.needs_replay(id) {
-                joining[seat.index()] = Some(PendingSeatSocket { after, reattach, seat_socket });
+                joining_sockets[seat.index()] =
+                    Some(PendingSeatSocket { after, reattach, seat_socket });
                 return;
             }
             let SeatSocket { subscriber, returned } = seat_socket;
@@ -276,7 +277,13 @@ impl Worker {
         if room.replica.end().is_some() {
             for (seat, client) in room.replica.frozen() {
                 let state = room.replica.final_state(seat, self.cluster.log_time());
-                repeat_close::close_again(&self.cluster, &self.runtime, (id, seat), client, state);
+                repeat_close::schedule_room_closed(
+                    &self.cluster,
+                    &self.runtime,
+                    (id, seat),
+                    client,
+                    state,
+                );
             }
         }
         room.update_recorder(self.cluster.node(), &self.recordings);

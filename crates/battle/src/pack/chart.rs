@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde_saphyr::Spanned;
 
 use super::PackError;
-use super::files::{parse, rejection_of};
+use super::files::{pack_error, parse};
 use crate::view::Element;
 
 /// The chart that is built into clients.
@@ -52,7 +52,7 @@ impl ElementChart {
                 let known = FACTORS.into_iter().find(|known| *known == factor.value);
                 let Some(known) = known else {
                     let line = Some(factor.defined.line());
-                    return Err(rejection_of(
+                    return Err(pack_error(
                         path,
                         line,
                         "a factor must be 0, 0.5, 0.75, 1, 1.25 or 2",

@@ -11,7 +11,7 @@ use serverv2_base::text;
 use serverv2_machine::Digest;
 use sha2::{Digest as _, Sha256};
 
-use super::lenient::Loose;
+use super::lenient::LenientValue;
 use super::manifest::{self, ManifestText};
 use super::{
     ElementChart, FILE_BYTES_MAX, FILES_MAX, ID_CHARS_MAX, IgnoredFeatures, Learnable,
@@ -87,7 +87,7 @@ struct SpeciesEntry {
     #[serde(rename = "baseStats")]
     base_stats: StatPoints,
     #[serde(default, rename = "genderRatio")]
-    gender_ratio: Loose,
+    gender_ratio: LenientValue,
     #[serde(default, rename = "heightRange")]
     height_range: Option<[f64; 2]>,
     #[serde(default, rename = "weightRange")]
@@ -104,14 +104,14 @@ struct SpeciesEntry {
 struct LearnableEntry {
     skill_id: String,
     #[serde(default)]
-    level: Loose,
+    level: LenientValue,
 }
 
 impl LearnableEntry {
     fn read(self) -> Learnable {
         let level = match self.level {
             // Some packs use unreachable levels for skills that are learned in other ways.
-            Loose::Number(level) if level <= LEVEL_MAX => level as u32,
+            LenientValue::Number(level) if level <= LEVEL_MAX => level as u32,
             _ => 0,
         };
         Learnable { skill: self.skill_id.into(), level }
@@ -119,16 +119,16 @@ impl LearnableEntry {
 }
 
 /// Returns the possible genders for a ratio of females to males.
-fn genders(ratio: Loose) -> Option<&'static [Gender]> {
+fn genders(ratio: LenientValue) -> Option<&'static [Gender]> {
     match ratio {
-        Loose::Null => Some(&[Gender::NoGender]),
-        Loose::Pair(female, male) => match (female > 0.0, male > 0.0) {
+        LenientValue::Null => Some(&[Gender::NoGender]),
+        LenientValue::Pair(female, male) => match (female > 0.0, male > 0.0) {
             (true, true) => Some(&[Gender::Female, Gender::Male]),
             (true, false) => Some(&[Gender::Female]),
             (false, true) => Some(&[Gender::Male]),
             (false, false) => None,
         },
-        Loose::Number(_) | Loose::Other => None,
+        LenientValue::Number(_) | LenientValue::Other => None,
     }
 }
 
@@ -160,7 +160,7 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &RuleSetFiles) -> Result<Pack,
     let manifest: Manifest = ManifestText::read(read)?.parse()?;
     let data = &manifest.data;
     if data.species.len() + data.skills.len() + data.elements.len() > FILES_MAX {
-        return Err(rejection_of(
+        return Err(pack_error(
             manifest_file,
             None,
             format!("lists more than {FILES_MAX} data files"),
@@ -169,9 +169,9 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &RuleSetFiles) -> Result<Pack,
     let mut hashes = PackHashers::default();
     let read_data = |hashes: &mut PackHashers, kind: &str, name: &str| {
         let path = data_path(&manifest.paths.data_dir, name)?;
-        let saved = read(&path).map_err(|reason| rejection_of(&path, None, reason))?;
-        let text = text::file::normalise(&saved);
-        hashes.add(kind, &text, &saved);
+        let verbatim = read(&path).map_err(|reason| pack_error(&path, None, reason))?;
+        let text = text::file::normalise(&verbatim);
+        hashes.add(kind, &text, &verbatim);
         Ok((path, text))
     };
 
@@ -215,7 +215,7 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &RuleSetFiles) -> Result<Pack,
         pack.chart.add("elements.yaml of the starter pack", chart::STARTER)?;
     }
     if pack.species.is_empty() || pack.skills.is_empty() {
-        return Err(rejection_of(
+        return Err(pack_error(
             manifest_file,
             None,
             "the listed files must contain at least one species and one skill",
@@ -241,30 +241,30 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &RuleSetFiles) -> Result<Pack,
 /// saved, so a cluster may refer to a pack by the digest of a copy with other line endings.
 #[derive(Clone, Default)]
 struct PackHashers {
-    plain: Sha256,
-    saved: Sha256,
-    windows: Sha256,
+    normalised: Sha256,
+    verbatim: Sha256,
+    crlf: Sha256,
 }
 
 impl PackHashers {
-    fn add(&mut self, kind: &str, plain: &str, saved: &str) {
-        add_to_digest(&mut self.plain, kind, plain);
-        add_to_digest(&mut self.saved, kind, saved);
-        add_to_digest(&mut self.windows, kind, &plain.replace('\n', "\r\n"));
+    fn add(&mut self, kind: &str, normalised: &str, verbatim: &str) {
+        add_to_digest(&mut self.normalised, kind, normalised);
+        add_to_digest(&mut self.verbatim, kind, verbatim);
+        add_to_digest(&mut self.crlf, kind, &normalised.replace('\n', "\r\n"));
     }
 
     /// Adds text that is hashed identically for all digests, such as an embedded file.
     fn add_verbatim(&mut self, kind: &str, text: &str) {
-        for hash in [&mut self.plain, &mut self.saved, &mut self.windows] {
+        for hash in [&mut self.normalised, &mut self.verbatim, &mut self.crlf] {
             add_to_digest(hash, kind, text);
         }
     }
 
     fn finish(self) -> PackDigests {
-        let [digest, saved, windows] =
-            [self.plain, self.saved, self.windows].map(|hash| Digest(hash.finalize().into()));
+        let [digest, verbatim, crlf] =
+            [self.normalised, self.verbatim, self.crlf].map(|hash| Digest(hash.finalize().into()));
         let others =
-            if saved == digest || saved == windows { vec![windows] } else { vec![saved, windows] };
+            if verbatim == digest || verbatim == crlf { vec![crlf] } else { vec![verbatim, crlf] };
         PackDigests { digest, others }
     }
 }
@@ -277,7 +277,7 @@ fn add_to_digest(hash: &mut Sha256, kind: &str, text: &str) {
     }
 }
 
-pub(super) fn rejection_of(file: &str, line: Option<u64>, reason: impl Into<String>) -> PackError {
+pub(super) fn pack_error(file: &str, line: Option<u64>, reason: impl Into<String>) -> PackError {
     PackError { file: file.to_owned(), line, reason: reason.into() }
 }
 
@@ -287,7 +287,7 @@ fn data_path(data_dir: &str, name: &str) -> Result<String, PackError> {
     let inside = |part| matches!(part, Component::Normal(_) | Component::CurDir);
     if !path.components().all(inside) {
         let reason = format!("`{}` is not inside the pack", path.display());
-        return Err(rejection_of("pack.json", None, reason));
+        return Err(pack_error("pack.json", None, reason));
     }
     let parts: Vec<_> = path
         .components()
@@ -310,15 +310,15 @@ pub(super) fn parse<T: DeserializeOwned>(path: &str, text: &str) -> Result<T, Pa
     serde_saphyr::from_str_with_options(text, options).map_err(|error| {
         let line = error.location().map(|location| location.line());
         let mut reason = with_hint(text, line, error.without_snippet().to_string());
-        if let Some(tabbed) = line.and_then(|line| tabbed(text, line)) {
+        if let Some(tabbed) = line.and_then(|line| tab_indented_line(text, line)) {
             reason += &format!("; line {tabbed} is indented with a tab, but YAML requires spaces");
         }
-        rejection_of(path, line, reason)
+        pack_error(path, line, reason)
     })
 }
 
 /// Finds a tab-indented line among `line` and its neighbours, because the YAML parser may report any of them.
-fn tabbed(text: &str, line: u64) -> Option<u64> {
+fn tab_indented_line(text: &str, line: u64) -> Option<u64> {
     let near = (1..).zip(text.lines()).filter(|(number, _)| line.abs_diff(*number) <= 1);
     let mut tabbed = near.filter(|(_, text)| text.trim_start_matches(' ').starts_with('\t'));
     tabbed.next().map(|(number, _)| number)
@@ -351,20 +351,20 @@ fn checked_id(id: &Spanned<String>, prefix: &str, is_duplicate: bool) -> Result<
 fn add_species(pack: &mut Pack, path: &str, entries: Vec<SpeciesEntry>) -> Result<(), PackError> {
     for entry in entries {
         let line = Some(entry.id.defined.line());
-        let rejection_of = |reason: String| rejection_of(path, line, reason);
+        let pack_error = |reason: String| pack_error(path, line, reason);
         let is_duplicate = pack.species.contains_key(entry.id.value.as_str());
-        let id = checked_id(&entry.id, "pet_", is_duplicate).map_err(rejection_of)?;
+        let id = checked_id(&entry.id, "pet_", is_duplicate).map_err(pack_error)?;
         if pack.species.len() >= SPECIES_MAX {
-            return Err(rejection_of(format!("more than {SPECIES_MAX} species")));
+            return Err(pack_error(format!("more than {SPECIES_MAX} species")));
         }
         let StatPoints { hp, atk, def, spa, spd, spe } = entry.base_stats;
         if [hp, atk, def, spa, spd, spe].iter().any(|stat| *stat > BASE_STAT_MAX) {
-            return Err(rejection_of(format!("a base stat of `{id}` is above {BASE_STAT_MAX}")));
+            return Err(pack_error(format!("a base stat of `{id}` is above {BASE_STAT_MAX}")));
         }
         let lower_bound = |range: Option<[f64; 2]>| match range {
             None => Ok(0.0),
             Some([min, max]) if min.is_finite() && max.is_finite() && min <= max => Ok(min),
-            Some(_) => Err(rejection_of(format!("`{id}` has an invalid height or weight range"))),
+            Some(_) => Err(pack_error(format!("`{id}` has an invalid height or weight range"))),
         };
         let height_min = lower_bound(entry.height_range)?;
         let weight_min = lower_bound(entry.weight_range)?;
@@ -399,11 +399,11 @@ fn add_skills(
 ) -> Result<(), PackError> {
     for entry in entries {
         let line = Some(entry.id.defined.line());
-        let rejection_of = |reason: String| rejection_of(path, line, reason);
+        let pack_error = |reason: String| pack_error(path, line, reason);
         let is_duplicate = pack.skills.contains_key(entry.id.value.as_str());
-        let id = checked_id(&entry.id, "skill_", is_duplicate).map_err(rejection_of)?;
+        let id = checked_id(&entry.id, "skill_", is_duplicate).map_err(pack_error)?;
         if pack.skills.len() >= PACK_SKILLS_MAX {
-            return Err(rejection_of(format!("more than {PACK_SKILLS_MAX} skills")));
+            return Err(pack_error(format!("more than {PACK_SKILLS_MAX} skills")));
         }
         let limits = [
             ("power", entry.power, POWER_MAX),
@@ -412,15 +412,15 @@ fn add_skills(
             ("priority", entry.priority.unsigned_abs(), PRIORITY_MAX),
         ];
         if let Some((what, _, max)) = limits.iter().find(|(_, value, max)| value > max) {
-            return Err(rejection_of(format!("{what} of `{id}` exceeds {max}")));
+            return Err(pack_error(format!("{what} of `{id}` exceeds {max}")));
         }
         let multihit = entry.multihit.unwrap_or(Multihit::Fixed(1));
-        let (least, most) = match multihit {
+        let (min_hits, max_hits) = match multihit {
             Multihit::Fixed(hits) => (hits, hits),
-            Multihit::Range([least, most]) => (least, most),
+            Multihit::Range([min_hits, max_hits]) => (min_hits, max_hits),
         };
-        if least == 0 || least > most || most > HITS_MAX {
-            return Err(rejection_of(format!("`{id}` must hit 1 to {HITS_MAX} times")));
+        if min_hits == 0 || min_hits > max_hits || max_hits > HITS_MAX {
+            return Err(pack_error(format!("`{id}` must hit 1 to {HITS_MAX} times")));
         }
         effects.extend(entry.effect);
         let skill = Skill {

@@ -7,7 +7,7 @@ use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, MapAccess, SeqAcce
 
 /// A leniently parsed value: a number, a pair of numbers, `null`, or anything else.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(super) enum Loose {
+pub(super) enum LenientValue {
     /// Any other value, or a missing one.
     #[default]
     Other,
@@ -19,58 +19,58 @@ pub(super) enum Loose {
     Pair(f64, f64),
 }
 
-impl<'de> Deserialize<'de> for Loose {
+impl<'de> Deserialize<'de> for LenientValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(LooseVisitor)
+        deserializer.deserialize_any(LenientVisitor)
     }
 }
 
-struct LooseVisitor;
+struct LenientVisitor;
 
-impl<'de> Visitor<'de> for LooseVisitor {
-    type Value = Loose;
+impl<'de> Visitor<'de> for LenientVisitor {
+    type Value = LenientValue;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("anything")
     }
 
-    fn visit_bool<E: Error>(self, _: bool) -> Result<Loose, E> {
-        Ok(Loose::Other)
+    fn visit_bool<E: Error>(self, _: bool) -> Result<LenientValue, E> {
+        Ok(LenientValue::Other)
     }
 
-    fn visit_i64<E: Error>(self, number: i64) -> Result<Loose, E> {
-        Ok(Loose::Number(number as f64))
+    fn visit_i64<E: Error>(self, number: i64) -> Result<LenientValue, E> {
+        Ok(LenientValue::Number(number as f64))
     }
 
-    fn visit_i128<E: Error>(self, _: i128) -> Result<Loose, E> {
-        Ok(Loose::Other)
+    fn visit_i128<E: Error>(self, _: i128) -> Result<LenientValue, E> {
+        Ok(LenientValue::Other)
     }
 
-    fn visit_u64<E: Error>(self, number: u64) -> Result<Loose, E> {
-        Ok(Loose::Number(number as f64))
+    fn visit_u64<E: Error>(self, number: u64) -> Result<LenientValue, E> {
+        Ok(LenientValue::Number(number as f64))
     }
 
-    fn visit_u128<E: Error>(self, _: u128) -> Result<Loose, E> {
-        Ok(Loose::Other)
+    fn visit_u128<E: Error>(self, _: u128) -> Result<LenientValue, E> {
+        Ok(LenientValue::Other)
     }
 
-    fn visit_f64<E: Error>(self, number: f64) -> Result<Loose, E> {
-        Ok(Loose::Number(number))
+    fn visit_f64<E: Error>(self, number: f64) -> Result<LenientValue, E> {
+        Ok(LenientValue::Number(number))
     }
 
-    fn visit_str<E: Error>(self, _: &str) -> Result<Loose, E> {
-        Ok(Loose::Other)
+    fn visit_str<E: Error>(self, _: &str) -> Result<LenientValue, E> {
+        Ok(LenientValue::Other)
     }
 
-    fn visit_bytes<E: Error>(self, _: &[u8]) -> Result<Loose, E> {
-        Ok(Loose::Other)
+    fn visit_bytes<E: Error>(self, _: &[u8]) -> Result<LenientValue, E> {
+        Ok(LenientValue::Other)
     }
 
-    fn visit_unit<E: Error>(self) -> Result<Loose, E> {
-        Ok(Loose::Null)
+    fn visit_unit<E: Error>(self) -> Result<LenientValue, E> {
+        Ok(LenientValue::Null)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Loose, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<LenientValue, A::Error> {
         let first = items.next_element()?;
         let second = items.next_element()?;
         let mut more = false;
@@ -78,15 +78,15 @@ impl<'de> Visitor<'de> for LooseVisitor {
             more = true;
         }
         Ok(match (first, second) {
-            (Some(Loose::Number(first)), Some(Loose::Number(second))) if !more => {
-                Loose::Pair(first, second)
+            (Some(LenientValue::Number(first)), Some(LenientValue::Number(second))) if !more => {
+                LenientValue::Pair(first, second)
             }
-            _ => Loose::Other,
+            _ => LenientValue::Other,
         })
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Loose, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<LenientValue, A::Error> {
         while entries.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
-        Ok(Loose::Other)
+        Ok(LenientValue::Other)
     }
 }

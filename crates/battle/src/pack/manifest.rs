@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use serverv2_base::text;
 
 use super::PackError;
-use super::files::{ReadFile, read_file, rejection_of, with_hint};
+use super::files::{ReadFile, pack_error, read_file, with_hint};
 
 /// File name of the manifest.
 pub(crate) const FILE: &str = "pack.json";
@@ -21,8 +21,8 @@ impl ManifestText {
     }
 
     pub(super) fn read(read: ReadFile<'_>) -> Result<Self, PackError> {
-        let saved = read(FILE).map_err(|reason| rejection_of(FILE, None, reason))?;
-        Ok(Self(text::file::normalise(&saved)))
+        let verbatim = read(FILE).map_err(|reason| pack_error(FILE, None, reason))?;
+        Ok(Self(text::file::normalise(&verbatim)))
     }
 
     /// Whether the text contains this key. It does not parse the text, so it also works for invalid JSON.
@@ -34,7 +34,7 @@ impl ManifestText {
     pub(crate) fn parse<T: DeserializeOwned>(&self) -> Result<T, PackError> {
         serde_json::from_str(&self.0).map_err(|error| {
             let line = Some(error.line() as u64);
-            rejection_of(FILE, line, with_hint(&self.0, line, error.to_string()))
+            pack_error(FILE, line, with_hint(&self.0, line, error.to_string()))
         })
     }
 }

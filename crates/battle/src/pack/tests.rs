@@ -106,9 +106,10 @@ fn levels_and_gender_ratios_are_parsed_leniently() {
     };
     let both: &[Gender] = &[Gender::Female, Gender::Male];
     assert_eq!(load_replacing("level: 1", "level: 12"), (12, Some(both)));
-    for odd in ["more: 1", "level: 2011", "level: ten", "level: [1, 2]", "level: {a: 1}", "level:"]
+    for invalid_level in
+        ["more: 1", "level: 2011", "level: ten", "level: [1, 2]", "level: {a: 1}", "level:"]
     {
-        assert_eq!(load_replacing("level: 1", odd), (0, Some(both)), "{odd}");
+        assert_eq!(load_replacing("level: 1", invalid_level), (0, Some(both)), "{invalid_level}");
     }
     for (ratio, genders) in [
         ("[1, 0]", Some(&[Gender::Female] as &[Gender])),
@@ -252,18 +253,20 @@ fn digest_ignores_encoding_and_line_endings() {
     // Clusters refer to packs by these digests, so the digest of a normalised file must never change.
     let known = [clean.reference(), clean.legacy().unwrap().reference()];
     assert_eq!(known.map(|pack| pack.digest.to_string()), ["a1f899013c3b", "26ee9ecfe7ae"]);
-    let windows = |text: &str| text.replace('\n', "\r\n");
-    let marked = |text: &str| format!("\u{feff}{text}");
+    let with_crlf = |text: &str| text.replace('\n', "\r\n");
+    let with_bom = |text: &str| format!("\u{feff}{text}");
     let copies = [
-        load(&windows(PACK), &windows(SPECIES), &windows(SKILLS)),
-        load(&marked(PACK), &marked(SPECIES), &marked(&windows(SKILLS))),
+        load(&with_crlf(PACK), &with_crlf(SPECIES), &with_crlf(SKILLS)),
+        load(&with_bom(PACK), &with_bom(SPECIES), &with_bom(&with_crlf(SKILLS))),
         load(PACK, &SPECIES.replace('\n', "\r"), SKILLS),
     ];
     for copy in copies {
         assert_eq!(copy.unwrap().reference(), clean.reference());
     }
-    let saved = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
-    let utf_16 = load_bytes(&saved(PACK), &saved(&marked(SPECIES)), &saved(SKILLS)).unwrap();
+    let to_utf_16 =
+        |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
+    let utf_16 =
+        load_bytes(&to_utf_16(PACK), &to_utf_16(&with_bom(SPECIES)), &to_utf_16(SKILLS)).unwrap();
     assert_eq!(utf_16.reference(), clean.reference());
     let error = load_bytes(
         PACK.as_bytes(),
@@ -276,7 +279,7 @@ fn digest_ignores_encoding_and_line_endings() {
 
 #[test]
 fn legacy_digests_of_crlf_copies_are_recognised() {
-    let windows = |text: &str| text.replace('\n', "\r\n");
+    let with_crlf = |text: &str| text.replace('\n', "\r\n");
     // The digest as computed by servers up to 0.1, over the files as saved.
     let legacy_reference = |species: &str, skills: &str| {
         let mut hash = Sha256::default();
@@ -288,11 +291,11 @@ fn legacy_digests_of_crlf_copies_are_recognised() {
     };
     let clean = load(PACK, SPECIES, SKILLS).unwrap().legacy().unwrap();
     assert_eq!(clean.reference(), legacy_reference(SPECIES, SKILLS));
-    let crlf_reference = legacy_reference(&windows(SPECIES), &windows(SKILLS));
+    let crlf_reference = legacy_reference(&with_crlf(SPECIES), &with_crlf(SKILLS));
     assert!(clean.other_references().any(|other| other == crlf_reference));
-    let mixed = load(PACK, &windows(SPECIES), SKILLS).unwrap().legacy().unwrap();
+    let mixed = load(PACK, &with_crlf(SPECIES), SKILLS).unwrap().legacy().unwrap();
     let others: Vec<PackRef> = mixed.other_references().collect();
-    assert_eq!(others, [legacy_reference(&windows(SPECIES), SKILLS), crlf_reference]);
+    assert_eq!(others, [legacy_reference(&with_crlf(SPECIES), SKILLS), crlf_reference]);
 }
 
 #[test]

@@ -29,6 +29,7 @@ struct SavedReplica {
     #[serde(rename = "stage")]
     fanout: SavedFanout,
     results: Vec<InputResult>,
+    /// Number of optional inputs, such as a repeated `ready`, that each seat has used.
     optional: [u32; 2],
     digests: VecDeque<(u32, Digest)>,
 }

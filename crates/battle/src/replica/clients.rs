@@ -10,20 +10,20 @@ use crate::engine::Viewer;
 use crate::view::View;
 
 impl Replica {
-    /// Attaches a socket to a seat, replacing the previous one. Does nothing if it is already attached. If `returned`
-    /// is set, the socket is sent the current state and the clocks at that time.
+    /// Attaches a socket to a seat, replacing the previous one. Does nothing if it is already attached. For a
+    /// reconnect, `reconnected` holds its time, and the socket is sent the current state and the clocks at that time.
     pub fn attach(
         &mut self,
         seat: Seat,
         subscriber: Arc<dyn BattleSubscriber>,
-        returned: Option<(LogTime, WallTime)>,
+        reconnected: Option<(LogTime, WallTime)>,
     ) {
         if self.fanout.is_watched_by(seat, subscriber.id()) {
             return;
         }
-        let returned = returned.map(|(now, wall)| (now, self.battle.clocks(now, wall)));
+        let reconnected = reconnected.map(|(now, wall)| (now, self.battle.clocks(now, wall)));
         let last = self.last_input();
-        self.fanout.attach((self.room, seat), subscriber, self.battle.as_ref(), last, returned);
+        self.fanout.attach((self.room, seat), subscriber, self.battle.as_ref(), last, reconnected);
     }
 
     /// Handles `ready` from a client that has loaded or reloaded the battle. It has no clocks yet, and has lost the

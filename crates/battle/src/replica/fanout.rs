@@ -20,9 +20,10 @@ use crate::engine::{ActualEnd, ClockSnapshot, Sink, TimerPhase, Viewer, Visible}
 use crate::message::{self, AnyEvent, Message};
 use crate::view::View;
 
-/// Maximum number of stored skill end messages, one per pet. The oldest is evicted first.
+/// Maximum number of stored `SKILL_USE_END` messages, one per pet. The oldest is evicted first.
 const SKILL_ENDS_MAX: usize = 12;
 
+/// A viewer without a seat, such as the report's recorder or a spectator feed.
 struct Observer {
     viewer: Viewer,
     on_message: OnMessage,
@@ -54,7 +55,7 @@ pub(super) struct Fanout {
     /// Digest of all messages so far.
     events: Sha256,
     messages: u64,
-    /// The last skill end message of each pet, oldest first. At most [`SKILL_ENDS_MAX`].
+    /// The last `SKILL_USE_END` message of each pet, oldest first. At most [`SKILL_ENDS_MAX`].
     skill_ends: VecDeque<Message>,
     /// The actual end reason, set when the server ends the battle.
     actual_end: Option<ActualEnd>,
@@ -142,7 +143,7 @@ impl Fanout {
         subscription.is_some_and(|subscription| subscription.subscriber.id() == socket)
     }
 
-    /// Attaches a socket to a seat, starting after `last_input`. For a reconnect, `returned` holds its time and
+    /// Attaches a socket to a seat, starting after `last_input`. For a reconnect, `reconnected` holds its time and
     /// both players' clocks.
     pub(super) fn attach(
         &mut self,
@@ -150,17 +151,17 @@ impl Fanout {
         subscriber: Arc<dyn BattleSubscriber>,
         state: &dyn Visible,
         last_input: u32,
-        returned: Option<(LogTime, [ClockSnapshot; 2])>,
+        reconnected: Option<(LogTime, [ClockSnapshot; 2])>,
     ) {
         let view = || state.view(Viewer::Player(seat));
-        if let Some((_, clocks)) = &returned {
+        if let Some((_, clocks)) = &reconnected {
             // A client buffers messages from a skill's use until its end, and that end may have been lost.
             for end in self.skill_ends.iter().filter_map(|end| end.for_seat(seat, None)) {
                 subscriber.battle_event(&end);
             }
             subscriber.rejoined(room, &view(), clocks);
         }
-        let (frozen, clock) = match returned {
+        let (frozen, clock) = match reconnected {
             Some((now, clocks)) => (Some(Frozen::new(now)), Some(for_seat(clocks, seat))),
             None => (None, None),
         };
@@ -296,7 +297,7 @@ impl Fanout {
         self.events.update(b"false");
     }
 
-    fn remember_end(&mut self, end: Message) {
+    fn remember_skill_end(&mut self, end: Message) {
         // The event only identifies the pet, so this removes that pet's previous message.
         self.skill_ends.retain(|known| known.event != end.event);
         if self.skill_ends.len() == SKILL_ENDS_MAX {
@@ -357,7 +358,7 @@ impl Sink for Fanout {
             observer.last_view = Some(view);
         }
         if message.event.ends_skill() {
-            self.remember_end(message);
+            self.remember_skill_end(message);
         } else if message.event.ends_battle() {
             self.battle_end = Some(message);
         }

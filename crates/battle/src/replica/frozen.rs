@@ -1,6 +1,6 @@
-//! Decides when to resend the full state to a client that may not be processing messages.
+//! Decides when to resend the full state to a *frozen* client: one that may not be processing messages.
 //!
-//! The original game's web page plays no messages after a lost connection, and loses those that arrive while it loads.
+//! The built-in game's web page plays no messages after a lost connection, and loses those that arrive while it loads.
 //! It does accept a full state. A player who has reconnected is therefore sent the full state after each prompt. They
 //! see no animations, but can keep playing. This ends with `ready`, which a page sends once it has loaded.
 

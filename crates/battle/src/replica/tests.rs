@@ -257,7 +257,7 @@ fn battle_pinned_to_legacy_chart_keeps_its_outcome() {
 fn reconnected_client_first_gets_last_skill_end_of_each_pet() {
     let engines = Engines::load(None).unwrap();
     let inputs = whole_battle(&engines);
-    let mut most = 0;
+    let mut max_skill_ends = 0;
     for at in 0..inputs.len() {
         let (expected, mut replica) = reference(&engines, &inputs[..at]);
         let client = Client::with_id("back");
@@ -270,9 +270,9 @@ fn reconnected_client_first_gets_last_skill_end_of_each_pet() {
         last.sort_by_key(|message| message["sequenceId"].as_i64());
         assert!(last.iter().all(|message| message.get("stateDelta").is_none()));
         assert_eq!(*client.skill_ends.lock(), last, "after a reconnect at input {at}");
-        most = most.max(last.len());
+        max_skill_ends = max_skill_ends.max(last.len());
     }
-    assert!(most > 2, "more than one pet of a side used a skill");
+    assert!(max_skill_ends > 2, "more than one pet of a side used a skill");
 }
 
 #[test]
@@ -324,24 +324,27 @@ fn reconnected_player_gets_state_each_turn_until_ready() {
     replica.attach(Seat::A, client.clone(), Some(input_time(4)));
     // A full state adds a copy without a message.
     let states = |client: &Client| client.copies().len() - client.messages.lock().len();
-    let mut shown = vec![input_time(4).0];
+    let mut state_times = vec![input_time(4).0];
     for input in after {
         replica.consume(input).unwrap();
         let before = states(&client);
         replica.resend_state(input.at);
         if states(&client) > before {
-            shown.push(input.at);
+            state_times.push(input.at);
             let state = json!(replica.battle().view(Viewer::Player(Seat::A)));
             let (number, copy) = client.copies().pop().unwrap();
             assert_eq!(json!(number), state["sequenceId"]);
             assert_eq!(copy["currentTurn"], state["currentTurn"]);
         }
-        if shown.len() == 4 {
+        if state_times.len() == 4 {
             break;
         }
     }
-    assert_eq!(shown.len(), 4);
-    assert!(shown.windows(2).all(|two| two[1].ms_since(two[0]) >= 1_500), "{shown:?}");
+    assert_eq!(state_times.len(), 4);
+    assert!(
+        state_times.windows(2).all(|pair| pair[1].ms_since(pair[0]) >= 1_500),
+        "{state_times:?}"
+    );
     assert_eq!(replica.frozen().count(), 1);
 
     let (now, wall) = input_time(replica.last_input());

@@ -171,12 +171,12 @@ impl TryFrom<RawPairing> for ValidatedPairing {
     fn try_from(raw: RawPairing) -> Result<Self, Self::Error> {
         let RawPairing { by, difference, more_each_second, most, anybody_after } = raw;
         if matches!(by, PairingMethod::Order) {
-            let is_bare = difference.is_none()
+            let has_no_other_keys = difference.is_none()
                 && more_each_second.is_none()
                 && most.is_none()
                 && anybody_after.is_none();
             let error = "keys other than `by` require `by = \"rating\"`";
-            return is_bare.then(Self::default).ok_or(error);
+            return has_no_other_keys.then(Self::default).ok_or(error);
         }
         let window = RatingWindow {
             initial: difference.map_or(100, |it| it.0),

@@ -48,8 +48,8 @@ impl<const MIN: u32, const MAX: u32> BoundedRange<MIN, MAX> {
 
 impl<const MIN: u32, const MAX: u32> fmt::Display for BoundedRange<MIN, MAX> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (least, most) = (self.0.start(), self.0.end());
-        if least == most { write!(f, "{least}") } else { write!(f, "{least} to {most}") }
+        let (low, high) = (self.0.start(), self.0.end());
+        if low == high { write!(f, "{low}") } else { write!(f, "{low} to {high}") }
     }
 }
 
@@ -75,7 +75,7 @@ impl<'de, const MIN: u32, const MAX: u32> Deserialize<'de> for BoundedRange<MIN,
                     numbers.push(number);
                 }
                 match numbers[..] {
-                    [least, most] if least <= most => Ok(BoundedRange(least..=most)),
+                    [low, high] if low <= high => Ok(BoundedRange(low..=high)),
                     _ => Err(A::Error::invalid_value(Unexpected::Seq, &self)),
                 }
             }

@@ -73,18 +73,18 @@ impl TeamRules {
     /// Returns all violations in a team. `pack` supplies the species data.
     pub(super) fn violations(&self, team: &Team, pack: Option<&Pack>) -> Vec<TeamViolation> {
         let pets = &team.team;
-        let known = || {
+        let pets_with_species = || {
             let species = |pet: &Pet| pack.and_then(|pack| pack.species(&pet.species));
             pets.iter().filter_map(move |pet| Some((pet, species(pet)?)))
         };
-        let mut found = Vec::from_iter(self.number(pets.len()));
+        let mut found = Vec::from_iter(self.team_size(pets.len()));
         found.extend(pets.iter().filter_map(|pet| self.level(pet)));
         found.extend(pets.iter().flat_map(|pet| self.effort(pet)));
         if self.learned_skills_only {
-            found.extend(known().flat_map(|(pet, species)| skills(pet, species)));
+            found.extend(pets_with_species().flat_map(|(pet, species)| skills(pet, species)));
         }
         if self.fitting_gender_only {
-            found.extend(known().filter_map(|(pet, species)| gender(pet, species)));
+            found.extend(pets_with_species().filter_map(|(pet, species)| gender(pet, species)));
         }
         if self.each_species_once {
             found.extend(duplicate_species(pets));
@@ -92,7 +92,7 @@ impl TeamRules {
         found
     }
 
-    fn number(&self, pets: usize) -> Option<TeamViolation> {
+    fn team_size(&self, pets: usize) -> Option<TeamViolation> {
         let number = u32::try_from(pets).unwrap_or(u32::MAX);
         let code = out_of_range_code(&self.pets, number, ["TEAM_TOO_SMALL", "TEAM_TOO_LARGE"])?;
         let text = format!("The number of pets is {number}. Allowed: {}", self.pets);
@@ -141,15 +141,15 @@ fn out_of_range_code<const MIN: u32, const MAX: u32>(
 fn skills(pet: &Pet, species: &Species) -> Vec<TeamViolation> {
     let check_skill = |skill: &String| {
         let entries = species.learnable.iter().filter(|entry| *entry.skill == **skill);
-        let (name, level, kind) = (&pet.name, pet.level, &species.id);
+        let (name, level, species_id) = (&pet.name, pet.level, &species.id);
         match entries.map(|entry| entry.level).min() {
             None => {
-                let text = format!("{name} can't have {skill}: {kind} cannot learn it");
+                let text = format!("{name} can't have {skill}: {species_id} cannot learn it");
                 Some(TeamViolation::new("SKILL_NOT_AVAILABLE", text))
             }
-            Some(from) if level < from => {
+            Some(min_level) if level < min_level => {
                 let text = format!(
-                    "{name} has level {level} and can't have {skill}. Allowed: from level {from} on"
+                    "{name} has level {level} and can't have {skill}. Allowed: from level {min_level} on"
                 );
                 Some(TeamViolation::new("SKILL_LEVEL_TOO_LOW", text))
             }

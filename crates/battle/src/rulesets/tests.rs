@@ -195,8 +195,8 @@ fn codes(rule_set: &str, pets: usize, change: impl Fn(&mut Value)) -> Vec<&'stat
     let pack = Pack::starter();
     let mut payload = sample_team_from(&pack, player(), "Ann", 0, pets);
     change(&mut payload["team"]);
-    let mut fresh = || NanoId::from_entropy(&[1; 32]);
-    let team = team::read(Some(&payload), &mut fresh).unwrap();
+    let mut new_id = || NanoId::from_entropy(&[1; 32]);
+    let team = team::read(Some(&payload), &mut new_id).unwrap();
     let rule_sets = RuleSets::default();
     let violations = rule_sets.get(rule_set).unwrap().violations(&team, Some(&pack));
     violations.into_iter().map(|violation| violation.code).collect()

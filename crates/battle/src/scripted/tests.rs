@@ -99,9 +99,9 @@ struct TestBattle {
 
 impl TestBattle {
     fn started(source: &str) -> Self {
-        let mut table = Self::unstarted(source);
-        table.start();
-        table
+        let mut game = Self::unstarted(source);
+        game.start();
+        game
     }
 
     fn unstarted(source: &str) -> Self {
@@ -170,15 +170,15 @@ fn rule_sets_are_part_of_the_bundle_and_its_digest() {
     let write = |name: &str, text: &str| std::fs::write(dir.path().join(name), text).unwrap();
     write("pack.json", r#"{"id": "p", "rules": "rules.js"}"#);
     write("rules.js", "module.exports = {};");
-    let bare = pack::read(dir.path()).unwrap().unwrap();
+    let without_rule_sets = pack::read(dir.path()).unwrap().unwrap();
     // Clusters refer to rules by this digest, so it must not change.
-    assert_eq!(reference(&bare).digest.to_string(), "c03dce1942e2");
+    assert_eq!(reference(&without_rule_sets).digest.to_string(), "c03dce1942e2");
 
     std::fs::create_dir(dir.path().join("rulesets")).unwrap();
     write("rulesets/cup.toml", "id = \"cup\"");
     assert!(pack::files(dir.path()).contains(&dir.path().join("rulesets/cup.toml")));
     let bundle = pack::read(dir.path()).unwrap().unwrap();
-    assert_ne!(reference(&bundle), reference(&bare));
+    assert_ne!(reference(&bundle), reference(&without_rule_sets));
     let stored = pack::inflate(&pack::deflate(&bundle).unwrap()).unwrap();
     assert_eq!(reference(&stored), reference(&bundle));
     assert!(RuleSets::from_files(&stored.rule_sets).unwrap().get("cup").is_some());
@@ -202,44 +202,43 @@ fn watched_files_are_found_for_any_manifest_encoding() {
 #[test]
 fn complete_battle_reaches_clients_like_a_builtin_one() {
     let play = || {
-        let mut table = TestBattle::started(HARBOUR);
-        table.check_copies();
-        while table.replica.end().is_none() {
-            let pending = table.replica.progress().pending.clone();
-            let choice =
-                table.replica.available(pending[0]).pop().expect("the player has a choice");
+        let mut game = TestBattle::started(HARBOUR);
+        game.check_copies();
+        while game.replica.end().is_none() {
+            let pending = game.replica.progress().pending.clone();
+            let choice = game.replica.available(pending[0]).pop().expect("the player has a choice");
             let text = choice.to_log().into();
-            let outcome = table.input(Input::Select(pending[0], text));
+            let outcome = game.input(Input::Select(pending[0], text));
             assert_eq!(outcome, InputResult::Choice(ChoiceResult::Accepted));
-            table.check_copies();
+            game.check_copies();
         }
-        table
+        game
     };
-    let table = play();
-    let types = table.clients[0].types();
+    let game = play();
+    let types = game.clients[0].types();
     assert_eq!((types[0].as_str(), types.last().unwrap().as_str()), ("BATTLE_START", "BATTLE_END"));
     assert!(types.iter().any(|kind| kind == "TURN_ACTION"));
-    assert_eq!(table.replica.end().unwrap().0.reason, EndReason::Rules);
-    assert_eq!(play().replica.digest(), table.replica.digest());
+    assert_eq!(game.replica.end().unwrap().0.reason, EndReason::Rules);
+    assert_eq!(play().replica.digest(), game.replica.digest());
 }
 
 #[test]
 fn only_offered_choices_are_accepted_in_any_key_order() {
-    let mut table = TestBattle::started(COUNTING);
-    assert_eq!(table.choose(Seat::B, &json!({"add": 1, "of": "a"})), ChoiceResult::NotLegal);
-    assert_eq!(table.choose(Seat::A, &json!({"add": 2, "of": "a"})), ChoiceResult::NotLegal);
+    let mut game = TestBattle::started(COUNTING);
+    assert_eq!(game.choose(Seat::B, &json!({"add": 1, "of": "a"})), ChoiceResult::NotLegal);
+    assert_eq!(game.choose(Seat::A, &json!({"add": 2, "of": "a"})), ChoiceResult::NotLegal);
     assert_eq!(
-        table.input(Input::Select(Seat::A, r#"{"of":"a","add":1}"#.into())),
+        game.input(Input::Select(Seat::A, r#"{"of":"a","add":1}"#.into())),
         InputResult::Choice(ChoiceResult::Accepted)
     );
-    assert_eq!(table.choose(Seat::B, &json!({"add": 1, "of": "a"})), ChoiceResult::Accepted);
+    assert_eq!(game.choose(Seat::B, &json!({"add": 1, "of": "a"})), ChoiceResult::Accepted);
 }
 
 #[test]
 fn private_message_leaves_no_gap_for_the_other_player() {
-    let mut table = TestBattle::started(COUNTING);
+    let mut game = TestBattle::started(COUNTING);
     for seat in [Seat::A, Seat::B, Seat::A, Seat::B] {
-        table.choose(seat, &json!({"add": 1, "of": "a"}));
+        game.choose(seat, &json!({"add": 1, "of": "a"}));
     }
     let secrets = |client: &Client| {
         let received = client.received.lock();
@@ -250,44 +249,44 @@ fn private_message_leaves_no_gap_for_the_other_player() {
             .map(|it| it["data"]["n"].as_u64().unwrap())
             .collect::<Vec<_>>()
     };
-    assert_eq!(secrets(&table.clients[0]), [2, 4]);
-    assert_eq!(secrets(&table.clients[1]), [1, 3]);
-    let end = table.clients[0].received.lock().last().unwrap()["data"].clone();
+    assert_eq!(secrets(&game.clients[0]), [2, 4]);
+    assert_eq!(secrets(&game.clients[1]), [1, 3]);
+    let end = game.clients[0].received.lock().last().unwrap()["data"].clone();
     assert_eq!(end, json!({"winner": "B".repeat(21), "reason": "counted"}));
 }
 
 #[test]
 fn failing_rules_stop_the_battle_and_report_the_location() {
-    let mut table = TestBattle::started(COUNTING);
-    table.choose(Seat::A, &json!("throw"));
-    let error = table.replica.error().expect("the rules have failed").to_owned();
+    let mut game = TestBattle::started(COUNTING);
+    game.choose(Seat::A, &json!("throw"));
+    let error = game.replica.error().expect("the rules have failed").to_owned();
     assert!(error.starts_with("Error: thrown on purpose\n    at choose (rules.js:5:"), "{error}");
     assert!(error.ends_with("when player 0 chose \"throw\" (input 3)"), "{error}");
-    assert!(table.replica.progress().pending.is_empty());
-    assert_eq!(table.replica.end(), None);
+    assert!(game.replica.progress().pending.is_empty());
+    assert_eq!(game.replica.end(), None);
 }
 
 #[test]
 fn turn_timeout_picks_first_choice_and_total_timeout_loses() {
-    let mut table = TestBattle::started(COUNTING);
-    let wake_at = table.replica.progress().wake_at.unwrap();
+    let mut game = TestBattle::started(COUNTING);
+    let wake_at = game.replica.progress().wake_at.unwrap();
     assert_eq!(wake_at, LogTime(2_000 + 30_000));
-    table.now = wake_at.0;
-    table.input(Input::Tick);
-    assert_eq!(table.replica.progress().pending, [Seat::B]);
-    table.now += 200_000;
-    table.input(Input::Tick);
-    let (outcome, _) = table.replica.end().unwrap();
+    game.now = wake_at.0;
+    game.input(Input::Tick);
+    assert_eq!(game.replica.progress().pending, [Seat::B]);
+    game.now += 200_000;
+    game.input(Input::Tick);
+    let (outcome, _) = game.replica.end().unwrap();
     assert_eq!((outcome.winner, outcome.reason), (Some(Seat::A), EndReason::TotalTimeTimeout));
 }
 
 #[test]
 fn player_loses_by_surrendering_or_leaving_in_any_game() {
-    let mut table = TestBattle::started(COUNTING);
-    assert_eq!(table.choose(Seat::B, &json!({"type": "surrender"})), ChoiceResult::Accepted);
-    let (outcome, _) = table.replica.end().unwrap();
+    let mut game = TestBattle::started(COUNTING);
+    assert_eq!(game.choose(Seat::B, &json!({"type": "surrender"})), ChoiceResult::Accepted);
+    let (outcome, _) = game.replica.end().unwrap();
     assert_eq!((outcome.winner, outcome.reason), (Some(Seat::A), EndReason::Surrender));
-    let mut table = TestBattle::started(COUNTING);
-    table.input(Input::Leave(Seat::A, LeaveReason::GraceExpired));
-    assert_eq!(table.replica.end().unwrap().0.winner, Some(Seat::B));
+    let mut game = TestBattle::started(COUNTING);
+    game.input(Input::Leave(Seat::A, LeaveReason::GraceExpired));
+    assert_eq!(game.replica.end().unwrap().0.winner, Some(Seat::B));
 }

@@ -49,26 +49,26 @@ struct Client {
     last: Option<BattleView>,
     copy: Value,
     /// Expected value of `copy`: the last view as a client would parse it.
-    read: Value,
+    expected: Value,
 }
 
 impl Client {
     /// Converts a view to the expected JSON, reusing the previous result for unchanged pets.
-    fn read(&mut self, view: &BattleView) {
-        let mut previous = std::mem::take(&mut self.read);
-        let mut rest = view.clone();
-        let teams = rest.players.each_mut().map(|player| std::mem::take(&mut player.team));
-        let mut read = json_round_trip(&rest);
-        read.as_object_mut().unwrap().remove("sequenceId");
+    fn update_expected(&mut self, view: &BattleView) {
+        let mut previous = std::mem::take(&mut self.expected);
+        let mut without_teams = view.clone();
+        let teams = without_teams.players.each_mut().map(|player| std::mem::take(&mut player.team));
+        let mut expected = json_round_trip(&without_teams);
+        expected.as_object_mut().unwrap().remove("sequenceId");
         for (seat, team) in teams.iter().enumerate() {
             let last = self.last.as_ref().map_or(&[][..], |last| &last.players[seat].team);
             let pets = team.iter().enumerate().map(|(index, pet)| match last.get(index) {
                 Some(same) if same == pet => previous["players"][seat]["team"][index].take(),
                 _ => json_round_trip(pet),
             });
-            read["players"][seat]["team"] = pets.collect();
+            expected["players"][seat]["team"] = pets.collect();
         }
-        self.read = read;
+        self.expected = expected;
     }
 }
 
@@ -79,7 +79,7 @@ fn json_round_trip(value: &impl serde::Serialize) -> Value {
 
 impl Clients {
     pub(super) fn new(check_level: CheckLevel) -> Self {
-        let client = || Client { last: None, copy: json!({}), read: Value::Null };
+        let client = || Client { last: None, copy: json!({}), expected: Value::Null };
         Self {
             check_level,
             copies: [client(), client(), client()],
@@ -203,8 +203,8 @@ impl Sink for Clients {
                     patch(&mut client.copy, &delta);
                     deltas[index] = Some(delta);
                 }
-                client.read(&view);
-                assert_eq!(client.copy, client.read, "after {message:?} for {viewer:?}");
+                client.update_expected(&view);
+                assert_eq!(client.copy, client.expected, "after {message:?} for {viewer:?}");
             }
             client.last = Some(view);
         }

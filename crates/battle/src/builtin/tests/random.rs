@@ -144,8 +144,8 @@ fn play(seed: u64, check_level: CheckLevel) -> BattleSummary {
             }
             75..82 => {
                 let progress = battle.tick(call, &mut clients);
-                let again = progress.wake_at.is_some_and(|at| at.0 <= now_ms);
-                assert!(!again, "a tick must handle everything that is due: {progress:?}");
+                let is_still_due = progress.wake_at.is_some_and(|at| at.0 <= now_ms);
+                assert!(!is_still_due, "a tick must handle everything that is due: {progress:?}");
                 progress
             }
             82..90 => {
@@ -245,8 +245,8 @@ fn invariants_hold_in_random_battles() {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let parts = std::thread::scope(|scope| {
         let part = |first| move || (first..BATTLES).step_by(threads).map(play_twice).collect();
-        let players: Vec<_> = (0..threads as u64).map(|first| scope.spawn(part(first))).collect();
-        players.into_iter().map(|player| player.join().unwrap()).collect::<Vec<Vec<Outcome>>>()
+        let handles: Vec<_> = (0..threads as u64).map(|first| scope.spawn(part(first))).collect();
+        handles.into_iter().map(|handle| handle.join().unwrap()).collect::<Vec<Vec<Outcome>>>()
     });
     for outcome in parts.into_iter().flatten() {
         *reasons.entry(outcome.to_string()).or_default() += 1;
@@ -265,16 +265,16 @@ fn play_twice(seed: u64) -> Outcome {
 
 #[test]
 fn sample_team_battles_last_5_to_40_turns() {
-    let mut turns: Vec<u32> = (0..200).map(sensible_battle).collect();
+    let mut turns: Vec<u32> = (0..200).map(play_typical_battle).collect();
     turns.sort_unstable();
     println!("turns: median {}, {turns:?}", turns[100]);
-    let fitting = turns.iter().filter(|turns| (5..=40).contains(*turns)).count();
-    assert!(fitting > 190, "{turns:?}");
+    let in_range = turns.iter().filter(|turns| (5..=40).contains(*turns)).count();
+    assert!(in_range > 190, "{turns:?}");
 }
 
 /// Plays a battle in which the players use a random affordable skill and occasionally switch. Returns the number of
 /// turns.
-fn sensible_battle(seed: u64) -> u32 {
+fn play_typical_battle(seed: u64) -> u32 {
     let mut rng = BattleRng(ChaCha8Rng::seed_from_u64(seed));
     let teams =
         Seat::BOTH.map(|seat| sample_team_from(&PACK, player(seat), "sample", rng.below(16), 3));

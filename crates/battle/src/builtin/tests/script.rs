@@ -26,7 +26,7 @@ use crate::engine::{
 
 #[derive(Default)]
 struct Script {
-    fight: Option<ScriptBattle>,
+    current: Option<ScriptBattle>,
 }
 
 struct ScriptBattle {
@@ -37,33 +37,34 @@ struct ScriptBattle {
     /// Maps ids to the short names that scripts use.
     names: BTreeMap<String, String>,
     animations: Vec<String>,
-    shown: Option<usize>,
+    /// Index in `VIEWERS` of the viewer whose deltas are printed.
+    printed_viewer: Option<usize>,
 }
 
-type Outcome<T> = Result<T, Box<dyn Error>>;
+type ScriptResult<T> = Result<T, Box<dyn Error>>;
 
 impl Runner for Script {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, _context: &Context) -> Outcome<String> {
+    fn run(&mut self, command: &Command, _context: &Context) -> ScriptResult<String> {
         if command.name == "battle" {
-            let (fight, output) = ScriptBattle::new(command)?;
-            self.fight = Some(fight);
+            let (current, output) = ScriptBattle::new(command)?;
+            self.current = Some(current);
             return Ok(output);
         }
-        let fight = self.fight.as_mut().ok_or("no battle")?;
+        let current = self.current.as_mut().ok_or("no battle")?;
         let mut args = command.consume_args();
         let words: Vec<&str> = std::iter::from_fn(|| args.next_pos()).collect();
         args.reject_next()?;
-        fight.run(&command.name, &words)
+        current.run(&command.name, &words)
     }
 }
 
 impl ScriptBattle {
-    fn new(command: &Command) -> Outcome<(Self, String)> {
+    fn new(command: &Command) -> ScriptResult<(Self, String)> {
         let mut args = command.consume_args();
         let mut clocks = CLOCKS;
-        let mut number = |key: &str, default: u32| -> Outcome<u32> {
+        let mut number = |key: &str, default: u32| -> ScriptResult<u32> {
             Ok(args.take_key(key).map(str::parse).transpose()?.unwrap_or(default))
         };
         let seed = number("seed", 1)?;
@@ -76,7 +77,7 @@ impl ScriptBattle {
         for seat in Seat::BOTH {
             let pets = args.take_key(&seat.to_string()).ok_or("no team")?;
             teams.push(json!({"name": seat.to_string(), "id": player(seat),
-                "team": pets.split(',').map(pet).collect::<Outcome<Vec<_>>>()?}));
+                "team": pets.split(',').map(pet).collect::<ScriptResult<Vec<_>>>()?}));
         }
         args.reject_next()?;
         let [a, b] = <[Value; 2]>::try_from(teams).expect("two seats");
@@ -84,17 +85,17 @@ impl ScriptBattle {
         let battle = ENGINE.init(&setup)?;
         let mut clients = Clients::new(CheckLevel::Patch);
         clients.check_initial_state(&*battle);
-        let mut fight = Self {
+        let mut current = Self {
             battle,
             clients,
             now_ms: 0,
             input: 0,
             names: BTreeMap::new(),
             animations: Vec::new(),
-            shown: None,
+            printed_viewer: None,
         };
-        let output = fight.assign_short_names();
-        Ok((fight, output))
+        let output = current.assign_short_names();
+        Ok((current, output))
     }
 
     /// Assigns short names to players, pets and skills, and returns a legend.
@@ -130,7 +131,7 @@ impl ScriptBattle {
         known.map_or_else(|| name.to_owned(), |(id, _)| id.clone())
     }
 
-    fn selection(&self, seat: Seat, words: &[&str]) -> Outcome<Selection> {
+    fn selection(&self, seat: Seat, words: &[&str]) -> ScriptResult<Selection> {
         Ok(match words {
             ["use", skill] => {
                 let view = self.battle.view(Viewer::Unrestricted).into_pets().unwrap();
@@ -157,7 +158,7 @@ impl ScriptBattle {
         call(self.now_ms, self.input)
     }
 
-    fn run(&mut self, name: &str, words: &[&str]) -> Outcome<String> {
+    fn run(&mut self, name: &str, words: &[&str]) -> ScriptResult<String> {
         let mut output = String::new();
         let progress = match (name, words) {
             ("start", []) => {
@@ -211,7 +212,8 @@ impl ScriptBattle {
                 return Ok(String::new());
             }
             ("show", [viewer_name]) => {
-                self.shown = ["A", "B", "observer"].iter().position(|name| name == viewer_name);
+                self.printed_viewer =
+                    ["A", "B", "observer"].iter().position(|name| name == viewer_name);
                 return Ok(String::new());
             }
             ("available", []) => return Ok(self.available()),
@@ -231,11 +233,11 @@ impl ScriptBattle {
         Ok(output)
     }
 
-    fn print_messages(&mut self, output: &mut String) -> Outcome<()> {
+    fn print_messages(&mut self, output: &mut String) -> ScriptResult<()> {
         for (message, deltas) in self.clients.take() {
             let data = self.short(&serde_json::to_string(&message.event)?);
             _ = writeln!(output, "#{} {} {data}", message.sequence_id, message.event.name());
-            if let Some(delta) = self.shown.and_then(|viewer| deltas[viewer].as_ref()) {
+            if let Some(delta) = self.printed_viewer.and_then(|viewer| deltas[viewer].as_ref()) {
                 _ = writeln!(output, "   delta {}", self.short(&delta.to_string()));
             }
         }
@@ -273,7 +275,7 @@ impl ScriptBattle {
         Seat::BOTH.map(list).concat()
     }
 
-    fn timers(&self) -> Outcome<String> {
+    fn timers(&self) -> ScriptResult<String> {
         let timers = self.battle.timers(LogTime(self.now_ms), WallTime(self.now_ms));
         let mut output = String::new();
         for timer in timers {
@@ -285,13 +287,13 @@ impl ScriptBattle {
     }
 }
 
-fn seat(name: &str) -> Outcome<Seat> {
+fn seat(name: &str) -> ScriptResult<Seat> {
     let found = Seat::BOTH.into_iter().find(|seat| seat.to_string() == name);
     found.ok_or_else(|| format!("no seat: {name}").into())
 }
 
 /// Parses `species[@hp][/skill+skill]` into a pet of a team payload.
-fn pet(text: &str) -> Outcome<Value> {
+fn pet(text: &str) -> ScriptResult<Value> {
     let (text, skills) =
         text.split_once('/').map_or((text, None), |(text, skills)| (text, Some(skills)));
     let (species, hp) = text.split_once('@').map_or((text, None), |(text, hp)| (text, Some(hp)));

@@ -8,8 +8,8 @@ use serverv2_machine::{JoinQueue, LogTime, Seat, WallTime};
 use tokio::time::{sleep, timeout};
 
 use super::{
-    CAUSE, COORDINATOR, DEADLINE, HostFixture, Received, Socket, append, battle, replicated,
-    session_of, socket_of,
+    CAUSE, COORDINATOR, DEADLINE, HostFixture, Received, Socket, append, battle,
+    create_replicated_battle, session_of, socket_of,
 };
 use crate::builtin::testing::sample_setup;
 use crate::host::{CommittedEnd, OpenReplica, SeatSocket};
@@ -34,7 +34,7 @@ async fn closed(receiver: &Receiver<Received>) {
 /// Both players rejoin a battle, B's client reports that it has loaded, and the battle ends.
 async fn end_after_rejoin(fixture: &HostFixture, sockets: [&Arc<Socket>; 2]) {
     let inputs = battle();
-    let (room, setup) = replicated(fixture, &inputs[..2]).await;
+    let (room, setup) = create_replicated_battle(fixture, &inputs[..2]).await;
     let returned = |socket: &Arc<Socket>| SeatSocket { subscriber: socket.clone(), returned: true };
     let audience = sockets.map(|socket| Some(returned(socket)));
     let request = OpenReplica {

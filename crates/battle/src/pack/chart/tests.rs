@@ -59,12 +59,12 @@ fn chart(text: &str) -> ElementChart {
 fn starter_chart_matches_the_one_built_into_clients() {
     let chart = chart(STARTER);
     assert_eq!(ORDINARY.len() + HIGH.len(), Element::ALL.len());
-    for (skill, double, half, none) in ORDINARY {
+    for (skill, double, half, immune) in ORDINARY {
         for (pet, ..) in ORDINARY {
             let factor = match pet {
                 pet if double.contains(pet) => 2.0,
                 pet if half.contains(pet) => 0.5,
-                pet if none.contains(pet) => 0.0,
+                pet if immune.contains(pet) => 0.0,
                 _ => 1.0,
             };
             assert_eq!(chart.factor(*skill, *pet), factor, "{skill:?} on {pet:?}");

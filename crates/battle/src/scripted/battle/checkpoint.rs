@@ -30,6 +30,7 @@ struct SavedBattle {
     next_sequence: u64,
     #[serde(rename = "unheard")]
     hidden_counts: [u64; 2],
+    /// Input number and time of the last call that advanced the rules.
     last: (u32, u64),
     #[serde(rename = "diary")]
     call_log: CallLog,

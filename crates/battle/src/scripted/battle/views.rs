@@ -17,7 +17,7 @@ use crate::engine::{Viewer, Visible};
 use crate::view::{ScriptedView, View};
 
 /// Number of the input that usually starts a battle: the second `ready`. The preview uses its seed.
-const USUAL_START: u32 = 2;
+const START_INPUT_NUMBER: u32 = 2;
 
 /// Converts a viewer to the rules' representation.
 pub(super) fn rules_viewer(viewer: Viewer) -> RulesViewer {
@@ -176,7 +176,7 @@ impl ScriptedBattle {
     /// Returns the view before the start. Legacy clients look themselves up in it before they send `ready`, and only
     /// the rules can compute it. A copy of the battle is therefore started, and dropped when the real one starts.
     fn preview(&self, rules_viewer: RulesViewer) -> Result<Option<Json>, RulesError> {
-        let (seed, now) = (input_seed(&self.seed, USUAL_START), self.started_at.1.0);
+        let (seed, now) = (input_seed(&self.seed, START_INPUT_NUMBER), self.started_at.1.0);
         let cached = self.views.lock().preview.take();
         let mut battle_handle = match cached {
             Some(battle_handle) => battle_handle,

@@ -44,48 +44,48 @@ fn hit(seat: Seat) -> Value {
     json!({"type": "use-skill", "player": player, "skill": "hit", "target": "opponent"})
 }
 
-fn last_message(table: &TestBattle) -> Value {
-    table.clients[0].received.lock().last().unwrap().clone()
+fn last_message(game: &TestBattle) -> Value {
+    game.clients[0].received.lock().last().unwrap().clone()
 }
 
 #[test]
 fn legacy_clients_find_themselves_in_the_view_before_ready() {
-    let mut table = TestBattle::unstarted(HITTING);
-    let view = json!(table.replica.battle().view(Viewer::Player(Seat::B)));
+    let mut game = TestBattle::unstarted(HITTING);
+    let view = json!(game.replica.battle().view(Viewer::Player(Seat::B)));
     assert_eq!((&view["status"], &view["viewer"]), (&json!("Unstarted"), &json!(1)));
     assert_eq!(view["players"][1]["id"], "B".repeat(21));
     assert_eq!(view["ruleSet"], "casual_standard_ruleset");
     assert_eq!(view.get("sequenceId"), None);
-    table.start();
-    table.check_copies();
-    assert_eq!(table.replica.digest(), TestBattle::started(HITTING).replica.digest());
-    let plain = TestBattle::unstarted(COUNTING);
-    assert_eq!(json!(plain.replica.battle().view(Viewer::Player(Seat::A))), json!({}));
+    game.start();
+    game.check_copies();
+    assert_eq!(game.replica.digest(), TestBattle::started(HITTING).replica.digest());
+    let custom_wire = TestBattle::unstarted(COUNTING);
+    assert_eq!(json!(custom_wire.replica.battle().view(Viewer::Player(Seat::A))), json!({}));
 }
 
 #[test]
 fn each_message_carries_its_delta_and_the_last_one_the_rest() {
-    let mut table = TestBattle::started(HITTING);
-    table.choose(Seat::A, &hit(Seat::A));
+    let mut game = TestBattle::started(HITTING);
+    game.choose(Seat::A, &hit(Seat::A));
     let deltas = |seat: usize| {
-        let received = table.clients[seat].received.lock();
+        let received = game.clients[seat].received.lock();
         json!(received[1..].iter().map(|it| &it["stateDelta"]["hp"]).collect::<Vec<_>>())
     };
     assert_eq!(deltas(0), json!([[9, 8], null, [8, 7], null, [7, 6]]));
     assert_eq!(deltas(1), json!([[9, 8], null, [8, 7], [7, 6]]));
-    table.check_copies();
+    game.check_copies();
 }
 
 #[test]
 fn spectators_get_their_own_view_and_no_private_messages() {
-    let mut table = TestBattle::started(HITTING);
-    table.choose(Seat::A, &hit(Seat::A));
+    let mut game = TestBattle::started(HITTING);
+    game.choose(Seat::A, &hit(Seat::A));
     let received = Arc::new(Mutex::new(Vec::new()));
     let shared = received.clone();
-    table.replica.observe_as(Viewer::Spectator, Box::new(move |it| shared.lock().push(json!(it))));
-    let view = json!(table.replica.battle().view(Viewer::Spectator));
+    game.replica.observe_as(Viewer::Spectator, Box::new(move |it| shared.lock().push(json!(it))));
+    let view = json!(game.replica.battle().view(Viewer::Spectator));
     assert_eq!((&view["viewer"], &view["sequenceId"]), (&json!("spectator"), &json!(4)));
-    table.choose(Seat::B, &hit(Seat::B));
+    game.choose(Seat::B, &hit(Seat::B));
     let received = received.lock();
     let numbered: Vec<_> =
         received.iter().map(|it| json!([it["sequenceId"], it["type"]])).collect();
@@ -97,65 +97,66 @@ fn spectators_get_their_own_view_and_no_private_messages() {
 #[test]
 fn disconnect_reason_is_added_to_or_replaces_surrender() {
     let leave = Input::Leave(Seat::B, LeaveReason::GraceExpired);
-    let mut fixed = TestBattle::started(HITTING);
-    fixed.input(leave.clone());
-    assert_eq!(fixed.clients[0].received.lock()[1]["data"], json!({"reason": "disconnect"}));
-    let end = last_message(&fixed);
+    let mut battle_wire = TestBattle::started(HITTING);
+    battle_wire.input(leave.clone());
+    assert_eq!(battle_wire.clients[0].received.lock()[1]["data"], json!({"reason": "disconnect"}));
+    let end = last_message(&battle_wire);
     assert_eq!([&end["data"]["reason"], &end["endReason"]], ["surrender", "disconnect"]);
-    let record: Value = serde_json::from_str(&fixed.replica.battle().record().unwrap()).unwrap();
+    let record: Value =
+        serde_json::from_str(&battle_wire.replica.battle().record().unwrap()).unwrap();
     assert_eq!(record["end"], json!({"winner": 0, "reason": "disconnect"}));
 
-    let (mut plain, mut surrendered) =
+    let (mut custom_wire, mut surrendered) =
         (TestBattle::started(COUNTING), TestBattle::started(COUNTING));
-    plain.input(leave);
+    custom_wire.input(leave);
     surrendered.choose(Seat::B, &json!({"type": "surrender"}));
-    assert_eq!(last_message(&plain)["data"]["reason"], "disconnect");
+    assert_eq!(last_message(&custom_wire)["data"]["reason"], "disconnect");
     assert_eq!(last_message(&surrendered)["data"]["reason"], "surrender");
     // Released builds send `surrender` in both cases, and the digests of all builds must agree.
-    assert_eq!(plain.replica.digest(), surrendered.replica.digest());
+    assert_eq!(custom_wire.replica.digest(), surrendered.replica.digest());
 }
 
 #[test]
 fn known_end_reason_from_rules_becomes_the_outcome() {
-    let mut table = TestBattle::started(HITTING);
+    let mut game = TestBattle::started(HITTING);
     for _ in 0..3 {
-        table.choose(Seat::A, &hit(Seat::A));
+        game.choose(Seat::A, &hit(Seat::A));
     }
-    assert_eq!(table.replica.end().unwrap().0.reason, EndReason::AllPetFainted);
-    assert_eq!(table.replica.battle().scripted_end_reason(), None);
+    assert_eq!(game.replica.end().unwrap().0.reason, EndReason::AllPetFainted);
+    assert_eq!(game.replica.battle().scripted_end_reason(), None);
 }
 
 #[test]
 fn choice_is_logged_as_offered_or_rejected_like_builtin() {
-    let resolve = |table: &TestBattle, text: &str| {
-        let resolved = table.replica.battle().resolve(Seat::A, Selection::Own(text.into()));
+    let resolve = |game: &TestBattle, text: &str| {
+        let resolved = game.replica.battle().resolve(Seat::A, Selection::Own(text.into()));
         resolved.map(|selection| serde_json::from_str::<Value>(&selection.to_log()).unwrap())
     };
-    let plain = TestBattle::started(COUNTING);
-    assert_eq!(resolve(&plain, r#"{"of":"a","add":1.0}"#), Ok(json!({"add": 1, "of": "a"})));
-    assert_eq!(resolve(&plain, r#"{"of":"a","add":1.5}"#), Err(ChoiceResult::NotLegal));
-    let table = TestBattle::started(HITTING);
+    let custom_wire = TestBattle::started(COUNTING);
+    assert_eq!(resolve(&custom_wire, r#"{"of":"a","add":1.0}"#), Ok(json!({"add": 1, "of": "a"})));
+    assert_eq!(resolve(&custom_wire, r#"{"of":"a","add":1.5}"#), Err(ChoiceResult::NotLegal));
+    let game = TestBattle::started(HITTING);
     let with = |key: &str, value: &str| {
         let mut choice = hit(Seat::A);
         choice[key] = value.into();
-        resolve(&table, &choice.to_string())
+        resolve(&game, &choice.to_string())
     };
     assert_eq!(with("target", "self"), Ok(hit(Seat::A)));
     assert_eq!(with("skill", "other"), Err(ChoiceResult::UnknownSkill));
     assert_eq!(with("player", &"B".repeat(21)), Err(ChoiceResult::Malformed));
-    assert!(resolve(&table, r#"{"type":"surrender"}"#).is_ok());
+    assert!(resolve(&game, r#"{"type":"surrender"}"#).is_ok());
 }
 
 #[test]
 fn pause_uses_no_clock_time_and_expires() {
-    let mut table = TestBattle::started(COUNTING);
-    let deadline = table.replica.progress().wake_at.unwrap();
-    table.input(Input::Pause { seat: Seat::A, ms: 90_000 });
-    table.now += 70_000;
-    table.input(Input::Pause { seat: Seat::A, ms: 0 });
-    assert_eq!(table.replica.progress().wake_at, Some(deadline.plus_ms(71_000)));
-    table.input(Input::Pause { seat: Seat::B, ms: 5_000 });
-    assert_eq!(table.replica.progress().wake_at, Some(LogTime(table.now + 5_000)));
+    let mut game = TestBattle::started(COUNTING);
+    let deadline = game.replica.progress().wake_at.unwrap();
+    game.input(Input::Pause { seat: Seat::A, ms: 90_000 });
+    game.now += 70_000;
+    game.input(Input::Pause { seat: Seat::A, ms: 0 });
+    assert_eq!(game.replica.progress().wake_at, Some(deadline.plus_ms(71_000)));
+    game.input(Input::Pause { seat: Seat::B, ms: 5_000 });
+    assert_eq!(game.replica.progress().wake_at, Some(LogTime(game.now + 5_000)));
 }
 
 /// Returns the battle after one hit, and a checkpoint of it. `start` is given enough busy work to make a checkpoint
@@ -167,10 +168,10 @@ fn checkpointed(source: &str) -> (TestBattle, Checkpoint, ScriptedEngine) {
     };
     let mut sources = (18..32).map(|power| busy(1 << power));
     let found = sources.find_map(|source| {
-        let mut table = TestBattle::started(&source);
-        table.choose(Seat::A, &hit(Seat::A));
-        let checkpoint = table.replica.checkpoint_if_due()?;
-        Some((table, checkpoint, ScriptedEngine::new(bundle(&source)).unwrap()))
+        let mut game = TestBattle::started(&source);
+        game.choose(Seat::A, &hit(Seat::A));
+        let checkpoint = game.replica.checkpoint_if_due()?;
+        Some((game, checkpoint, ScriptedEngine::new(bundle(&source)).unwrap()))
     });
     found.expect("enough work makes a checkpoint due")
 }
@@ -190,8 +191,8 @@ fn battle_resumed_from_checkpoint_matches_the_original() {
     }
     assert!(original.replica.end().is_some());
     assert_eq!(resumed.replica.end(), original.replica.end());
-    let observable = |table: &TestBattle| {
-        let battle = table.replica.battle();
+    let observable = |game: &TestBattle| {
+        let battle = game.replica.battle();
         (battle.record(), battle.view(Viewer::Player(Seat::B)))
     };
     assert_eq!(observable(&resumed), observable(&original));
@@ -199,16 +200,16 @@ fn battle_resumed_from_checkpoint_matches_the_original() {
 
 #[test]
 fn corrupt_or_inconsistent_checkpoint_is_ignored() {
-    let start_of = |table: &TestBattle, engine: &ScriptedEngine, checkpoint: &Checkpoint| {
-        let (room, setup) = (table.replica.room(), table.replica.setup());
+    let resumed_at = |game: &TestBattle, engine: &ScriptedEngine, checkpoint: &Checkpoint| {
+        let (room, setup) = (game.replica.room(), game.replica.setup());
         Replica::resume(room, setup, None, engine, Some(checkpoint)).unwrap().last_input()
     };
-    let (table, whole, engine) = checkpointed(HITTING);
-    for length in [0, 1, whole.bytes.len() / 2] {
-        let truncated = Checkpoint { bytes: whole.bytes[..length].to_vec(), ..whole };
-        assert_eq!(start_of(&table, &engine, &truncated), 0);
+    let (game, intact, engine) = checkpointed(HITTING);
+    for length in [0, 1, intact.bytes.len() / 2] {
+        let truncated = Checkpoint { bytes: intact.bytes[..length].to_vec(), ..intact };
+        assert_eq!(resumed_at(&game, &engine, &truncated), 0);
     }
     let wrong = HITTING.replace("(saved) => saved", "(saved) => ({ ...saved, ids: [] })");
-    let (table, checkpoint, engine) = checkpointed(&wrong);
-    assert_eq!(start_of(&table, &engine, &checkpoint), 0);
+    let (game, checkpoint, engine) = checkpointed(&wrong);
+    assert_eq!(resumed_at(&game, &engine, &checkpoint), 0);
 }
