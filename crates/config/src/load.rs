@@ -49,9 +49,13 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, InvalidSettin
             }
         };
         let found = found.and_then(|(value, origin)| {
-            let has = |name: &str| is_given(name, sources, &file);
-            let value =
-                platform::resolve_service_link(setting.name, value, has, &mut settings.warnings)?;
+            let is_set = |name: &str| is_given(name, sources, &file);
+            let value = platform::resolve_service_link(
+                setting.name,
+                value,
+                is_set,
+                &mut settings.warnings,
+            )?;
             Some((value, origin))
         });
         secret_files::warn_if_ignored(setting, sources, &mut settings.warnings);

@@ -46,11 +46,11 @@ fn unquoted(text: &str) -> Option<&str> {
 pub(super) fn trim_around_equals(text: &str) -> String {
     let sides: Vec<&str> = text.split('=').collect();
     let last = sides.len() - 1;
-    let closed = sides.iter().enumerate().map(|(at, side)| {
+    let trimmed_sides = sides.iter().enumerate().map(|(at, side)| {
         let side = if at > 0 { side.trim_start_matches(is_blank) } else { side };
         if at < last { side.trim_end_matches(is_blank) } else { side }
     });
-    closed.collect::<Vec<_>>().join("=")
+    trimmed_sides.collect::<Vec<_>>().join("=")
 }
 
 /// Returns whether the whole string is enclosed in quotes.
@@ -63,8 +63,8 @@ pub(super) fn split_list(text: &str) -> Vec<&str> {
     let is_separator = |c| is_blank(c) || matches!(c, ',' | ';' | '，' | '；' | '、');
     let text = text.trim_matches(is_blank);
     // Also accept a JSON-style array: `["a", "b"]`.
-    let printed = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
-    let text = printed.filter(|text| text.trim().starts_with(is_quote)).unwrap_or(text);
+    let array_items = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
+    let text = array_items.filter(|text| text.trim().starts_with(is_quote)).unwrap_or(text);
     text.split(is_separator)
         .map(|part| part.trim_matches(is_quote))
         .filter(|part| !part.is_empty())

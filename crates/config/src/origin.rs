@@ -7,13 +7,14 @@ use url::Url;
 /// are rejected, because credentials are allowed and browsers do not accept both together.
 pub fn origin(text: &str) -> Option<String> {
     let url = Url::parse(text).ok()?;
-    let bare = matches!(url.path(), "" | "/") && url.query().is_none() && url.fragment().is_none();
+    let has_no_path =
+        matches!(url.path(), "" | "/") && url.query().is_none() && url.fragment().is_none();
     let has_no_userinfo = url.username().is_empty() && url.password().is_none();
     let host = url.host_str().filter(|host| !host.is_empty() && !host.contains('*'))?;
     // `Url::port` omits a default port, such as 443 for `https`.
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
     let origin = format!("{}://{}{port}", url.scheme(), host.to_ascii_lowercase());
-    (bare && has_no_userinfo).then_some(origin)
+    (has_no_path && has_no_userinfo).then_some(origin)
 }
 
 #[cfg(test)]

@@ -29,35 +29,35 @@ pub struct SecretFile {
     pub flag: &'static str,
 }
 
-const fn named(setting: &'static str, name: &'static str, flag: &'static str) -> SecretFile {
+const fn file_variant(setting: &'static str, name: &'static str, flag: &'static str) -> SecretFile {
     SecretFile { setting, name, flag }
 }
 
 /// The `_FILE` variants of all secret settings.
 pub const SECRET_FILES: &[SecretFile] = &[
-    named("CLUSTER_SECRET", "CLUSTER_SECRET_FILE", "cluster-secret-file"),
-    named("JWT_SECRET", "JWT_SECRET_FILE", "jwt-secret-file"),
-    named("JWT_SECRET_PREVIOUS", "JWT_SECRET_PREVIOUS_FILE", "jwt-secret-previous-file"),
-    named("DATABASE_URL", "DATABASE_URL_FILE", "database-url-file"),
-    named("SUPABASE_DB_URL", "SUPABASE_DB_URL_FILE", "supabase-db-url-file"),
-    named("REDIS_URL", "REDIS_URL_FILE", "redis-url-file"),
-    named("REDIS_PASSWORD", "REDIS_PASSWORD_FILE", "redis-password-file"),
-    named(
+    file_variant("CLUSTER_SECRET", "CLUSTER_SECRET_FILE", "cluster-secret-file"),
+    file_variant("JWT_SECRET", "JWT_SECRET_FILE", "jwt-secret-file"),
+    file_variant("JWT_SECRET_PREVIOUS", "JWT_SECRET_PREVIOUS_FILE", "jwt-secret-previous-file"),
+    file_variant("DATABASE_URL", "DATABASE_URL_FILE", "database-url-file"),
+    file_variant("SUPABASE_DB_URL", "SUPABASE_DB_URL_FILE", "supabase-db-url-file"),
+    file_variant("REDIS_URL", "REDIS_URL_FILE", "redis-url-file"),
+    file_variant("REDIS_PASSWORD", "REDIS_PASSWORD_FILE", "redis-password-file"),
+    file_variant(
         "REDIS_SENTINEL_PASSWORD",
         "REDIS_SENTINEL_PASSWORD_FILE",
         "redis-sentinel-password-file",
     ),
-    named(
+    file_variant(
         "OTEL_EXPORTER_OTLP_HEADERS",
         "OTEL_EXPORTER_OTLP_HEADERS_FILE",
         "otel-exporter-otlp-headers-file",
     ),
-    named(
+    file_variant(
         "OTEL_EXPORTER_OTLP_TRACES_HEADERS",
         "OTEL_EXPORTER_OTLP_TRACES_HEADERS_FILE",
         "otel-exporter-otlp-traces-headers-file",
     ),
-    named("SMTP_PASS", "SMTP_PASS_FILE", "smtp-pass-file"),
+    file_variant("SMTP_PASS", "SMTP_PASS_FILE", "smtp-pass-file"),
 ];
 
 impl Setting {
@@ -72,8 +72,8 @@ pub(super) fn from_flag(
     setting: &Setting,
     sources: &Sources<'_>,
 ) -> Result<SourcedValue, SettingError> {
-    let named = setting.secret_file().and_then(|file| sources.flags.get(file.name));
-    open(setting, named.map(String::as_str))
+    let given_path = setting.secret_file().and_then(|file| sources.flags.get(file.name));
+    open(setting, given_path.map(String::as_str))
 }
 
 /// Reads the secret from the file given in the environment, or from a systemd credential.
@@ -82,9 +82,9 @@ pub(super) fn from_environment(
     sources: &Sources<'_>,
 ) -> Result<SourcedValue, SettingError> {
     let Some(file) = setting.secret_file() else { return Ok(None) };
-    let named = (sources.env)(file.name);
-    let named = named.map(|path| path.to_string_lossy().into_owned());
-    let found = open(setting, named.as_deref())?;
+    let given_path = (sources.env)(file.name);
+    let given_path = given_path.map(|path| path.to_string_lossy().into_owned());
+    let found = open(setting, given_path.as_deref())?;
     if found.is_some() {
         return Ok(found);
     }
@@ -102,8 +102,8 @@ pub(super) fn from_config_file(
     setting: &Setting,
     file: &FileSettings,
 ) -> Result<SourcedValue, SettingError> {
-    let named = setting.secret_file().and_then(|it| file.get(it.name));
-    open(setting, named)
+    let given_path = setting.secret_file().and_then(|it| file.get(it.name));
+    open(setting, given_path)
 }
 
 /// Warns if `NAME_FILE` is ignored because `NAME` is also set in the environment.
@@ -113,19 +113,19 @@ pub(super) fn warn_if_ignored(
     warnings: &mut Vec<String>,
 ) {
     let Some(file) = setting.secret_file() else { return };
-    let has = |name: &str| {
+    let is_set = |name: &str| {
         let value = (sources.env)(name);
         value.is_some_and(|value| !normalise::trimmed(&value.to_string_lossy()).is_empty())
     };
-    if has(setting.name) && has(file.name) {
+    if is_set(setting.name) && is_set(file.name) {
         warnings.push(format!("{} is ignored because {} is also set", file.name, setting.name));
     }
 }
 
 /// Reads the secret from the given path, if any. An empty path is treated as unset.
-fn open(setting: &Setting, named: Option<&str>) -> Result<SourcedValue, SettingError> {
-    let named = named.map(normalise::trimmed).filter(|path| !path.is_empty());
-    let Some(path) = named else { return Ok(None) };
+fn open(setting: &Setting, given_path: Option<&str>) -> Result<SourcedValue, SettingError> {
+    let given_path = given_path.map(normalise::trimmed).filter(|path| !path.is_empty());
+    let Some(path) = given_path else { return Ok(None) };
     read(setting, Path::new(path)).map(|value| Some((value, ValueOrigin::SecretFile)))
 }
 

@@ -50,30 +50,31 @@ impl SettingDefault {
     }
 }
 
-/// The type and parser of a setting. Validation and help text use the same range.
+/// The type and parser of a setting. Validation and help text use the same range. `store` writes a value to its field,
+/// and returns `None` or an error if the value is invalid.
 #[derive(Clone, Copy)]
 pub(super) enum SettingKind {
     Number {
         unit: &'static str,
         min: u64,
         max: u64,
-        put: fn(&mut Settings, u64),
+        store: fn(&mut Settings, u64),
     },
     Switch {
-        put: fn(&mut Settings, bool),
+        store: fn(&mut Settings, bool),
     },
     Text {
         allowed: &'static str,
-        put: fn(&mut Settings, &str) -> Option<()>,
+        store: fn(&mut Settings, &str) -> Option<()>,
     },
     /// A secret. Quotes are not stripped, because existing data may have been signed with them as part of the secret.
     Secret {
         allowed: &'static str,
-        put: fn(&mut Settings, &str) -> Option<()>,
+        store: fn(&mut Settings, &str) -> Option<()>,
     },
     List {
         allowed: &'static str,
-        put: fn(&mut Settings, &[&str]) -> Result<(), InvalidValue>,
+        store: fn(&mut Settings, &[&str]) -> Result<(), InvalidValue>,
     },
 }
 
@@ -144,20 +145,23 @@ impl Setting {
     /// Parses `text` and stores the value in `settings`.
     pub(super) fn set(&self, settings: &mut Settings, text: &str) -> Result<(), InvalidValue> {
         let done = match self.kind {
-            SettingKind::Number { min, max, put, .. } => {
+            SettingKind::Number { min, max, store, .. } => {
                 let number = normalise::trimmed(text).parse::<u64>().ok();
-                number.filter(|it| (min..=max).contains(it)).map(|it| put(settings, it))
+                number.filter(|it| (min..=max).contains(it)).map(|it| store(settings, it))
             }
-            SettingKind::Switch { put } => {
+            SettingKind::Switch { store } => {
                 let word = normalise::trimmed(text).to_ascii_lowercase();
-                word.parse::<bool>().ok().map(|it| put(settings, it))
+                word.parse::<bool>().ok().map(|it| store(settings, it))
             }
-            SettingKind::Text { put, .. } => put(settings, normalise::trimmed(text)),
-            SettingKind::Secret { put, .. } => {
-                put(settings, normalise::trim_secret(self.name, text))
+            SettingKind::Text { store, .. } => store(settings, normalise::trimmed(text)),
+            SettingKind::Secret { store, .. } => {
+                store(settings, normalise::trim_secret(self.name, text))
             }
-            SettingKind::List { put, .. } => {
-                return put(settings, &normalise::split_list(&normalise::trim_around_equals(text)));
+            SettingKind::List { store, .. } => {
+                return store(
+                    settings,
+                    &normalise::split_list(&normalise::trim_around_equals(text)),
+                );
             }
         };
         done.ok_or_else(InvalidValue::default)
@@ -181,33 +185,33 @@ pub(super) const fn number(
     unit: &'static str,
     min: u64,
     max: u64,
-    put: fn(&mut Settings, u64),
+    store: fn(&mut Settings, u64),
 ) -> SettingKind {
-    SettingKind::Number { unit, min, max, put }
+    SettingKind::Number { unit, min, max, store }
 }
 
-/// A string that `put` validates and stores.
+/// A string that `store` validates and stores.
 pub(super) const fn text(
     allowed: &'static str,
-    put: fn(&mut Settings, &str) -> Option<()>,
+    store: fn(&mut Settings, &str) -> Option<()>,
 ) -> SettingKind {
-    SettingKind::Text { allowed, put }
+    SettingKind::Text { allowed, store }
 }
 
 /// A secret string, whose quotes are not stripped.
 pub(super) const fn secret(
     allowed: &'static str,
-    put: fn(&mut Settings, &str) -> Option<()>,
+    store: fn(&mut Settings, &str) -> Option<()>,
 ) -> SettingKind {
-    SettingKind::Secret { allowed, put }
+    SettingKind::Secret { allowed, store }
 }
 
 /// A list of items as described by `allowed`.
 pub(super) const fn list(
     allowed: &'static str,
-    put: fn(&mut Settings, &[&str]) -> Result<(), InvalidValue>,
+    store: fn(&mut Settings, &[&str]) -> Result<(), InvalidValue>,
 ) -> SettingKind {
-    SettingKind::List { allowed, put }
+    SettingKind::List { allowed, store }
 }
 
 /// Concatenates tables. `N` is their total number of rows.

@@ -1,5 +1,7 @@
 //! The table of all settings. To add a setting, add a field to [`Settings`](crate::Settings) and a row here or in
 //! `table/`. Unless it is a number, also add its boundary values to `tests/ranges.rs`.
+//!
+//! In the closures, `s` is the settings being built, and `v` or `n` is the value to store.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -114,7 +116,7 @@ const CORE: &[Setting] = &[
         }),
         "Directory for this node's Raft log and snapshots. Created if it does not exist."),
     row("CLUSTER_ENABLED", "cluster-enabled", CLUSTER, Always("true"),
-        SettingKind::Switch { put: |s, v| s.cluster_enabled = v },
+        SettingKind::Switch { store: |s, v| s.cluster_enabled = v },
         "Whether to run in cluster mode, which requires the cluster's secrets even with a single node. If false, \
          the node is standalone."),
     row("CLUSTER_NAME", "cluster-name", CLUSTER, Always("serverv2"),
@@ -307,14 +309,14 @@ const CORE: &[Setting] = &[
         number(SECONDS, 0, 3_600, |s, n| s.disconnect_grace = Duration::from_secs(n)),
         "Grace period for reconnecting to a battle. With 0, a disconnected player loses immediately. Queue tickets, private room membership and spectating are kept for the same time, but at least 60 s."),
     row("PUBLIC_BATTLES", "public-battles", GAME, Always("true"),
-        SettingKind::Switch { put: |s, v| s.public_battles = v },
+        SettingKind::Switch { store: |s, v| s.public_battles = v },
         "Whether anyone may spectate matchmade battles. Spectators see of each player only what the opponent may see."),
     row("SPECTATOR_DELAY", "spectator-delay", GAME, Always("0"),
         number(SECONDS, 0, 600, |s, n| s.spectator_delay = Duration::from_secs(n)),
         "How far spectators of a public battle lag behind the players."),
 
     row("ENABLE_BATTLE_REPORTS", "enable-battle-reports", REPORTS, Always("true"),
-        SettingKind::Switch { put: |s, v| s.reports.enabled = v },
+        SettingKind::Switch { store: |s, v| s.reports.enabled = v },
         "Whether battle reports and player statistics are recorded, and /api/v1/battles, /players and /statistics \
          are served. Use the same value on all nodes; the leader's value decides."),
     row("BATTLE_REPORT_RETENTION", "battle-report-retention", REPORTS, Always("7d"),
@@ -327,10 +329,10 @@ const CORE: &[Setting] = &[
         "Age at which an open report is closed as abandoned if its battle is no longer running."),
 
     row("PLAY_PAGE", "play-page", PAGES, ByMode { dev: "true", run: "false" },
-        SettingKind::Switch { put: |s, v| s.pages.play = v },
+        SettingKind::Switch { store: |s, v| s.pages.play = v },
         "Whether to serve /play/, a page on which anyone can play as a guest."),
     row("CONSOLE", "console", PAGES, Always("true"),
-        SettingKind::Switch { put: |s, v| s.pages.console = v },
+        SettingKind::Switch { store: |s, v| s.pages.console = v },
         "Whether to serve /console/, a page for operators, who sign in with `serverv2 console` or as admins."),
     row("CONSOLE_BIND", "console-bind", PAGES, Unset("none: the console is served on PORT"),
         text("an IP address and a port, like 127.0.0.1:9103", |s, v| {

@@ -96,7 +96,7 @@ pub(crate) fn parse_target(text: &str) -> Result<PostgresTarget, String> {
 
 fn parse_with_env(
     text: &str,
-    variable: &dyn Fn(&str) -> Option<String>,
+    env_var: &dyn Fn(&str) -> Option<String>,
 ) -> Result<PostgresTarget, String> {
     let mut parameters = text::parts(text)?;
     let mut warnings = Vec::new();
@@ -121,16 +121,16 @@ fn parse_with_env(
         let host_is_explicit = name == "hostaddr" && parameters.contains_key("host");
         if !parameters.contains_key(name)
             && !host_is_explicit
-            && let Some(value) = variable(env_name)
+            && let Some(value) = env_var(env_name)
         {
             parameters.insert(name.into(), value);
         }
     }
-    let take = |name: &str| parameters.get(name).filter(|value| !value.is_empty()).cloned();
-    if take("password").is_some_and(|password| password == PLACEHOLDER) {
+    let parameter = |name: &str| parameters.get(name).filter(|value| !value.is_empty()).cloned();
+    if parameter("password").is_some_and(|password| password == PLACEHOLDER) {
         return Err(format!("replace {PLACEHOLDER} with the database password"));
     }
-    let must_write = match take("target_session_attrs").as_deref() {
+    let must_write = match parameter("target_session_attrs").as_deref() {
         None | Some("any") => false,
         Some("read-write" | "primary") => true,
         Some("read-only" | "standby" | "prefer-standby") => {
@@ -142,17 +142,17 @@ fn parse_with_env(
         }
         Some(_) => return Err("target_session_attrs must be any, read-write or primary".into()),
     };
-    let binding = match take("channel_binding").as_deref() {
+    let binding = match parameter("channel_binding").as_deref() {
         None | Some("prefer") => ChannelBinding::Prefer,
         Some("disable") => ChannelBinding::Disable,
         Some("require") => ChannelBinding::Require,
         Some(_) => return Err("channel_binding must be disable, prefer or require".into()),
     };
-    let (user, database) = (take("user"), take("dbname"));
+    let (user, database) = (parameter("user"), parameter("dbname"));
     Ok(PostgresTarget {
         hosts: hosts(&parameters, user.as_deref(), database.as_deref(), &mut warnings)?,
-        tls: tls(&take, &mut warnings)?,
-        options: take("options"),
+        tls: tls(&parameter, &mut warnings)?,
+        options: parameter("options"),
         user,
         database,
         binding,
@@ -213,15 +213,15 @@ fn default_host(port: u16) -> String {
 }
 
 fn tls(
-    take: &dyn Fn(&str) -> Option<String>,
+    parameter: &dyn Fn(&str) -> Option<String>,
     warnings: &mut Vec<String>,
 ) -> Result<PostgresTlsOptions, String> {
-    let authorities = match take("sslrootcert") {
+    let authorities = match parameter("sslrootcert") {
         None => None,
         Some(system) if system == "system" => Some(RootCertificates::System),
         Some(file) => Some(RootCertificates::from_pem_or_path(file)),
     };
-    let mode = match take("sslmode") {
+    let mode = match parameter("sslmode") {
         None if authorities == Some(RootCertificates::System) => SslMode::VerifyFull,
         None => SslMode::Prefer,
         Some(mode) => SslMode::parse(&mode)
@@ -242,12 +242,12 @@ fn tls(
             "the sslrootcert file does not exist: the server certificate is not verified".into(),
         );
     }
-    let client = match (take("sslcert"), take("sslkey")) {
+    let client = match (parameter("sslcert"), parameter("sslkey")) {
         (None, None) => None,
         (Some(certificate), Some(key)) => Some((certificate, key)),
         _ => return Err("sslcert and sslkey must be given together".into()),
     };
-    let is_direct = match take("sslnegotiation").as_deref() {
+    let is_direct = match parameter("sslnegotiation").as_deref() {
         None | Some("postgres") => false,
         Some("direct") if mode.must_encrypt() => true,
         Some("direct") => {

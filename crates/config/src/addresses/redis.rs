@@ -44,11 +44,11 @@ impl RedisAddress {
         let (credentials, rest) =
             rest.rsplit_once('@').map_or(("", rest), |(credentials, rest)| (credentials, rest));
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let at = if credentials.is_empty() { "" } else { "@" };
+        let separator = if credentials.is_empty() { "" } else { "@" };
         let servers: Result<Vec<_>, _> = hosts
             .split(',')
             .map(|host| {
-                let url = format!("{scheme}://{credentials}{at}{host}/{path}");
+                let url = format!("{scheme}://{credentials}{separator}{host}/{path}");
                 if host.is_empty() {
                     return Err(bad("a host is empty"));
                 }

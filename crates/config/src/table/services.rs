@@ -80,7 +80,7 @@ pub(super) const ROWS: &[Setting] = &[
         number("", 0, 1_000_000, |s, n| s.redis.db = n),
         "Redis database number. Used with REDIS_HOST. A Redis Cluster has only database 0."),
     row("REDIS_TLS", "redis-tls", REDIS, Always("false"),
-        SettingKind::Switch { put: |s, v| s.redis.tls = v },
+        SettingKind::Switch { store: |s, v| s.redis.tls = v },
         "Whether to connect to Redis over TLS. Used with REDIS_HOST."),
     row("REDIS_SENTINEL_MASTER", "redis-sentinel-master", REDIS, Unset("none: Sentinel is not used"),
         text("a name as in `sentinel monitor NAME`", |s, v| {
@@ -132,11 +132,11 @@ pub(super) const ROWS: &[Setting] = &[
         "Setting of the Node server. Any value other than `false` is ignored with a warning, because the server \
          always connects immediately."),
     row("REDIS_SESSION_TOKENS", "redis-session-tokens", REDIS, Always("false"),
-        SettingKind::Switch { put: |s, v| s.redis.session_tokens = v },
+        SettingKind::Switch { store: |s, v| s.redis.session_tokens = v },
         "Whether the session:* keys contain the tokens themselves, as on the Node server, instead of only their \
          ids. Anyone who can read that Redis, its replicas or its backups can then act as any logged-in player."),
     row("NODE_INTEROP", "node-interop", REDIS, Always("false"),
-        SettingKind::Switch { put: |s, v| s.announce.node_interop = v },
+        SettingKind::Switch { store: |s, v| s.announce.node_interop = v },
         "Whether to exchange announcements with Node processes that use @socket.io/redis-emitter or \
          @socket.io/redis-adapter on this Redis. Anyone with access to the Redis can then emit events to players."),
     row("NODE_INTEROP_EVENTS", "node-interop-events", REDIS, Always("announcement"),
@@ -148,7 +148,7 @@ pub(super) const ROWS: &[Setting] = &[
         }),
         "Prefix of the Node processes' Redis channels: their `key` option."),
     row("MIRROR_TAKEOVER", "mirror-takeover", REDIS, Always("false"),
-        SettingKind::Switch { put: |s, v| s.redis.mirror_takeover = v },
+        SettingKind::Switch { store: |s, v| s.redis.mirror_takeover = v },
         "Whether to overwrite the rooms, queue and connections that another cluster has mirrored. Use this when \
          that cluster is permanently gone."),
     row("MIRROR_SWEEP", "mirror-sweep", REDIS, Always("5m"),
@@ -189,7 +189,7 @@ pub(super) const ROWS: &[Setting] = &[
         number("", 1, 65_535, |s, n| s.mail.smtp_port = n as u16),
         "Port of the SMTP relay."),
     row("SMTP_SECURE", "smtp-secure", MAIL, Unset("true if SMTP_PORT is 465, otherwise false"),
-        SettingKind::Switch { put: |s, v| s.mail.smtp_secure = Some(v) },
+        SettingKind::Switch { store: |s, v| s.mail.smtp_secure = Some(v) },
         "Whether the relay uses implicit TLS (port 465). Otherwise STARTTLS is used if the relay offers it, and \
          is required before a password is sent to another host."),
     row("SMTP_CA_FILE", "smtp-ca-file", MAIL, Unset("none: only public CAs are trusted"),

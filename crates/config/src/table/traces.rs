@@ -185,6 +185,6 @@ pub(super) const ROWS: &[Setting] = &[
         "Overrides OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT."),
     row("OTEL_SDK_DISABLED", "otel-sdk-disabled", TRACES,
         Always("false"),
-        SettingKind::Switch { put: |s, v| s.traces.disabled = v },
+        SettingKind::Switch { store: |s, v| s.traces.disabled = v },
         "Whether to disable tracing, regardless of the other settings."),
 ];

@@ -36,20 +36,20 @@ const DATABASES: &[&str] = &[
 
 /// Returns the boundary values of a non-numeric setting, or all its keywords.
 fn boundary_values(setting: &Setting) -> Vec<String> {
-    let many = |what: &dyn Fn(usize) -> String, count| {
-        vec![what(1), (1..=count).map(what).collect::<Vec<_>>().join(",")]
+    let one_and_many = |item: &dyn Fn(usize) -> String, count| {
+        vec![item(1), (1..=count).map(item).collect::<Vec<_>>().join(",")]
     };
     let texts: &[&str] = match (setting.name, setting.allowed()) {
         (_, allowed) if allowed.starts_with("a number with the unit s, m, h") => LIFETIMES,
         (_, allowed) if allowed.starts_with("1 to 64 characters from") => LABELS,
         (_, allowed) if allowed == "a directory path" => DIRS,
         (_, allowed) if allowed.starts_with("an IP address and a port") => ADDRESSES,
-        ("CORS_ORIGIN", _) => return many(&|at| format!("https://{at}.example:{at}"), 100),
-        ("PEERS", _) => return many(&|at| format!("{at}=host-{at}:65535"), 7),
-        ("ADMIN_EMAILS", _) => return many(&|at| format!("a{at}@game.example"), 100),
+        ("CORS_ORIGIN", _) => return one_and_many(&|at| format!("https://{at}.example:{at}"), 100),
+        ("PEERS", _) => return one_and_many(&|at| format!("{at}=host-{at}:65535"), 7),
+        ("ADMIN_EMAILS", _) => return one_and_many(&|at| format!("a{at}@game.example"), 100),
         ("TRUST_PROXY", _) => &["10.0.0.1", "0.0.0.0/0,10.0.0.0/32,::/0,fd00::/128"],
         ("ANNOUNCE_EVENTS" | "NODE_INTEROP_EVENTS", _) => {
-            return many(&|at| format!("news-{at}"), 64);
+            return one_and_many(&|at| format!("news-{at}"), 64);
         }
         ("CLUSTER_INSTANCE_HOST" | "SMTP_HOST", _) => return vec!["h".into(), "h".repeat(255)],
         ("EMAIL_FROM_NAME", _) => return vec!["x".into(), "阿".repeat(64)],
@@ -85,7 +85,9 @@ fn boundary_values(setting: &Setting) -> Vec<String> {
         ("OTEL_TRACES_EXPORTER", _) => &["otlp", "none"],
         ("OTEL_PROPAGATORS", _) => &["tracecontext,baggage", "none"],
         ("OTEL_SERVICE_NAME", _) => &["battles"],
-        ("OTEL_RESOURCE_ATTRIBUTES", _) => return many(&|at| format!("key{at}=a%20value"), 20),
+        ("OTEL_RESOURCE_ATTRIBUTES", _) => {
+            return one_and_many(&|at| format!("key{at}=a%20value"), 20);
+        }
         ("OTEL_TRACES_SAMPLER", _) => &["always_on", "always_off", "parentbased_traceidratio"],
         ("OTEL_TRACES_SAMPLER_ARG", _) => &["0", "0.25", "1"],
         ("REDIS_URL", _) => &[
@@ -125,16 +127,17 @@ fn boundary_values_are_accepted_from_every_source() {
                 .filter(|(name, _)| *name != setting.name)
                 .copied()
                 .collect();
-            let own = (setting.name, value.as_str());
+            let tested = (setting.name, value.as_str());
             let quoted = toml::Value::String(value.clone());
             let file = format!("{} = {quoted}", setting.name.to_ascii_lowercase());
             let results = [
-                load_with(Mode::Run, &[own], &env, None),
-                load_with(Mode::Run, &[], &[&env[..], &[own]].concat(), None),
+                load_with(Mode::Run, &[tested], &env, None),
+                load_with(Mode::Run, &[], &[&env[..], &[tested]].concat(), None),
                 load_with(Mode::Run, &[], &env, Some(&file)),
             ];
             for result in results {
-                let warnings = result.unwrap_or_else(|error| panic!("{own:?}: {error}")).warnings;
+                let warnings =
+                    result.unwrap_or_else(|error| panic!("{tested:?}: {error}")).warnings;
                 assert!(!warnings.iter().any(|it| it.contains("): expected ")), "{warnings:?}");
             }
         }

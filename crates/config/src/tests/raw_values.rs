@@ -101,15 +101,15 @@ fn secret_keeps_quotes_and_line_ending_causes_a_warning() {
 
 #[test]
 fn byte_order_mark_is_stripped_except_from_cluster_secret() {
-    let marked = "\u{feff}tell nobody at all\r\n";
-    let env = ["JWT_SECRET", "CLUSTER_SECRET"].map(|name| (name, marked));
+    let with_bom = "\u{feff}tell nobody at all\r\n";
+    let env = ["JWT_SECRET", "CLUSTER_SECRET"].map(|name| (name, with_bom));
     let settings = load_with(Mode::Dev, &[], &env, None).unwrap();
     assert_eq!(settings.jwt_secret.as_ref().map(Secret::reveal), Some("tell nobody at all"));
     // Earlier versions keep the mark, and nodes of both versions must authenticate each other.
     let cluster_secret = settings.cluster_secret.as_ref().map(Secret::reveal);
     assert_eq!(cluster_secret, Some("\u{feff}tell nobody at all"));
     let others: Vec<&str> = settings.auth.verification_secrets().map(Secret::reveal).collect();
-    assert_eq!(others, [marked], "other services may have signed with it");
+    assert_eq!(others, [with_bom], "other services may have signed with it");
     let warnings =
         settings.warnings.iter().filter(|it| it.contains("has a leading byte order mark"));
     assert_eq!(warnings.count(), 2, "{:?}", settings.warnings);

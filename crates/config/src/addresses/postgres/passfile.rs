@@ -45,18 +45,18 @@ fn password_in(line: &str, wanted: [&str; 4]) -> Option<String> {
     }
     let mut characters = line.chars();
     for wanted in wanted {
-        let (mut field, mut is_any) = (String::new(), true);
+        let (mut field, mut may_be_wildcard) = (String::new(), true);
         loop {
             match characters.next()? {
                 ':' => break,
                 '\\' => {
-                    is_any = false;
+                    may_be_wildcard = false;
                     field.push(characters.next()?);
                 }
                 other => field.push(other),
             }
         }
-        if field != wanted && !(is_any && field == "*") {
+        if field != wanted && !(may_be_wildcard && field == "*") {
             return None;
         }
     }

@@ -64,7 +64,7 @@ fn parses_multiple_hosts_and_unix_sockets() {
 
 #[test]
 fn environment_variables_fill_in_missing_parameters() {
-    let variable = |name: &str| {
+    let env_var = |name: &str| {
         let value = match name {
             "PGHOST" => "elsewhere",
             "PGHOSTADDR" => "10.0.0.1",
@@ -75,13 +75,13 @@ fn environment_variables_fill_in_missing_parameters() {
         };
         Some(value.to_owned())
     };
-    let target = parse_with_env("postgres://ann@db.example/game", &variable).unwrap();
+    let target = parse_with_env("postgres://ann@db.example/game", &env_var).unwrap();
     assert_eq!(
         target.hosts,
         [PostgresHost { password: Some("secret".into()), ..host("db.example", 5432) }]
     );
     assert_eq!((target.user.as_deref(), target.tls.mode), (Some("ann"), SslMode::Require));
-    let target = parse_with_env("postgres:///game", &variable).unwrap();
+    let target = parse_with_env("postgres:///game", &env_var).unwrap();
     assert_eq!((&*target.hosts[0].name, target.user.as_deref()), ("elsewhere", Some("bob")));
 }
 

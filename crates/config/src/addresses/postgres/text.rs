@@ -12,12 +12,13 @@ pub(super) fn parts(text: &str) -> Result<BTreeMap<String, String>, String> {
     // credentials therefore end at the first `@` that is followed by a valid address.
     let splits = rest.match_indices('@').map(|(at, _)| (Some(&rest[..at]), &rest[at + 1..]));
     let mut candidates = std::iter::once((None, rest)).chain(splits);
-    let found = candidates.find_map(|(account, address)| Some((account, address_parts(address)?)));
-    let (account, mut parts) = found.ok_or(FORMAT_ERROR)?;
-    if let Some(account) = account {
-        let (user, password) = match account.split_once(':') {
+    let found =
+        candidates.find_map(|(userinfo, address)| Some((userinfo, address_parts(address)?)));
+    let (userinfo, mut parts) = found.ok_or(FORMAT_ERROR)?;
+    if let Some(userinfo) = userinfo {
+        let (user, password) = match userinfo.split_once(':') {
             Some((user, password)) => (user, Some(password)),
-            None => (account, None),
+            None => (userinfo, None),
         };
         let given = [("user", Some(user)), ("password", password)];
         for (name, value) in given {
