@@ -7,7 +7,7 @@
 //! lost, and the caller gets the number of nodes reached. Notices are never resent, because a late announcement is
 //! useless.
 //!
-//! With `NODE_INTEROP`, Node processes take part for the events listed in `NODE_INTEROP_EVENTS`: their broadcasts
+//! With `NODE_INTEROP`, Node.js processes take part for the events listed in `NODE_INTEROP_EVENTS`: their broadcasts
 //! through the same Redis are emitted here, and announcements made here are broadcast to them. Each node receives those
 //! broadcasts directly, and recognises and ignores its own cluster's by their sender id.
 
@@ -77,22 +77,22 @@ pub struct Announcer {
     redis: Option<Redis>,
     /// Redis pub/sub channel for this cluster's notices.
     channel: String,
-    node: Option<NodeInterop>,
+    node_js: Option<NodeJsInterop>,
     local: LocalQueue,
     sending: Arc<Semaphore>,
     metrics: Arc<AnnounceMetrics>,
 }
 
-/// Settings for broadcasting to Node servers.
-struct NodeInterop {
+/// Settings for broadcasting to Node.js processes.
+struct NodeJsInterop {
     uid: String,
     key: String,
     events: Vec<String>,
 }
 
 impl Announcer {
-    /// Starts receiving notices from other nodes and, if enabled, broadcasts from Node processes. Also serves peers'
-    /// requests for this node's condition.
+    /// Starts receiving notices from other nodes and, if enabled, broadcasts from Node.js processes. Also serves peers'
+    /// requests for this node's condition (health and load).
     pub fn start(
         cluster: &Cluster,
         sessions: &Arc<LocalSessions>,
@@ -103,7 +103,7 @@ impl Announcer {
         let id = cluster.id().unwrap_or_default();
         let uid = keys::node_uid(id);
         let metrics = Arc::<AnnounceMetrics>::default();
-        let node = settings.node_interop.then(|| NodeInterop {
+        let node_js = settings.node_interop.then(|| NodeJsInterop {
             uid: uid.clone(),
             key: settings.node_key.clone(),
             events: settings.node_events.clone(),
@@ -121,7 +121,7 @@ impl Announcer {
         if let Some(redis) = redis.clone() {
             let wanted = SubscribedChannels {
                 channel: channel.clone(),
-                pattern: node.as_ref().map(|node| keys::node_broadcasts(&node.key)),
+                pattern: node_js.as_ref().map(|it| keys::node_broadcasts(&it.key)),
             };
             let (own, local) = (channel.clone(), local.clone());
             tokio::spawn(subscriber::run(redis, wanted, move |channel, bytes| {
@@ -129,17 +129,17 @@ impl Announcer {
                 local.push(if is_own {
                     IncomingMessage::Notice(bytes)
                 } else {
-                    IncomingMessage::Node(bytes)
+                    IncomingMessage::NodeJs(bytes)
                 });
             }));
         }
-        let (queue, counted) = (local.clone(), sessions.clone());
+        let (queue, local_sessions) = (local.clone(), sessions.clone());
         cluster.listen(Box::new(move |_, bytes| match request_kind(bytes) {
             Some(PeerRequestKind::Notice) => {
                 let accepted = queue.push(IncomingMessage::Notice(bytes.to_vec()));
                 if accepted { ACCEPTED } else { REJECTED }.to_vec()
             }
-            Some(PeerRequestKind::Count) => counted.count().to_string().into_bytes(),
+            Some(PeerRequestKind::Count) => local_sessions.count().to_string().into_bytes(),
             Some(PeerRequestKind::Condition) => condition.encoded_report(),
             None => Vec::new(),
         }));
@@ -148,7 +148,7 @@ impl Announcer {
             sessions: sessions.clone(),
             redis,
             channel,
-            node,
+            node_js,
             local,
             sending: Arc::new(Semaphore::new(SENDING_MAX)),
             metrics,
@@ -165,14 +165,14 @@ impl Announcer {
         self: &Arc<Self>,
         announcement: Announcement,
     ) -> Result<NoticeReach, AnnounceError> {
-        let for_node = self.node.as_ref().and_then(|node| {
-            let allowed = node.events.contains(&announcement.event);
+        let node_js_broadcast = self.node_js.as_ref().and_then(|interop| {
+            let allowed = interop.events.contains(&announcement.event);
             allowed
-                .then(|| node::encode(&node.uid, &announcement))
+                .then(|| node::encode(&interop.uid, &announcement))
                 .flatten()
-                .map(|(room, bytes)| (keys::node_channel(&node.key, room.as_deref()), bytes))
+                .map(|(room, bytes)| (keys::node_channel(&interop.key, room.as_deref()), bytes))
         });
-        self.send(NoticeCommand::Announce(announcement), for_node).await
+        self.send(NoticeCommand::Announce(announcement), node_js_broadcast).await
     }
 
     /// Disconnects a player's sockets on all nodes. The clients do not reconnect automatically.
@@ -204,7 +204,7 @@ impl Announcer {
     async fn send(
         self: &Arc<Self>,
         command: NoticeCommand,
-        for_node: Option<(String, Vec<u8>)>,
+        node_js_broadcast: Option<(String, Vec<u8>)>,
     ) -> Result<NoticeReach, AnnounceError> {
         let permit = self.sending.clone().try_acquire_owned().map_err(|_| AnnounceError::Busy)?;
         let notice = Notice::new(command).encode().ok_or(AnnounceError::TooLarge)?;
@@ -215,7 +215,7 @@ impl Announcer {
         let this = self.clone();
         let sending = tokio::spawn(async move {
             let _permit = permit;
-            if let Some((channel, bytes)) = for_node {
+            if let Some((channel, bytes)) = node_js_broadcast {
                 this.publish(&channel, bytes).await;
             }
             this.send_to_peers(notice).await

@@ -4,7 +4,7 @@
 //! stream. [`ClosableStream`] is that stream. [`Connection`] is its handle, which is stored in the extensions of each
 //! request received on it. [`LocalConnections`] counts the connections, refuses those above the limit, and closes all
 //! of them at shutdown. A stream closes itself if a write makes no progress for [`WRITE_TIMEOUT`], or if its client is
-//! idle for too long ([`silence`]).
+//! idle for too long ([`idle`]).
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -46,7 +46,7 @@ struct ConnectionState {
     number: u64,
     /// The Socket.IO session that was upgraded onto this connection from another.
     upgraded_session: OnceLock<String>,
-    silence: IdleTimer,
+    idle_timer: IdleTimer,
     closed: AtomicBool,
     // Different tasks read and write a stream, and both must be woken when it is closed.
     reader: AtomicWaker,
@@ -62,7 +62,7 @@ impl Connection {
             registry: Arc::downgrade(registry),
             number,
             upgraded_session: OnceLock::new(),
-            silence: IdleTimer::new(registry.idle),
+            idle_timer: IdleTimer::new(registry.idle),
             closed: AtomicBool::new(false),
             reader: AtomicWaker::new(),
             writer: AtomicWaker::new(),
@@ -119,12 +119,12 @@ impl Connection {
 
     /// Marks the start of a request. Its handler decides how long it may take.
     pub fn start_request(&self, headers: &HeaderMap) {
-        self.0.silence.on_request(headers);
+        self.0.idle_timer.on_request(headers);
     }
 
     /// Marks the end of a request, after which the connection is idle. Not called for an upgrade.
     pub fn finish_request(&self) {
-        self.0.silence.on_response();
+        self.0.idle_timer.on_response();
         // Wake the reader so that it recomputes its deadline.
         self.0.reader.wake();
     }
@@ -309,10 +309,10 @@ mod tests {
     #[tokio::test]
     async fn close_wakes_a_blocked_reader_and_fails_the_next_write() {
         let connections = LocalConnections::new(1, None);
-        let (near, mut far) = duplex(64);
-        let mut stream = connections.admit(near, peer()).unwrap();
+        let (server_end, mut client_end) = duplex(64);
+        let mut stream = connections.admit(server_end, peer()).unwrap();
         let handle = stream.connection().clone();
-        far.write_all(b"x").await.unwrap();
+        client_end.write_all(b"x").await.unwrap();
         assert_eq!(stream.read_u8().await.unwrap(), b'x');
 
         let reader = tokio::spawn(async move {
@@ -340,8 +340,8 @@ mod tests {
     #[tokio::test]
     async fn client_that_stops_reading_is_disconnected() {
         let connections = LocalConnections::with_write_timeout(1, None, Duration::from_millis(20));
-        let (near, _never_read) = duplex(64);
-        let mut stream = connections.admit(near, peer()).unwrap();
+        let (server_end, _never_read) = duplex(64);
+        let mut stream = connections.admit(server_end, peer()).unwrap();
         let handle = stream.connection().clone();
         stream.write_all(&[0; 64]).await.unwrap();
         let error = stream.write_u8(0).await.unwrap_err();
@@ -356,8 +356,8 @@ mod tests {
         second.connection().adopt_session("session");
         other.connection().adopt_session("session of another");
         first.connection().close_upgraded("session");
-        let cut = [&first, &second, &other].map(|stream| stream.connection().is_closed());
-        assert_eq!(cut, [false, true, false]);
+        let closed_flags = [&first, &second, &other].map(|stream| stream.connection().is_closed());
+        assert_eq!(closed_flags, [false, true, false]);
         drop((first, second, other));
         assert!(connections.open.lock().upgraded.is_empty());
     }

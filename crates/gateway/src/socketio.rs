@@ -79,7 +79,7 @@ pub const UNSENT_PACKETS_MAX: usize = 1_024;
 /// Timeout from opening the transport to the CONNECT packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a request to commit. After that, the client is informed that the outcome is unknown, which the protocol
-/// (3.3) requires within 5 s.
+/// (§3.3) requires within 5 s.
 pub const COMMIT_TIMEOUT: Duration = Duration::from_millis(4_500);
 /// Timeout from a commit until this node's dispatcher and workers send its ack.
 const ACK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -114,11 +114,12 @@ pub struct Gateway {
     to_close: Mutex<Option<PollingCloseQueue>>,
     /// Set once this node starts shutting down.
     stopping: AtomicBool,
+    /// Key for hashing the passwords of private rooms.
     codes: Arc<CodeKey>,
     /// Tracks lookups of private rooms that do not exist.
     guesses: RoomCodeGuesses,
     spectators: Arc<Spectators>,
-    /// Relays peer signals between browsers, once it has been set.
+    /// Relays signalling messages between the browsers of a peer-to-peer battle, once it has been set.
     announcer: OnceLock<Arc<Announcer>>,
 }
 
@@ -158,13 +159,13 @@ impl Gateway {
         engines: Engines,
         auth: GatewayAuth,
         reports: Arc<LocalReports>,
-        marks: Option<Arc<DirtySet>>,
+        mirror_changes: Option<Arc<DirtySet>>,
         settings: GatewaySettings,
     ) -> std::io::Result<Arc<Self>> {
         let GatewayAuth { tokens, records, blacklist, codes } = auth;
         let runtime = tokio::runtime::Handle::current();
-        let together: EmitBatcher = Arc::new(move |emit| outbox::batched(&runtime, emit));
-        let host = Arc::new(BattleHost::start(cluster, &engines, &reports.recordings, &together)?);
+        let batcher: EmitBatcher = Arc::new(move |emit| outbox::batched(&runtime, emit));
+        let host = Arc::new(BattleHost::start(cluster, &engines, &reports.recordings, &batcher)?);
         let (sessions, acks) = (Arc::<LocalSessions>::default(), Arc::<Acks>::default());
         let (delivered_sender, delivered) = watch::channel(0);
         let counters = Arc::<SocketCounters>::default();
@@ -178,7 +179,7 @@ impl Gateway {
             counters: counters.clone(),
             records: records.clone(),
             reports: reports.clone(),
-            marks,
+            marks: mirror_changes,
             spectators: spectators.clone(),
             delivered: delivered_sender,
         };

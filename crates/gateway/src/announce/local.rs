@@ -15,7 +15,7 @@ use tokio::task::yield_now;
 use tracing::{debug, info};
 
 use super::metrics::{AnnounceMetrics, NoticeOutcome};
-use super::node::{NodeBroadcast, Room};
+use super::node::{NodeJsBroadcast, Room};
 use super::notice::{Announcement, Notice, NoticeCommand, To};
 use crate::health::LocalCondition;
 use crate::sockets::counters::DisconnectReason;
@@ -33,8 +33,8 @@ const EMIT_BATCH_SIZE: usize = 128;
 pub(super) enum IncomingMessage {
     /// From a node of this cluster.
     Notice(Vec<u8>),
-    /// From a Node process.
-    Node(Vec<u8>),
+    /// From a Node.js process.
+    NodeJs(Vec<u8>),
 }
 
 /// Handle for sending messages to the delivery task.
@@ -47,7 +47,7 @@ pub(super) struct LocalQueue {
 impl LocalQueue {
     /// Enqueues a message. Returns `false` if it was dropped.
     pub(super) fn push(&self, incoming: IncomingMessage) -> bool {
-        let (IncomingMessage::Notice(bytes) | IncomingMessage::Node(bytes)) = &incoming;
+        let (IncomingMessage::Notice(bytes) | IncomingMessage::NodeJs(bytes)) = &incoming;
         if bytes.len() > NOTICE_BYTES_MAX {
             self.metrics.add(NoticeOutcome::Malformed, 1);
             return false;
@@ -66,10 +66,10 @@ pub(super) struct LocalDelivery {
     pub(super) sessions: Arc<LocalSessions>,
     pub(super) condition: Arc<LocalCondition>,
     pub(super) metrics: Arc<AnnounceMetrics>,
-    /// This cluster's sender id in Node broadcasts. Broadcasts with this id are ignored, because they also arrive as
+    /// This cluster's sender id in Node.js broadcasts. Broadcasts with this id are ignored, because they also arrive as
     /// notices.
     pub(super) uid: String,
-    /// Events that Node processes may emit.
+    /// Events that Node.js processes may emit.
     pub(super) node_events: Vec<String>,
 }
 
@@ -99,14 +99,14 @@ impl RecentIds {
 /// Event arguments, serialised as a tuple so that each is emitted as a separate argument.
 enum EventArguments {
     Json(serde_json::Value),
-    Node(Vec<rmpv::Value>),
+    NodeJs(Vec<rmpv::Value>),
 }
 
 impl Serialize for EventArguments {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::Json(value) => (value,).serialize(serializer),
-            Self::Node(values) => {
+            Self::NodeJs(values) => {
                 let mut tuple = serializer.serialize_tuple(values.len())?;
                 values.iter().try_for_each(|value| tuple.serialize_element(value))?;
                 tuple.end()
@@ -118,14 +118,14 @@ impl Serialize for EventArguments {
 impl LocalDelivery {
     /// Spawns the delivery task. It exits when the last queue handle is dropped.
     pub(super) fn start(self) -> LocalQueue {
-        let (queue, mut waiting) = mpsc::channel(QUEUED_MAX);
+        let (queue, mut receiver) = mpsc::channel(QUEUED_MAX);
         let metrics = self.metrics.clone();
         tokio::spawn(async move {
             let mut recent = RecentIds::default();
-            while let Some(incoming) = waiting.recv().await {
+            while let Some(incoming) = receiver.recv().await {
                 match incoming {
                     IncomingMessage::Notice(bytes) => self.notice(&bytes, &mut recent).await,
-                    IncomingMessage::Node(bytes) => self.broadcast(&bytes).await,
+                    IncomingMessage::NodeJs(bytes) => self.broadcast(&bytes).await,
                 }
             }
         });
@@ -163,38 +163,40 @@ impl LocalDelivery {
                     socket.dismiss(DisconnectReason::Disconnected);
                 }
             }
-            NoticeCommand::Drain(node) if node == self.cluster.node() => self.condition.leave(),
+            NoticeCommand::Drain(node) if node == self.cluster.node() => {
+                self.condition.request_drain()
+            }
             NoticeCommand::Drain(_) => {}
         }
     }
 
     async fn broadcast(&self, bytes: &[u8]) {
-        let Some(it) = NodeBroadcast::decode(bytes) else {
+        let Some(message) = NodeJsBroadcast::decode(bytes) else {
             debug!(bytes = bytes.len(), "cannot decode a broadcast from a Node process");
             self.metrics.add(NoticeOutcome::Malformed, 1);
             return;
         };
-        if it.uid == self.uid {
+        if message.uid == self.uid {
             return;
         }
-        if !self.node_events.contains(&it.event) {
+        if !self.node_events.contains(&message.event) {
             debug!(
-                event = it.event,
+                event = message.event,
                 "ignoring an event that Node processes are not allowed to emit"
             );
             self.metrics.add(NoticeOutcome::NotAllowed, 1);
             return;
         }
         self.metrics.add(NoticeOutcome::Done, 1);
-        let mut sockets = if it.rooms.is_empty() {
+        let mut sockets = if message.rooms.is_empty() {
             self.sessions.all_current()
         } else {
-            self.in_rooms(&it.rooms)
+            self.in_rooms(&message.rooms)
         };
         let except: HashSet<_> =
-            self.in_rooms(&it.except).into_iter().map(|socket| socket.id.clone()).collect();
+            self.in_rooms(&message.except).into_iter().map(|socket| socket.id.clone()).collect();
         sockets.retain(|socket| !except.contains(&socket.id));
-        self.emit(sockets, &it.event, &EventArguments::Node(it.arguments)).await;
+        self.emit(sockets, &message.event, &EventArguments::NodeJs(message.arguments)).await;
     }
 
     async fn emit(&self, sockets: Vec<Arc<LocalSocket>>, event: &str, arguments: &EventArguments) {
@@ -261,7 +263,7 @@ mod tests {
     fn oversized_and_excess_messages_are_dropped_and_counted() {
         let (queue, _waiting) = mpsc::channel(QUEUED_MAX);
         let queue = LocalQueue { queue, metrics: Arc::default() };
-        assert!(!queue.push(IncomingMessage::Node(vec![0; NOTICE_BYTES_MAX + 1])));
+        assert!(!queue.push(IncomingMessage::NodeJs(vec![0; NOTICE_BYTES_MAX + 1])));
         for _ in 0..QUEUED_MAX {
             assert!(queue.push(IncomingMessage::Notice(vec![0; NOTICE_BYTES_MAX])));
         }
@@ -274,7 +276,7 @@ mod tests {
     fn arguments_are_serialised_separately() {
         let one = EventArguments::Json(serde_json::json!([1, 2]));
         let two =
-            EventArguments::Node(vec![1.into(), rmpv::Value::Map(vec![("a".into(), 2.into())])]);
+            EventArguments::NodeJs(vec![1.into(), rmpv::Value::Map(vec![("a".into(), 2.into())])]);
         assert_eq!(serde_json::to_string(&one).unwrap(), "[[1,2]]");
         assert_eq!(serde_json::to_string(&two).unwrap(), r#"[1,{"a":2}]"#);
     }

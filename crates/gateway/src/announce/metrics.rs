@@ -17,7 +17,7 @@ pub(super) enum NoticeOutcome {
     Dropped,
     /// Oversized or undecodable.
     Malformed,
-    /// An event from a Node server that is not on the allowlist.
+    /// An event from a Node.js process that is not on the allowlist.
     NotAllowed,
 }
 

@@ -1,5 +1,5 @@
-//! Broadcast format of Node's `@socket.io/redis-adapter` (8.3) and `@socket.io/redis-emitter` (5.1): `MessagePack` of
-//! `[uid, {type: 2, data: [event, ...arguments], nsp}, {rooms, except, flags}]`.
+//! Broadcast format of the npm packages `@socket.io/redis-adapter` (8.3) and `@socket.io/redis-emitter` (5.1):
+//! `MessagePack` of `[uid, {type: 2, data: [event, ...arguments], nsp}, {rooms, except, flags}]`.
 //!
 //! Input is untrusted, because any client of the Redis server can publish. Anything in another format is ignored. The
 //! channel names are defined in `redis/keys.rs`.
@@ -9,7 +9,7 @@ use rmpv::decode::read_value_with_max_depth;
 use serverv2_machine::NanoId;
 
 use super::notice::{Announcement, To};
-use super::plain::plain_or_null;
+use super::plain::for_client_or_null;
 
 /// Socket.IO packet type of an event.
 const EVENT: u64 = 2;
@@ -22,9 +22,9 @@ const DEPTH_MAX: usize = 2 * NESTED_MAX + 2;
 /// Maximum number of rooms in a broadcast.
 pub const ROOMS_MAX: usize = 64;
 
-/// A broadcast from a Node process.
+/// A broadcast from a Node.js process.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct NodeBroadcast {
+pub(super) struct NodeJsBroadcast {
     /// Sender id: a server's own id, or `emitter`.
     pub(super) uid: String,
     pub(super) event: String,
@@ -62,8 +62,8 @@ impl Room {
     }
 }
 
-impl NodeBroadcast {
-    /// Decodes a broadcast published by a Node process. Returns `None` unless it is a well-formed event for this
+impl NodeJsBroadcast {
+    /// Decodes a broadcast published by a Node.js process. Returns `None` unless it is a well-formed event for this
     /// server's namespace.
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Self> {
         let value = read_value_with_max_depth(&mut bytes, DEPTH_MAX).ok()?;
@@ -88,14 +88,14 @@ impl NodeBroadcast {
         Some(Self {
             uid,
             event: event.as_str()?.to_owned(),
-            arguments: arguments.iter().map(plain_or_null).collect(),
+            arguments: arguments.iter().map(for_client_or_null).collect(),
             rooms: rooms("rooms")?,
             except: rooms("except")?,
         })
     }
 }
 
-/// Encodes an announcement as a Node broadcast. Returns the room to use in the channel name, and the payload.
+/// Encodes an announcement as a Node.js broadcast. Returns the room to use in the channel name, and the payload.
 pub(super) fn encode(uid: &str, announcement: &Announcement) -> Option<(Option<String>, Vec<u8>)> {
     let room = match announcement.to {
         To::All => None,
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn decodes_captured_node_broadcast() {
-        let read = NodeBroadcast::decode(&captured()).unwrap();
+        let read = NodeJsBroadcast::decode(&captured()).unwrap();
         assert_eq!((read.uid.as_str(), read.event.as_str()), ("WKoUVv", "room"));
         assert_eq!(read.arguments, [Value::from(1)]);
         assert_eq!((read.rooms, read.except), (vec![Room::Unknown], vec![]));
@@ -159,7 +159,7 @@ mod tests {
         let it = Announcement { to, event: "news".into(), data: json!({"n": [1, "x", null]}) };
         let (room, bytes) = encode("me", &it).unwrap();
         assert_eq!(room, Some(format!("player:{id}")));
-        let read = NodeBroadcast::decode(&bytes).unwrap();
+        let read = NodeJsBroadcast::decode(&bytes).unwrap();
         assert_eq!(read.rooms, [Room::Player(id)]);
         assert_eq!(read.arguments, [rmpv::ext::to_value(&it.data).unwrap()]);
     }
@@ -167,63 +167,63 @@ mod tests {
     #[test]
     fn room_names_parse_with_or_without_prefix() {
         let id = "AAAAAAAAAAAAAAAAAAAAA";
-        let of = |text: &str| Room::from_value(&Value::from(text));
+        let parse_room = |text: &str| Room::from_value(&Value::from(text));
         let parsed = id.parse().unwrap();
-        assert_eq!(of(id), Room::Either(parsed));
-        assert_eq!(of(&format!("player:{id}")), Room::Player(parsed));
-        assert_eq!(of(&format!("room:{id}")), Room::Room(parsed));
+        assert_eq!(parse_room(id), Room::Either(parsed));
+        assert_eq!(parse_room(&format!("player:{id}")), Room::Player(parsed));
+        assert_eq!(parse_room(&format!("room:{id}")), Room::Room(parsed));
         for unknown in ["", "x", "player:x", "battle:1", &format!("x:{id}")] {
-            assert_eq!(of(unknown), Room::Unknown, "{unknown}");
+            assert_eq!(parse_room(unknown), Room::Unknown, "{unknown}");
         }
         assert_eq!(Room::from_value(&Value::from(7)), Room::Unknown);
     }
 
     #[test]
     fn broadcast_with_too_many_rooms_is_rejected() {
-        let of = |rooms: usize| {
+        let decode_with = |rooms: usize| {
             let mut value = rmpv::decode::read_value(&mut &captured()[..]).unwrap();
             let Value::Array(parts) = &mut value else { panic!("expected an array") };
             parts[2] = Value::Map(vec![("rooms".into(), Value::Array(vec!["x".into(); rooms]))]);
             let mut bytes = Vec::new();
             rmpv::encode::write_value(&mut bytes, &value).unwrap();
-            NodeBroadcast::decode(&bytes).map(|read| read.rooms.len())
+            NodeJsBroadcast::decode(&bytes).map(|read| read.rooms.len())
         };
-        assert_eq!([of(ROOMS_MAX), of(ROOMS_MAX + 1)], [Some(ROOMS_MAX), None]);
+        assert_eq!([decode_with(ROOMS_MAX), decode_with(ROOMS_MAX + 1)], [Some(ROOMS_MAX), None]);
     }
 
     #[test]
     fn broadcast_nested_too_deeply_is_rejected() {
-        let of = |lists: usize| {
+        let decode_with = |lists: usize| {
             let mut value = rmpv::decode::read_value(&mut &captured()[..]).unwrap();
             let Value::Array(parts) = &mut value else { panic!("expected an array") };
             let deep = (0..lists).fold(Value::Nil, |inner, _| Value::Array(vec![inner]));
             parts[2] = Value::Map(vec![("flags".into(), deep)]);
             let mut bytes = Vec::new();
             rmpv::encode::write_value(&mut bytes, &value).unwrap();
-            NodeBroadcast::decode(&bytes).is_some()
+            NodeJsBroadcast::decode(&bytes).is_some()
         };
         // The outer array and the options map add two levels.
-        assert_eq!([of(NESTED_MAX - 2), of(NESTED_MAX - 1)], [true, false]);
+        assert_eq!([decode_with(NESTED_MAX - 2), decode_with(NESTED_MAX - 1)], [true, false]);
     }
 
     proptest! {
         #[test]
         fn decoding_arbitrary_bytes_does_not_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-            let _ = NodeBroadcast::decode(&bytes);
+            let _ = NodeJsBroadcast::decode(&bytes);
         }
 
         #[test]
-        fn decoding_corrupted_broadcast_does_not_panic(at in 0..60_usize, byte in any::<u8>(), cut in 0..80_usize) {
+        fn decoding_corrupted_broadcast_does_not_panic(at in 0..60_usize, byte in any::<u8>(), truncated_len in 0..80_usize) {
             let mut bytes = captured();
             let length = bytes.len();
             bytes[at % length] = byte;
-            bytes.truncate(cut);
-            let _ = NodeBroadcast::decode(&bytes);
+            bytes.truncate(truncated_len);
+            let _ = NodeJsBroadcast::decode(&bytes);
         }
     }
 
     #[test]
     fn deep_nesting_does_not_overflow_stack() {
-        assert_eq!(NodeBroadcast::decode(&[0x91; 60_000]), None);
+        assert_eq!(NodeJsBroadcast::decode(&[0x91; 60_000]), None);
     }
 }

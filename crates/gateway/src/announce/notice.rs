@@ -10,9 +10,9 @@ use serverv2_raft::NOTICE_BYTES_MAX;
 use utoipa::ToSchema;
 
 /// Bytes reserved for the fields of a notice other than the announcement's data.
-const HEAD_BYTES_MAX: usize = 1_024;
+const ENVELOPE_BYTES_MAX: usize = 1_024;
 /// Maximum size of an announcement's data, in bytes of JSON.
-pub const DATA_BYTES_MAX: usize = NOTICE_BYTES_MAX - HEAD_BYTES_MAX;
+pub const DATA_BYTES_MAX: usize = NOTICE_BYTES_MAX - ENVELOPE_BYTES_MAX;
 
 /// Type byte of a notice.
 const NOTICE: u8 = b'n';

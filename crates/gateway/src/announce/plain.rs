@@ -1,4 +1,4 @@
-//! Converts a value sent by a Node process into the value that clients receive. The result matches Socket.IO's own
+//! Converts a value sent by a Node.js process into the value that clients receive. The result matches Socket.IO's own
 //! adapter, which decodes with notepack and encodes as JSON with binary attachments.
 //!
 //! | Input | Output |
@@ -25,15 +25,15 @@ const DATE_MS_MAX: i64 = 8_640_000_000_000_000;
 const ERAS: i64 = 700;
 
 /// Converts a value to the form that clients receive. Returns `None` for `undefined`.
-pub(super) fn plain(value: &Value) -> Option<Value> {
+pub(super) fn for_client(value: &Value) -> Option<Value> {
     Some(match value {
         Value::F32(number) if !number.is_finite() => Value::Nil,
         Value::F64(number) if !number.is_finite() => Value::Nil,
         // JavaScript strings may contain lone surrogates.
         Value::String(text) => String::from_utf8_lossy(text.as_bytes()).as_ref().into(),
-        Value::Array(values) => Value::Array(values.iter().map(plain_or_null).collect()),
+        Value::Array(values) => Value::Array(values.iter().map(for_client_or_null).collect()),
         Value::Map(fields) => {
-            let field = |(name, value): &(Value, Value)| Some((key(name)?, plain(value)?));
+            let field = |(name, value): &(Value, Value)| Some((key(name)?, for_client(value)?));
             Value::Map(fields.iter().filter_map(field).collect())
         }
         Value::Ext(LEGACY_EXTENSION, bytes) if bytes.len() == 1 => return None,
@@ -46,15 +46,15 @@ pub(super) fn plain(value: &Value) -> Option<Value> {
     })
 }
 
-/// Like `plain`, but maps `undefined` to `null`.
-pub(super) fn plain_or_null(value: &Value) -> Value {
-    plain(value).unwrap_or(Value::Nil)
+/// Like `for_client`, but maps `undefined` to `null`.
+pub(super) fn for_client_or_null(value: &Value) -> Value {
+    for_client(value).unwrap_or(Value::Nil)
 }
 
 /// Converts a map key to a property name. Returns `None` unless it is a string, number, boolean or `null`.
 fn key(value: &Value) -> Option<Value> {
     Some(match value {
-        Value::String(_) => plain(value)?,
+        Value::String(_) => for_client(value)?,
         Value::Nil => "null".into(),
         Value::Boolean(flag) => flag.to_string().into(),
         Value::Integer(number) => number.to_string().into(),
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     fn to_json(value: &Value) -> String {
-        serde_json::to_string(&plain_or_null(value)).unwrap()
+        serde_json::to_string(&for_client_or_null(value)).unwrap()
     }
 
     /// Encodes a timestamp in the 96-bit format, as notepack 3 and msgpackr do for dates that do not fit a shorter one.

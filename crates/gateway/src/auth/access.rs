@@ -1,5 +1,7 @@
 //! Access token validation, including revocation checks against the cluster state.
 //!
+//! A token *family* is all tokens that descend from one login through refreshes.
+//!
 //! The state machine tracks and revokes token families. It only sees token ids, never the tokens. A token is valid if
 //! its signature is correct, it has not expired, its family is not revoked, and this node's state is fresh enough to
 //! include every revocation. A node that lags behind the cluster waits for as long as an election may take, then

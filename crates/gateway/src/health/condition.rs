@@ -1,4 +1,4 @@
-//! A node's health and load, as reported to other nodes, the registry in Redis and HAProxy.
+//! A node's health and load, as reported to other nodes, the service registry in Redis, and HAProxy.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -87,8 +87,8 @@ impl NodeCondition {
         if !self.has_capacity() {
             return 0;
         }
-        let room = 1.0 - self.connections as f64 / self.connections_max as f64;
-        (100.0 * room).min(self.idle()).round().max(1.0) as u32
+        let free_share = 1.0 - self.connections as f64 / self.connections_max as f64;
+        (100.0 * free_share).min(self.idle()).round().max(1.0) as u32
     }
 
     fn idle(&self) -> f64 {
@@ -165,10 +165,12 @@ impl LocalCondition {
     pub fn steady(&self) -> NodeCondition {
         let now = self.now();
         let is_recent = |at: Instant| at.elapsed() < ELECTION_MAX;
-        let may_elect =
+        let may_be_electing =
             || self.has_quorum_contact() && self.healthy_at.lock().is_some_and(is_recent);
         match now.health {
-            Health::Unhealthy if may_elect() => NodeCondition { health: Health::Healthy, ..now },
+            Health::Unhealthy if may_be_electing() => {
+                NodeCondition { health: Health::Healthy, ..now }
+            }
             _ => now,
         }
     }
@@ -189,7 +191,7 @@ impl LocalCondition {
     }
 
     /// Makes this process drain and exit.
-    pub(crate) fn leave(&self) {
+    pub(crate) fn request_drain(&self) {
         tracing::info!("received a drain request");
         self.readiness.leave.cancel();
     }
@@ -282,11 +284,12 @@ mod tests {
         let instance = Instance { id: "node-1".into(), host: "localhost".into(), port: 8102 };
         let readiness = Arc::new(LocalReadiness::default());
         readiness.set_ready(true);
-        let it = LocalCondition::new(instance, &node.cluster, &readiness, &Arc::default(), 100);
-        let healths = || (it.now().health, it.steady().health);
-        let becomes = |healthy_at: Option<Instant>, expected| {
+        let condition =
+            LocalCondition::new(instance, &node.cluster, &readiness, &Arc::default(), 100);
+        let healths = || (condition.now().health, condition.steady().health);
+        let unready_health_is = |healthy_at: Option<Instant>, expected| {
             readiness.set_ready(false);
-            *it.healthy_at.lock() = healthy_at;
+            *condition.healthy_at.lock() = healthy_at;
             healths() == expected
         };
         let deadline = Instant::now() + Duration::from_secs(20);
@@ -295,10 +298,10 @@ mod tests {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         let now = Instant::now();
-        assert!(becomes(Some(now), (Health::Unhealthy, Health::Healthy)));
+        assert!(unready_health_is(Some(now), (Health::Unhealthy, Health::Healthy)));
         let long_ago = now.checked_sub(ELECTION_MAX);
-        assert!(becomes(long_ago, (Health::Unhealthy, Health::Unhealthy)));
-        assert!(becomes(None, (Health::Unhealthy, Health::Unhealthy)));
+        assert!(unready_health_is(long_ago, (Health::Unhealthy, Health::Unhealthy)));
+        assert!(unready_health_is(None, (Health::Unhealthy, Health::Unhealthy)));
         readiness.drain();
         assert_eq!(healths(), (Health::Stopping, Health::Stopping));
     }

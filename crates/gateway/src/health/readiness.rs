@@ -1,4 +1,4 @@
-//! This node's readiness for traffic, as reported to `/ready`, the registry and load balancers.
+//! This node's readiness for traffic, as reported to `/ready`, the service registry in Redis and load balancers.
 
 use std::time::{Duration, Instant, SystemTime};
 

@@ -1,4 +1,4 @@
-//! Cluster statistics (docs/protocol §1.3), read from this node's replica.
+//! Cluster statistics (docs/protocol §1.3), read from this node's state machine.
 //!
 //! Computing them scans the rooms and the queue, and the routes need no token. They are therefore cached for
 //! [`STATS_AGE_MAX`], so frequent requests cost nothing extra.
@@ -77,11 +77,12 @@ impl Stats {
             instances.total += 1;
             *(if node.live { &mut instances.healthy } else { &mut instances.unhealthy }) += 1;
         }
-        let (mut lost, mut coordinator_rooms) = (0, 0);
+        let (mut disconnected_players, mut coordinator_rooms) = (0, 0);
         for room in machine.rooms() {
             rooms.total += 1;
             coordinator_rooms += usize::from(room.is_live() && room.coordinator == me);
-            lost += room.seats.iter().filter(|seat| seat.lost_until.is_some()).count();
+            disconnected_players +=
+                room.seats.iter().filter(|seat| seat.lost_until.is_some()).count();
             *(match (room.is_live(), has_started(&room)) {
                 (false, _) => &mut rooms.ended,
                 (true, true) => &mut rooms.active,
@@ -95,9 +96,9 @@ impl Stats {
         Self {
             instances,
             players: Players {
-                total: counts.online_players + lost,
+                total: counts.online_players + disconnected_players,
                 connected: counts.online_players,
-                disconnected: lost,
+                disconnected: disconnected_players,
             },
             rooms,
             matchmaking: Matchmaking {

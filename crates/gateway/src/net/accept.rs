@@ -243,8 +243,8 @@ mod tests {
     /// header.
     async fn accept(peer: &str, prefix: &[u8], chunk: usize) -> io::Result<(String, Vec<u8>)> {
         let connections = LocalConnections::new(1, None);
-        let (near, mut far) = duplex(64 * 1024);
-        let stream = connections.admit(near, peer.parse().unwrap()).unwrap();
+        let (server_end, mut client_end) = duplex(64 * 1024);
+        let stream = connections.admit(server_end, peer.parse().unwrap()).unwrap();
         let connection = stream.connection().clone();
         let accept_config = AcceptConfig {
             proxies: serverv2_config::AuthSettings::trusting("10.0.0.0/8").trusted_proxies,
@@ -254,7 +254,7 @@ mod tests {
         let writer = tokio::spawn(async move {
             for chunk in prefix.chunks(chunk) {
                 // The server side may already have closed the connection.
-                let _ = far.write_all(chunk).await;
+                let _ = client_end.write_all(chunk).await;
                 tokio::task::yield_now().await;
             }
         });

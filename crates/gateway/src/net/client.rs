@@ -35,7 +35,7 @@ enum UnknownClient<'a> {
 /// Returns the client's IP address, or `None` if the request has no connection (in tests).
 pub fn address(parts: &Parts, trusted: &TrustedProxies) -> Option<IpAddr> {
     let peer = Connection::from_request(parts)?.address();
-    // `rejection` keeps requests of unknown clients from all handlers. Even so, never take one for the proxy.
+    // `rejection` stops such requests before any handler. If one gets here anyway, do not use the proxy's address.
     let unknown = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
     Some(resolve_client(peer, &parts.headers, trusted).unwrap_or(unknown))
 }
@@ -65,18 +65,20 @@ fn resolve_client<'a>(
         return Ok(peer);
     }
     let read = |name: &'a str| {
-        named_client(peer, headers, name, trusted).ok_or(UnknownClient::Malformed(name))
+        reported_client(peer, headers, name, trusted).ok_or(UnknownClient::Malformed(name))
     };
     if let Some(name) = &trusted.header {
         return read(name.as_str());
     }
     let (mut client, mut source) = (peer, FORWARDED_FOR);
     for name in [FORWARDED_FOR, FORWARDED, REAL_IP] {
-        let named = read(name)?;
+        let reported = read(name)?;
         // A header that names a proxy contradicts no other: the inner of two proxies may report the outer one.
-        match (trusted.contains(client), trusted.contains(named)) {
-            (false, false) if named != client => return Err(UnknownClient::Conflict(source, name)),
-            (true, is_proxy) if !is_proxy || client == peer => (client, source) = (named, name),
+        match (trusted.contains(client), trusted.contains(reported)) {
+            (false, false) if reported != client => {
+                return Err(UnknownClient::Conflict(source, name));
+            }
+            (true, is_proxy) if !is_proxy || client == peer => (client, source) = (reported, name),
             _ => {}
         }
     }
@@ -85,7 +87,7 @@ fn resolve_client<'a>(
 
 /// Returns the first untrusted address from the end of a header, or else the outermost trusted proxy. Returns `None` if
 /// an entry on the way is not an address.
-fn named_client(
+fn reported_client(
     peer: IpAddr,
     headers: &HeaderMap,
     name: &str,

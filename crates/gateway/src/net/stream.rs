@@ -45,14 +45,14 @@ impl<S> ClosableStream<S> {
     }
 
     /// Passes on the result of a write, or fails it if it has been blocked for too long.
-    fn written(
+    fn check_write_timeout(
         &mut self,
         context: &mut Context<'_>,
         written: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         if written.is_ready() {
             self.write_timer = None;
-            if self.connection.0.silence.on_write() {
+            if self.connection.0.idle_timer.on_write() {
                 self.connection.0.reader.wake();
             }
             return written;
@@ -77,11 +77,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for ClosableStream<S> {
         let filled_before = buffer.filled().len();
         if let Poll::Ready(read) = Pin::new(&mut self.stream).poll_read(context, buffer) {
             if buffer.filled().len() > filled_before {
-                self.connection.0.silence.on_read();
+                self.connection.0.idle_timer.on_read();
             }
             return Poll::Ready(read);
         }
-        let Some(until) = self.connection.0.silence.deadline() else {
+        let Some(until) = self.connection.0.idle_timer.deadline() else {
             self.read_timer = None;
             return Poll::Pending;
         };
@@ -103,7 +103,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ClosableStream<S> {
     ) -> Poll<io::Result<usize>> {
         self.ensure_open(&self.connection.0.writer, context)?;
         let written = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.written(context, written)
+        self.check_write_timeout(context, written)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -122,7 +122,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ClosableStream<S> {
     ) -> Poll<io::Result<usize>> {
         self.ensure_open(&self.connection.0.writer, context)?;
         let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
-        self.written(context, written)
+        self.check_write_timeout(context, written)
     }
 
     fn is_write_vectored(&self) -> bool {

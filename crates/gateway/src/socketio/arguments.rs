@@ -2,7 +2,7 @@
 //!
 //! Most events must be small and are otherwise rejected without being parsed. A team is the exception: clients may send
 //! arbitrary extra data with it, up to the message size limit (docs/protocol §10.1), and that data is silently dropped
-//! (5.1). Its keys are therefore filtered during parsing, so only the retained values use memory. The decoder rejects
+//! (§5.1). Its keys are therefore filtered during parsing, so only the retained values use memory. The decoder rejects
 //! retained values nested deeper than 128 levels.
 //!
 //! Scripted rules may use additional keys, so the team itself is also parsed unfiltered if it is small enough.
@@ -101,13 +101,13 @@ fn whole_team(text: &str) -> Option<Json> {
 
 /// Parses all arguments, dropping the keys that are not part of a team.
 fn filtered(text: &str) -> Result<Vec<Json>, BadArguments> {
-    let left = Cell::new(Some(EVENT_BYTES_MAX));
+    let budget = Cell::new(Some(EVENT_BYTES_MAX));
     let mut json = serde_json::Deserializer::from_str(text);
     let filtered =
-        TeamKeyFilter(&left).deserialize(&mut json).and_then(|all| json.end().map(|()| all));
+        TeamKeyFilter(&budget).deserialize(&mut json).and_then(|all| json.end().map(|()| all));
     match filtered {
         Ok(Json::Array(all)) => Ok(all),
-        Err(_) if left.get().is_none() => Err(BadArguments::TooLarge),
+        Err(_) if budget.get().is_none() => Err(BadArguments::TooLarge),
         _ => Err(BadArguments::NotJson),
     }
 }
@@ -118,9 +118,9 @@ struct TeamKeyFilter<'a>(&'a Cell<Option<usize>>);
 
 impl TeamKeyFilter<'_> {
     fn charge<E: Error>(self, text_bytes: usize) -> Result<(), E> {
-        let left = self.0.get().and_then(|left| left.checked_sub(VALUE_BYTES + text_bytes));
-        self.0.set(left);
-        left.map(|_| ()).ok_or_else(|| E::custom("too large"))
+        let budget = self.0.get().and_then(|budget| budget.checked_sub(VALUE_BYTES + text_bytes));
+        self.0.set(budget);
+        budget.map(|_| ()).ok_or_else(|| E::custom("too large"))
     }
 
     fn charged<E: Error>(self, value: Json) -> Result<Json, E> {

@@ -33,7 +33,7 @@ struct GuessTable {
     windows: HashMap<IpAddr, GuessWindow>,
     /// Number of codes in all windows.
     stored: usize,
-    swept: Option<Instant>,
+    last_sweep: Option<Instant>,
 }
 
 struct GuessWindow {
@@ -57,24 +57,30 @@ impl GuessWindow {
 impl RoomCodeGuesses {
     /// Returns whether the player or their address has reached its limit.
     pub(super) fn is_blocked(&self, address: &str, player: PlayerId) -> bool {
-        let Ok(from) = address.parse().map(limit_key) else { return false };
+        let Ok(address_key) = address.parse().map(limit_key) else { return false };
         let table = self.0.lock();
-        let window = table.windows.get(&from);
+        let window = table.windows.get(&address_key);
         window.is_some_and(|window| window.is_open(Instant::now()) && window.blocks(player))
     }
 
     /// Records a lookup of an unknown code.
     pub(super) fn record_miss(&self, address: &str, player: PlayerId, code: &PrivateRoomCode) {
-        if let Ok(from) = address.parse().map(limit_key) {
-            self.0.lock().record(from, player, code, Instant::now());
+        if let Ok(address_key) = address.parse().map(limit_key) {
+            self.0.lock().record(address_key, player, code, Instant::now());
         }
     }
 }
 
 impl GuessTable {
-    fn record(&mut self, from: IpAddr, player: PlayerId, code: &PrivateRoomCode, now: Instant) {
-        if self.swept.is_none_or(|at| now.saturating_duration_since(at) >= SWEEP_PERIOD) {
-            self.swept = Some(now);
+    fn record(
+        &mut self,
+        address_key: IpAddr,
+        player: PlayerId,
+        code: &PrivateRoomCode,
+        now: Instant,
+    ) {
+        if self.last_sweep.is_none_or(|at| now.saturating_duration_since(at) >= SWEEP_PERIOD) {
+            self.last_sweep = Some(now);
             self.windows.retain(|_, window| window.is_open(now));
             self.stored = self.windows.values().map(|window| window.total).sum();
         }
@@ -82,7 +88,7 @@ impl GuessTable {
             return;
         }
         let fresh = || GuessWindow { since: now, codes: BTreeMap::new(), total: 0 };
-        let window = self.windows.entry(from).or_insert_with(fresh);
+        let window = self.windows.entry(address_key).or_insert_with(fresh);
         if !window.is_open(now) {
             self.stored -= window.total;
             *window = fresh();
@@ -98,7 +104,7 @@ impl GuessTable {
 mod tests {
     use super::*;
 
-    const HERE: &str = "192.0.2.1";
+    const ADDRESS: &str = "192.0.2.1";
 
     fn code(number: usize) -> PrivateRoomCode {
         format!("A{number:05}").parse().unwrap()
@@ -111,14 +117,14 @@ mod tests {
     #[test]
     fn distinct_codes_block_a_player_but_repeats_do_not() {
         let guesses = RoomCodeGuesses::default();
-        (0..1_000).for_each(|_| guesses.record_miss(HERE, player(0), &code(7)));
-        assert!(!guesses.is_blocked(HERE, player(0)));
+        (0..1_000).for_each(|_| guesses.record_miss(ADDRESS, player(0), &code(7)));
+        assert!(!guesses.is_blocked(ADDRESS, player(0)));
         for number in 0..2 * ADDRESS_GUESSES_MAX {
-            guesses.record_miss(HERE, player(0), &code(number));
+            guesses.record_miss(ADDRESS, player(0), &code(number));
         }
-        assert!(guesses.is_blocked(HERE, player(0)));
-        assert!(!guesses.is_blocked(HERE, player(1)), "one player cannot block the address");
-        assert!(!guesses.is_blocked("192.0.2.2", player(0)), "a stranger cannot block the player");
+        assert!(guesses.is_blocked(ADDRESS, player(0)));
+        assert!(!guesses.is_blocked(ADDRESS, player(1)), "one player cannot block the address");
+        assert!(!guesses.is_blocked("192.0.2.2", player(0)), "another address is not blocked");
     }
 
     #[test]

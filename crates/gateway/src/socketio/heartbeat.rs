@@ -23,7 +23,7 @@ const PERIOD: Duration = Duration::from_secs(5);
 /// Time without a reply after which a client is disconnected, in milliseconds.
 pub const PONG_TIMEOUT_MS: u64 = 10_000;
 /// If a check is later than this, the process itself has stalled, so the client is not disconnected.
-const LATE_MAX: Duration = Duration::from_secs(1);
+const CHECK_DELAY_MAX: Duration = Duration::from_secs(1);
 /// Maximum sleep between checks. It is shorter than `PERIOD`, so a socket added to an empty queue is not missed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -61,7 +61,7 @@ impl Heartbeat {
         let mut counts = None;
         while let Some(ScheduledBeat { at, socket, sends_counts }) = self.next(now) {
             let Some(local) = socket.upgrade().filter(|local| !local.is_closed()) else { continue };
-            if at.elapsed() <= LATE_MAX && local.silent_ms() > PONG_TIMEOUT_MS {
+            if at.elapsed() <= CHECK_DELAY_MAX && local.silent_ms() > PONG_TIMEOUT_MS {
                 local.disconnect(DisconnectReason::HeartbeatTimeout);
                 continue;
             }

@@ -1,8 +1,8 @@
 //! A per-socket queue that preserves the order of a client's events.
 //!
-//! The library calls a socket's handler in order of arrival, and the handler must not wait. It therefore only pushes the
-//! event into the socket's bounded inbox, and one task per socket consumes it. Payloads stay unparsed until then: the
-//! library would silently drop an event whose payload fails to deserialise, and the client would wait for its ack
+//! socketioxide calls a socket's handler in order of arrival, and the handler must not wait. It therefore only pushes
+//! the event into the socket's bounded inbox, and one task per socket consumes it. Payloads stay unparsed until then:
+//! the library would silently drop an event whose payload fails to deserialise, and the client would wait for its ack
 //! forever.
 
 use std::collections::VecDeque;
@@ -84,7 +84,7 @@ impl InboundEvent {
 /// which would create a reference cycle.
 pub(crate) struct InboxSender {
     queue: Arc<InboxQueue>,
-    pulse: Arc<HeartbeatTracker>,
+    heartbeat: Arc<HeartbeatTracker>,
     limiter: Mutex<RateLimiter>,
     /// The rate limiters of the socket's player and IP address, if they have limits.
     shared_limiters: Vec<SharedRateLimiter>,
@@ -98,7 +98,7 @@ pub(crate) struct InboxSender {
 /// The queue shared by both halves. It frees its buffer when empty, because most sockets are idle most of the time.
 #[derive(Default)]
 struct InboxQueue {
-    waiting: Mutex<InboxState>,
+    state: Mutex<InboxState>,
     changed: Notify,
 }
 
@@ -114,7 +114,7 @@ pub(crate) struct Inbox(Arc<InboxQueue>);
 
 impl InboxQueue {
     fn close(&self) {
-        self.waiting.lock().is_closed = true;
+        self.state.lock().is_closed = true;
         self.changed.notify_one();
     }
 }
@@ -136,14 +136,14 @@ impl Inbox {
     pub(crate) async fn recv(&mut self) -> Option<InboundEvent> {
         loop {
             {
-                let mut waiting = self.0.waiting.lock();
-                if let Some(event) = waiting.events.pop_front() {
-                    if waiting.events.is_empty() {
-                        waiting.events = VecDeque::new();
+                let mut state = self.0.state.lock();
+                if let Some(event) = state.events.pop_front() {
+                    if state.events.is_empty() {
+                        state.events = VecDeque::new();
                     }
                     return Some(event);
                 }
-                if waiting.is_closed {
+                if state.is_closed {
                     return None;
                 }
             }
@@ -166,7 +166,7 @@ pub(crate) enum Admission {
 impl InboxSender {
     /// Creates both halves of an inbox.
     pub(crate) fn new(
-        pulse: Arc<HeartbeatTracker>,
+        heartbeat: Arc<HeartbeatTracker>,
         rate: EventRate,
         rate_limiter: Arc<RateLimiters>,
         player: PlayerId,
@@ -179,12 +179,12 @@ impl InboxSender {
             [RateSubject::Player(player)].into_iter().chain(address.map(RateSubject::Address));
         let shared_limiters = limit_keys.filter_map(|key| rate_limiter.shared(key)).collect();
         let (inbox, closed) = (Inbox(queue.clone()), CancellationToken::new());
-        (Self { queue, pulse, limiter, shared_limiters, rate_limiter, player, closed }, inbox)
+        (Self { queue, heartbeat, limiter, shared_limiters, rate_limiter, player, closed }, inbox)
     }
 
     /// Records the client's reply to a heartbeat.
     pub(crate) fn pong(&self) {
-        self.pulse.record();
+        self.heartbeat.record();
     }
 
     /// Charges each rate limiter in turn. An event that one limiter rejects is not charged to the later ones.
@@ -225,15 +225,15 @@ impl InboxSender {
     ) -> Admission {
         match self.charge(Some(inbound.event), inbound.raw.tokens(), warn) {
             RateDecision::Allowed | RateDecision::Warned(_) => {
-                let mut waiting = self.queue.waiting.lock();
-                if waiting.is_closed {
+                let mut state = self.queue.state.lock();
+                if state.is_closed {
                     return Admission::Rejected(inbound);
                 }
-                if waiting.events.len() >= INBOX_MAX {
+                if state.events.len() >= INBOX_MAX {
                     return Admission::Flood;
                 }
-                waiting.events.push_back(inbound);
-                drop(waiting);
+                state.events.push_back(inbound);
+                drop(state);
                 self.queue.changed.notify_one();
                 Admission::Queued
             }

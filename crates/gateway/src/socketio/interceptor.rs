@@ -1,5 +1,5 @@
-//! Intercepts requests to `/socket.io/` before they reach the Socket.IO library, to hide the differences between its
-//! transports and the Node server's from clients and proxies.
+//! Intercepts requests to `/socket.io/` before they reach the library (socketioxide), to hide the differences
+//! between its transports and the Node server's from clients and proxies.
 //!
 //! * The library pings as soon as a session opens, which hand-written clients mistake for the response to their first
 //!   packet. That ping is answered here, so a client sees its first ping after `pingInterval`.
@@ -80,7 +80,7 @@ struct OpenPacket {
 
 /// Middleware that handles requests to `/socket.io/` and passes all others on.
 pub(super) async fn serve(
-    State(front): State<Arc<TransportFrontend>>,
+    State(frontend): State<Arc<TransportFrontend>>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -90,18 +90,18 @@ pub(super) async fn serve(
     }
     let query = Query::<EngineIoQuery>::try_from_uri(request.uri());
     let Ok(Query(EngineIoQuery { protocol, transport, sid })) = query else {
-        return front.library(request).await;
+        return frontend.call_library(request).await;
     };
     let is_id = |sid: &String| sid.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
     match (transport.as_str(), sid, request.method()) {
         // The library rejects these with its own error.
-        _ if protocol != "4" => front.library(request).await,
-        (_, Some(sid), _) if !is_id(&sid) => front.library(request).await,
-        ("websocket", None, _) => front.open_websocket(request),
-        ("websocket", Some(sid), _) => front.try_websocket(request, sid).await,
-        ("polling", None, &Method::GET) => front.open_polling(request).await,
-        ("polling", Some(sid), &Method::GET) => front.poll(request, sid).await,
-        _ => front.library(request).await,
+        _ if protocol != "4" => frontend.call_library(request).await,
+        (_, Some(sid), _) if !is_id(&sid) => frontend.call_library(request).await,
+        ("websocket", None, _) => frontend.open_websocket(request),
+        ("websocket", Some(sid), _) => frontend.try_websocket(request, sid).await,
+        ("polling", None, &Method::GET) => frontend.open_polling(request).await,
+        ("polling", Some(sid), &Method::GET) => frontend.poll(request, sid).await,
+        _ => frontend.call_library(request).await,
     }
 }
 
@@ -124,7 +124,7 @@ impl TransportFrontend {
         without_headers(Request::from_parts(parts, body))
     }
 
-    async fn library(&self, request: Request) -> Response {
+    async fn call_library(&self, request: Request) -> Response {
         let response: Result<_, Infallible> = self.library.clone().oneshot(request).await;
         let Ok(response) = response;
         response.map(Body::new)
@@ -134,7 +134,7 @@ impl TransportFrontend {
     async fn send_as_client(&self, sid: &str, method: Method, packet: &'static str) -> Response {
         let uri = format!("/socket.io/?EIO=4&transport=polling&sid={sid}");
         match Request::builder().method(method).uri(uri).body(Body::from(packet)) {
-            Ok(request) => self.library(request).await,
+            Ok(request) => self.call_library(request).await,
             // An id that is invalid in a URI cannot have come from the library.
             Err(_) => bad_request(),
         }
@@ -146,7 +146,7 @@ impl TransportFrontend {
         };
         let mut request = self.initial_request(request);
         request.extensions_mut().insert(PollingPermit(Arc::new(permit)));
-        let (parts, body) = self.library(request).await.into_parts();
+        let (parts, body) = self.call_library(request).await.into_parts();
         let Ok(body) = to_bytes(body, RESPONSE_BYTES_MAX).await else { return bad_request() };
         let opened = body.strip_prefix(b"0").map(serde_json::from_slice::<OpenPacket>);
         if let Some(Ok(OpenPacket { sid })) = opened {
@@ -164,7 +164,7 @@ impl TransportFrontend {
         let poll = PollGuard { disconnector: &self.disconnector, sid: Some(sid) };
         let response = tokio::select! {
             biased;
-            response = self.library(request) => response,
+            response = self.call_library(request) => response,
             // The library has not returned any packets yet, so none are lost.
             () = upgrade.blocked_by_poll() => ([(CONTENT_TYPE, "text/plain; charset=UTF-8")], NOOP).into_response(),
         };
@@ -197,11 +197,11 @@ impl TransportFrontend {
         if !is_polling {
             let (parts, body) = probe.into_parts();
             let body = to_bytes(body, RESPONSE_BYTES_MAX).await.unwrap_or_default();
-            if is_unknown(&body) {
+            if is_unknown_session(&body) {
                 return Response::from_parts(parts, Body::from(body));
             }
         }
-        let trial = if is_polling {
+        let guard = if is_polling {
             WebSocketGuard::acquire(self.upgrades.get_or_create(&sid))
         } else {
             None
@@ -211,15 +211,15 @@ impl TransportFrontend {
         tokio::spawn(async move {
             let Some(mut stream) = stream(upgrade).await else { return };
             // A session has at most one WebSocket. Any other is closed without affecting the session.
-            let Some(trial) = trial else { return };
-            match timeout(UPGRADE_TIMEOUT, await_upgrade(&mut stream, &trial)).await {
+            let Some(guard) = guard else { return };
+            match timeout(UPGRADE_TIMEOUT, await_upgrade(&mut stream, &guard)).await {
                 Ok(Ok(buffered)) => {
                     if let Some(connection) = request.extensions().get::<Connection>() {
                         connection.adopt_session(&sid);
                     }
                     pass_to_library(
                         library,
-                        ReplayStream::upgraded(stream, buffered, trial),
+                        ReplayStream::upgraded(stream, buffered, guard),
                         request,
                     )
                     .await;
@@ -263,7 +263,7 @@ async fn pass_to_library(
 }
 
 /// Returns whether the body is the library's error for an unknown session.
-fn is_unknown(body: &[u8]) -> bool {
+fn is_unknown_session(body: &[u8]) -> bool {
     #[derive(Deserialize)]
     struct EngineIoError {
         code: String,

@@ -1,4 +1,6 @@
 //! `joinMatchmaking` and `cancelMatchmaking` (docs/protocol §3.5.2, 3.5.3, 4).
+//!
+//! A ticket or battle is *inherited* if the session got it on an earlier socket, before a reconnect.
 
 use std::time::Duration;
 
@@ -26,24 +28,27 @@ impl Gateway {
         let Some(active) = self.active_pack().await else {
             return req.responder.reject(unavailable_error(Event::JoinMatchmaking));
         };
-        let whole = req.whole_team.take();
+        let whole_team = req.whole_team.take();
         let (socket, payload) = (&req.socket, req.payload());
         let rule_set_id = payload.get("ruleSetId").and_then(Json::as_str);
         let choice = active.engine.rule_sets().choice(rule_set_id, is_wrapped(payload));
-        let candidate = SubmittedTeam::queued(socket.session.player, req.payload.as_ref(), whole);
+        let candidate =
+            SubmittedTeam::queued(socket.session.player, req.payload.as_ref(), whole_team);
         let admitted = match active.admit(candidate, &choice, TeamPurpose::Battle).await {
             Ok(admitted) => admitted,
             Err(error) => return req.responder.error(error.to_string()),
         };
-        let (queue_key, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
+        let (queue_config, clocks) = (admitted.rule_set.queue(), self.clocks_for(&admitted));
         if !socket.record_queued() && self.is_matched_by_inherited_ticket(socket) {
             return req.responder.success(Status::QUEUED);
         }
         self.abandon_inherited_battle(socket, req.deadline).await;
         let (session, socket) = (socket.session.clone(), socket.id.clone());
-        let known = self.reports.ratings.stored_rating(session.player, &queue_key.rule_set).await;
+        let stored_rating =
+            self.reports.ratings.stored_rating(session.player, &queue_config.rule_set).await;
         let join = JoinQueue { session, socket, team: admitted.team, clocks };
-        let join_queue = JoinRuleSetQueue { join: join.clone(), queue: queue_key, known };
+        let join_queue =
+            JoinRuleSetQueue { join: join.clone(), queue: queue_config, known: stored_rating };
         let checked = JoinChecked { join: join_queue.clone(), pack: active.pack, choice };
         let command = self.newest_supported([checked.into(), join_queue.into()], join.into());
         let on_outcome: OnOutcome = Box::new(|responder, outcome| match outcome {

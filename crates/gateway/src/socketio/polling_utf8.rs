@@ -1,5 +1,5 @@
-//! Replaces invalid UTF-8 in polling requests with U+FFFD, as the Node server does. The library would close the session
-//! instead.
+//! Replaces invalid UTF-8 in polling requests with U+FFFD, as the Node server does. socketioxide would close the
+//! session instead.
 
 use axum::body::{Body, Bytes};
 use axum::extract::Request;

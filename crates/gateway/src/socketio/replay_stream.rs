@@ -1,4 +1,4 @@
-//! A WebSocket stream that replays its client's first frames. The library reads again whatever was exchanged before it
+//! A WebSocket stream that replays its client's first frames. socketioxide reads again whatever was exchanged before it
 //! got the stream, and its replies to that are withheld from the client.
 //!
 //! The stream also reads ahead, into a buffer that exists only until it is drained. The library's own buffer stays

@@ -2,7 +2,7 @@
 //!
 //! This cluster's own revocations arrive immediately as effects. Redis gives no notification of other services'
 //! revocations, so a background task looks up the tokens of all open sockets about every [`SCAN_INTERVAL`], one page at
-//! a time with [`PAGE_DELAY`] in between. A socket whose token is found is dismissed immediately, and the revocation is
+//! a time with [`PAGE_DELAY`] in between. A socket whose token is found is disconnected for good, and the revocation is
 //! proposed to the Raft log so that it holds on all nodes and without Redis. No socket is disconnected because Redis is
 //! down: as in the handshake, only the Raft log is consulted then.
 
@@ -35,14 +35,14 @@ pub(super) async fn watch(
 ) {
     while delivered.has_changed().is_ok() {
         let next = Instant::now() + SCAN_INTERVAL;
-        let held = sessions.with_token(|_| true);
+        let sockets = sessions.with_token(|_| true);
         // Several sockets may use the same token.
-        let tokens: BTreeMap<TokenId, u64> = held
+        let tokens: BTreeMap<TokenId, u64> = sockets
             .iter()
             .filter_map(|socket| socket.token)
             .map(|it| (it.id, it.expires_ms))
             .collect();
-        drop(held);
+        drop(sockets);
         let all: Vec<TokenId> = tokens.keys().copied().collect();
         for page in all.chunks(PAGE) {
             let revoked = match blacklist.filter_revoked(page).await {
@@ -52,7 +52,7 @@ pub(super) async fn watch(
                     break;
                 }
             };
-            // Dismiss the sockets first, whether or not the proposals succeed.
+            // Disconnect the sockets first, whether or not the proposals succeed.
             for token in &revoked {
                 dismiss(&sessions, *token);
             }
@@ -70,7 +70,7 @@ pub(super) async fn watch(
 }
 
 fn dismiss(sessions: &LocalSessions, token: TokenId) {
-    for socket in sessions.with_token(|held| held == token) {
+    for socket in sessions.with_token(|id| id == token) {
         info!(player.id = %socket.session.player, "another service revoked a token that is in use");
         socket.dismiss(DisconnectReason::Revoked);
     }

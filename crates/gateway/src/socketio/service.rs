@@ -37,10 +37,10 @@ impl Gateway {
             .max_buffer_size(UNSENT_PACKETS_MAX)
             .build_with_inner_svc(Router::new());
         connect::serve(self, &io);
-        let closing = from_fn_with_state(self.clone(), transport::refuse_new_sessions);
-        let front = TransportFrontend::new(library, self.disconnector.clone(), &self.settings);
-        let routes = routes.layer(from_fn_with_state(front, interceptor::serve));
-        routes.layer(map_request(polling_utf8::replace_invalid_utf8)).layer(closing)
+        let refuse_when_stopping = from_fn_with_state(self.clone(), transport::refuse_new_sessions);
+        let frontend = TransportFrontend::new(library, self.disconnector.clone(), &self.settings);
+        let routes = routes.layer(from_fn_with_state(frontend, interceptor::serve));
+        routes.layer(map_request(polling_utf8::replace_invalid_utf8)).layer(refuse_when_stopping)
     }
 
     /// Spawns the task that closes polling sessions through the service that serves them. It runs until it is aborted.

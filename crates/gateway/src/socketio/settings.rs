@@ -45,9 +45,13 @@ pub struct GatewaySettings {
 
 impl GatewaySettings {
     /// Returns a rule set's clocks, with the operator's limits applied if they are set.
-    pub(super) fn effective_clocks(&self, own: Clocks) -> Clocks {
+    pub(super) fn effective_clocks(&self, rule_set_clocks: Clocks) -> Clocks {
         let Clocks { turn_s, total_s, .. } = self.clocks;
-        if self.clocks_override { Clocks { turn_s, total_s, ..own } } else { own }
+        if self.clocks_override {
+            Clocks { turn_s, total_s, ..rule_set_clocks }
+        } else {
+            rule_set_clocks
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Cluster-wide counts (docs/protocol §3.5.1, `updateState`), read from this node's replica.
+//! Cluster-wide counts (docs/protocol §3.5.1, `updateState`), read from this node's state machine.
 
 use serverv2_raft::Cluster;
 

@@ -15,8 +15,8 @@ use tokio::time::Instant;
 use super::Gateway;
 
 /// How long a player waits for a new cluster's rules to be stored, and the polling interval.
-const STORED_TIMEOUT: Duration = Duration::from_secs(3);
-const STORED_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const PACK_UPLOAD_TIMEOUT: Duration = Duration::from_secs(3);
+const PACK_UPLOAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The pack that was active at one moment, with its engine. Commands include it, so that the state machine knows which
 /// pack a team was validated for.
@@ -62,11 +62,11 @@ impl Gateway {
 
     /// Waits briefly until a new cluster's rules are in its Raft log.
     async fn wait_until_stored(&self, pack: &PackRef) {
-        let is_whole =
+        let is_stored =
             || self.cluster.read(|_, records| PacksView::new(records).is_complete(pack)).value;
-        let until = Instant::now() + STORED_TIMEOUT;
-        while !is_whole() && Instant::now() < until {
-            tokio::time::sleep(STORED_POLL_INTERVAL).await;
+        let until = Instant::now() + PACK_UPLOAD_TIMEOUT;
+        while !is_stored() && Instant::now() < until {
+            tokio::time::sleep(PACK_UPLOAD_POLL_INTERVAL).await;
         }
     }
 

@@ -56,27 +56,27 @@ fn edge_values() -> impl Strategy<Value = Value> {
 }
 
 /// Replaces or removes values at some positions in a payload.
-fn mutate(form: &Value, mutations: &[(prop::sample::Index, Option<Value>)]) -> Value {
-    let mut form = form.clone();
+fn mutate(payload: &Value, mutations: &[(prop::sample::Index, Option<Value>)]) -> Value {
+    let mut payload = payload.clone();
     for (pointer, value) in mutations {
         let mut all = Vec::new();
-        collect_pointers(&form, "", &mut all);
+        collect_pointers(&payload, "", &mut all);
         let path = pointer.get(&all).clone();
         match (value, path.rsplit_once('/')) {
             (Some(value), _) => {
-                if let Some(slot) = form.pointer_mut(&path) {
+                if let Some(slot) = payload.pointer_mut(&path) {
                     *slot = value.clone();
                 }
             }
             (None, Some((parent, key))) => {
-                if let Some(parent) = form.pointer_mut(parent).and_then(Value::as_object_mut) {
+                if let Some(parent) = payload.pointer_mut(parent).and_then(Value::as_object_mut) {
                     parent.remove(key);
                 }
             }
             (None, None) => {}
         }
     }
-    form
+    payload
 }
 
 fn mutations() -> impl Strategy<Value = Vec<(prop::sample::Index, Option<Value>)>> {
@@ -121,8 +121,8 @@ proptest! {
         let player = sample["id"].as_str().unwrap().parse().unwrap();
         let payload_id = form["id"].as_str().and_then(|id| id.parse().ok());
         prop_assume!(payload_id.is_none_or(|id: PlayerId| id == player));
-        let mut fresh = || NanoId::from_entropy(&[7; 32]);
-        let accepted = team::normalize(Some(&form), player, &mut fresh).is_ok();
+        let mut new_id = || NanoId::from_entropy(&[7; 32]);
+        let accepted = team::normalize(Some(&form), player, &mut new_id).is_ok();
         prop_assert_eq!(accepted, payload_validator("joinMatchmaking").is_valid(&form), "{:#}", form);
     }
 

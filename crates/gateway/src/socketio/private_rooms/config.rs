@@ -40,26 +40,27 @@ impl RoomConfigUpdate {
         self.rule_set_id.is_some()
     }
 
-    /// Builds the full configuration. `before` is the current configuration if the room already exists.
+    /// Builds the full configuration. `existing` is the current configuration if the room already exists.
     pub(super) fn config(
         self,
-        before: Option<&PrivateRoomConfig>,
+        existing: Option<&PrivateRoomConfig>,
         key: &CodeKey,
         rule_set: impl Fn(Option<&str>) -> RuleSetId,
     ) -> Result<PrivateRoomConfig, AckError> {
         let rules = match self.rule_set_id.as_deref() {
             Some("") => return Err(errors::no_rule_set()),
             Some(id) => rule_set(Some(id)),
-            None => before.map_or_else(|| rule_set(None), |it| it.rule_set.clone()),
+            None => existing.map_or_else(|| rule_set(None), |it| it.rule_set.clone()),
         };
-        let is_private = self.is_private.unwrap_or_else(|| before.is_some_and(|it| it.is_private));
+        let is_private =
+            self.is_private.unwrap_or_else(|| existing.is_some_and(|it| it.is_private));
         let password = match self.password.as_deref() {
             Some("") if is_private => {
                 return Err(errors::bad_config("私密房间密码不能为空"));
             }
             None | Some("") if !is_private => None,
             Some(text) => Some(passwords::hash_new(key, text)),
-            None => before.and_then(|it| it.password),
+            None => existing.and_then(|it| it.password),
         };
         if is_private && password.is_none() {
             return Err(errors::bad_config("私密房间必须设置密码"));
@@ -69,7 +70,7 @@ impl RoomConfigUpdate {
             false => Err(errors::bad_config(format!("p2pTransport: {}", TRANSPORTS.join(", ")))),
         });
         let current_transport =
-            || before.map_or_else(|| "auto".into(), |it| Arc::clone(&it.transport));
+            || existing.map_or_else(|| "auto".into(), |it| Arc::clone(&it.transport));
         let lock = |requested: Option<Map<String, Json>>, current: Option<&Option<Arc<str>>>| {
             let requested = requested.filter(|lock| !lock.is_empty());
             let requested = requested.map(|lock| Arc::from(Json::Object(lock).to_string()));
@@ -77,7 +78,7 @@ impl RoomConfigUpdate {
         };
         // Default to running the battle on the server, because few home networks allow peer-to-peer connections.
         let is_p2p = match self.battle_mode.as_deref() {
-            None => before.is_some_and(|it| it.is_among_peers),
+            None => existing.is_some_and(|it| it.is_among_peers),
             Some("p2p") => true,
             Some("server") => false,
             Some(_) => return Err(errors::bad_config("battleMode: server, p2p")),
@@ -88,8 +89,8 @@ impl RoomConfigUpdate {
             password,
             is_among_peers: is_p2p,
             transport: transport.transpose()?.unwrap_or_else(current_transport),
-            pack_lock: lock(self.required_pack_lock, before.map(|it| &it.pack_lock)),
-            asset_lock: lock(self.required_asset_lock, before.map(|it| &it.asset_lock)),
+            pack_lock: lock(self.required_pack_lock, existing.map(|it| &it.pack_lock)),
+            asset_lock: lock(self.required_asset_lock, existing.map(|it| &it.asset_lock)),
         })
     }
 }
@@ -103,11 +104,11 @@ mod tests {
 
     fn config(
         payload: &Json,
-        before: Option<&PrivateRoomConfig>,
+        existing: Option<&PrivateRoomConfig>,
     ) -> Result<PrivateRoomConfig, AckError> {
         let key = CodeKey::new(&Secret::new("secret"));
         RoomConfigUpdate::read(payload)?
-            .config(before, &key, |id| id.unwrap_or("default").parse().unwrap())
+            .config(existing, &key, |id| id.unwrap_or("default").parse().unwrap())
     }
 
     #[test]
