@@ -48,11 +48,11 @@ pub(crate) async fn rest_as(
     url: &str,
     body: &Json,
 ) -> Result<Json, ClientError> {
-    let mut answer = exchange(token, method, url, body.to_string()).await?;
-    if answer["success"] != true {
-        return Err(ClientError::failed("send a REST request")(&answer));
+    let mut reply = exchange(token, method, url, body.to_string()).await?;
+    if reply["success"] != true {
+        return Err(ClientError::failed("send a REST request")(&reply));
     }
-    Ok(answer["data"].take())
+    Ok(reply["data"].take())
 }
 
 /// Sends a GET request and returns the whole response body.
@@ -80,12 +80,12 @@ async fn exchange(
         .body(Full::new(bytes::Bytes::from(body)))
         .map_err(|e| failed(&e))?;
     let client = Client::builder(TokioExecutor::new()).build_http();
-    let answer = async {
+    let reply = async {
         let response = client.request(request).await.map_err(|e| failed(&e))?;
         let bytes = response.into_body().collect().await.map_err(|e| failed(&e))?.to_bytes();
         serde_json::from_slice(&bytes).map_err(|e| failed(&e))
     };
-    tokio::time::timeout(TIMEOUT, answer).await.map_err(|e| failed(&e))?
+    tokio::time::timeout(TIMEOUT, reply).await.map_err(|e| failed(&e))?
 }
 
 type Acks = Arc<Mutex<HashMap<u64, oneshot::Sender<Json>>>>;
@@ -117,13 +117,13 @@ impl Socket {
         let (stream, _) = tokio_tungstenite::connect_async(url).await.map_err(|e| failed(&e))?;
         let (mut sink, mut source) = stream.split();
         let (frames, mut outgoing) = mpsc::channel::<String>(64);
-        let (deliver, events) = mpsc::channel(EVENTS_MAX);
+        let (event_tx, events) = mpsc::channel(EVENTS_MAX);
         let (confirm, confirmed) = oneshot::channel::<Result<(), String>>();
         let acks = Acks::default();
         let lost = CancellationToken::new();
         let closed = CancellationToken::new();
         let open = closed.clone().drop_guard();
-        let hello = match token {
+        let connect_packet = match token {
             Some(token) => format!("40{}", json!({ "token": token })),
             None => "40".to_owned(),
         };
@@ -146,9 +146,9 @@ impl Socket {
                     let reply = match text.as_str() {
                         "2" => Some("3".to_owned()),
                         "42[\"ping\"]" => Some("42[\"pong\"]".to_owned()),
-                        frame if frame.starts_with('0') => Some(hello.clone()),
+                        frame if frame.starts_with('0') => Some(connect_packet.clone()),
                         frame => {
-                            receive(frame, &acks, &deliver, &mut confirm);
+                            receive(frame, &acks, &event_tx, &mut confirm);
                             None
                         }
                     };
@@ -177,7 +177,7 @@ impl Socket {
         let failed = |reason: &dyn std::fmt::Display| {
             ClientError::failed("send a Socket.IO request")(&format!("{event}: {reason}"))
         };
-        let (answer, answered) = oneshot::channel();
+        let (answer, ack_rx) = oneshot::channel();
         let ack = self.next_ack;
         self.next_ack += 1;
         self.acks.lock().insert(ack, answer);
@@ -185,7 +185,7 @@ impl Socket {
         self.frames.send(format!("42{ack}{arguments}")).await.map_err(|e| failed(&e))?;
         let answer = tokio::select! {
             biased;
-            answer = tokio::time::timeout(TIMEOUT, answered) => answer.map_err(|e| failed(&e))?.ok(),
+            answer = tokio::time::timeout(TIMEOUT, ack_rx) => answer.map_err(|e| failed(&e))?.ok(),
             () = self.lost.cancelled() => None,
         };
         let mut answer = answer.ok_or_else(|| failed(&"the connection was lost"))?;
@@ -216,7 +216,7 @@ impl Socket {
 fn receive(
     frame: &str,
     acks: &Acks,
-    deliver: &mpsc::Sender<(String, Json)>,
+    event_tx: &mpsc::Sender<(String, Json)>,
     confirm: &mut Option<oneshot::Sender<Result<(), String>>>,
 ) {
     if frame.starts_with("40") || frame.starts_with("44") {
@@ -241,7 +241,7 @@ fn receive(
         && let Some(name) = all.first().and_then(Json::as_str).map(str::to_owned)
     {
         // If the channel is full or closed, events are no longer being read: the demo is over.
-        let _ = deliver.try_send((name, all.get_mut(1).map(Json::take).unwrap_or_default()));
+        let _ = event_tx.try_send((name, all.get_mut(1).map(Json::take).unwrap_or_default()));
     }
 }
 

@@ -171,8 +171,8 @@ async fn verify_logs_match(
     cluster: &DemoCluster,
     transcript: &Transcript,
 ) -> Result<String, DemoError> {
-    let mut differing = String::new();
-    let same = eventually("matching log on all nodes", async || {
+    let mut last_difference = String::new();
+    let agreed = eventually("matching log on all nodes", async || {
         let mut applied = Vec::new();
         for node in NODES {
             applied.push(cluster.status(node).await?.applied_index);
@@ -184,19 +184,21 @@ async fn verify_logs_match(
                 Ok(Some((applied[0], counts)))
             }
             Ok(_) => {
-                differing = format!("the nodes' applied indexes are {applied:?}");
+                last_difference = format!("the nodes' applied indexes are {applied:?}");
                 Ok(None)
             }
             Err(difference) => {
-                differing = difference;
+                last_difference = difference;
                 Ok(None)
             }
         }
     });
-    let (index, counts) = match same.await {
-        Ok(same) => same,
+    let (index, counts) = match agreed.await {
+        Ok(agreed) => agreed,
         Err(error) => {
-            return Err(DemoError::failed("compare the logs")(&format!("{error}; {differing}")));
+            return Err(DemoError::failed("compare the logs")(&format!(
+                "{error}; {last_difference}"
+            )));
         }
     };
     let counts: Vec<String> = NODES

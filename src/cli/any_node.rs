@@ -15,15 +15,17 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) async fn pick(running: &[PathBuf]) -> Option<PathBuf> {
     let states = join_all(running.iter().map(|dir| cluster_state(dir))).await;
     let known = running.iter().zip(&states).filter_map(|(dir, state)| Some((dir, state.as_ref()?)));
-    let (chosen, ours) = known.min_by_key(|(_, state)| !state.waits_for.is_empty())?;
+    let (chosen, chosen_state) = known.min_by_key(|(_, state)| !state.waits_for.is_empty())?;
     let is_one_cluster = running.iter().zip(&states).all(|(dir, state)| match state {
-        Some(theirs) => {
+        Some(other_state) => {
             // The ids of data directories are random, so no two clusters have one in common.
-            let mut members = theirs.view.members.iter();
-            members.any(|it| ours.view.members.iter().any(|own| own.dir_id == it.dir_id))
+            let mut members = other_state.view.members.iter();
+            members.any(|it| chosen_state.view.members.iter().any(|own| own.dir_id == it.dir_id))
         }
         // A node that is paused or starting is recognised by the name that `dev` gives its directory.
-        None => ours.view.members.iter().any(|it| dir.ends_with(format!("node-{}", it.node))),
+        None => {
+            chosen_state.view.members.iter().any(|it| dir.ends_with(format!("node-{}", it.node)))
+        }
     });
     is_one_cluster.then(|| chosen.clone())
 }

@@ -16,7 +16,7 @@ use super::table::table;
 
 const SUBJECT: &str = "WHOM";
 const REASON: &str = "REASON";
-const FOR: &str = "FOR";
+const DURATION: &str = "FOR";
 
 /// Defines the `ban` command.
 pub(super) fn command() -> Command {
@@ -32,9 +32,10 @@ pub(super) fn command() -> Command {
         .default_value("")
         .hide_default_value(true)
         .help("Reason for the ban. It is also shown to the banned player.");
-    let duration = Arg::new(FOR).long("for").value_name("TIME").value_parser(parse_duration).help(
-        "Duration of the ban, such as 30m, 12h, 7d or 2w.\n[default: until the ban is lifted]",
-    );
+    let duration =
+        Arg::new(DURATION).long("for").value_name("TIME").value_parser(parse_duration).help(
+            "Duration of the ban, such as 30m, 12h, 7d or 2w.\n[default: until the ban is lifted]",
+        );
     let yes = confirm::yes_flag()
         .help("Shorten an existing ban without asking. The command asks only on a terminal.");
     let verb = |name: &'static str, about: &'static str, subject: Arg| {
@@ -98,12 +99,13 @@ pub(super) async fn run(
         }
         return Ok(());
     }
-    let named = flags.get_one::<String>(SUBJECT).cloned();
+    let argument = flags.get_one::<String>(SUBJECT).cloned();
     let subject = match verb {
-        "player" | "lift-player" => {
-            BanSubject { player: named.map(|named| reference(flags, &named)), network: None }
-        }
-        _ => BanSubject { player: None, network: named },
+        "player" | "lift-player" => BanSubject {
+            player: argument.map(|argument| reference(flags, &argument)),
+            network: None,
+        },
+        _ => BanSubject { player: None, network: argument },
     };
     let done: ActionResult = if verb.starts_with("lift") {
         target.request(flags, Method::POST, "/v1/bans/lift", &subject).await?
@@ -120,19 +122,20 @@ async fn put(
     flags: &ArgMatches,
     subject: BanSubject,
 ) -> Result<ActionResult, ControlError> {
-    let mut wanted = PutBanRequest {
+    let mut ban_request = PutBanRequest {
         subject,
         reason: flags.get_one::<String>(REASON).cloned().unwrap_or_default(),
-        seconds: flags.get_one(FOR).copied(),
+        seconds: flags.get_one(DURATION).copied(),
         keep_longer: confirm::is_interactive(flags),
     };
-    let longer = match target.request(flags, Method::POST, "/v1/bans/put", &wanted).await {
+    let existing_ban = match target.request(flags, Method::POST, "/v1/bans/put", &ban_request).await
+    {
         Err(ControlError::Rejected(error)) if error.code == "BAN_IS_LONGER" => error.message,
         result => return result,
     };
-    confirm::ask(flags, &format!("{longer}\nShorten the ban?"))?;
-    wanted.keep_longer = false;
-    target.request(flags, Method::POST, "/v1/bans/put", &wanted).await
+    confirm::ask(flags, &format!("{existing_ban}\nShorten the ban?"))?;
+    ban_request.keep_longer = false;
+    target.request(flags, Method::POST, "/v1/bans/put", &ban_request).await
 }
 
 /// Fetches all pages of bans.

@@ -21,7 +21,7 @@ const NODE: &str = "NODE";
 /// Extra time to wait for the node's response, beyond the timeout that it was given.
 const RESPONSE_SLACK: Duration = Duration::from_secs(3);
 /// A member that has not acknowledged the leader for this many milliseconds counts as down.
-const SILENCE_MAX_MS: u64 = 1_500;
+const ACK_AGE_MAX_MS: u64 = 1_500;
 
 pub(super) fn command() -> Command {
     let id = || value_parser!(u64).range(1..=u64::from(u32::MAX));
@@ -91,9 +91,9 @@ fn parse_new_member(text: &str) -> Result<(u64, String), String> {
 
 pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     let Some((name, flags)) = flags.subcommand() else { unreachable!("a subcommand is required") };
-    let full = format!("cluster {name}");
+    let command_name = format!("cluster {name}");
     if name == "status" {
-        return operate::command(&full, flags, status);
+        return operate::command(&command_name, flags, status);
     }
     let node = || flags.get_one::<u64>(NODE).copied();
     let change = match (name, node_of(name, flags)) {
@@ -104,7 +104,7 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
         ("remove", Some((node, _))) => MembershipChange::Remove(node),
         _ => unreachable!("a node is required, and all subcommands are handled"),
     };
-    operate::command(&full, flags, async |target: &Target, flags: &ArgMatches| {
+    operate::command(&command_name, flags, async |target: &Target, flags: &ArgMatches| {
         if let MembershipChange::Remove(node) = &change
             && confirm::is_interactive(flags)
         {
@@ -121,9 +121,9 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     })
 }
 
-/// Whether a member is live. A crashed one is only marked dead after a while, but its silence shows sooner.
+/// Whether a member is live. A crashed one is only marked dead after a while, but its missing acks show sooner.
 pub(super) fn is_responding(member: &MemberView) -> bool {
-    member.is_live && member.last_ack_ms.is_none_or(|ms| ms < SILENCE_MAX_MS)
+    member.is_live && member.last_ack_ms.is_none_or(|ms| ms < ACK_AGE_MAX_MS)
 }
 
 /// Shows which node would be removed, and asks.
@@ -131,7 +131,7 @@ async fn confirm_removal(target: &Target, flags: &ArgMatches, id: u64) -> Result
     let mut node = target.node().await?;
     let ClusterState { view, .. } =
         node.request(Method::GET, "/v1/cluster", &(), target.timeout).await?;
-    let about = match view.members.iter().find(|member| member.node == id) {
+    let description = match view.members.iter().find(|member| member.node == id) {
         Some(member) => {
             let role = match (member.is_voter, view.leader == Some(id)) {
                 (true, true) => "the leader",
@@ -151,7 +151,7 @@ async fn confirm_removal(target: &Target, flags: &ArgMatches, id: u64) -> Result
     };
     confirm::ask(
         flags,
-        &format!("{about}\nRemove it permanently? Its id and data cannot be used again."),
+        &format!("{description}\nRemove it permanently? Its id and data cannot be used again."),
     )
 }
 
@@ -191,12 +191,12 @@ fn describe(ClusterState { view, waits_for }: &ClusterState) -> String {
 }
 
 fn table(view: &MembersView) -> String {
-    let leads = match view.leader {
+    let leader_text = match view.leader {
         Some(leader) => format!("node {leader} is the leader"),
         None => "no known leader".to_owned(),
     };
     let mut text = format!(
-        "{leads} in term {}; {} entries committed; feature level {}; seen by node {}\n",
+        "{leader_text} in term {}; {} entries committed; feature level {}; seen by node {}\n",
         view.term, view.committed, view.level, view.seen_by
     );
     if view.leader != Some(view.seen_by) {
@@ -216,7 +216,8 @@ fn table(view: &MembersView) -> String {
 }
 
 fn row(view: &MembersView, member: &MemberView) -> [String; 7] {
-    let known = |number: Option<u64>| number.map_or_else(|| "?".to_owned(), |it| it.to_string());
+    let or_unknown =
+        |number: Option<u64>| number.map_or_else(|| "?".to_owned(), |it| it.to_string());
     let role = match (member.is_voter, view.leader == Some(member.node)) {
         (true, true) => "leader",
         (true, false) => "voter",
@@ -234,7 +235,7 @@ fn row(view: &MembersView, member: &MemberView) -> [String; 7] {
         role.to_owned(),
         state.to_owned(),
         if member.level == 0 { "?".to_owned() } else { member.level.to_string() },
-        known(member.has),
+        or_unknown(member.has),
         member.last_ack_ms.map_or_else(|| "?".to_owned(), |ms| format!("{ms} ms ago")),
         member.address.clone(),
     ]

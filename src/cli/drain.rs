@@ -65,13 +65,13 @@ pub(super) async fn drain(target: &Target, flags: &ArgMatches) -> Result<(), Con
 /// whole cluster is stopped.
 async fn quorum_warning(target: &Target) -> Option<String> {
     let mut node = target.node().await.ok()?;
-    let NodeState { node: own, .. } =
+    let NodeState { node: drained_node, .. } =
         node.request(Method::GET, "/v1/node", &(), target.timeout).await.ok()?;
     let ClusterState { view, .. } =
         node.request(Method::GET, "/v1/cluster", &(), target.timeout).await.ok()?;
     let voters = view.members.iter().filter(|member| member.is_voter);
     let (all, left) = voters.fold((0, 0), |(all, left), member| {
-        let stays = member.node != own && is_responding(member);
+        let stays = member.node != drained_node && is_responding(member);
         (all + 1, left + usize::from(stays))
     });
     (all > 1 && left <= all / 2).then(|| {

@@ -124,51 +124,58 @@ pub(super) fn commands() -> [Command; 4] {
 /// Runs one of [`commands`].
 pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
     let Some((verb, flags)) = flags.subcommand() else { unreachable!("a subcommand is required") };
-    let full = format!("{name} {verb}");
-    operate::command(&full, flags, async |target: &Target, flags: &ArgMatches| match (name, verb) {
-        ("room", "list") => show(target, flags, &query("/v1/rooms", flags), rooms).await,
-        ("room", "close") => {
-            super::confirm::ask(flags, "End this battle without a winner? It cannot be resumed.")?;
-            post_action(target, flags, &path_with_id("/v1/rooms", flags), "close").await
-        }
-        ("room", _) => {
-            show(target, flags, &path_with_id("/v1/rooms", flags), |room: &Json| {
-                let row = serde_json::from_value::<RoomRow>(room.clone());
-                format_messages(
-                    &row.map(|row| rooms_table(&[row])).unwrap_or_default(),
-                    room,
-                    "stateNow",
-                )
-            })
-            .await
-        }
-        ("player", "list") => show(target, flags, &query("/v1/players", flags), players).await,
-        ("player", "kick") => {
-            post_action(target, flags, &player::path("/v1/players", flags), "kick").await
-        }
-        ("player", "export") => personal::export(target, flags).await,
-        ("player", "erase") => personal::erase(target, flags).await,
-        ("player", "block" | "unblock") => player::block(target, flags, verb).await,
-        ("player", _) => {
-            show(target, flags, &player::path("/v1/players", flags), player::format_player).await
-        }
-        ("queue", "list") => show(target, flags, "/v1/queue", queue).await,
-        ("queue", "explain") => {
-            show(target, flags, &player::path("/v1/queue", flags), player::format_explanation).await
-        }
-        ("queue", _) => show_player_tickets(target, flags).await,
-        (_, "list") => show(target, flags, &query("/v1/battles", flags), battles).await,
-        (_, "export") => export::run(target, flags, &path_with_id("/v1/battles", flags)).await,
-        _ => {
-            show(target, flags, &path_with_id("/v1/battles", flags), |battle: &Json| {
-                let row = serde_json::from_value::<BattleRow>(battle.clone());
-                format_messages(
-                    &row.map(|row| battles_table(&[row])).unwrap_or_default(),
-                    battle,
-                    "state",
-                )
-            })
-            .await
+    let command_name = format!("{name} {verb}");
+    operate::command(&command_name, flags, async |target: &Target, flags: &ArgMatches| {
+        match (name, verb) {
+            ("room", "list") => show(target, flags, &query("/v1/rooms", flags), rooms).await,
+            ("room", "close") => {
+                super::confirm::ask(
+                    flags,
+                    "End this battle without a winner? It cannot be resumed.",
+                )?;
+                post_action(target, flags, &path_with_id("/v1/rooms", flags), "close").await
+            }
+            ("room", _) => {
+                show(target, flags, &path_with_id("/v1/rooms", flags), |room: &Json| {
+                    let row = serde_json::from_value::<RoomRow>(room.clone());
+                    format_messages(
+                        &row.map(|row| rooms_table(&[row])).unwrap_or_default(),
+                        room,
+                        "stateNow",
+                    )
+                })
+                .await
+            }
+            ("player", "list") => show(target, flags, &query("/v1/players", flags), players).await,
+            ("player", "kick") => {
+                post_action(target, flags, &player::path("/v1/players", flags), "kick").await
+            }
+            ("player", "export") => personal::export(target, flags).await,
+            ("player", "erase") => personal::erase(target, flags).await,
+            ("player", "block" | "unblock") => player::block(target, flags, verb).await,
+            ("player", _) => {
+                show(target, flags, &player::path("/v1/players", flags), player::format_player)
+                    .await
+            }
+            ("queue", "list") => show(target, flags, "/v1/queue", queue).await,
+            ("queue", "explain") => {
+                show(target, flags, &player::path("/v1/queue", flags), player::format_explanation)
+                    .await
+            }
+            ("queue", _) => show_player_tickets(target, flags).await,
+            (_, "list") => show(target, flags, &query("/v1/battles", flags), battles).await,
+            (_, "export") => export::run(target, flags, &path_with_id("/v1/battles", flags)).await,
+            _ => {
+                show(target, flags, &path_with_id("/v1/battles", flags), |battle: &Json| {
+                    let row = serde_json::from_value::<BattleRow>(battle.clone());
+                    format_messages(
+                        &row.map(|row| battles_table(&[row])).unwrap_or_default(),
+                        battle,
+                        "state",
+                    )
+                })
+                .await
+            }
         }
     })
 }
@@ -207,16 +214,16 @@ async fn post_action(
 
 async fn show_player_tickets(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let path = player::path("/v1/players", flags);
-    let about: PlayerDetails = target.request(flags, Method::GET, &path, &()).await?;
+    let details: PlayerDetails = target.request(flags, Method::GET, &path, &()).await?;
     let mut all: QueueList = target.request(flags, Method::GET, "/v1/queue", &()).await?;
-    all.tickets.retain(|ticket| ticket.player_id == about.player_id);
+    all.tickets.retain(|ticket| ticket.player_id == details.player_id);
     if all.tickets.is_empty() {
-        let why = match (&about.ticket, &about.room_id) {
+        let why = match (&details.ticket, &details.room_id) {
             (Some(_), _) => "is in the queue, but beyond the tickets that are listed",
             (None, Some(_)) => "is not in the queue: a battle is in progress",
             (None, None) => "is not in the queue",
         };
-        return Err(ControlError::Failed(format!("{} {why}", about.player_name)));
+        return Err(ControlError::Failed(format!("{} {why}", details.player_name)));
     }
     print_reply(flags, &all, queue);
     Ok(())
@@ -350,15 +357,16 @@ fn battles_table(battles: &[BattleRow]) -> String {
     let row = |battle: &BattleRow| {
         let [a, b] = battle.players.each_ref().map(|side| side.player_name.clone());
         let winner = battle.players.iter().find(|it| Some(&it.player_id) == battle.winner.as_ref());
-        let won = winner.map_or_else(|| "-".to_owned(), |winner| winner.player_name.clone());
-        let lasted = battle.seconds.map(|seconds| format_duration(u64::from(seconds) * 1_000));
+        let winner_name =
+            winner.map_or_else(|| "-".to_owned(), |winner| winner.player_name.clone());
+        let duration = battle.seconds.map(|seconds| format_duration(u64::from(seconds) * 1_000));
         [
             battle.battle_id.clone(),
             a,
             b,
-            won,
+            winner_name,
             battle.reason.clone(),
-            or_dash(lasted),
+            or_dash(duration),
             battle.started_at.clone(),
         ]
     };

@@ -125,17 +125,19 @@ async fn upgrade(target: &Target, flags: &ArgMatches) -> Result<(), ControlError
         node = target.node().await?;
     }
     let now: LevelsState = node.request(Method::POST, "/v1/upgrade", &(), target.timeout).await?;
-    let (was, is) = (before.in_force, now.in_force);
-    if was == is {
+    let (old_level, new_level) = (before.in_force, now.in_force);
+    if old_level == new_level {
         print_success(
             flags,
-            &format!("the feature level is already {is}, the highest that this version supports"),
+            &format!(
+                "the feature level is already {new_level}, the highest that this version supports"
+            ),
         );
     } else {
         print_success(
             flags,
             &format!(
-                "raised the feature level from {was} to {is}: nodes running older versions are now refused"
+                "raised the feature level from {old_level} to {new_level}: nodes running older versions are now refused"
             ),
         );
     }
@@ -145,9 +147,9 @@ async fn upgrade(target: &Target, flags: &ArgMatches) -> Result<(), ControlError
 async fn activate_pack(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let pack = flags.get_one::<String>(PACK).cloned().unwrap_or_default();
     let mut node = target.node().await?;
-    let wanted = ActivatePackRequest { pack };
+    let request = ActivatePackRequest { pack };
     let active: ActivePack =
-        node.request(Method::POST, "/v1/packs/activate", &wanted, target.timeout).await?;
+        node.request(Method::POST, "/v1/packs/activate", &request, target.timeout).await?;
     print_success(
         flags,
         &format!("new battles use {}; running battles keep their pack", active.pack),
@@ -186,14 +188,17 @@ pub(super) async fn backup(target: &Target, flags: &ArgMatches) -> Result<(), Co
     node.download("/v1/backup", &mut writer, target.timeout, on_progress).await?;
     drop(progress);
     file.sync_all().map_err(|error| failed(&error))?;
-    let about = serverv2_raft::check_backup(&unfinished.0).map_err(|error| failed(&error))?;
+    let metadata = serverv2_raft::check_backup(&unfinished.0).map_err(|error| failed(&error))?;
     // Unlike a rename, this fails if the target was created in the meantime.
     fs::hard_link(&unfinished.0, &to).map_err(|error| failed(&error))?;
     drop(unfinished);
     let dir = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
     fs::File::open(dir).and_then(|it| it.sync_all()).map_err(|error| failed(&error))?;
     let bytes = file.metadata().map(|it| it.len()).unwrap_or_default();
-    print_success(flags, &format!("{}: {}, {bytes} bytes", to.display(), describe_backup(&about)));
+    print_success(
+        flags,
+        &format!("{}: {}, {bytes} bytes", to.display(), describe_backup(&metadata)),
+    );
     Ok(())
 }
 
@@ -207,8 +212,8 @@ impl Drop for TempFile {
     }
 }
 
-fn describe_backup(about: &BackupMetadata) -> String {
-    let BackupMetadata { cluster_name, node, index, level, wall_ms, .. } = about;
+fn describe_backup(metadata: &BackupMetadata) -> String {
+    let BackupMetadata { cluster_name, node, index, level, wall_ms, .. } = metadata;
     let when = iso_timestamp(WallTime(*wall_ms));
     format!(
         "cluster {cluster_name:?} as of {when} (node {node}, index {index}, feature level {level})"
@@ -235,11 +240,11 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
         Err(error) => return failed("restore", flags, &error),
     };
     let progress = Progress::new("restore");
-    let on_progress = |done, of| progress.update(done, Some(of));
+    let on_progress = |done, total| progress.update(done, Some(total));
     let restored = serverv2_raft::restore(&from, &dir, NodeId(node), &address, &on_progress);
     drop(progress);
     match restored {
-        Ok(about) => {
+        Ok(metadata) => {
             if let Some(Err(error)) = list.map(|list| apply_erasures_at_start(&dir, &list)) {
                 let text = format!(
                     "store the list of erasures: {error}; delete {} and restore again",
@@ -252,7 +257,7 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
                 &format!(
                     "{} is the data directory of node {node}, the only node of a new cluster: {}",
                     dir.display(),
-                    describe_backup(&about)
+                    describe_backup(&metadata)
                 ),
             );
             ExitCode::SUCCESS

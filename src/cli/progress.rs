@@ -52,13 +52,17 @@ impl Drop for Progress {
     }
 }
 
-fn line(label: &str, done: u64, total: Option<u64>, took: Duration) -> String {
-    let (done, seconds) = (done as f64, took.as_secs_f64());
+fn line(label: &str, done: u64, total: Option<u64>, elapsed: Duration) -> String {
+    let (done, seconds) = (done as f64, elapsed.as_secs_f64());
     match total.map(|total| total as f64).filter(|total| *total > 0.0) {
         Some(total) => {
-            let part = (done / total).min(1.0);
-            let left = seconds / part.max(0.001) * (1.0 - part);
-            format!("{label}: {:.0} % of {:.0} MiB, {left:.0} s left", part * 100.0, total / MIB)
+            let fraction = (done / total).min(1.0);
+            let left = seconds / fraction.max(0.001) * (1.0 - fraction);
+            format!(
+                "{label}: {:.0} % of {:.0} MiB, {left:.0} s left",
+                fraction * 100.0,
+                total / MIB
+            )
         }
         None => {
             format!("{label}: {:.0} MiB, {:.0} MiB/s", done / MIB, done / MIB / seconds.max(0.001))
@@ -72,7 +76,9 @@ mod tests {
 
     #[test]
     fn remaining_time_is_shown_when_total_is_known() {
-        let render = |done: u64, of| line("restore", done << 20, of, Duration::from_secs(10));
+        let render = |done: u64, total_bytes| {
+            line("restore", done << 20, total_bytes, Duration::from_secs(10))
+        };
         assert_eq!(render(25, Some(100 << 20)), "restore: 25 % of 100 MiB, 30 s left");
         assert_eq!(render(100, Some(100 << 20)), "restore: 100 % of 100 MiB, 0 s left");
         assert_eq!(render(25, None), "restore: 25 MiB, 2 MiB/s");

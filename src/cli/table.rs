@@ -17,8 +17,8 @@ pub(super) fn table<const N: usize>(headers: [&str; N], rows: Vec<[String; N]>) 
     let widths: [usize; N] = std::array::from_fn(width);
     let lines = rows.iter().map(|row| {
         let cells = row.iter().zip(widths).map(|(cell, width)| {
-            let blanks = width - cell.width();
-            format!("{cell}{:blanks$}", "")
+            let padding = width - cell.width();
+            format!("{cell}{:padding$}", "")
         });
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
     });

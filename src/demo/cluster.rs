@@ -85,10 +85,11 @@ impl DemoCluster {
     /// Starts all nodes with empty data directories and waits until each is ready.
     pub(super) async fn start(dir: &Path, transcript: &Transcript) -> Result<Self, DemoError> {
         let failed = DemoError::failed("find free ports");
-        let take = || ReservedPort::reserve(Ipv4Addr::LOCALHOST.into()).map_err(|e| failed(&e));
+        let reserve_port =
+            || ReservedPort::reserve(Ipv4Addr::LOCALHOST.into()).map_err(|e| failed(&e));
         let mut ports = BTreeMap::new();
         for node in NODES {
-            ports.insert(node, DemoPorts { http: take()?, peers: take()? });
+            ports.insert(node, DemoPorts { http: reserve_port()?, peers: reserve_port()? });
         }
         let secrets = ["JWT_SECRET", "CLUSTER_SECRET"]
             .map(|name| (name, serverv2_base::system::random::nano_id().to_string()));
@@ -158,9 +159,9 @@ impl DemoCluster {
 
     fn spawn(&mut self, node: u64) -> Result<(), DemoError> {
         let failed = DemoError::failed("start a node");
-        let listed =
+        let peer_list =
             self.ports.iter().map(|(id, at)| format!("{id}=127.0.0.1:{}", at.peers.number()));
-        let listed: Vec<String> = listed.collect();
+        let peer_list: Vec<String> = peer_list.collect();
         let node_ports = &self.ports[&node];
         let mut command = child::command("run").map_err(|e| failed(&e))?;
         // Make the demo independent of settings in the environment.
@@ -175,7 +176,7 @@ impl DemoCluster {
             .args(["--node-id", &node.to_string(), "--bind-host", "127.0.0.1"])
             .args(["--port", &node_ports.http.number().to_string()])
             .args(["--peer-bind", &format!("127.0.0.1:{}", node_ports.peers.number())])
-            .args(["--peers", &listed.join(",")])
+            .args(["--peers", &peer_list.join(",")])
             .args(["--log-format", "json", "--log-level", "info,transcript=debug"])
             .arg("--data-dir")
             .arg(self.dir.join(format!("node-{node}")));

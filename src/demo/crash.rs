@@ -22,13 +22,13 @@ pub(super) struct Crash {
     is_checked: bool,
     successor: u64,
     new_term: u64,
-    third: u64,
+    third_node: u64,
     other: &'static str,
     other_node: u64,
     /// Time from the kill until the disconnected player got a response through the third node.
-    gap: Duration,
+    reconnect_time: Duration,
     /// Time from the kill until the other player's choice was acknowledged.
-    choice: Duration,
+    choice_time: Duration,
 }
 
 /// Record of the killed node's restart.
@@ -65,23 +65,24 @@ pub(super) async fn crash(
     }
     let turn = victim.turn() + 1;
     let (name, other_name) = (victim.name, other.name);
-    let third = NODES.into_iter().find(|it| ![node, other.node].contains(it)).unwrap_or_default();
+    let third_node =
+        NODES.into_iter().find(|it| ![node, other.node].contains(it)).unwrap_or_default();
     transcript.heading(&format!(
         "turn {turn}: {name}'s choice is acknowledged, {other_name}'s is pending: kill -9 node {node}, the \
          leader, to which {name} is connected"
     ));
     let killed = Instant::now();
     cluster.kill(node);
-    victim.reconnect_after_loss(cluster, third).await?;
-    let gap = killed.elapsed();
+    victim.reconnect_after_loss(cluster, third_node).await?;
+    let reconnect_time = killed.elapsed();
     transcript.heading(&format!(
         "{other_name}, whose connection to node {} was not interrupted, chooses",
         other.node
     ));
     other.choose().await?;
-    let choice = killed.elapsed();
+    let choice_time = killed.elapsed();
     let (successor, new_term) = eventually("new leader", async || {
-        let status = cluster.status(third).await?;
+        let status = cluster.status(third_node).await?;
         let new = status.leader.filter(|leader| *leader != node && status.term > before.term);
         Ok(new.map(|leader| (leader, status.term)))
     })
@@ -97,11 +98,11 @@ pub(super) async fn crash(
         is_checked: false,
         successor,
         new_term,
-        third,
+        third_node,
         other: other_name,
         other_node: other.node,
-        gap,
-        choice,
+        reconnect_time,
+        choice_time,
     }))
 }
 
@@ -116,7 +117,7 @@ pub(super) async fn restart(
     transcript.heading(&format!("node {node} is restarted with its data directory"));
     let started = Instant::now();
     cluster.restart(node).await?;
-    let index = cluster.status(crash.third).await?.committed_index;
+    let index = cluster.status(crash.third_node).await?.committed_index;
     eventually("caught-up node", async || {
         let status = cluster.status(node).await?;
         Ok((status.leader.is_some() && status.applied_index >= index).then_some(()))
@@ -150,15 +151,16 @@ impl Crash {
         transcript.summary_line("killed with -9", &text);
         let text = format!("node {}, in term {}", self.successor, self.new_term);
         transcript.summary_line("new leader", &text);
-        let (gap, choice) = (self.gap.as_millis(), self.choice.as_millis());
+        let (reconnect_time, choice_time) =
+            (self.reconnect_time.as_millis(), self.choice_time.as_millis());
         let text = format!(
-            "{gap} ms from the kill to the next acknowledged command: {name}'s session, committed by \
+            "{reconnect_time} ms from the kill to the next acknowledged command: {name}'s session, committed by \
              the new leader and answered on node {}",
-            self.third
+            self.third_node
         );
         transcript.summary_line("gap", &text);
         let text = format!(
-            "acknowledged {choice} ms after the kill, on the uninterrupted connection to node {}",
+            "acknowledged {choice_time} ms after the kill, on the uninterrupted connection to node {}",
             self.other_node
         );
         transcript.summary_line(&format!("{other}'s choice"), &text);

@@ -275,8 +275,8 @@ impl DemoPlayer {
             }
             "DAMAGE" => {
                 let target = self.name_of(text("target"));
-                let (lost, left, max_hp) = (&data["damage"], &data["currentHp"], &data["maxHp"]);
-                format!("{target} loses {lost} HP and has {left} of {max_hp}")
+                let (damage, left, max_hp) = (&data["damage"], &data["currentHp"], &data["maxHp"]);
+                format!("{target} loses {damage} HP and has {left} of {max_hp}")
             }
             "PET_DEFEATED" => format!("{} faints", self.name_of(text("pet"))),
             "PET_SWITCH" => {

@@ -24,7 +24,7 @@ struct TranscriptState {
     names: Vec<(String, String)>,
     ledger: EffectLedger,
     /// Sequence number of the last battle message that was printed.
-    message: u64,
+    last_printed: u64,
 }
 
 impl Transcript {
@@ -61,8 +61,8 @@ impl Transcript {
     pub(super) fn battle(&self, number: u64, text: &str) {
         let is_new = {
             let mut state = self.state.lock();
-            let is_new = number > state.message;
-            state.message = state.message.max(number);
+            let is_new = number > state.last_printed;
+            state.last_printed = state.last_printed.max(number);
             is_new
         };
         if is_new {
