@@ -96,8 +96,8 @@ fn time_match(waiting: u32, pairing: Pairing) -> Duration {
         if is_rated || one.rating == other.rating { Eligibility::Now } else { Eligibility::Never }
     };
     let enqueue = |queue: &mut CandidatePool, position: u32| {
-        let waiter = Candidate { player: player(position), rating: 1_200, since: now };
-        queue.add(position.into(), waiter);
+        let candidate = Candidate { player: player(position), rating: 1_200, since: now };
+        queue.add(position.into(), candidate);
         queue.find_opponent(position.into(), pairing, now, eligibility)
     };
     let started = Instant::now();

@@ -50,7 +50,7 @@ pub enum Reply {
     Issued(Issued),
     /// The number of sessions that were ended.
     Ended(Ended),
-    /// The result of a sweep.
+    /// The progress of an incremental clean-up.
     Swept(Swept),
     /// The private room, and its battle.
     InPrivateRoom(InPrivateRoom),
@@ -162,7 +162,7 @@ pub struct Ended {
     pub sessions: u32,
 }
 
-/// The result of a sweep.
+/// Reply to a command that deletes or closes old data in batches (a *sweep*).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Swept {
     /// Number of reports that were deleted or closed, or of guests for [`ExpireGuests`](crate::ExpireGuests).
@@ -180,8 +180,8 @@ pub struct InPrivateRoom {
     pub battle: Option<RoomId>,
 }
 
-/// A rejected command. This is a normal outcome with a stable code, not a failure. The state is unchanged, except where
-/// documented for three variants. Append-only, like [`Reply`].
+/// A rejected command. This is a normal outcome with a stable code, not a failure. The state is unchanged, except after
+/// `InputsFull`, `TokenReused` and `CodeInvalid`. Append-only, like [`Reply`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejection {
     /// No account has this id.
@@ -253,8 +253,8 @@ pub enum Rejection {
     /// The token's family was revoked, or the token belongs to another player.
     #[error("the token is revoked")]
     TokenRevoked,
-    /// The refresh token was already exchanged, and not just now. It must have been copied, so this revokes all tokens
-    /// of its family.
+    /// The refresh token was already exchanged, too long ago for this to be a retry. It must have been copied, so this
+    /// revokes all tokens of its family.
     #[error("the refresh token was already used; its family is revoked")]
     TokenReused,
     /// The limit on stored revocations has been reached.
@@ -313,7 +313,8 @@ impl From<PrivateRoomRejection> for Rejection {
 }
 
 impl Rejection {
-    /// Returns the stable error code, as used by callers and in logs.
+    /// Returns the stable error code, as used by callers and in logs. Released codes never change, so some differ from
+    /// the name of their variant.
     pub fn code(&self) -> &'static str {
         match self {
             Self::PlayerUnknown => "PLAYER_NOT_FOUND",

@@ -17,7 +17,8 @@ use crate::records::Records;
 use crate::state::{ApplyContext, Machine, Position};
 
 impl Machine {
-    /// Applies an entry: first its floors, then its proposals in order. Returns one result per proposal.
+    /// Applies an entry: first its [deduplication floors](crate::DedupFloor), then its proposals in order. Returns one
+    /// result per proposal.
     pub fn apply_entry(
         &mut self,
         records: &mut dyn Records,

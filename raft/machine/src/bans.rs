@@ -59,9 +59,10 @@ impl Ban {
 /// Key prefix of network bans. No player id starts with it, so networks sort before all players.
 const NETWORK_PREFIX: u8 = 0;
 
-fn subject(banned: BanTarget) -> [u8; BAN_KEY] {
+/// Encodes a target as the fixed-length part of a key.
+fn encode_target(target: BanTarget) -> [u8; BAN_KEY] {
     let mut key = [0; BAN_KEY];
-    match banned {
+    match target {
         BanTarget::Player(player) => key.copy_from_slice(player.as_str().as_bytes()),
         BanTarget::Network(network) => {
             key[0] = NETWORK_PREFIX;
@@ -72,20 +73,21 @@ fn subject(banned: BanTarget) -> [u8; BAN_KEY] {
     key
 }
 
-fn state_with_bans(subject: &[u8]) -> Option<BanTarget> {
-    if subject.first() != Some(&NETWORK_PREFIX) {
-        return Some(BanTarget::Player(std::str::from_utf8(subject).ok()?.parse().ok()?));
+/// Decodes the result of [`encode_target`].
+fn decode_target(bytes: &[u8]) -> Option<BanTarget> {
+    if bytes.first() != Some(&NETWORK_PREFIX) {
+        return Some(BanTarget::Player(std::str::from_utf8(bytes).ok()?.parse().ok()?));
     }
-    let base = subject.get(1..17)?.try_into().ok().map(u128::from_be_bytes)?;
-    Some(BanTarget::Network(Network::new(base, *subject.get(17)?)))
+    let base = bytes.get(1..17)?.try_into().ok().map(u128::from_be_bytes)?;
+    Some(BanTarget::Network(Network::new(base, *bytes.get(17)?)))
 }
 
 fn key(target: BanTarget) -> Vec<u8> {
-    KeyKind::BAN.key(&[&subject(target)])
+    KeyKind::BAN.key(&[&encode_target(target)])
 }
 
 fn expiry_key(until: WallTime, target: BanTarget) -> Vec<u8> {
-    KeyKind::BAN_END.key(&[&until.0.to_be_bytes(), &subject(target)])
+    KeyKind::BAN_END.key(&[&until.0.to_be_bytes(), &encode_target(target)])
 }
 
 fn read(records: &dyn Records, value: &[u8]) -> Ban {
@@ -121,10 +123,10 @@ impl<'a> BansView<'a> {
         loop {
             let last = key(BanTarget::Network(probe));
             let (found, value) = self.0.range(&first, &last, Order::Descending).next()?;
-            let Some(BanTarget::Network(network)) = state_with_bans(&found[1..]) else {
+            let Some(BanTarget::Network(network)) = decode_target(&found[1..]) else {
                 return None;
             };
-            let longest = if network.contains_bits(address) {
+            let prefix_len = if network.contains_bits(address) {
                 let ban = read(self.0, &value);
                 if ban.is_active(now) {
                     return Some((network, ban));
@@ -134,10 +136,10 @@ impl<'a> BansView<'a> {
                 // Any earlier network that contains the address must also contain this one.
                 u8::try_from((network.base() ^ address).leading_zeros()).ok()?
             };
-            if is_mapped(address) && longest < MAPPED_BITS {
+            if is_mapped(address) && prefix_len < MAPPED_BITS {
                 return None;
             }
-            probe = Network::new(address, longest);
+            probe = Network::new(address, prefix_len);
         }
     }
 
@@ -157,8 +159,8 @@ impl<'a> BansView<'a> {
         let (first, last) = KeyKind::BAN.span(&[]);
         let from = after.map_or(first, key);
         let found = self.0.range(&from, &last, Order::Ascending).filter_map(|(key, value)| {
-            let of = state_with_bans(&key[1..]).filter(|of| Some(*of) != after)?;
-            Some((of, read(self.0, &value))).filter(|(_, ban)| ban.is_active(now))
+            let target = decode_target(&key[1..]).filter(|target| Some(*target) != after)?;
+            Some((target, read(self.0, &value))).filter(|(_, ban)| ban.is_active(now))
         });
         found.take(limit).collect()
     }
@@ -202,9 +204,10 @@ fn sweep(records: &mut dyn Records, now: WallTime) {
     let (_, last) = KeyKind::BAN_END.span(&[&now.0.to_be_bytes()]);
     let expired = records.range(&first, &last, Order::Ascending).take(BANS_SWEPT_MAX);
     let expired: Vec<Vec<u8>> = expired.map(|(key, _)| key).collect();
-    for end in expired {
-        records.set(KeyKind::BAN.key(&[&end[9..]]), None);
-        records.set(end, None);
+    for index_key in expired {
+        // The target follows the tag byte and the 8-byte expiry time.
+        records.set(KeyKind::BAN.key(&[&index_key[9..]]), None);
+        records.set(index_key, None);
         adjust_count(records, -1);
     }
 }
@@ -234,19 +237,19 @@ mod tests {
         #[test]
         fn address_is_banned_exactly_if_in_banned_network(
             networks in prop::collection::vec((network(), any::<bool>()), 0..12),
-            of in network(),
+            sample in network(),
         ) {
             let mut records = MemoryRecords::default();
             for (network, is_expired) in &networks {
                 let ban = ban(is_expired.then_some(5));
                 prop_assert!(set(&mut records, BanTarget::Network(*network), Some(&ban), WallTime(0)));
             }
-            let address = core::net::Ipv6Addr::from_bits(of.base()).into();
+            let address = core::net::Ipv6Addr::from_bits(sample.base()).into();
             let found = BansView::new(&records).for_address(address, WallTime(9)).map(|(it, _)| it);
             // The last ban of each network decides whether it has expired.
-            let mut held = std::collections::BTreeMap::<Network, bool>::new();
-            held.extend(networks.iter().copied());
-            let containing = held.iter().filter(|(it, is_expired)| !**is_expired && it.contains(address));
+            let mut latest = std::collections::BTreeMap::<Network, bool>::new();
+            latest.extend(networks.iter().copied());
+            let containing = latest.iter().filter(|(it, is_expired)| !**is_expired && it.contains(address));
             prop_assert_eq!(found, containing.map(|(it, _)| *it).max_by_key(Network::bits));
         }
     }

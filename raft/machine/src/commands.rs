@@ -1,12 +1,15 @@
 //! All commands of the state machine.
 //!
 //! Each family of commands has its own file. It holds everything about a command: the struct, its `Display` form for
-//! transcripts, and its [`CommandHandler`] implementation, with its numeric ids, feature level and behaviour. The table
-//! below lists all commands with their replies. [`Command`], and all code that must cover every command, is generated
-//! from it.
+//! the expected output of test scripts, and its [`CommandHandler`] implementation, with its numeric ids, feature level
+//! and behaviour. The table below lists all commands with their replies. [`Command`], and all code that must cover
+//! every command, is generated from it.
 //!
 //! **Append-only.** Rows of the table and fields of the structs are stored in Raft logs, so they must never be changed,
 //! moved or removed. To change a command, add a new one at the end. Golden bytes in `testdata/` enforce this.
+//!
+//! The `Display` forms keep some older words: `party` is a private room, `line` is a queue, and `outside` and
+//! `elsewhere` refer to the external database.
 
 use std::fmt;
 

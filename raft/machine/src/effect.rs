@@ -2,6 +2,9 @@
 //! effects and delivers those that concern its own sockets.
 //!
 //! Effects are never persisted or sent to other nodes, so they may change between versions.
+//!
+//! The `Display` form appears in the expected output of test scripts, and keeps some older words: `home` is the
+//! coordinator, `party` is a private room, and `counted-out` means marked dead.
 
 use std::fmt;
 use std::sync::Arc;

@@ -70,7 +70,7 @@ pub struct PendingErasure {
     pub since: LogTime,
     /// The time at which the player's own data was gone from the cluster and the database.
     pub deleted: Option<LogTime>,
-    /// Whether opponents may remember rated games that the player's own history no longer has.
+    /// Whether opponents' rating histories may contain games that the player's own history no longer has.
     pub has_old_games: bool,
 }
 
@@ -82,12 +82,12 @@ impl PendingErasure {
     }
 }
 
-/// A kind of record that names players.
+/// A kind of record that contains player ids. Such a record is a *mention* of those players.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MentionKind {
     /// An account names its owner.
     Account,
-    /// The marks of protected guests.
+    /// A protected guest's flag.
     Protection,
     /// A player's last visit.
     Visit,
@@ -110,7 +110,7 @@ pub struct Mention {
     pub players: Vec<PlayerId>,
 }
 
-fn listed_key(id: ErasedId) -> Vec<u8> {
+fn erased_key(id: ErasedId) -> Vec<u8> {
     KeyKind::ERASED.key(&[&id.0])
 }
 
@@ -140,17 +140,17 @@ impl<'a> ErasuresView<'a> {
 
     /// Returns whether this player has been erased or is being erased.
     pub fn contains(self, id: impl Into<ErasedId>) -> bool {
-        self.0.get(&listed_key(id.into())).is_some()
+        self.0.get(&erased_key(id.into())).is_some()
     }
 
-    /// Returns the length of the list.
+    /// Returns the number of erased players.
     pub fn count(self) -> u64 {
         self.0.counter(Counter::Erasures)
     }
 
-    /// Returns a page of the list, in order.
+    /// Returns a page of the erased players, in hash order.
     pub fn list(self, after: Option<ErasedId>, limit: usize) -> Vec<ErasedId> {
-        let page = self.page(KeyKind::ERASED, after.map(listed_key), limit);
+        let page = self.page(KeyKind::ERASED, after.map(erased_key), limit);
         page.iter().filter_map(|(key, _)| key[1..].try_into().ok().map(ErasedId)).collect()
     }
 
@@ -166,7 +166,8 @@ impl<'a> ErasuresView<'a> {
         page.into_iter().filter_map(decode).collect()
     }
 
-    /// Returns the number of the latest request to scrub. Each finished erasure is such a request.
+    /// Returns the number of the latest scrub request, which asks all nodes to remove deleted data from their files.
+    /// Each finished erasure makes one.
     pub fn scrub_requested(self) -> u64 {
         self.0.counter(Counter::ScrubRequested)
     }
@@ -221,12 +222,12 @@ impl<'a> ErasuresView<'a> {
     }
 }
 
-/// Adds a player to the list.
+/// Adds a player to the list of erased players.
 pub(crate) fn add(records: &mut dyn Records, id: ErasedId) {
     let view = ErasuresView::new(records);
     if !view.contains(id) {
         let count = view.count().saturating_add(1);
-        records.set(listed_key(id), Some([1][..].into()));
+        records.set(erased_key(id), Some([1][..].into()));
         records.set(counter_key(Counter::Erasures), Some(number(count)));
     }
 }

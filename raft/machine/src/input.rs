@@ -48,7 +48,7 @@ pub enum Input {
     },
     /// A player left permanently.
     Leave(Seat, LeaveReason),
-    /// Time passed: the battle's `wake_at` was reached.
+    /// Time passed: the engine's next deadline (`wake_at`) was reached.
     Tick,
     /// Pauses the clocks while a player waits for their node to rebuild the battle. Requires feature level 7.
     Pause {
@@ -131,7 +131,7 @@ impl fmt::Display for Outcome {
 /// Reason for which a battle ended (docs/protocol §5.6 `BATTLE_END`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EndReason {
-    /// A side has no living pet.
+    /// All pets of one side have fainted, in the built-in game.
     AllPetFainted,
     /// A player surrendered or left.
     Surrender,

@@ -153,15 +153,16 @@ pub const PRIVATE_ROOMS_PER_PLAYER_MAX: usize = 64;
 pub const PRIVATE_ROOM_SPECTATORS_MAX: usize = 100;
 /// Time for which the cluster remembers the ticket or private room that a session has lost, in log time.
 pub const DEPARTURE_MS: u64 = 24 * 3_600_000;
-/// Maximum number of sessions for which it does so. The oldest entry is evicted.
+/// Maximum number of sessions whose lost ticket or private room is remembered. The oldest entry is evicted.
 pub const DEPARTURES_MAX: usize = 50_000;
 /// Time for which a kicked player cannot join that private room again, in log time.
 pub const KICK_MS: u64 = 600_000;
-/// Maximum number of kicked players that a private room keeps out. The oldest entry is evicted.
+/// Maximum number of kicked players that are tracked per private room. The oldest entry is evicted.
 pub const KICKS_MAX: usize = 128;
 /// Time for which an idle private room is kept, in log time.
 pub const PRIVATE_ROOM_TTL_MS: u64 = 24 * 3_600_000;
-/// Maximum size of a private room's pack lock, and of its asset lock, as JSON. A larger one is rejected.
+/// Maximum size of a private room's list of required packs, and of its list of required assets, as JSON. A larger one
+/// is rejected.
 pub const PRIVATE_ROOM_LOCK_BYTES_MAX: usize = 4 * 1024;
 /// Maximum length in bytes of a private room's peer-to-peer transport name. A longer one is rejected.
 pub const PRIVATE_ROOM_TRANSPORT_LEN_MAX: usize = 16;

@@ -57,13 +57,13 @@ pub struct Member {
     /// The member's team, as JSON text.
     pub team: Option<Arc<str>>,
     /// The member's last IP address; set only while they are disconnected.
-    pub(crate) away: Option<Arc<str>>,
+    pub(crate) disconnected_from: Option<Arc<str>>,
 }
 
 impl Member {
     /// Returns whether the member is connected.
     pub fn is_connected(&self) -> bool {
-        self.away.is_none()
+        self.disconnected_from.is_none()
     }
 }
 
@@ -100,7 +100,7 @@ pub struct HashedPassword {
 pub enum PrivateRoomStage {
     /// Waiting for a battle to start.
     Waiting,
-    /// A battle is running in this room.
+    /// The server is running a battle, in the room with this id.
     Fights(RoomId),
     /// A peer-to-peer battle is running.
     FightsAmongPeers,
@@ -238,7 +238,7 @@ impl PrivateRoomChanged {
 impl fmt::Display for PrivateRoomChanged {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "party-changed {}", self.private_room.code)?;
-        self.events.iter().try_for_each(|events| write!(f, " {events}"))
+        self.events.iter().try_for_each(|event| write!(f, " {event}"))
     }
 }
 
@@ -291,10 +291,10 @@ pub enum PrivateRoomRejection {
     /// The command is not allowed during a battle.
     #[error("the private room is in a battle")]
     NotWaiting,
-    /// The client's packs do not match the room's pack lock.
+    /// The client's packs differ from those that the room requires.
     #[error("the private room requires different packs")]
     PackMismatch,
-    /// The client's assets do not match the room's asset lock.
+    /// The client's assets differ from those that the room requires.
     #[error("the private room requires different assets")]
     AssetMismatch,
     /// The password is wrong.
@@ -336,7 +336,7 @@ pub enum PrivateRoomRejection {
 }
 
 impl PrivateRoomRejection {
-    /// Returns the stable error code used by callers and in logs.
+    /// Returns the stable error code used by callers and in logs. In these codes, `PARTY` means private room.
     pub fn code(self) -> &'static str {
         match self {
             Self::Unknown => "PARTY_NOT_FOUND",

@@ -7,9 +7,9 @@
 //! at which to retry.
 //!
 //! A search stops as soon as no later candidate can be the opponent, and skips few candidates before that. Compatible
-//! players are paired immediately, so neighbours that are still waiting must be incompatible. Each player has blocked
-//! at most [`BLOCKS_MAX`] others and has one last opponent, which bounds a mutually incompatible group to about twice
-//! that number.
+//! players are paired immediately, so players with similar ratings who are still waiting must be incompatible with each
+//! other. Each player has blocked at most [`BLOCKS_MAX`] others and has one last opponent, which bounds a mutually
+//! incompatible group to about twice that number.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,8 +20,8 @@ use crate::clock::LogTime;
 use crate::ids::{PlayerId, PrivateRoomCode, RuleSetId};
 use crate::limits::BLOCKS_MAX;
 
-/// Maximum number of players that one search examines. It is only reached if ratings also keep them apart from each
-/// other.
+/// Maximum number of players that one search examines. Blocks and rematch delays alone cannot leave this many players
+/// unpaired, so only a rating-based queue reaches it.
 const SCAN_MAX: usize = 256;
 /// Delay before retrying a search that reached [`SCAN_MAX`], in milliseconds.
 const SEARCH_RETRY_MS: u64 = 30_000;
@@ -112,8 +112,8 @@ impl RatingWindow {
         let timeout_ms = u64::from(self.timeout_s) * 1_000;
         match difference.saturating_sub(self.initial) {
             0 => 0,
-            more if difference <= self.max && self.per_second > 0 => {
-                (u64::from(more) * 1_000).div_ceil(self.per_second.into()).min(timeout_ms)
+            excess if difference <= self.max && self.per_second > 0 => {
+                (u64::from(excess) * 1_000).div_ceil(self.per_second.into()).min(timeout_ms)
             }
             _ => timeout_ms,
         }
@@ -124,8 +124,8 @@ impl RatingWindow {
         if waited_ms >= u64::from(self.timeout_s) * 1_000 {
             return None;
         }
-        let more = u64::from(self.per_second).saturating_mul(waited_ms) / 1_000;
-        let width = u64::from(self.initial).saturating_add(more).min(self.max.into());
+        let growth = u64::from(self.per_second).saturating_mul(waited_ms) / 1_000;
+        let width = u64::from(self.initial).saturating_add(growth).min(self.max.into());
         Some(u32::try_from(width).unwrap_or(u32::MAX).max(self.initial))
     }
 }
@@ -305,25 +305,27 @@ impl CandidatePool {
                 retry.at(now.plus_ms(SEARCH_RETRY_MS));
                 break;
             }
-            let accepted = window.accepts_after_ms(difference);
+            let wait_ms = window.accepts_after_ms(difference);
             // Later candidates are at least as far away in rating, so they are not accepted sooner and have no higher
             // maximum score.
-            let soonest = own.since.plus_ms(accepted);
+            let own_accepts_at = own.since.plus_ms(wait_ms);
             let is_decided = match best {
-                Some((merit, _)) => soonest > now || merit >= max_match_score(difference, window),
-                None => soonest > now && retry.is_due_by(soonest),
+                Some((score, _)) => {
+                    own_accepts_at > now || score >= max_match_score(difference, window)
+                }
+                None => own_accepts_at > now && retry.is_due_by(own_accepts_at),
             };
             if is_decided {
                 break;
             }
-            let both = soonest.max(candidate.since.plus_ms(accepted));
+            let both_accept_at = own_accepts_at.max(candidate.since.plus_ms(wait_ms));
             match eligibility(own, candidate) {
-                Eligibility::Now if both <= now => {
-                    let merit = match_score(difference, window, now.ms_since(candidate.since));
-                    best = best.max(Some((merit, Reverse(other))));
+                Eligibility::Now if both_accept_at <= now => {
+                    let score = match_score(difference, window, now.ms_since(candidate.since));
+                    best = best.max(Some((score, Reverse(other))));
                 }
-                Eligibility::Now => retry.at(both),
-                Eligibility::From(at) => retry.at(at.max(both)),
+                Eligibility::Now => retry.at(both_accept_at),
+                Eligibility::From(at) => retry.at(at.max(both_accept_at)),
                 Eligibility::Never => {}
             }
         }
@@ -356,12 +358,12 @@ struct EarliestRetry(Option<LogTime>);
 
 impl EarliestRetry {
     fn at(&mut self, at: LogTime) {
-        self.0 = Some(self.0.map_or(at, |known| known.min(at)));
+        self.0 = Some(self.0.map_or(at, |earliest| earliest.min(at)));
     }
 
     /// Returns whether a retry is due at or before `at`.
     fn is_due_by(&self, at: LogTime) -> bool {
-        self.0.is_some_and(|known| known <= at)
+        self.0.is_some_and(|earliest| earliest <= at)
     }
 
     fn into_result(self) -> SearchResult {
@@ -383,8 +385,8 @@ fn max_match_score(difference: u32, window: RatingWindow) -> u64 {
 }
 
 fn proximity_score(difference: u32, window: RatingWindow) -> u64 {
-    let reach = u64::from(window.max.max(1));
-    PROXIMITY_WEIGHT - PROXIMITY_WEIGHT * u64::from(difference).min(reach) / reach
+    let max_width = u64::from(window.max.max(1));
+    PROXIMITY_WEIGHT - PROXIMITY_WEIGHT * u64::from(difference).min(max_width) / max_width
 }
 
 #[cfg(test)]

@@ -94,7 +94,7 @@ impl KeyKind {
     pub(crate) const ERASED: Self = Self::new(b'E', 32);
     /// Unfinished erasures, by player id.
     pub(crate) const PENDING_ERASURE: Self = Self::new(b'P', PLAYER_KEY);
-    /// The latest request to scrub that a node has carried out, by node id.
+    /// The latest scrub request that a node has completed, by node id.
     pub(crate) const SCRUBBED: Self = Self::new(b'S', NUMBER_KEY);
     /// The log time of each player's last visit, by player id.
     pub(crate) const LAST_VISIT: Self = Self::new(b'L', PLAYER_KEY);
@@ -209,7 +209,7 @@ pub(crate) enum Counter {
     CheckpointBytes = 10,
     /// Number of erased players.
     Erasures = 11,
-    /// Number of the latest request to scrub the nodes' files.
+    /// Number of the latest request to remove deleted data from the nodes' files.
     ScrubRequested = 12,
     /// Number of the latest such request that must not be postponed.
     ScrubUrgent = 13,
@@ -358,6 +358,7 @@ pub(crate) fn counter_key(counter: Counter) -> Vec<u8> {
     KeyKind::COUNTER.key(&[&[counter as u8]])
 }
 
+/// Encodes a number as a record value.
 pub(crate) fn number(number: u64) -> Value {
     number.to_be_bytes()[..].into()
 }

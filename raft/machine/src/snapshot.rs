@@ -60,14 +60,14 @@ pub struct SnapshotV1 {
     records: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
-/// Version 2.
+/// Version 2: the contents of version 1 (`first`), and older sockets.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SnapshotV2 {
     first: SnapshotV1,
     older_sockets: OlderSockets,
 }
 
-/// Version 3.
+/// Version 3: the contents of version 2, and the matchmaking state.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SnapshotV3 {
     first: SnapshotV1,
@@ -76,14 +76,14 @@ pub struct SnapshotV3 {
     matchmaking: MatchmakingState,
 }
 
-/// Version 4.
+/// Version 4: the contents of version 3 (`third`), and the validation state of tickets.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SnapshotV4 {
     third: SnapshotV3,
     checks: TicketChecks,
 }
 
-/// Version 5.
+/// Version 5: the contents of version 4 (`fourth`), and the state added by feature level 8.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SnapshotV5 {
     fourth: SnapshotV4,

@@ -67,12 +67,15 @@ pub struct Machine {
     /// The active feature level; see `levels.rs`.
     pub(crate) level: u32,
     pub(crate) nodes: Nodes,
+    /// Cached replies by node and request id; see `state/dedup.rs`.
     pub(crate) windows: DedupWindows,
+    /// Cached replies by client-chosen request id.
     pub(crate) keys: ClientKeys,
     pub(crate) sessions: Sessions,
     pub(crate) queue: Queue,
     pub(crate) rooms: Rooms,
     pub(crate) tokens: Tokens,
+    /// Email verification codes.
     pub(crate) codes: Codes,
     /// Storage location of accounts, once decided; see `state/accounts.rs`.
     pub(crate) records_location: Option<RecordsLocation>,

@@ -397,7 +397,7 @@ fn node_view((id, node): (NodeId, &Node)) -> NodeView<'_> {
         id,
         incarnation: node.incarnation,
         live: node.is_live(),
-        draining: node.standing == ProcessStatus::Draining,
+        draining: node.status == ProcessStatus::Draining,
         packs: &node.packs,
         level: node.level,
     }

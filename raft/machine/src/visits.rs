@@ -1,5 +1,5 @@
-//! The data behind guest expiry: its period, each player's last visit, and the guests whose expiry is unfinished. All
-//! of it is stored in the cluster's records even if accounts are external.
+//! Stored data for guest expiry: its period, each player's last *visit* (any activity, such as connecting), and the
+//! guests whose expiry is unfinished. All of it is stored in the cluster's records even if accounts are external.
 //!
 //! Visits are recorded only while expiry is enabled, and a player without a later one counts as having visited when it
 //! was enabled. Times are log times, so neither an outage nor a jump of the wall clock makes a guest inactive.
@@ -42,7 +42,7 @@ impl<'a> VisitsView<'a> {
         self.period_ms().is_some_and(|period| now.ms_since(self.since()) >= period)
     }
 
-    /// Returns whether a visit of this player would have to be written now.
+    /// Returns whether this player's stored visit is old enough for a new one to be written.
     pub fn is_outdated(self, player: PlayerId, now: LogTime) -> bool {
         let is_old =
             |period: u64| now.ms_since(self.last_visit(player)) > period / WRITES_PER_PERIOD;
@@ -81,7 +81,7 @@ impl<'a> VisitsView<'a> {
 
 /// Sets the period, or disables expiry with 0.
 pub(crate) fn set_period(records: &mut dyn Records, period_ms: u64, now: LogTime) {
-    // The earlier visits were not written, or not often enough for this period.
+    // Restart the period, because earlier visits were not written, or not often enough for the new one.
     if VisitsView::new(records).period_ms().is_none_or(|before| period_ms < before) {
         records.set(counter_key(Counter::VisitsSince), Some(number(now.0)));
     }
@@ -99,7 +99,7 @@ pub(crate) fn set_expiring(records: &mut dyn Records, player: PlayerId, is_expir
     records.set(expiring_key(player), is_expiring.then(|| [1][..].into()));
 }
 
-/// Removes all that this module stores about a player.
+/// Removes everything that this module stores about a player.
 pub(crate) fn forget(records: &mut dyn Records, player: PlayerId) {
     records.set(visit_key(player), None);
     set_expiring(records, player, false);

@@ -4,8 +4,8 @@
 //! therefore names the last input that it saw, and is rejected (`StaleInput`) if another has been appended since. The
 //! first recorded end wins, whichever replica computed it.
 //!
-//! A `Leave` or a `Surrender` is always the last input. Rejecting later ones (`BattleOver`) stops an opponent from
-//! repeatedly overtaking the end.
+//! A `Leave` or a `Surrender` is always the last input. Later ones are rejected (`BattleOver`). Otherwise an opponent
+//! could keep the battle open, by making every `EndBattle` stale with a new input.
 
 use std::fmt;
 use std::sync::Arc;
@@ -23,9 +23,10 @@ use crate::reports::{ReportId, ReportReader as _, ReportsWriter};
 use crate::state::rooms::Room;
 use crate::state::{ApplyContext, Machine};
 
-/// Abandons a battle that a session has inherited without knowing it, before the session queues (design section 5,
-/// *Grace*). This is a battle to which it was bound in place of a lost session or, for a client without its own session
-/// id, one in its grace period at the same IP address. The reply names the battle, if there is one.
+/// Forfeits the battle of a disconnected session of the same player, before this session queues (see `state/seats.rs`).
+/// This applies if the session took over the seat but has sent no input. For a client without its own session id, it
+/// also applies to a seat that is in its grace period and had the same IP address. The reply names the battle, if there
+/// is one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbandonBattle {
     /// The session.
@@ -95,7 +96,7 @@ impl CommandHandler for AppendInput {
         if room.is_forfeited() {
             return Err(Rejection::BattleOver);
         }
-        if self.input == Input::Surrender(seat) && room.is_kept_waiting(seat) {
+        if self.input == Input::Surrender(seat) && room.is_only_ready_player(seat) {
             machine.finish(ctx, self.room, None);
             return Ok(Numbered { room: self.room, number: 0 });
         }
@@ -123,7 +124,8 @@ fn sender(input: &Input) -> Result<Seat, Rejection> {
     }
 }
 
-/// Appends a tick because the battle's `wake_at` has passed. Applied only if `after` is still the last input.
+/// Appends a tick because the engine's next deadline (`wake_at`) has passed. Applied only if `after` is still the last
+/// input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TickBattle {
     /// The battle's room.

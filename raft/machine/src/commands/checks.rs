@@ -82,7 +82,7 @@ pub struct Readmission {
     pub clocks: Clocks,
     /// The queue of that rule set.
     pub queue: QueueConfig,
-    /// See [`JoinRuleSetQueue::known`].
+    /// The player's rating from the external database. See [`JoinRuleSetQueue::known`].
     pub known: Option<Rating>,
 }
 

@@ -25,7 +25,7 @@ pub struct AdvanceErasure {
 /// A step of an erasure. Append-only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ErasureStep {
-    /// Lists the player as erased, which locks them out permanently. [`ErasePlayer`] follows.
+    /// Adds the player to the list of erased players, which locks them out permanently. [`ErasePlayer`] follows.
     Begin(PlayerId),
     /// Records that the player's own data is gone from the cluster and the database.
     Deleted(PlayerId),
@@ -33,11 +33,11 @@ pub enum ErasureStep {
     RemoveMentions(PlayerId, Vec<Vec<u8>>),
     /// Removes the player from the rest of the state, and asks the nodes to scrub their files.
     Finish(PlayerId),
-    /// Lists players who were erased elsewhere, and of whom this cluster has no data.
+    /// Adds players to the list of erased players. They were erased elsewhere, and this cluster has no data about them.
     List(Vec<ErasedId>),
     /// Asks the nodes to scrub their files without delay.
     ScrubNow,
-    /// Records that the proposing node has carried out the requests to scrub up to this one.
+    /// Records that the proposing node has completed all scrub requests up to this number.
     Scrubbed(u64),
 }
 
@@ -82,7 +82,7 @@ fn begin(
     }
     if ErasuresView::new(ctx.records).pending_of(player).is_none() {
         let ratings = RatingsView::new(ctx.records).for_player(player);
-        // Battles that end because of the erasure also push games out of the history.
+        // Battles that end because of the erasure also evict old games from the rating history.
         let running = u32::try_from(machine.live_rooms_of(player).count()).unwrap_or(u32::MAX);
         let has_old_games =
             ratings.iter().any(|(_, it)| it.games().saturating_add(running) > RATING_HISTORY_MAX);
@@ -103,7 +103,7 @@ fn finish(
     player: PlayerId,
 ) -> Result<(), Rejection> {
     let pending = ErasuresView::new(ctx.records).pending_of(player);
-    // Erasing again removes what proposals that were in flight have added.
+    // Erase again, because proposals that were in flight may have added new data.
     if pending.is_some_and(|pending| pending.can_finish(ctx.now))
         && (ErasePlayer { player }).apply(machine, ctx)?.next.is_none()
     {

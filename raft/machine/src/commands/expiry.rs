@@ -1,7 +1,7 @@
 //! Commands that delete inactive guests. Storage is in [`crate::visits`].
 //!
-//! The leader looks for such guests outside the state machine, which checks each one again. A visit is therefore either
-//! applied first and keeps the guest, or finds no account.
+//! The leader looks for such guests outside the state machine, which checks each one again. A concurrent visit is
+//! therefore either applied first, which keeps the guest, or is rejected because the account is gone.
 
 #[cfg(test)]
 mod tests;
@@ -51,8 +51,8 @@ impl fmt::Display for SetGuestExpiry {
     }
 }
 
-/// Records a visit that no other command reflects. Creating an account, opening or closing a session and receiving
-/// tokens count as visits by themselves.
+/// Records a *visit* (any activity of a player) that no other command implies. Creating an account, opening or closing
+/// a session and receiving tokens count as visits by themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordVisit {
     /// The player.
@@ -80,10 +80,10 @@ impl fmt::Display for RecordVisit {
     }
 }
 
-/// Takes one step of the expiry of some guests, and skips those to whom it does not apply.
+/// Applies one expiry step to a batch of guests, skipping those who are not eligible for it.
 ///
-/// The reply counts the others. If the command stopped at [`EXPIRY_WORK_MAX`], `next` is the index of the first player
-/// that it did not examine.
+/// The reply counts the affected guests. If the command stopped at [`EXPIRY_WORK_MAX`], `next` is the index of the
+/// first player that it did not examine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpireGuests {
     /// The step.
@@ -100,7 +100,7 @@ pub enum ExpiryStep {
     Begin,
     /// Deletes the cluster's data about a guest whose row is gone from the database.
     Finish,
-    /// Lets a guest back in whose row was not deleted. This counts as a visit.
+    /// Unlocks a guest whose row was not deleted from the database. This counts as a visit.
     Cancel,
 }
 
@@ -193,7 +193,8 @@ fn delete(machine: &mut Machine, ctx: &mut ApplyContext<'_>, player: PlayerId) -
     ReportsWriter(ctx.records).erase_player(player, 1);
     RatingsWriter(ctx.records).erase_player(player);
     blocks::remove_all(ctx.records, player);
-    // Revoking the logins would use up the revocations that logouts need, and their tokens resolve to no account.
+    // Revoking the logins would fill the revocation table, which logouts need. It is also unnecessary: the tokens now
+    // belong to no account.
     for login in machine.tokens.logins_of(player).collect::<Vec<_>>() {
         machine.remove_family(login.family);
     }

@@ -24,7 +24,7 @@ use crate::state::{ApplyContext, Machine};
 /// Permanently sets where accounts are stored. Repeating the same choice changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetRecords {
-    /// The account storage.
+    /// Where accounts are stored. Despite its name, this field is unrelated to a battle's coordinator.
     pub coordinator: RecordsLocation,
 }
 

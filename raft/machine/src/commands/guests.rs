@@ -1,4 +1,4 @@
-//! Commands that protect a guest, whose id is then no longer enough to act as them.
+//! Commands that *protect* a guest: from then on, acting as that guest requires a token, not just the player id.
 
 use std::fmt;
 

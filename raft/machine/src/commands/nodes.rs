@@ -67,11 +67,11 @@ impl CommandHandler for NodeUp {
         if lacks_pack && let Some(first_pack) = self.packs.first() {
             machine.set_active_pack(first_pack);
         }
-        let standing = ProcessStatus::Live;
-        let node = Node { incarnation, standing, packs: self.packs.clone(), level: self.level };
+        let status = ProcessStatus::Live;
+        let node = Node { incarnation, status, packs: self.packs.clone(), level: self.level };
         machine.nodes.put(id, node);
         machine.windows.open(id, incarnation);
-        lose_sessions_at(machine, ctx, id, self.grace_ms);
+        close_sessions_on_node(machine, ctx, id, self.grace_ms);
         Ok(Done)
     }
 }
@@ -101,9 +101,9 @@ impl CommandHandler for NodeGone {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if let Some(process) = machine.nodes.live_process(self.node, self.incarnation) {
-            process.standing = ProcessStatus::Gone;
+            process.status = ProcessStatus::Gone;
             ctx.emit(Effect::NodeMarkedDead { node: self.node, incarnation: self.incarnation });
-            lose_sessions_at(machine, ctx, self.node, self.grace_ms);
+            close_sessions_on_node(machine, ctx, self.node, self.grace_ms);
         }
         Ok(Done)
     }
@@ -132,7 +132,7 @@ impl CommandHandler for DrainNode {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         if let Some(process) = machine.nodes.live_process(self.node, self.incarnation) {
-            process.standing = ProcessStatus::Draining;
+            process.status = ProcessStatus::Draining;
             machine.move_coordinators_from(ctx, self.node);
         }
         Ok(Done)
@@ -188,12 +188,12 @@ impl CommandHandler for ActivatePack {
     const LEVEL: u32 = 1;
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
-        let is_everywhere = if machine.stores_pack(&self.pack) {
+        let is_available = if machine.stores_pack(&self.pack) {
             PacksView::new(ctx.records).is_complete(&self.pack)
         } else {
             machine.nodes.live().all(|(_, node)| node.packs.contains(&self.pack))
         };
-        if !is_everywhere {
+        if !is_available {
             return Err(Rejection::UnsupportedByNode);
         }
         machine.set_active_pack(&self.pack);
@@ -245,7 +245,7 @@ impl fmt::Display for RaiseLevel {
 
 /// Closes all sessions of a process that is gone. The players are not at fault, so their tickets are suspended, and
 /// they get at least the minimum grace period to reconnect.
-fn lose_sessions_at(
+fn close_sessions_on_node(
     machine: &mut Machine,
     ctx: &mut ApplyContext<'_>,
     node: NodeId,
@@ -253,11 +253,12 @@ fn lose_sessions_at(
 ) {
     let grace_ms = grace_ms.clamp(NODE_LOSS_GRACE_MIN_MS, GRACE_MAX_MS);
     machine.sessions.older.remove_node(node);
-    let held: Vec<SessionKey> = machine.sessions.at_node(node).cloned().collect();
+    let on_node: Vec<SessionKey> = machine.sessions.at_node(node).cloned().collect();
     // A session that also has a socket on another node stays connected.
     let lost: Vec<_> =
-        held.into_iter().filter(|key| !machine.promote_older_socket(ctx, key)).collect();
-    // Collect siblings before closing any session, so that tabs lost together do not become each other's successors.
+        on_node.into_iter().filter(|key| !machine.promote_older_socket(ctx, key)).collect();
+    // Collect each player's other sessions before closing any, so that tabs that were lost together cannot take over
+    // each other's seats.
     let siblings: Vec<BTreeSet<SessionId>> =
         lost.iter().map(|session| machine.sessions.siblings(session)).collect();
     for (session, siblings) in lost.iter().zip(siblings) {

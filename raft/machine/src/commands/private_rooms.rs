@@ -71,9 +71,9 @@ pub struct JoinPrivateRoom {
     pub code: PrivateRoomCode,
     /// The submitted password, hashed in the same way as the room's.
     pub password: Option<CodeHash>,
-    /// The client's pack lock, as JSON text.
+    /// The packs that the client has, as JSON text. Must equal the room's `pack_lock`, if it has one.
     pub packs: Option<Arc<str>>,
-    /// The client's asset lock, as JSON text.
+    /// The assets that the client has, as JSON text. Must equal the room's `asset_lock`, if it has one.
     pub assets: Option<Arc<str>>,
     /// Whether to join as a spectator instead of as a player.
     pub watches: bool,
@@ -93,7 +93,7 @@ impl CommandHandler for JoinPrivateRoom {
         if private_room.is_some_and(|private_room| private_room.member(&self.session).is_some()) {
             return Err(PrivateRoomRejection::AlreadyMember.into());
         }
-        machine.check_free(&self.session)?;
+        machine.check_can_join_private_room(&self.session)?;
         self.check(private_room.ok_or(PrivateRoomRejection::Unknown)?)?;
         if machine.kicks.contains(&self.code, self.session.player, ctx.now) {
             return Err(PrivateRoomRejection::Kicked.into());
@@ -167,7 +167,7 @@ pub enum PrivateRoomChange {
     Configure {
         /// The complete new configuration.
         config: PrivateRoomConfig,
-        /// Whether the players must get ready again.
+        /// Whether to clear the players' ready flags.
         again: bool,
     },
     /// Makes another member the host.
@@ -368,13 +368,13 @@ impl CommandHandler for StartPrivateRoom {
 }
 
 impl StartPrivateRoom {
-    /// Starts the battle. `checked` maps a member's stored team to the team to use in the battle, or to `None` if that
-    /// team was not validated.
+    /// Starts the battle. `validated_team` maps a member's stored team to the team to use in the battle, or to `None`
+    /// if that team was not validated.
     pub(super) fn start(
         &self,
         machine: &mut Machine,
         ctx: &mut ApplyContext<'_>,
-        checked: impl Fn(&Member, &Arc<str>) -> Option<Arc<str>>,
+        validated_team: impl Fn(&Member, &Arc<str>) -> Option<Arc<str>>,
     ) -> Result<InPrivateRoom, Rejection> {
         if self.team.as_ref().is_some_and(|team| team.len() > TEAM_BYTES_MAX) {
             return Err(Rejection::TeamTooLarge);
@@ -391,12 +391,12 @@ impl StartPrivateRoom {
             return Err(PrivateRoomRejection::RulesChanged.into());
         }
         let side = |member: &Member| {
-            let own = self.team.as_ref().filter(|_| member.session.player == host);
+            let host_team = self.team.as_ref().filter(|_| member.session.player == host);
             let is_ready =
                 member.is_connected() && (member.is_ready || member.session.player == host);
-            let team = own.or(member.team.as_ref()).filter(|_| is_ready);
+            let team = host_team.or(member.team.as_ref()).filter(|_| is_ready);
             let team = team.ok_or(PrivateRoomRejection::NotReady)?;
-            let team = own.cloned().or_else(|| checked(member, team));
+            let team = host_team.cloned().or_else(|| validated_team(member, team));
             Ok(RoomSide {
                 session: member.session.clone(),
                 team: team.ok_or(PrivateRoomRejection::RulesChanged)?,

@@ -196,11 +196,11 @@ impl CommandHandler for BlockPlayer {
 
     fn apply(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         let Self { by, target, blocked } = *self;
-        let known = BlocksView::new(ctx.records).list(by);
+        let block_list = BlocksView::new(ctx.records).list(by);
         if by == target {
             return Err(Rejection::InputInvalid);
         }
-        if blocked && !known.contains(&target) && known.len() >= BLOCKS_MAX {
+        if blocked && !block_list.contains(&target) && block_list.len() >= BLOCKS_MAX {
             return Err(Rejection::BlocksFull);
         }
         if blocked {

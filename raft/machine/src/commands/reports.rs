@@ -30,11 +30,7 @@ impl CommandHandler for SetReports {
     const KIND: u8 = 25;
     const LEVEL: u32 = 1;
 
-    fn apply(
-        &self,
-        machine: &mut Machine,
-        _turn: &mut ApplyContext<'_>,
-    ) -> Result<Done, Rejection> {
+    fn apply(&self, machine: &mut Machine, _ctx: &mut ApplyContext<'_>) -> Result<Done, Rejection> {
         machine.reports.enabled = self.enabled;
         Ok(Done)
     }

@@ -20,7 +20,7 @@ use crate::state::{ApplyContext, Machine};
 use crate::visits;
 
 /// Records that the proposing node has admitted a socket for a session. The session's previous socket is replaced but
-/// not closed. A lost seat is bound again as described in `state/seats.rs`.
+/// not closed. A seat that was lost in a disconnect is reclaimed as described in `state/seats.rs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenSession {
     /// The session.
@@ -67,7 +67,7 @@ impl OpenSession {
         if BansView::new(ctx.records).find(self.session.player, address, ctx.wall).is_some() {
             return Err(Rejection::Banned);
         }
-        // The proposing node may not have applied the claim yet.
+        // The proposing node may not know yet that the guest is protected.
         if !self.authenticated && is_protected(ctx.records, self.session.player) {
             return Err(Rejection::TokenRequired);
         }
@@ -187,7 +187,8 @@ pub(super) fn end_all(
     keys: Vec<SessionKey>,
     grace_ms: u64,
 ) -> u32 {
-    // Collect the siblings before closing any session, so that sessions that end together do not succeed each other.
+    // Collect each player's other sessions before closing any, so that sessions that end together cannot take over each
+    // other's seats.
     let siblings: Vec<_> = keys.iter().map(|key| machine.sessions.siblings(key)).collect();
     let mut sessions = 0;
     for (key, siblings) in keys.into_iter().zip(siblings) {
@@ -238,8 +239,8 @@ pub(super) fn leave_private_rooms(
     }
 }
 
-/// Closes a session, which starts the timeouts of all that it was in. `siblings` are the player's other sessions.
-/// Returns the socket that it had.
+/// Closes a session, which starts the timeouts for its seat, ticket, private room and watched battle. `siblings` are
+/// the player's other sessions. Returns the socket that it had.
 pub(super) fn close_session(
     machine: &mut Machine,
     ctx: &mut ApplyContext<'_>,

@@ -44,9 +44,9 @@ macro_rules! commands {
                 }
             }
 
-            fn dispatch(&self, machine: &mut Machine, turn: &mut ApplyContext<'_>) -> Result<Reply, Rejection> {
+            fn dispatch(&self, machine: &mut Machine, ctx: &mut ApplyContext<'_>) -> Result<Reply, Rejection> {
                 match self {
-                    $(Self::$command(command) => command.apply(machine, turn).map(Reply::from),)+
+                    $(Self::$command(command) => command.apply(machine, ctx).map(Reply::from),)+
                 }
             }
         }

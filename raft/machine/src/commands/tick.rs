@@ -21,7 +21,7 @@ impl CommandHandler for Tick {
     fn apply(
         &self,
         _machine: &mut Machine,
-        _turn: &mut ApplyContext<'_>,
+        _ctx: &mut ApplyContext<'_>,
     ) -> Result<Done, Rejection> {
         Ok(Done)
     }

@@ -11,47 +11,47 @@ fn player(number: u8) -> PlayerId {
 }
 
 /// Builds a queue with positions from 1 on, from (rating, arrival time in seconds) pairs.
-fn queue(waiters: &[(u32, u64)]) -> CandidatePool {
-    let mut waiting = CandidatePool::default();
-    for (position, (rating, since_s)) in (1..).zip(waiters) {
+fn queue(arrivals: &[(u32, u64)]) -> CandidatePool {
+    let mut pool = CandidatePool::default();
+    for (position, (rating, since_s)) in (1..).zip(arrivals) {
         let since = LogTime(since_s * 1_000);
-        waiting.add(position, Candidate { player: player(position as u8), rating: *rating, since });
+        pool.add(position, Candidate { player: player(position as u8), rating: *rating, since });
     }
-    waiting
+    pool
 }
 
-fn search(waiting: &CandidatePool, position: u64, now_s: u64) -> SearchResult {
-    waiting.find_opponent(position, Pairing::ByRating(WINDOW), LogTime(now_s * 1_000), |_, _| {
+fn search(pool: &CandidatePool, position: u64, now_s: u64) -> SearchResult {
+    pool.find_opponent(position, Pairing::ByRating(WINDOW), LogTime(now_s * 1_000), |_, _| {
         Eligibility::Now
     })
 }
 
 #[test]
 fn new_player_is_paired_with_nearest_rating() {
-    let waiting = queue(&[(1000, 0), (1290, 0), (1200, 0)]);
-    assert_eq!(search(&waiting, 3, 0), SearchResult::Opponent(2));
+    let pool = queue(&[(1000, 0), (1290, 0), (1200, 0)]);
+    assert_eq!(search(&pool, 3, 0), SearchResult::Opponent(2));
 }
 
 #[test]
 fn distant_rating_is_accepted_once_both_windows_are_wide_enough() {
     // The difference of 250 exceeds the initial width by 150, which takes ten seconds from the later arrival.
-    let waiting = queue(&[(1000, 0), (1250, 60)]);
-    assert_eq!(search(&waiting, 2, 60), SearchResult::RetryAt(LogTime(70_000)));
-    assert_eq!(search(&waiting, 1, 69), SearchResult::RetryAt(LogTime(70_000)));
-    assert_eq!(search(&waiting, 1, 70), SearchResult::Opponent(2));
+    let pool = queue(&[(1000, 0), (1250, 60)]);
+    assert_eq!(search(&pool, 2, 60), SearchResult::RetryAt(LogTime(70_000)));
+    assert_eq!(search(&pool, 1, 69), SearchResult::RetryAt(LogTime(70_000)));
+    assert_eq!(search(&pool, 1, 70), SearchResult::Opponent(2));
 }
 
 #[test]
 fn any_rating_is_accepted_after_both_waited_three_minutes() {
-    let waiting = queue(&[(100, 0), (3000, 30)]);
-    assert_eq!(search(&waiting, 1, 180), SearchResult::RetryAt(LogTime(210_000)));
-    assert_eq!(search(&waiting, 1, 210), SearchResult::Opponent(2));
+    let pool = queue(&[(100, 0), (3000, 30)]);
+    assert_eq!(search(&pool, 1, 180), SearchResult::RetryAt(LogTime(210_000)));
+    assert_eq!(search(&pool, 1, 210), SearchResult::Opponent(2));
 }
 
 #[test]
 fn longer_wait_breaks_tie_between_equally_near_ratings() {
-    let waiting = queue(&[(1250, 90), (1150, 0), (1200, 100)]);
-    assert_eq!(search(&waiting, 3, 100), SearchResult::Opponent(2));
+    let pool = queue(&[(1250, 90), (1150, 0), (1200, 100)]);
+    assert_eq!(search(&pool, 3, 100), SearchResult::Opponent(2));
 }
 
 #[test]
@@ -71,26 +71,26 @@ fn window_width_and_wait_time_are_consistent() {
 
 #[test]
 fn first_come_queue_pairs_oldest_eligible_player() {
-    let waiting = queue(&[(1, 0), (1, 0), (1, 0)]);
+    let pool = queue(&[(1, 0), (1, 0), (1, 0)]);
     let eligibility = |_: &Candidate, other: &Candidate| match other.player == player(1) {
         true => Eligibility::From(LogTime(9)),
         false => Eligibility::Now,
     };
-    let found = waiting.find_opponent(3, Pairing::FirstCome, LogTime(0), eligibility);
+    let found = pool.find_opponent(3, Pairing::FirstCome, LogTime(0), eligibility);
     assert_eq!(found, SearchResult::Opponent(2));
 }
 
 #[test]
 fn search_visits_each_player_once_and_stops_when_out_of_range() {
-    let mut waiting = queue(&[(1200, 0)]);
+    let mut pool = queue(&[(1200, 0)]);
     let mut add = |position, number, rating| {
-        waiting.add(position, Candidate { player: player(number), rating, since: LogTime(0) });
+        pool.add(position, Candidate { player: player(number), rating, since: LogTime(0) });
     };
     (2..100).for_each(|position| add(position, 2, 1200));
     (3..60).for_each(|number| add(100 + u64::from(number), number, 1600 + u32::from(number)));
     let search = |pairing| {
         let mut checks = 0;
-        let found = waiting.find_opponent(1, pairing, LogTime(0), |_, other| {
+        let found = pool.find_opponent(1, pairing, LogTime(0), |_, other| {
             checks += 1;
             if other.player == player(2) { Eligibility::Never } else { Eligibility::Now }
         });
@@ -103,11 +103,11 @@ fn search_visits_each_player_once_and_stops_when_out_of_range() {
 
 #[test]
 fn next_position_of_player_is_used_once_first_is_removed() {
-    let mut waiting = queue(&[(1200, 0), (1300, 0)]);
-    waiting.add(3, Candidate { player: player(1), rating: 1200, since: LogTime(0) });
-    assert_eq!(search(&waiting, 2, 0), SearchResult::Opponent(1));
-    assert_eq!(search(&waiting, 3, 0), SearchResult::Opponent(2));
-    assert!(waiting.remove(1) && !waiting.remove(1));
-    assert_eq!(search(&waiting, 2, 0), SearchResult::Opponent(3));
-    assert_eq!((waiting.len(), waiting.players().len()), (2, 2));
+    let mut pool = queue(&[(1200, 0), (1300, 0)]);
+    pool.add(3, Candidate { player: player(1), rating: 1200, since: LogTime(0) });
+    assert_eq!(search(&pool, 2, 0), SearchResult::Opponent(1));
+    assert_eq!(search(&pool, 3, 0), SearchResult::Opponent(2));
+    assert!(pool.remove(1) && !pool.remove(1));
+    assert_eq!(search(&pool, 2, 0), SearchResult::Opponent(3));
+    assert_eq!((pool.len(), pool.players().len()), (2, 2));
 }

@@ -54,14 +54,14 @@ pub(super) fn after_battle(
 }
 
 fn elo(own: &Rating, other: &Rating, score: Score) -> u32 {
-    let ahead = f64::from(other.value) - f64::from(own.value);
-    let expected = 1.0 / (1.0 + libm::pow(10.0, ahead / ELO_SCALE));
-    let weight = match own.games() {
+    let difference = f64::from(other.value) - f64::from(own.value);
+    let expected = 1.0 / (1.0 + libm::pow(10.0, difference / ELO_SCALE));
+    let k_factor = match own.games() {
         ..30 => 32.0,
         30..100 => 24.0,
         _ => 16.0,
     };
-    rounded(f64::from(own.value) + weight * (score.points() - expected))
+    rounded(f64::from(own.value) + k_factor * (score.points() - expected))
 }
 
 /// Rounds halves up, like JavaScript.
@@ -107,24 +107,24 @@ fn glicko(own: &Rating, other: &Rating, score: Score, now: WallTime) -> GlickoSt
     let weight = 1.0 / libm::sqrt(1.0 + 3.0 * other.deviation * other.deviation / (PI * PI));
     let expected = 1.0 / (1.0 + libm::exp(-weight * (own.mean - other.mean)));
     let variance = 1.0 / (weight * weight * expected * (1.0 - expected)).max(f64::MIN_POSITIVE);
-    let surprise = weight * (score.points() - expected);
-    let volatility = new_volatility(&own, variance, variance * surprise);
-    let wider = own.deviation * own.deviation + volatility * volatility;
-    let deviation = 1.0 / libm::sqrt(1.0 / wider + 1.0 / variance);
-    let mean = own.mean + deviation * deviation * surprise;
+    let weighted_error = weight * (score.points() - expected);
+    let volatility = new_volatility(&own, variance, variance * weighted_error);
+    let prior_variance = own.deviation * own.deviation + volatility * volatility;
+    let deviation = 1.0 / libm::sqrt(1.0 / prior_variance + 1.0 / variance);
+    let mean = own.mean + deviation * deviation * weighted_error;
     let exact = mean * GLICKO_SCALE + f64::from(RATING_START);
     // The cast saturates for out-of-range values.
-    let whole = |number: f64| libm::floor(number + 0.5) as u32;
+    let round = |number: f64| libm::floor(number + 0.5) as u32;
     bounded(GlickoState {
-        exact: whole(exact * 1_000.0),
-        deviation: whole(deviation * GLICKO_SCALE * 1_000.0),
-        volatility: whole(volatility * 1_000_000.0),
+        exact: round(exact * 1_000.0),
+        deviation: round(deviation * GLICKO_SCALE * 1_000.0),
+        volatility: round(volatility * 1_000_000.0),
     })
 }
 
-/// Clamps a spread to the valid range. Applied to every spread, whatever its source.
-pub(super) fn bounded(spread: GlickoState) -> GlickoState {
-    let GlickoState { exact, deviation, volatility } = spread;
+/// Clamps Glicko-2 state to the valid range. Applied to calculated and to imported values.
+pub(super) fn bounded(state: GlickoState) -> GlickoState {
+    let GlickoState { exact, deviation, volatility } = state;
     GlickoState {
         exact: exact.clamp(RATING_MIN * 1_000, RATING_MAX * 1_000),
         deviation: deviation.clamp(DEVIATION_MIN * 1_000, DEVIATION_MAX * 1_000),
@@ -132,33 +132,33 @@ pub(super) fn bounded(spread: GlickoState) -> GlickoState {
     }
 }
 
-/// Returns the new volatility: the root of a decreasing function (step 5 of the paper).
-fn new_volatility(own: &ScaledRating, variance: f64, change: f64) -> f64 {
+/// Returns the new volatility: the root of a decreasing function (step 5 of Glickman's paper).
+fn new_volatility(own: &ScaledRating, variance: f64, delta: f64) -> f64 {
     let start = libm::log(own.volatility * own.volatility);
-    let square = own.deviation * own.deviation;
-    let slope = |x: f64| {
+    let deviation_squared = own.deviation * own.deviation;
+    let objective = |x: f64| {
         let e = libm::exp(x);
-        let sum = square + variance + e;
-        e * (change * change - square - variance - e) / (2.0 * sum * sum)
+        let sum = deviation_squared + variance + e;
+        e * (delta * delta - deviation_squared - variance - e) / (2.0 * sum * sum)
             - (x - start) / (TAU * TAU)
     };
     let mut low = start;
-    let mut high = if change * change > square + variance {
-        libm::log(change * change - square - variance)
+    let mut high = if delta * delta > deviation_squared + variance {
+        libm::log(delta * delta - deviation_squared - variance)
     } else {
         let mut steps = 1.0;
-        while slope(start - steps * TAU) < 0.0 && steps < ITERATIONS_MAX as f64 {
+        while objective(start - steps * TAU) < 0.0 && steps < ITERATIONS_MAX as f64 {
             steps += 1.0;
         }
         start - steps * TAU
     };
-    let (mut at_low, mut at_high) = (slope(low), slope(high));
+    let (mut at_low, mut at_high) = (objective(low), objective(high));
     for _ in 0..ITERATIONS_MAX {
         if (high - low).abs() <= CONVERGENCE_TOLERANCE {
             break;
         }
         let next = low + (low - high) * at_low / (at_high - at_low);
-        let at_next = slope(next);
+        let at_next = objective(next);
         if at_next * at_high <= 0.0 {
             (low, at_low) = (high, at_high);
         } else {

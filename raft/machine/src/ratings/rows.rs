@@ -31,7 +31,7 @@ pub struct Rating {
     pub created: WallTime,
     /// Wall time of the last update.
     pub updated: WallTime,
-    /// Additional Glicko-2 state.
+    /// The deviation and volatility, if the rating system is Glicko-2.
     pub spread: Option<GlickoState>,
 }
 
@@ -146,16 +146,16 @@ pub(super) struct RatingRow {
     pub(super) rating: Rating,
 }
 
-pub(super) fn rating_key(player: PlayerId, set: [u8; 8]) -> Vec<u8> {
-    KeyKind::RATING.key(&[player.as_str().as_bytes(), &set])
+pub(super) fn rating_key(player: PlayerId, set_key: [u8; 8]) -> Vec<u8> {
+    KeyKind::RATING.key(&[player.as_str().as_bytes(), &set_key])
 }
 
-pub(super) fn game_key(player: PlayerId, set: [u8; 8], number: u32) -> Vec<u8> {
-    KeyKind::RATED_GAME.key(&[player.as_str().as_bytes(), &set, &number.to_be_bytes()])
+pub(super) fn game_key(player: PlayerId, set_key: [u8; 8], number: u32) -> Vec<u8> {
+    KeyKind::RATED_GAME.key(&[player.as_str().as_bytes(), &set_key, &number.to_be_bytes()])
 }
 
-pub(super) fn unsynced_key(player: PlayerId, set: [u8; 8]) -> Vec<u8> {
-    KeyKind::UNSYNCED_RATING.key(&[player.as_str().as_bytes(), &set])
+pub(super) fn unsynced_key(player: PlayerId, set_key: [u8; 8]) -> Vec<u8> {
+    KeyKind::UNSYNCED_RATING.key(&[player.as_str().as_bytes(), &set_key])
 }
 
 /// A rated battle that has ended.
@@ -176,8 +176,8 @@ pub(crate) struct RatingsWriter<'a>(pub(crate) &'a mut dyn Records);
 impl RatingsWriter<'_> {
     /// Updates the rating and history of both players.
     pub(crate) fn rate(&mut self, ended: &EndedBattle<'_>) {
-        let set = leaderboard::rule_set_key(ended.rule_set);
-        let existing = ended.players.map(|player| self.get(player, set));
+        let set_key = leaderboard::rule_set_key(ended.rule_set);
+        let existing = ended.players.map(|player| self.get(player, set_key));
         let before =
             existing.each_ref().map(|it| it.clone().unwrap_or_else(|| Rating::new(ended.at)));
         let scores = Seat::BOTH.map(|seat| Score::for_seat(ended.outcome, seat));
@@ -194,13 +194,15 @@ impl RatingsWriter<'_> {
                 at: ended.at,
             };
             let number = before[at].games();
-            self.0
-                .set(game_key(player, set, number), Some(codec::encode(ROW_FORMAT, &game).into()));
+            self.0.set(
+                game_key(player, set_key, number),
+                Some(codec::encode(ROW_FORMAT, &game).into()),
+            );
             if let Some(old) = number.checked_sub(RATING_HISTORY_MAX) {
-                self.0.set(game_key(player, set, old), None);
+                self.0.set(game_key(player, set_key, old), None);
             }
             if ended.has_external_database {
-                self.0.set(unsynced_key(player, set), Some([1][..].into()));
+                self.0.set(unsynced_key(player, set_key), Some([1][..].into()));
             }
         }
     }
@@ -220,8 +222,9 @@ impl RatingsWriter<'_> {
         rule_set: &RuleSetId,
         earlier: &Rating,
     ) {
-        let set = leaderboard::rule_set_key(rule_set);
-        let Some(ours) = self.get(player, set).filter(|ours| earlier.created < ours.created) else {
+        let set_key = leaderboard::rule_set_key(rule_set);
+        let Some(local) = self.get(player, set_key).filter(|local| earlier.created < local.created)
+        else {
             return;
         };
         let earlier = earlier.bounded();
@@ -231,24 +234,24 @@ impl RatingsWriter<'_> {
                 .clamp(calculation::RATING_MIN, calculation::RATING_MAX)
         };
         let after = Rating {
-            value: rebase(ours.value),
-            highest: earlier.highest.max(rebase(ours.highest)),
-            wins: earlier.wins.saturating_add(ours.wins),
-            losses: earlier.losses.saturating_add(ours.losses),
-            draws: earlier.draws.saturating_add(ours.draws),
+            value: rebase(local.value),
+            highest: earlier.highest.max(rebase(local.highest)),
+            wins: earlier.wins.saturating_add(local.wins),
+            losses: earlier.losses.saturating_add(local.losses),
+            draws: earlier.draws.saturating_add(local.draws),
             created: earlier.created,
-            updated: earlier.updated.max(ours.updated),
+            updated: earlier.updated.max(local.updated),
             spread: earlier.spread,
         };
-        self.renumber_games(player, set, &ours, earlier.games(), rebase);
-        self.put(player, rule_set, Some(&ours), &after);
+        self.renumber_games(player, set_key, &local, earlier.games(), rebase);
+        self.put(player, rule_set, Some(&local), &after);
     }
 
     /// Shifts a rating's stored history so that it follows `earlier` imported games.
     fn renumber_games(
         &mut self,
         player: PlayerId,
-        set: [u8; 8],
+        set_key: [u8; 8],
         rating: &Rating,
         earlier: u32,
         rebase: impl Fn(u32) -> u32,
@@ -256,7 +259,7 @@ impl RatingsWriter<'_> {
         let retained = rating.games().saturating_sub(RATING_HISTORY_MAX)..rating.games();
         let mut games = Vec::new();
         for number in retained {
-            let key = game_key(player, set, number);
+            let key = game_key(player, set_key, number);
             if let Some(value) = self.0.get(&key) {
                 games.push((number, read_game(self.0, &value)));
                 self.0.set(key, None);
@@ -264,7 +267,7 @@ impl RatingsWriter<'_> {
         }
         for (number, game) in games {
             let game = RatedGame { before: rebase(game.before), after: rebase(game.after), ..game };
-            let key = game_key(player, set, number.saturating_add(earlier));
+            let key = game_key(player, set_key, number.saturating_add(earlier));
             self.0.set(key, Some(codec::encode(ROW_FORMAT, &game).into()));
         }
     }
@@ -274,20 +277,22 @@ impl RatingsWriter<'_> {
         let player_key = player.as_str().as_bytes();
         for (key, value) in self.collect_range(KeyKind::RATING.span(&[player_key])) {
             let RatingRow { rule_set, rating } = read_row(self.0, &value);
-            let set = leaderboard::rule_set_key(&rule_set);
-            for (key, value) in self.collect_range(KeyKind::RATED_GAME.span(&[player_key, &set])) {
-                self.erase_from_opponent(player, set, &read_game(self.0, &value));
+            let set_key = leaderboard::rule_set_key(&rule_set);
+            for (key, value) in
+                self.collect_range(KeyKind::RATED_GAME.span(&[player_key, &set_key]))
+            {
+                self.erase_from_opponent(player, set_key, &read_game(self.0, &value));
                 self.0.set(key, None);
             }
-            leaderboard::remove(self.0, player, set, &rating);
-            self.0.set(unsynced_key(player, set), None);
+            leaderboard::remove(self.0, player, set_key, &rating);
+            self.0.set(unsynced_key(player, set_key), None);
             self.0.set(key, None);
         }
     }
 
     /// Erases the player's id from the opponent's entry for the same battle, if it is still stored.
-    fn erase_from_opponent(&mut self, player: PlayerId, set: [u8; 8], game: &RatedGame) {
-        let span = KeyKind::RATED_GAME.span(&[game.opponent.as_str().as_bytes(), &set]);
+    fn erase_from_opponent(&mut self, player: PlayerId, set_key: [u8; 8], game: &RatedGame) {
+        let span = KeyKind::RATED_GAME.span(&[game.opponent.as_str().as_bytes(), &set_key]);
         let is_same = |(_, value): &KeyValue| read_game(self.0, value).room == game.room;
         let found = self.0.range(&span.0, &span.1, Order::Descending).find(is_same);
         if let Some((key, _)) = found {
@@ -310,14 +315,14 @@ impl RatingsWriter<'_> {
 
     /// Marks a rating as written to the database, unless it has changed since it had `games` games.
     pub(crate) fn mark_synced(&mut self, player: PlayerId, rule_set: &RuleSetId, games: u32) {
-        let set = leaderboard::rule_set_key(rule_set);
-        if self.get(player, set).is_none_or(|rating| rating.games() == games) {
-            self.0.set(unsynced_key(player, set), None);
+        let set_key = leaderboard::rule_set_key(rule_set);
+        if self.get(player, set_key).is_none_or(|rating| rating.games() == games) {
+            self.0.set(unsynced_key(player, set_key), None);
         }
     }
 
-    fn get(&self, player: PlayerId, set: [u8; 8]) -> Option<Rating> {
-        let value = self.0.get(&rating_key(player, set))?;
+    fn get(&self, player: PlayerId, set_key: [u8; 8]) -> Option<Rating> {
+        let value = self.0.get(&rating_key(player, set_key))?;
         Some(read_row(self.0, &value).rating)
     }
 
@@ -328,10 +333,10 @@ impl RatingsWriter<'_> {
         before: Option<&Rating>,
         after: &Rating,
     ) {
-        let set = leaderboard::rule_set_key(rule_set);
-        leaderboard::update(self.0, player, set, before, after);
+        let set_key = leaderboard::rule_set_key(rule_set);
+        leaderboard::update(self.0, player, set_key, before, after);
         let row = RatingRow { rule_set: rule_set.clone(), rating: after.clone() };
-        self.0.set(rating_key(player, set), Some(codec::encode(ROW_FORMAT, &row).into()));
+        self.0.set(rating_key(player, set_key), Some(codec::encode(ROW_FORMAT, &row).into()));
     }
 }
 

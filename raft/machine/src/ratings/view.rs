@@ -49,15 +49,15 @@ impl<'a> RatingsView<'a> {
         offset: u64,
         limit: usize,
     ) -> Vec<(PlayerId, Rating)> {
-        let set = leaderboard::rule_set_key(rule_set);
-        let players = leaderboard::players(self.0, set, offset).take(limit);
-        players.filter_map(|player| Some((player, self.row(player, set)?.rating))).collect()
+        let set_key = leaderboard::rule_set_key(rule_set);
+        let players = leaderboard::players(self.0, set_key, offset).take(limit);
+        players.filter_map(|player| Some((player, self.row(player, set_key)?.rating))).collect()
     }
 
     /// Returns the latest battles that changed a player's rating, newest first.
     pub fn games(self, player: PlayerId, rule_set: &RuleSetId, limit: usize) -> Vec<RatedGame> {
-        let set = leaderboard::rule_set_key(rule_set);
-        let (from, to) = KeyKind::RATED_GAME.span(&[player.as_str().as_bytes(), &set]);
+        let set_key = leaderboard::rule_set_key(rule_set);
+        let (from, to) = KeyKind::RATED_GAME.span(&[player.as_str().as_bytes(), &set_key]);
         let games = self.0.range(&from, &to, Order::Descending).take(limit);
         games.map(|(_, value)| rows::read_game(self.0, &value)).collect()
     }
@@ -67,17 +67,17 @@ impl<'a> RatingsView<'a> {
         let (from, to) = KeyKind::UNSYNCED_RATING.span(&[]);
         let keys = self.0.range(&from, &to, Order::Ascending).take(limit);
         let found = keys.filter_map(|(key, _)| {
-            let (player, set) = key[1..].split_at(PLAYER_KEY);
+            let (player, set_key) = key[1..].split_at(PLAYER_KEY);
             let player: PlayerId = std::str::from_utf8(player).ok()?.parse().ok()?;
-            debug_assert_eq!(unsynced_key(player, set.try_into().ok()?), key);
-            let RatingRow { rule_set, rating } = self.row(player, set.try_into().ok()?)?;
+            debug_assert_eq!(unsynced_key(player, set_key.try_into().ok()?), key);
+            let RatingRow { rule_set, rating } = self.row(player, set_key.try_into().ok()?)?;
             Some((player, rule_set, rating))
         });
         found.collect()
     }
 
-    fn row(self, player: PlayerId, set: [u8; 8]) -> Option<RatingRow> {
-        let value = self.0.get(&rating_key(player, set))?;
+    fn row(self, player: PlayerId, set_key: [u8; 8]) -> Option<RatingRow> {
+        let value = self.0.get(&rating_key(player, set_key))?;
         Some(rows::read_row(self.0, &value))
     }
 }

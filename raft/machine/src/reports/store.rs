@@ -300,14 +300,15 @@ impl ReportsWriter<'_> {
     }
 
     /// Stores the set-up and inputs from which a report is rendered, or returns the reason why they cannot be stored.
+    /// `uses_raised_limits` selects the larger backlog of feature level 4.
     pub(crate) fn put_pending(
         &mut self,
         report: u64,
         mut pending: PendingReport,
         battle: (&BattleSetup, &[NumberedInput]),
-        is_wide: bool,
+        uses_raised_limits: bool,
     ) -> Result<(), MissingReason> {
-        let (reports_max, bytes_max) = match is_wide {
+        let (reports_max, bytes_max) = match uses_raised_limits {
             true => (PENDING_REPORTS_WIDE_MAX, PENDING_BYTES_WIDE_MAX),
             false => (PENDING_REPORTS_MAX, PENDING_BYTES_MAX),
         };
@@ -361,6 +362,7 @@ impl ReportsWriter<'_> {
         }
     }
 
+    /// Adds an ended battle to the global statistics (`delta` = 1), or removes it (-1).
     fn count_ended(&mut self, row: &ReportRow, delta: i64) {
         let Some(end) = row.end else { return };
         self.count(Counter::ReportsEnded, delta);
@@ -370,6 +372,7 @@ impl ReportsWriter<'_> {
         self.count_players(row, delta);
     }
 
+    /// Updates the numbers of distinct players in each seat.
     fn count_players(&mut self, row: &ReportRow, delta: i64) {
         let sides = [Counter::ReportPlayersA, Counter::ReportPlayersB];
         for (seat, (player, side)) in Seat::BOTH.into_iter().zip(row.players.into_iter().zip(sides))

@@ -1,4 +1,4 @@
-//! What a session keeps while it is disconnected, and for how long. Applies from [`PRESENCE_LEVEL`] on.
+//! Absences: the state that is kept for a disconnected session, and its timeout. Applies from [`PRESENCE_LEVEL`] on.
 //!
 //! A disconnected session keeps its ticket, its place in a private room and the battle that it watches, for the grace
 //! period and at least [`ABSENCE_MIN_MS`]. Reconnecting to any node restores all of them. Seats have their own grace
@@ -77,7 +77,7 @@ impl Machine {
         }
     }
 
-    /// Restores what a session that has just opened has kept.
+    /// Restores the ticket and the private room membership of a session that has just reconnected.
     pub(crate) fn end_absence(&mut self, ctx: &mut ApplyContext<'_>, key: &SessionKey) {
         self.set_member_connection(ctx, key, None);
         if self.level >= PRESENCE_LEVEL {

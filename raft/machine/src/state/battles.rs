@@ -34,7 +34,7 @@ impl Room {
 
     /// Returns whether this player is ready and waits for an opponent who is not. Such a player may leave without
     /// losing.
-    pub(crate) fn is_kept_waiting(&self, seat: Seat) -> bool {
+    pub(crate) fn is_only_ready_player(&self, seat: Seat) -> bool {
         !self.is_forfeited() && self.is_ready(seat) && !self.is_ready(seat.opponent())
     }
 }
@@ -52,15 +52,15 @@ impl Machine {
         if !room.is_live() || room.seat(seat).is_gone() {
             return;
         }
-        if self.level >= PRESENCE_LEVEL && room.is_kept_waiting(seat) {
+        if self.level >= PRESENCE_LEVEL && room.is_only_ready_player(seat) {
             return self.finish(ctx, id, None);
         }
-        let first = !room.is_forfeited();
+        let is_first_to_leave = !room.is_forfeited();
         let previous = std::mem::replace(&mut room.seat_mut(seat).presence, Presence::Gone(reason));
         if let Presence::LostSeat(lost) = previous {
             self.due.cancel(lost.deadline, Due::Grace(id, seat));
         }
-        if first {
+        if is_first_to_leave {
             // If the battle is at its input limit, this aborts it, so it ends either way.
             let _ = self.append(ctx, id, Input::Leave(seat, reason));
         }
@@ -81,7 +81,7 @@ impl Machine {
         self.record_end(ctx, id, None, true);
     }
 
-    /// Postpones the removal of an ended room, so that a player who is away can still learn the result.
+    /// Postpones the removal of an ended room, so that a disconnected player can still learn the result.
     pub(crate) fn keep_ended_room(&mut self, id: RoomId, until: LogTime) {
         if self.level >= PRESENCE_LEVEL
             && let Some(end) = self.rooms.edit(id).and_then(|room| room.end.as_mut())
@@ -107,8 +107,8 @@ impl Machine {
             }
         }
         self.due.cancel(room.setup.at.plus_ms(ROOM_AGE_MAX_MS), Due::RoomAge(id));
-        let short = result.is_none() || room.has_player_left();
-        let linger_ms = if short { LEFT_ROOM_LINGER_MS } else { ENDED_ROOM_LINGER_MS };
+        let ended_early = result.is_none() || room.has_player_left();
+        let linger_ms = if ended_early { LEFT_ROOM_LINGER_MS } else { ENDED_ROOM_LINGER_MS };
         let remove_at = ctx.now.plus_ms(linger_ms);
         let last_grace = room.seats.iter().filter_map(|seat| Some(seat.lost()?.deadline)).max();
         let sessions = [room.seats[0].session.clone(), room.seats[1].session.clone()];
@@ -118,7 +118,7 @@ impl Machine {
             self.keep_ended_room(id, until);
         }
         let outcome = result.map(|(outcome, _)| outcome);
-        let private_room = self.settle_result(ctx, id, outcome);
+        let private_room = self.apply_result(ctx, id, outcome);
         for session in &sessions {
             self.renew_tickets_of(ctx.records, session.player);
         }
@@ -134,7 +134,7 @@ impl Machine {
 
     /// Applies a battle's end to its players: updates their ratings and last opponents, or returns their private room
     /// to the waiting stage.
-    fn settle_result(
+    fn apply_result(
         &mut self,
         ctx: &mut ApplyContext<'_>,
         id: RoomId,

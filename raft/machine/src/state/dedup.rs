@@ -27,8 +27,8 @@ use crate::limits::{
 
 type CommandResult = Result<Reply, Rejection>;
 
-/// Declares that a node will never retry a sequence number below `lowest_open`. Replies below it are dropped, and a
-/// late duplicate of such a request is rejected instead of being applied twice.
+/// A deduplication floor: declares that a node will never retry a sequence number below `lowest_open`. Replies below it
+/// are dropped, and a late duplicate of such a request is rejected instead of being applied twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DedupFloor {
     /// The node that owns the window.
@@ -66,13 +66,13 @@ pub(crate) struct DedupWindows(BTreeMap<NodeId, DedupWindow>);
 struct DedupWindow {
     incarnation: Incarnation,
     lowest_open: u64,
-    answers: BTreeMap<u64, CommandResult>,
+    replies: BTreeMap<u64, CommandResult>,
 }
 
 impl DedupWindows {
     /// Starts an empty window for this incarnation, replacing that of the node's previous process.
     pub(crate) fn open(&mut self, node: NodeId, incarnation: Incarnation) {
-        let window = DedupWindow { incarnation, lowest_open: 0, answers: BTreeMap::new() };
+        let window = DedupWindow { incarnation, lowest_open: 0, replies: BTreeMap::new() };
         self.0.insert(node, window);
     }
 
@@ -87,7 +87,7 @@ impl DedupWindows {
             && window.lowest_open < floor.lowest_open
         {
             window.lowest_open = floor.lowest_open;
-            window.answers = window.answers.split_off(&floor.lowest_open);
+            window.replies = window.replies.split_off(&floor.lowest_open);
         }
     }
 
@@ -103,20 +103,20 @@ impl DedupWindows {
         if let Some(outcome) = self.cached_reply(request) {
             return Some(outcome.clone());
         }
-        (window.answers.len() >= REPLIES_PER_NODE_MAX).then_some(Err(Rejection::WindowFull))
+        (window.replies.len() >= REPLIES_PER_NODE_MAX).then_some(Err(Rejection::WindowFull))
     }
 
     pub(crate) fn cached_reply(&self, request: RequestId) -> Option<&CommandResult> {
         let window = self.0.get(&request.node)?;
         let same = window.incarnation == request.incarnation;
-        window.answers.get(&request.sequence).filter(|_| same)
+        window.replies.get(&request.sequence).filter(|_| same)
     }
 
     pub(crate) fn insert(&mut self, request: RequestId, outcome: &CommandResult) {
         if let Some(window) = self.0.get_mut(&request.node)
             && window.incarnation == request.incarnation
         {
-            window.answers.insert(request.sequence, outcome.clone());
+            window.replies.insert(request.sequence, outcome.clone());
         }
     }
 }
@@ -127,7 +127,7 @@ pub(crate) struct ClientKeys {
     scopes: BTreeMap<KeyScope, VecDeque<CachedReply>>,
     /// Index of scopes by their latest insertion. The first is evicted next.
     #[serde(skip)]
-    newest: BTreeSet<(LogTime, KeyScope)>,
+    by_last_insert: BTreeSet<(LogTime, KeyScope)>,
 }
 
 /// A cached reply. Each scope stores them oldest first.
@@ -168,14 +168,14 @@ impl ClientKeys {
         self.evict(now, CLIENT_KEY_SCOPES_MAX - new_scopes);
         let list = self.scopes.entry(scope.clone()).or_default();
         if let Some(last) = list.back() {
-            self.newest.remove(&(last.at, scope.clone()));
+            self.by_last_insert.remove(&(last.at, scope.clone()));
         }
         list.retain(|it| is_fresh(it, now) && it.key != key.key);
         if list.len() >= CLIENT_KEYS_PER_SCOPE_MAX {
             list.pop_front();
         }
         list.push_back(CachedReply { key: key.key.clone(), kind, at: now, reply: reply.clone() });
-        self.newest.insert((now, scope));
+        self.by_last_insert.insert((now, scope));
     }
 
     /// Removes an id whose command was undone, so that it can be used again.
@@ -183,11 +183,11 @@ impl ClientKeys {
         let scope = truncated_scope(&key.scope);
         let Some(list) = self.scopes.get_mut(&scope) else { return };
         if let Some(last) = list.back() {
-            self.newest.remove(&(last.at, scope.clone()));
+            self.by_last_insert.remove(&(last.at, scope.clone()));
         }
         list.retain(|it| it.key != key.key);
         if let Some(last) = list.back() {
-            self.newest.insert((last.at, scope));
+            self.by_last_insert.insert((last.at, scope));
         } else {
             self.scopes.remove(&scope);
         }
@@ -195,12 +195,12 @@ impl ClientKeys {
 
     /// Evicts scopes whose entries have all expired, and the oldest scopes beyond `max`.
     fn evict(&mut self, now: LogTime, max: usize) {
-        while let Some((at, _)) = self.newest.first() {
+        while let Some((at, _)) = self.by_last_insert.first() {
             let stale = now.ms_since(*at) >= CLIENT_KEY_MS;
             if !stale && self.scopes.len() <= max {
                 break;
             }
-            if let Some((_, scope)) = self.newest.pop_first() {
+            if let Some((_, scope)) = self.by_last_insert.pop_first() {
                 self.scopes.remove(&scope);
             }
         }
@@ -208,15 +208,15 @@ impl ClientKeys {
 
     pub(crate) fn reindex(&mut self) {
         self.scopes.retain(|_, list| !list.is_empty());
-        let newest = |(scope, list): (&KeyScope, &VecDeque<CachedReply>)| {
+        let index_entry = |(scope, list): (&KeyScope, &VecDeque<CachedReply>)| {
             list.back().map(|last| (last.at, scope.clone()))
         };
-        self.newest = self.scopes.iter().filter_map(newest).collect();
+        self.by_last_insert = self.scopes.iter().filter_map(index_entry).collect();
     }
 }
 
-fn is_fresh(it: &CachedReply, now: LogTime) -> bool {
-    now.ms_since(it.at) < CLIENT_KEY_MS
+fn is_fresh(cached: &CachedReply, now: LogTime) -> bool {
+    now.ms_since(cached.at) < CLIENT_KEY_MS
 }
 
 fn truncated_scope(scope: &KeyScope) -> KeyScope {
@@ -238,9 +238,9 @@ fn account_in(reply: &Reply) -> Option<PlayerId> {
 impl DedupWindows {
     /// Replaces the replies that contain a player's account. Their requests are still not applied twice.
     pub(crate) fn forget(&mut self, player: PlayerId) {
-        for answer in self.0.values_mut().flat_map(|window| window.answers.values_mut()) {
-            if answer.as_ref().is_ok_and(|reply| account_in(reply) == Some(player)) {
-                *answer = Err(Rejection::PlayerUnknown);
+        for cached in self.0.values_mut().flat_map(|window| window.replies.values_mut()) {
+            if cached.as_ref().is_ok_and(|reply| account_in(reply) == Some(player)) {
+                *cached = Err(Rejection::PlayerUnknown);
             }
         }
     }

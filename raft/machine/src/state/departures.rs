@@ -1,5 +1,5 @@
-//! The ticket or private room that a session has lost, so that any node can tell its client later. Applies from
-//! [`PRESENCE_LEVEL`] on.
+//! Departures: remembers that a session has lost its ticket or its place in a private room, so that any node can notify
+//! its client later. Applies from [`PRESENCE_LEVEL`] on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::ids::{PlayerId, PrivateRoomCode, SessionKey};
 use crate::levels::PRESENCE_LEVEL;
 use crate::limits::{DEPARTURE_MS, DEPARTURES_MAX};
 
-/// What a session was in last. A session is never in a queue and in a private room at once.
+/// The queue or private room that a session last left. A session is never in a queue and in a private room at once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Departure {
     /// Its ticket was dropped while it was disconnected.
@@ -70,7 +70,7 @@ impl Departures {
 }
 
 impl Machine {
-    /// Returns what a session has lost, unless it has joined a queue or a private room since.
+    /// Returns a session's latest departure, unless it has joined a queue or a private room since.
     pub fn departure_of(&self, key: &SessionKey) -> Option<&Departure> {
         self.departures.by_session.get(key).map(|(_, departure)| departure)
     }

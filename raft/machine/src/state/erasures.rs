@@ -35,7 +35,7 @@ impl Machine {
         self.keys.forget(player);
     }
 
-    /// Returns the players that the state names outside the records. This is a full scan.
+    /// Returns the players whose ids appear in the state outside the records. This is a full scan.
     pub fn mentioned_players(&self) -> BTreeSet<PlayerId> {
         let mut players: BTreeSet<_> = self.sessions.players_after(None).collect();
         players.extend(self.tokens.players_after(None));

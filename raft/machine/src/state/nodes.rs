@@ -24,7 +24,7 @@ pub(crate) struct Nodes {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Node {
     pub(crate) incarnation: Incarnation,
-    pub(crate) standing: ProcessStatus,
+    pub(crate) status: ProcessStatus,
     pub(crate) packs: Vec<PackRef>,
     pub(crate) level: u32,
 }
@@ -43,7 +43,7 @@ pub(crate) enum ProcessStatus {
 
 impl Node {
     pub(crate) fn is_live(&self) -> bool {
-        self.standing != ProcessStatus::Gone
+        self.status != ProcessStatus::Gone
     }
 }
 
@@ -100,6 +100,6 @@ impl Nodes {
 
     /// Returns whether the node is live and not draining. Such nodes are preferred as coordinators.
     pub(crate) fn is_active(&self, id: NodeId) -> bool {
-        self.by_id.get(&id).is_some_and(|node| node.standing == ProcessStatus::Live)
+        self.by_id.get(&id).is_some_and(|node| node.status == ProcessStatus::Live)
     }
 }

@@ -120,7 +120,7 @@ impl Machine {
         session: &SessionKey,
         config: PrivateRoomConfig,
     ) -> Result<PrivateRoomCode, Rejection> {
-        self.check_free(session)?;
+        self.check_can_join_private_room(session)?;
         if self.private_rooms.by_code.len() >= PRIVATE_ROOMS_MAX {
             return Err(PrivateRoomRejection::TooManyRooms.into());
         }
@@ -151,7 +151,10 @@ impl Machine {
     }
 
     /// Checks that a session may join a private room.
-    pub(crate) fn check_free(&self, session: &SessionKey) -> Result<(), Rejection> {
+    pub(crate) fn check_can_join_private_room(
+        &self,
+        session: &SessionKey,
+    ) -> Result<(), Rejection> {
         if self.sessions.get(session).is_none() {
             return Err(Rejection::NotConnected);
         }
@@ -171,7 +174,7 @@ impl Machine {
         Err(rejection.into())
     }
 
-    /// Adds a session to a private room. The caller must have called `check_free`.
+    /// Adds a session to a private room. The caller must have called `check_can_join_private_room`.
     pub(crate) fn join_private_room(
         &mut self,
         ctx: &mut ApplyContext<'_>,
@@ -212,7 +215,7 @@ impl Machine {
             joined: ctx.wall,
             is_ready: false,
             team: None,
-            away: None,
+            disconnected_from: None,
         }
     }
 
@@ -345,10 +348,10 @@ impl Machine {
         let code = private_room.code.clone();
         let result = self.change_private_room(ctx, &code, None, |private_room| {
             let member = private_room.member_mut(session).ok_or(PrivateRoomRejection::NotMember)?;
-            if member.away == disconnected_from {
+            if member.disconnected_from == disconnected_from {
                 return Ok(EditResult::Unchanged);
             }
-            member.away = disconnected_from;
+            member.disconnected_from = disconnected_from;
             Ok(EditResult::Changed(Vec::new()))
         });
         debug_assert!(result.is_ok(), "the private room was looked up by this session");
@@ -362,10 +365,11 @@ impl Machine {
         session: &Session,
     ) -> Result<(), Rejection> {
         let can_replace = |member: &Member| {
-            let last_address = member.away.as_ref().filter(|address| !address.is_empty());
+            let last_address =
+                member.disconnected_from.as_ref().filter(|address| !address.is_empty());
             let is_same_address = last_address == Some(&session.address);
             member.session.player == key.player
-                && member.away.is_some()
+                && member.disconnected_from.is_some()
                 && (session.authenticated || is_same_address)
         };
         let lost = self.private_rooms.of_player(key.player).find_map(|private_room| {
@@ -384,7 +388,7 @@ impl Machine {
         self.change_private_room(ctx, &code, None, |private_room| {
             let member =
                 private_room.member_mut(&former_member).ok_or(PrivateRoomRejection::NotMember)?;
-            (member.session, member.away) = (key.clone(), None);
+            (member.session, member.disconnected_from) = (key.clone(), None);
             Ok(EditResult::Changed(Vec::new()))
         })?;
         self.private_rooms.by_session.remove(&former_member);

@@ -37,8 +37,8 @@ pub(crate) struct Rooms {
     coordinators: BTreeMap<NodeId, BTreeSet<RoomId>>,
     #[serde(skip)]
     live: usize,
-    /// Terms of each room, from feature level 5 on. Serialized separately because snapshot version 1 has no field for
-    /// them.
+    /// The mode of each room, from feature level 5 on. Serialized separately because snapshot version 1 has no field
+    /// for them.
     #[serde(skip)]
     pub(crate) modes: BTreeMap<RoomId, BattleMode>,
 }

@@ -75,11 +75,11 @@ impl RuleSetQueues {
         search_at: Option<LogTime>,
     ) {
         let Some(entry) = self.entries.get_mut(session) else { return };
-        let waiting = self.candidates.entry(entry.config.rule_set.clone()).or_default();
-        if waiting.contains(position) {
+        let pool = self.candidates.entry(entry.config.rule_set.clone()).or_default();
+        if pool.contains(position) {
             return;
         }
-        waiting.add(position, Candidate { player: session.player, rating: entry.rating, since });
+        pool.add(position, Candidate { player: session.player, rating: entry.rating, since });
         entry.search_at = search_at.or(entry.search_at);
         self.searches.extend(entry.search_at.map(|at| (at, position)));
     }
@@ -90,11 +90,11 @@ impl RuleSetQueues {
         if let Some(at) = entry.search_at.take() {
             self.searches.remove(&(at, position));
         }
-        let waiting = self.candidates.get_mut(&entry.config.rule_set)?;
-        let was_removed = waiting.remove(position);
-        let first = waiting.players().next();
-        let two_remain = waiting.players().len() == 2;
-        if waiting.is_empty() {
+        let pool = self.candidates.get_mut(&entry.config.rule_set)?;
+        let was_removed = pool.remove(position);
+        let first = pool.players().next();
+        let two_remain = pool.players().len() == 2;
+        if pool.is_empty() {
             self.candidates.remove(&entry.config.rule_set);
         }
         first.filter(|_| was_removed && two_remain)
@@ -193,9 +193,9 @@ impl Machine {
         let now = self.now;
         for (session, position) in self.positions_of(player) {
             let entry = self.queue.by_rule_set.get(&session);
-            let waiting =
+            let pool =
                 entry.and_then(|entry| self.queue.by_rule_set.candidates(&entry.config.rule_set));
-            if waiting.is_some_and(|waiting| waiting.contains(position)) {
+            if pool.is_some_and(|pool| pool.contains(position)) {
                 self.queue.by_rule_set.schedule_search(&session, position, Some(now));
             }
         }
@@ -265,11 +265,11 @@ impl Machine {
         let Some(entry) = self.queue.by_rule_set.get(session) else {
             return SearchResult::NoOpponent;
         };
-        let Some(waiting) = self.queue.by_rule_set.candidates(&entry.config.rule_set) else {
+        let Some(pool) = self.queue.by_rule_set.candidates(&entry.config.rule_set) else {
             return SearchResult::NoOpponent;
         };
-        waiting.find_opponent(position, entry.config.pairing, self.now, |one, other| {
-            self.eligibility(records, waiting, one, other)
+        pool.find_opponent(position, entry.config.pairing, self.now, |one, other| {
+            self.eligibility(records, pool, one, other)
         })
     }
 
@@ -277,7 +277,7 @@ impl Machine {
     pub(crate) fn eligibility(
         &self,
         records: &dyn Records,
-        waiting: &CandidatePool,
+        pool: &CandidatePool,
         one: &Candidate,
         other: &Candidate,
     ) -> Eligibility {
@@ -287,8 +287,7 @@ impl Machine {
         }
         let rematch_at = one.since.max(other.since).plus_ms(REMATCH_MS);
         let allowed_at = self.last_opponents.until(a, b).map(|until| until.min(rematch_at));
-        match allowed_at.filter(|allowed_at| *allowed_at > self.now && waiting.players().len() > 2)
-        {
+        match allowed_at.filter(|allowed_at| *allowed_at > self.now && pool.players().len() > 2) {
             Some(allowed_at) => Eligibility::From(allowed_at),
             None => Eligibility::Now,
         }

@@ -7,15 +7,15 @@
 //! * Another session of the same player can replace it (the seat is then *bound*) if that session opens after the loss
 //!   and is either authenticated by token or comes from the lost session's IP address. Opponents learn a guest's id
 //!   from the match, and without this condition they could connect as that guest.
-//! * A session that was connected when the seat was lost, or was lost with it, never can: a second tab is not a
-//!   successor. These sessions are recorded with the loss.
+//! * A session that was connected when the seat was lost, or was lost with it, never can: a second tab must not take
+//!   over the battle. These sessions are recorded with the loss.
 //!
-//! If a grace period ends while the opponent is away too, it is extended to the end of the opponent's. If neither has
-//! returned by then, the battle is aborted: an outage has no winner.
+//! If a grace period ends while the opponent is also disconnected, it is extended to the end of the opponent's. If
+//! neither has returned by then, the battle is aborted: an outage has no winner.
 //!
-//! A player who queues from a session that has *inherited* a battle is unaware of that battle, so queueing leaves it
-//! first. Once a bound session has sent an input, the player is aware of the battle and leaves it only by their own
-//! choice.
+//! A session that was bound to a seat has *inherited* the battle, and its player may be unaware of that. If they queue
+//! from that session, they therefore leave the battle first. Once a bound session has sent an input, the player is
+//! aware of the battle and leaves it only by their own choice.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

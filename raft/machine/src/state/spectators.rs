@@ -1,7 +1,7 @@
 //! The battles that sessions have asked to watch, so that any node can restore them after a reconnect.
 //!
-//! An entry is removed when its session stops watching, takes a seat or stays away, or disconnects after the battle has
-//! ended. The spectators of a private room need no entry.
+//! An entry is removed when its session stops watching, takes a seat, does not reconnect in time, or disconnects after
+//! the battle has ended. The spectators of a private room need no entry.
 
 use std::collections::BTreeMap;
 

@@ -95,14 +95,14 @@ impl Machine {
         let ticket = self.queue.get(session)?;
         let entry = self.queue.by_rule_set.get(session)?;
         let queue = &entry.config;
-        let waiting = self.queue.by_rule_set.candidates(&queue.rule_set);
-        let is_pairable = waiting.is_some_and(|waiting| waiting.contains(ticket.position));
+        let pool = self.queue.by_rule_set.candidates(&queue.rule_set);
+        let is_pairable = pool.is_some_and(|pool| pool.contains(ticket.position));
         let waited_ms = self.now.ms_since(ticket.at);
         let accepted_difference = match queue.pairing {
             Pairing::FirstCome => None,
             Pairing::ByRating(window) => window.width_after_ms(waited_ms),
         };
-        let others = waiting.map_or(0, |waiting| waiting.len() - usize::from(is_pairable));
+        let others = pool.map_or(0, |pool| pool.len() - usize::from(is_pairable));
         let reason = if ticket.suspended.is_some() {
             WaitReason::Suspended
         } else if let Some(room) = self.blocking_battle(session, queue).filter(|_| !is_pairable) {
@@ -147,17 +147,17 @@ impl Machine {
             SearchResult::NoOpponent => return WaitReason::NoEligibleOpponent,
         };
         let entry = self.queue.by_rule_set.get(session);
-        let waiting =
+        let pool =
             entry.and_then(|entry| self.queue.by_rule_set.candidates(&entry.config.rule_set));
-        let Some(waiting) = waiting else { return WaitReason::Alone };
+        let Some(pool) = pool else { return WaitReason::Alone };
         let eligibility =
-            |one: &Candidate, other: &Candidate| self.eligibility(records, waiting, one, other);
+            |one: &Candidate, other: &Candidate| self.eligibility(records, pool, one, other);
         let eligible_now = |one: &Candidate, other: &Candidate| match eligibility(one, other) {
             Eligibility::Now => Eligibility::Now,
             Eligibility::From(_) | Eligibility::Never => Eligibility::Never,
         };
         match pairing {
-            Pairing::ByRating(_) => match waiting.nearest_difference(position, eligible_now) {
+            Pairing::ByRating(_) => match pool.nearest_difference(position, eligible_now) {
                 Some(difference) => WaitReason::TooFarApart { difference, until },
                 None => WaitReason::RematchDelayed { until },
             },

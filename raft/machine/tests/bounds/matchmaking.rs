@@ -59,7 +59,7 @@ fn open_private_room(host: &SessionKey) -> OpenPrivateRoom {
 
 fn create_private_room(world: &mut Fixture, host: &SessionKey) -> PrivateRoomCode {
     let Ok(Reply::InPrivateRoom(private_room)) = world.ok(open_private_room(host)).outcome else {
-        panic!("expected an InParty reply")
+        panic!("expected an InPrivateRoom reply")
     };
     private_room.code
 }

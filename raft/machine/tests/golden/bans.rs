@@ -16,11 +16,11 @@ pub(crate) fn entries_of_level_6() -> Vec<(&'static str, Entry)> {
         ("lift-ban", LiftBan { target: BanTarget::Player(player("ann")) }.into()),
         ("erase-player", ErasePlayer { player: player("ann") }.into()),
     ];
-    let named = |(number, (name, command))| {
+    let to_named_entry = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
         (name, Entry { floors: Vec::new(), proposals })
     };
-    (600..).zip(commands).map(named).collect()
+    (600..).zip(commands).map(to_named_entry).collect()
 }
 
 /// Returns a state machine with bans in its records.

@@ -35,11 +35,11 @@ pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
         ("recheck-ticket-refused", recheck(Err("tôo strong".into()))),
         ("start-checked-party", StartCheckedPrivateRoom { start, pack: pack(), others }.into()),
     ];
-    let named = |(number, (name, command))| {
+    let to_named_entry = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
         (name, Entry { floors: Vec::new(), proposals })
     };
-    (750..).zip(commands).map(named).collect()
+    (750..).zip(commands).map(to_named_entry).collect()
 }
 
 /// Returns a state machine with one pairable ticket and one held ticket.

@@ -1,4 +1,6 @@
 //! Fixtures for every command and all other contents of an entry, each with the name used in the golden file.
+//!
+//! Those names never change. In them, `outside` and `elsewhere` refer to the external database.
 
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, BindEmail, CheckCode, Clocks,
@@ -183,8 +185,8 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
         proposal(300, Some(key), Tick.into())
     });
     entries.push(("client-keys", Entry { floors: Vec::new(), proposals: keyed.to_vec() }));
-    let elsewhere = StoreReport { room, rendered: Rendered::InDatabase }.into();
-    let proposals = vec![proposal(301, None, elsewhere)];
+    let in_database = StoreReport { room, rendered: Rendered::InDatabase }.into();
+    let proposals = vec![proposal(301, None, in_database)];
     entries.push(("store-report-elsewhere", Entry { floors: Vec::new(), proposals }));
     let drain = DrainNode { node: NodeId(3), incarnation: Incarnation(7) }.into();
     let state_digest =
@@ -213,9 +215,9 @@ pub(crate) fn entries_of_level_4() -> Vec<(&'static str, Entry)> {
         ("store-pack", store_pack(9, 2, 300).into()),
         ("fail-battle", FailBattle { room, after: 7, why: "ünknown".into() }.into()),
     ];
-    let named = |(number, (name, command))| {
+    let to_named_entry = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
         (name, Entry { floors: Vec::new(), proposals })
     };
-    (400..).zip(commands).map(named).collect()
+    (400..).zip(commands).map(to_named_entry).collect()
 }

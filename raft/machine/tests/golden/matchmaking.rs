@@ -1,4 +1,6 @@
 //! Fixtures for feature level 5: per-rule-set queues, ratings, blocks and private rooms.
+//!
+//! The names in the golden file never change. In them, `party` is a private room and `line` is a queue.
 
 use serverv2_machine::{
     ActivatePack, Applied, BlockPlayer, ChangePrivateRoom, Clocks, CloseSession, Command,
@@ -23,8 +25,11 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
     };
     let commands: Vec<(&'static str, Command)> = vec![
         ("join-line-first-come", join("ann", "casual", None).into()),
-        ("join-line-by-rating", join("ann", "ranked", Some(known(None))).into()),
-        ("join-line-glicko-2", join("ann", "steady", Some(known(Some(SPREAD)))).into()),
+        ("join-line-by-rating", join("ann", "ranked", Some(database_rating(None))).into()),
+        (
+            "join-line-glicko-2",
+            join("ann", "steady", Some(database_rating(Some(GLICKO_STATE)))).into(),
+        ),
         ("join-line-unrated", join("ann", "unrated", None).into()),
         ("block-player", block(true).into()),
         ("unblock-player", block(false).into()),
@@ -32,12 +37,12 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
             "keep-ratings",
             MarkRatingsStored {
                 stored: vec![(player("ann"), "ranked".parse().unwrap(), 300)],
-                found: vec![(player("bob"), "ranked".parse().unwrap(), known(None))],
+                found: vec![(player("bob"), "ranked".parse().unwrap(), database_rating(None))],
             }
             .into(),
         ),
         ("open-party", open_private_room("ann", config("ranked")).into()),
-        ("open-party-with-locks", open_private_room("ann", locked()).into()),
+        ("open-party-with-locks", open_private_room("ann", restricted_config()).into()),
         (
             "join-party",
             JoinPrivateRoom {
@@ -55,7 +60,10 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
         ("party-not-ready", ready(None)),
         ("party-watch", change(PrivateRoomChange::Watch)),
         ("party-play", change(PrivateRoomChange::Play { team: "[2]".into() })),
-        ("party-configure", change(PrivateRoomChange::Configure { config: locked(), again: true })),
+        (
+            "party-configure",
+            change(PrivateRoomChange::Configure { config: restricted_config(), again: true }),
+        ),
         ("party-hand-over", change(PrivateRoomChange::TransferHost { to: player("bob") })),
         ("party-kick", change(PrivateRoomChange::Kick { player: player("bob") })),
         ("party-return", change(PrivateRoomChange::Return)),
@@ -65,11 +73,11 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
         ),
         ("start-party", start("ann", "ranked").into()),
     ];
-    let named = |(number, (name, command))| {
+    let to_named_entry = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
         (name, Entry { floors: Vec::new(), proposals })
     };
-    (500..).zip(commands).map(named).collect()
+    (500..).zip(commands).map(to_named_entry).collect()
 }
 
 /// Returns a state machine with data in every part that this level added.
@@ -99,7 +107,7 @@ pub(crate) fn state_with_matchmaking() -> (Machine, MemoryRecords) {
     world.apply(close);
 
     // One private room in a battle, and one in a peer-to-peer battle.
-    world.private_room(["dan", "eve"], locked());
+    world.private_room(["dan", "eve"], restricted_config());
     world.start_battle("dan");
     world.private_room(
         ["fay", "gus"],
@@ -145,7 +153,7 @@ impl World {
         });
     }
 
-    /// Creates a private room with two players, of whom the guest is ready.
+    /// Creates a private room with two players, of whom the one who is not the host is ready.
     fn private_room(
         &mut self,
         [host, guest]: [&str; 2],
@@ -155,7 +163,7 @@ impl World {
         let Ok(Reply::InPrivateRoom(private_room)) =
             self.apply(open_private_room(host, config)).outcome
         else {
-            panic!("expected an InParty reply")
+            panic!("expected an InPrivateRoom reply")
         };
         self.apply(join_command(guest, &private_room.code));
         let change = PrivateRoomChange::GetReady { team: Some("[1]".into()), rule_set };
@@ -200,9 +208,10 @@ fn join(name: &str, rule_set: &str, known: Option<Rating>) -> JoinRuleSetQueue {
     }
 }
 
-const SPREAD: GlickoState = GlickoState { exact: 1_250_400, deviation: 80_000, volatility: 60_000 };
+const GLICKO_STATE: GlickoState =
+    GlickoState { exact: 1_250_400, deviation: 80_000, volatility: 60_000 };
 
-fn known(spread: Option<GlickoState>) -> Rating {
+fn database_rating(spread: Option<GlickoState>) -> Rating {
     Rating {
         value: 1_250,
         highest: 1_300,
@@ -231,7 +240,8 @@ pub(crate) fn config(rule_set: &str) -> PrivateRoomConfig {
     }
 }
 
-fn locked() -> PrivateRoomConfig {
+/// Returns a configuration that requires a password, packs and assets.
+fn restricted_config() -> PrivateRoomConfig {
     PrivateRoomConfig {
         is_private: true,
         password: Some(HashedPassword { salt: [7; 16], hash: HASH }),
@@ -246,7 +256,8 @@ fn open_private_room(name: &str, config: PrivateRoomConfig) -> OpenPrivateRoom {
 }
 
 fn join_command(name: &str, code: &PrivateRoomCode) -> JoinPrivateRoom {
-    let PrivateRoomConfig { password, pack_lock: packs, asset_lock: assets, .. } = locked();
+    let PrivateRoomConfig { password, pack_lock: packs, asset_lock: assets, .. } =
+        restricted_config();
     let (session, code) = (session(name, "1"), code.clone());
     let password = password.map(|password| password.hash);
     JoinPrivateRoom { session, code, password, packs, assets, watches: false }

@@ -45,11 +45,11 @@ pub(crate) fn entries_of_level_8() -> Vec<(&'static str, Entry)> {
         ("expiry-finish", expiry(ExpiryStep::Finish)),
         ("expiry-cancel", expiry(ExpiryStep::Cancel)),
     ];
-    let named = |(number, (name, command))| {
+    let to_named_entry = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
         (name, Entry { floors: Vec::new(), proposals })
     };
-    (800..).zip(commands).map(named).collect()
+    (800..).zip(commands).map(to_named_entry).collect()
 }
 
 /// Returns a state in which cat watches a battle, hosts a private room, has kicked dan and is disconnected.

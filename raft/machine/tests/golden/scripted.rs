@@ -19,11 +19,11 @@ fn commands(room: RoomId) -> [(&'static str, Command); 3] {
 
 /// Returns an entry for every command.
 pub(crate) fn entries_of_level_7() -> Vec<(&'static str, Entry)> {
-    let named = |(number, (name, command))| {
+    let to_named_entry = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
         (name, Entry { floors: Vec::new(), proposals })
     };
-    (700..).zip(commands("room-________________".parse().unwrap())).map(named).collect()
+    (700..).zip(commands("room-________________".parse().unwrap())).map(to_named_entry).collect()
 }
 
 /// Returns a state with a battle that was paused, has a checkpoint, and was ended by its rules.

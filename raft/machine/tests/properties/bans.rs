@@ -61,11 +61,11 @@ pub(crate) fn check_no_banned_sessions(
     machine: &Machine,
     records: &MemoryRecords,
 ) -> Result<(), TestCaseError> {
-    let (view, always) = (BansView::new(records), WallTime(u64::MAX));
+    let (view, end_of_time) = (BansView::new(records), WallTime(u64::MAX));
     for (key, session) in machine.sessions() {
         let address = session.address.parse().ok();
         prop_assert_eq!(
-            view.find(key.player, address, always),
+            view.find(key.player, address, end_of_time),
             None,
             "{} is connected although banned",
             key

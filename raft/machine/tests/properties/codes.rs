@@ -151,9 +151,9 @@ impl CodeModel {
         if last.is_some_and(|created| now.ms_since(created.at) < CODE_RESEND_MS) {
             return Err(Rejection::CodeTooSoon);
         }
-        let mailbox =
+        let is_same_mailbox =
             |request: &CreateCode| request.email.as_str().eq_ignore_ascii_case(c.email.as_str());
-        let per_address = self.in_window(now, mailbox);
+        let per_address = self.in_window(now, is_same_mailbox);
         let per_source = self.in_window(now, |request| request.source == c.source);
         if per_address >= c.limits.per_address || per_source >= c.limits.per_source {
             return Err(Rejection::CodesLimited);

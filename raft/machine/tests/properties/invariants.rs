@@ -256,7 +256,7 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> CheckResult 
                     room.setup.at.plus_ms(ROOM_AGE_MAX_MS) > now || !nothing_is_overdue(machine)
                 );
             }
-            // The room is kept for the grace period of a player who is away.
+            // The room is kept for the grace period of a disconnected player.
             Some(end) if machine.level() >= 8 => prop_assert!(end.remove_at <= latest),
             Some(end) => prop_assert!(end.remove_at <= end.at.plus_ms(ENDED_ROOM_LINGER_MS)),
         }

@@ -64,7 +64,7 @@ pub(crate) fn command(
             .and_then(|private_room| private_room.member_of(private_room.host))
             .map(session_of)
     };
-    let guest = || {
+    let non_host = || {
         let private_room = authorised?;
         private_room
             .players
@@ -74,17 +74,17 @@ pub(crate) fn command(
     };
     let newcomer = || {
         let is_free = |key: &SessionKey| {
-            let is_inside = private_room
+            let is_member = private_room
                 .is_some_and(|private_room| private_room.member_of(key.player).is_some());
             let is_busy = machine.ticket(key).is_some() || machine.live_seat_of(key).is_some();
-            !is_inside && !is_busy && machine.private_room_of(key).is_none()
+            !is_member && !is_busy && machine.private_room_of(key).is_none()
         };
         let mut keys = machine.sessions().map(|(key, _)| key).filter(|_| step.is_authorised);
         keys.find(is_free)
     };
     let spectator =
         || authorised.and_then(|private_room| private_room.spectators.first()).map(session_of);
-    let rules = private_room.map_or_else(
+    let current_rule_set = private_room.map_or_else(
         || "casual".parse().unwrap(),
         |private_room| private_room.config.rule_set.clone(),
     );
@@ -106,15 +106,15 @@ pub(crate) fn command(
         10..15 => {
             let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
             let (session, team) = (host().unwrap_or(session), Some(team(is_invalid)));
-            return StartPrivateRoom { session, team, rule_set: rules, clocks }.into();
+            return StartPrivateRoom { session, team, rule_set: current_rule_set, clocks }.into();
         }
         15..20 => {
             let team = (step.action > 15).then(|| team(is_invalid));
-            let change = PrivateRoomChange::GetReady { team, rule_set: rules };
-            (guest().unwrap_or(session), change)
+            let change = PrivateRoomChange::GetReady { team, rule_set: current_rule_set };
+            (non_host().unwrap_or(session), change)
         }
         20 => (session, PrivateRoomChange::Leave),
-        21 => (guest().unwrap_or(session), PrivateRoomChange::Watch),
+        21 => (non_host().unwrap_or(session), PrivateRoomChange::Watch),
         22 => (spectator().unwrap_or(session), PrivateRoomChange::Play { team: team(is_invalid) }),
         23 => {
             let config = config(usize::from(step.target), is_invalid);
@@ -217,11 +217,11 @@ fn model_matches_state(
 }
 
 fn session_is_in_at_most_one_private_room(machine: &Machine) -> CheckResult {
-    let mut inside = BTreeSet::new();
+    let mut members_seen = BTreeSet::new();
     for private_room in machine.private_rooms() {
         for member in private_room.members() {
             prop_assert!(
-                inside.insert(&member.session),
+                members_seen.insert(&member.session),
                 "in two private rooms: {}",
                 member.session
             );
@@ -230,7 +230,7 @@ fn session_is_in_at_most_one_private_room(machine: &Machine) -> CheckResult {
     }
     let found = machine.sessions().filter(|(key, _)| machine.private_room_of(key).is_some());
     prop_assert!(
-        found.map(|(key, _)| key).all(|key| inside.contains(&key)),
+        found.map(|(key, _)| key).all(|key| members_seen.contains(&key)),
         "a session is indexed in a private room but is not a member"
     );
     Ok(())
@@ -283,8 +283,8 @@ fn stage_matches_live_rooms(machine: &Machine) -> CheckResult {
     for private_room in machine.private_rooms() {
         let PrivateRoomStage::Fights(id) = private_room.stage else { continue };
         let room = machine.room(id).filter(|room| room.is_live());
-        let named = room.and_then(|room| room.mode?.private_room.as_ref());
-        prop_assert_eq!(named, Some(&private_room.code));
+        let room_code = room.and_then(|room| room.mode?.private_room.as_ref());
+        prop_assert_eq!(room_code, Some(&private_room.code));
     }
     for room in machine.rooms().filter(|room| room.is_live()) {
         let private_room =

@@ -57,10 +57,10 @@ pub(crate) fn command(
     machine: &Machine,
 ) -> Command {
     let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
-    let join = |which| {
+    let join = |queue_index| {
         let (session, socket) = (session.clone(), socket.clone());
         let join = JoinQueue { session, socket, team: "[]".into(), clocks };
-        JoinRuleSetQueue { join, queue: queue_config(which), known: None }
+        JoinRuleSetQueue { join, queue: queue_config(queue_index), known: None }
     };
     // No step activates this pack.
     let other_pack = crate::packs::scripted_pack(u8::MAX);
@@ -71,17 +71,22 @@ pub(crate) fn command(
             let pack = if is_current { active } else { other_pack };
             JoinChecked { join: join(queue), pack, choice: RuleSetChoice::Default }.into()
         }
-        QueueAction::Recheck { queue: which } => {
+        QueueAction::Recheck { queue: queue_index } => {
             let held = machine.held_tickets().next().map(|it| (it.session.clone(), it.position));
             let (session, position) = held.unwrap_or((session, 1));
-            let keep = |which| Readmission {
+            let readmission = |queue_index| Readmission {
                 team: "[]".into(),
                 clocks,
-                queue: queue_config(which),
+                queue: queue_config(queue_index),
                 known: None,
             };
-            RecheckTicket::new(session, position, active, which.map(keep).ok_or_else(String::new))
-                .into()
+            RecheckTicket::new(
+                session,
+                position,
+                active,
+                queue_index.map(readmission).ok_or_else(String::new),
+            )
+            .into()
         }
         QueueAction::Block { blocked } => {
             BlockPlayer { by: session.player, target, blocked }.into()
@@ -95,11 +100,11 @@ pub(crate) fn command(
 }
 
 /// Returns one of three queue configurations. The first is also the default for legacy clients.
-fn queue_config(which: u8) -> QueueConfig {
+fn queue_config(queue_index: u8) -> QueueConfig {
     // The window is narrow enough for one win to matter, and its timeout short enough for some pauses to exceed it.
     let window = RatingWindow { initial: 20, per_second: 5, max: 60, timeout_s: 30 };
     let pairing = Pairing::ByRating(window);
-    let (rule_set, rating, battles_at_once) = match which {
+    let (rule_set, rating, battles_at_once) = match queue_index {
         0 => return QueueConfig::casual(),
         1 => ("ranked", RatingSystem::Elo, 1),
         _ => ("steady", RatingSystem::Glicko2, 0),
@@ -144,9 +149,10 @@ impl QueueModel {
                         continue;
                     };
                     for (seat, player) in Seat::BOTH.into_iter().zip(players) {
-                        let which = outcome.winner.map_or(2, |winner| usize::from(winner != seat));
+                        let result_index =
+                            outcome.winner.map_or(2, |winner| usize::from(winner != seat));
                         let key = (mode.rule_set.clone(), player);
-                        self.scores.entry(key).or_default()[which] += 1;
+                        self.scores.entry(key).or_default()[result_index] += 1;
                     }
                 }
                 Effect::TicketAdded { session } | Effect::TicketRechecked { session, .. } => {
@@ -221,8 +227,12 @@ impl QueueModel {
             }
             leaderboard_lists_rated_players_in_order(view, set, rated)?;
         }
-        let listed = records.all().filter(|(key, _)| key[0] == b'g').count();
-        prop_assert_eq!(listed, self.scores.len(), "a player has a rating without a rated battle");
+        let stored_ratings = records.all().filter(|(key, _)| key[0] == b'g').count();
+        prop_assert_eq!(
+            stored_ratings,
+            self.scores.len(),
+            "a player has a rating without a rated battle"
+        );
         Ok(())
     }
 }

@@ -111,7 +111,7 @@ impl Reference {
                 let address = format!("10.0.0.{address}").as_str().into();
                 let (session, socket) = (session(actor), socket_id(socket));
                 let open = OpenSession { session, socket, address, client_chose_id, authenticated };
-                let node = if actor.stray { actor.node } else { self.live(actor.node) };
+                let node = if actor.is_misrouted { actor.node } else { self.live(actor.node) };
                 (node, open.into())
             }
             Step::Close { actor, socket, grace_ms } => {
@@ -149,18 +149,18 @@ impl Reference {
                 };
                 (node, AppendInput { session, room, input }.into())
             }
-            Step::TickBattle { room, late } => {
-                let (room, after) = self.room_after(room, late);
+            Step::TickBattle { room, wrong_after } => {
+                let (room, after) = self.room_after(room, wrong_after);
                 (self.live(1), TickBattle { room, after }.into())
             }
-            Step::End { room, late, winner } => {
-                let (room, after) = self.room_after(room, late);
+            Step::End { room, wrong_after, winner } => {
+                let (room, after) = self.room_after(room, wrong_after);
                 let winner = Seat::BOTH.get(usize::from(winner)).copied();
                 let outcome = Outcome { winner, reason: EndReason::AllPetFainted };
                 (self.live(2), EndBattle { room, after, outcome, digest: Digest([1; 32]) }.into())
             }
-            Step::Abort { room, late, with_message } => {
-                let (room, after) = self.room_after(room, late);
+            Step::Abort { room, wrong_after, with_message } => {
+                let (room, after) = self.room_after(room, wrong_after);
                 let command = match with_message {
                     true => FailBattle { room, after, why: "broken".into() }.into(),
                     false => AbortBattle { room, after }.into(),
@@ -210,8 +210,8 @@ impl Reference {
                 let again = self.proposals[which % self.proposals.len()].clone();
                 return self.repeat(&again, new_entry);
             }
-            Step::Floor { node, back } => {
-                let lowest_open = self.sequences[&node].saturating_sub(back);
+            Step::Floor { node, lag } => {
+                let lowest_open = self.sequences[&node].saturating_sub(lag);
                 let incarnation = Incarnation(self.incarnations[&node]);
                 let floor = DedupFloor { node: NodeId(node), incarnation, lowest_open };
                 self.log.push(Entry { floors: vec![floor], proposals: Vec::new() });
@@ -238,8 +238,8 @@ impl Reference {
         new_entry: bool,
     ) -> Result<(), TestCaseError> {
         // Timestamps may go back slightly; the state machine's clock must not.
-        let back = 10 * (self.proposals.len() as u64 % 4);
-        let (at, wall) = (LogTime(self.now.saturating_sub(back)), WallTime(self.now));
+        let skew_ms = 10 * (self.proposals.len() as u64 % 4);
+        let (at, wall) = (LogTime(self.now.saturating_sub(skew_ms)), WallTime(self.now));
         let proposal = Proposal { request, client_key, at, wall, seed: [5; 16], command };
         let is_new = self.machine.cached_reply(request).is_none();
         self.proposals.push(proposal.clone());
@@ -344,9 +344,9 @@ impl Reference {
         RequestId { node: NodeId(node), incarnation, sequence }
     }
 
-    fn hostile_request(&mut self, node: u64, name: RequestIdKind) -> RequestId {
+    fn hostile_request(&mut self, node: u64, kind: RequestIdKind) -> RequestId {
         let own = self.request(node.clamp(1, NODES));
-        match name {
+        match kind {
             RequestIdKind::Fresh => own,
             RequestIdKind::Sequence(sequence) => RequestId { sequence, ..own },
             RequestIdKind::FormerProcess => {
@@ -368,7 +368,7 @@ impl Reference {
     /// Returns the node, session and socket through which an actor sends commands.
     fn route(&self, actor: Actor) -> (u64, SessionKey, SocketId) {
         let session = session(actor);
-        match self.machine.session(&session).filter(|_| !actor.stray) {
+        match self.machine.session(&session).filter(|_| !actor.is_misrouted) {
             Some(view) => (view.node.0, session, view.socket.clone()),
             None => (actor.node, session, socket_id(9)),
         }
@@ -391,10 +391,11 @@ impl Reference {
         })
     }
 
-    fn room_after(&self, choice: usize, late: bool) -> (RoomId, u32) {
+    /// Returns a room and the `after` for a command: its last input number, or a wrong one if `wrong_after` is set.
+    fn room_after(&self, choice: usize, wrong_after: bool) -> (RoomId, u32) {
         let room = self.room(choice);
         let last = self.machine.room(room).map_or(0, |view| view.last_number());
-        (room, last + u32::from(late))
+        (room, last + u32::from(wrong_after))
     }
 }
 

@@ -77,8 +77,8 @@ impl ReportModel {
                     prop_assert!(result.is_some(), "a report was closed before its battle");
                     let Some(Some(winner)) = result else { continue };
                     for (seat, player) in Seat::BOTH.into_iter().zip(self.players[room]) {
-                        let which = winner.map_or(2, |winner| usize::from(winner != seat));
-                        self.stats.entry(player).or_default()[which] += 1;
+                        let result_index = winner.map_or(2, |winner| usize::from(winner != seat));
+                        self.stats.entry(player).or_default()[result_index] += 1;
                     }
                 }
                 Effect::PlayerErased { player } => drop(self.stats.remove(player)),
@@ -124,8 +124,8 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     let (waiting, bytes) = view.pending_count();
     prop_assert_eq!(waiting, pending.len() as u64);
     prop_assert!(waiting <= PENDING_REPORTS_MAX && bytes <= PENDING_BYTES_MAX);
-    let awaited = rows.iter().rev().filter(|row| row.messages == ReportMessages::Pending);
-    prop_assert!(awaited.map(|row| row.room).eq(pending.iter().map(|it| it.room)));
+    let pending_rows = rows.iter().rev().filter(|row| row.messages == ReportMessages::Pending);
+    prop_assert!(pending_rows.map(|row| row.room).eq(pending.iter().map(|it| it.room)));
     for report in &pending {
         prop_assert!(
             view.pending_battle(report).is_some(),
@@ -140,8 +140,8 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
             ReportMessages::Stored(bytes) => prop_assert_eq!(messages, Some(bytes as usize)),
             _ => prop_assert_eq!(messages, None),
         }
-        let known = row.players.iter().filter(|player| !player.is_erased());
-        known.for_each(|it| of_player.entry(*it).or_default().push(row.clone()));
+        let unerased = row.players.iter().filter(|player| !player.is_erased());
+        unerased.for_each(|it| of_player.entry(*it).or_default().push(row.clone()));
     }
     for (player, own) in of_player {
         prop_assert_eq!(view.count_of(player), own.len() as u64);
@@ -151,11 +151,11 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
         );
     }
     // Each report has one row, one id and one index entry per unerased player, and there are no orphaned chunks.
-    let known = rows.iter().flat_map(|row| row.players).filter(|player| !player.is_erased());
+    let unerased = rows.iter().flat_map(|row| row.players).filter(|player| !player.is_erased());
     let count = |tag: u8| records.all().filter(|(key, _)| key[0] == tag).count();
     prop_assert_eq!(
         [count(b'r'), count(b'i'), count(b'b')],
-        [rows.len(), rows.len(), known.count()]
+        [rows.len(), rows.len(), unerased.count()]
     );
     let stored = rows.iter().filter_map(|row| match row.messages {
         ReportMessages::Stored(bytes) => Some((bytes as usize).div_ceil(16 * 1024)),

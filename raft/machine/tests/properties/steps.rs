@@ -55,16 +55,16 @@ pub(crate) enum Step {
     },
     TickBattle {
         room: usize,
-        late: bool,
+        wrong_after: bool,
     },
     End {
         room: usize,
-        late: bool,
+        wrong_after: bool,
         winner: u8,
     },
     Abort {
         room: usize,
-        late: bool,
+        wrong_after: bool,
         with_message: bool,
     },
     /// Ends one or all of a player's sessions.
@@ -104,10 +104,10 @@ pub(crate) enum Step {
     Repeat {
         which: usize,
     },
-    /// Advances a node's deduplication floor.
+    /// Advances a node's deduplication floor to `lag` below its latest sequence number.
     Floor {
         node: u64,
-        back: u64,
+        lag: u64,
     },
     /// A command that a correct node never proposes.
     Hostile {
@@ -139,15 +139,16 @@ pub(crate) struct Actor {
     pub(crate) session: u8,
     pub(crate) node: u64,
     /// Whether to act through the wrong node or socket. Rare, or hardly any command would succeed.
-    pub(crate) stray: bool,
+    pub(crate) is_misrouted: bool,
 }
 
 /// A step, its delay after the previous one, and whether it starts a new entry.
 pub(crate) type TimedStep = (Step, u64, bool);
 
 pub(crate) fn actor() -> impl Strategy<Value = Actor> {
-    (0..4u8, 0..3u8, 1..=NODES, prop::bool::weighted(0.05))
-        .prop_map(|(player, session, node, stray)| Actor { player, session, node, stray })
+    (0..4u8, 0..3u8, 1..=NODES, prop::bool::weighted(0.05)).prop_map(
+        |(player, session, node, is_misrouted)| Actor { player, session, node, is_misrouted },
+    )
 }
 
 pub(crate) fn step() -> impl Strategy<Value = Step> {
@@ -171,11 +172,11 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         10 => (actor(), any::<usize>(), 0..9u8)
             .prop_map(|(actor, room, kind)| Step::Input { actor, room, kind }),
         2 => (any::<usize>(), prop::bool::weighted(0.2))
-            .prop_map(|(room, late)| Step::TickBattle { room, late }),
+            .prop_map(|(room, wrong_after)| Step::TickBattle { room, wrong_after }),
         3 => (any::<usize>(), prop::bool::weighted(0.2), 0..3u8)
-            .prop_map(|(room, late, winner)| Step::End { room, late, winner }),
+            .prop_map(|(room, wrong_after, winner)| Step::End { room, wrong_after, winner }),
         1 => (any::<usize>(), prop::bool::weighted(0.2), any::<bool>())
-            .prop_map(|(room, late, with_message)| Step::Abort { room, late, with_message }),
+            .prop_map(|(room, wrong_after, with_message)| Step::Abort { room, wrong_after, with_message }),
         1 => (actor(), any::<bool>(), grace())
             .prop_map(|(actor, all, grace_ms)| Step::EndSessions { actor, all, grace_ms }),
         1 => (4..12u8).prop_map(|player| Step::CreateGuest { player }),
@@ -191,7 +192,7 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         5 => (0..5u8, bans::step()).prop_map(|(player, step)| Step::Ban(player, step)),
         2 => Just(Step::Tick),
         2 => any::<usize>().prop_map(|which| Step::Repeat { which }),
-        1 => (1..=NODES, 0..4u64).prop_map(|(node, back)| Step::Floor { node, back }),
+        1 => (1..=NODES, 0..4u64).prop_map(|(node, lag)| Step::Floor { node, lag }),
         8 => (any::<u8>(), actor(), any::<usize>(), id_kind())
             .prop_map(|(selector, actor, room, id_kind)| Step::Hostile { selector, actor, room, id_kind }),
     ]
@@ -236,7 +237,7 @@ pub(crate) fn matchmaking_steps() -> impl Strategy<Value = Vec<TimedStep>> {
         2 => (actor(), prop_oneof![Just(0), Just(5_000)])
             .prop_map(|(actor, grace_ms)| Step::Close { actor, socket: None, grace_ms }),
         5 => (any::<usize>(), 0..3u8)
-            .prop_map(|(room, winner)| Step::End { room, late: false, winner }),
+            .prop_map(|(room, winner)| Step::End { room, wrong_after: false, winner }),
         1 => Just(Step::Tick),
     ];
     vec((step, pause(), any::<bool>()), 1..150).prop_map(move |steps| {
@@ -244,7 +245,7 @@ pub(crate) fn matchmaking_steps() -> impl Strategy<Value = Vec<TimedStep>> {
             (0..4u8).flat_map(|player| (0..2u8).map(move |session| (player, session)));
         let connect = |(player, session)| {
             let node = 1 + u64::from(player) % NODES;
-            (open(Actor { player, session, node, stray: false }), 0, false)
+            (open(Actor { player, session, node, is_misrouted: false }), 0, false)
         };
         // An even number of steps selects the latest feature level.
         let last = (!steps.len().is_multiple_of(2)).then_some((Step::Tick, 0, false));

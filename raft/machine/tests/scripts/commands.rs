@@ -1,4 +1,6 @@
 //! Parses the commands of test scripts.
+//!
+//! `main.rs` explains the naming conventions and the words that scripts use.
 
 use std::sync::Arc;
 
@@ -186,9 +188,9 @@ impl World {
             Some(text) => seat(text)?,
             None => own.unwrap_or(Seat::A),
         };
-        let long = args.take_key("length").map(number::<usize>).transpose()?;
+        let forced_length = args.take_key("length").map(number::<usize>).transpose()?;
         let mut text = |default: &str| -> Arc<str> {
-            match long {
+            match forced_length {
                 Some(length) => "x".repeat(length).into(),
                 None => args.next_pos().unwrap_or(default).into(),
             }

@@ -21,11 +21,11 @@ impl World {
         let text = positional(args)?;
         Ok(match name {
             "records" => {
-                let coordinator = match text {
+                let location = match text {
                     "cluster" => RecordsLocation::Cluster,
                     letter => RecordsLocation::Database([letter.bytes().next().unwrap_or(0); 16]),
                 };
-                SetRecords { coordinator }.into()
+                SetRecords { coordinator: location }.into()
             }
             "open-outside" => {
                 let open = OpenSession {

@@ -12,6 +12,22 @@
 //! * A prefix such as `n2:` names the proposing node; the default is n1.
 //! * `(start ann bob)` starts n1 and n2 with the pack `starter` and connects these players to n1.
 //!
+//! Words in scripts and in their expected output:
+//!
+//! | Word | Meaning |
+//! |---|---|
+//! | `party` | private room |
+//! | `line` | the queue of a rule set |
+//! | `place` | a ticket's position in the queue |
+//! | `home` | a battle's coordinator, or the default client address |
+//! | `outside`, `elsewhere` | in the external database |
+//! | `keep-ratings`, `unkept` | marks ratings as written to that database; ratings that are not written yet |
+//! | `create-holder` | creates a guest with tokens |
+//! | `made-up` | the server generated the session id |
+//! | `forge` | sends an input that players may not send |
+//! | `board` | leaderboard |
+//! | `fault` | the error message of a failed battle |
+//!
 //! After every proposal, the state is also encoded, decoded and restored. The result must be identical, including
 //! indexes and deadlines.
 

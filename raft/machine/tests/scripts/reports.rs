@@ -67,8 +67,9 @@ impl World {
             writeln!(out, " messages {}", row.messages)?;
         }
         // All timestamps in scripts fall on this day.
-        let it = view.statistics(19_675);
-        let (battles, players, today, seconds) = (it.battles, it.players, it.since_day, it.seconds);
+        let totals = view.statistics(19_675);
+        let (battles, players, today, seconds) =
+            (totals.battles, totals.players, totals.since_day, totals.seconds);
         let (pending, bytes) = view.pending_count();
         let kept = if bytes == 0 { "nothing" } else { "their battles" };
         writeln!(out, "ended={battles} players={players} today={today} seconds={seconds}")?;

@@ -70,7 +70,7 @@ impl World {
         self.step(ExpiryStep::Begin, names)
     }
 
-    fn stores(&self, name: &str) -> bool {
+    fn has_record_of(&self, name: &str) -> bool {
         let id = player(name);
         let id = id.as_str().as_bytes();
         self.records.all().any(|(key, _)| key.windows(id.len()).any(|part| part == id))
@@ -117,7 +117,7 @@ fn inactive_guest_leaves_no_record_and_no_login() {
     assert_eq!(world.expire(&["ann"]), 0);
     world.now += 1;
     assert_eq!(world.expire(&["ann", "ann", "nobody"]), 1);
-    assert!(!world.stores("ann"));
+    assert!(!world.has_record_of("ann"));
     assert_eq!((world.records.player_count(), world.machine.token_counts()), (0, (0, 0)));
     let visit = RecordVisit { player: player("ann") };
     assert_eq!(world.apply(visit), Err(Rejection::PlayerUnknown));
@@ -177,7 +177,7 @@ fn player_who_is_in_use_never_expires() {
     world.expire(&[]);
     world.now += 100_000_000;
     assert_eq!(world.expire(&names), 1);
-    assert!(!world.stores("queued"));
+    assert!(!world.has_record_of("queued"));
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn external_guest_is_locked_out_until_the_database_has_decided() {
     assert_eq!(world.apply(connect()), Err(Rejection::PlayerUnknown));
     assert_eq!(world.step(ExpiryStep::Finish, &["ann"]), 1);
     assert_eq!(world.step(ExpiryStep::Cancel, &["ann", "bob"]), 1);
-    assert!(!world.stores("ann") && guests::is_protected(&world.records, player("bob")));
+    assert!(!world.has_record_of("ann") && guests::is_protected(&world.records, player("bob")));
     assert_eq!(world.expire(&["bob"]), 0);
     world.ok(connect());
 }

@@ -128,8 +128,8 @@ fn setup() -> BattleSetup {
 /// Returns a state machine that uses an external database, with `waiting` reports pending for it.
 fn machine_with_database(records: &mut MemoryRecords, waiting: u64) -> Machine {
     let mut machine = Machine::new();
-    let coordinator = RecordsLocation::Database([1; 16]);
-    SetRecords { coordinator }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
+    let location = RecordsLocation::Database([1; 16]);
+    SetRecords { coordinator: location }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
     SetReports { enabled: true }.apply(&mut machine, &mut ctx(records, 0)).unwrap();
     records.set(counter_key(Counter::PendingReports), Some(number(waiting)));
     machine
