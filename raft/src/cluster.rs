@@ -47,7 +47,7 @@ impl Cluster {
         })
     }
 
-    /// Joins the cluster once the node is running.
+    /// Joins the cluster once the node is running. `gate` keeps the effect feed closed until this process is announced.
     pub(crate) async fn join(
         config: NodeConfig,
         node: RaftNode,

@@ -2,7 +2,7 @@
 //! which only tests enable.
 //!
 //! Configure them with the `FAILPOINTS` environment variable, in the syntax of the `fail` crate:
-//! `FAILPOINTS=committed=return(doomed)`.
+//! `FAILPOINTS=committed=return(my-request-id)`.
 
 use std::sync::{Once, OnceLock};
 
@@ -44,7 +44,7 @@ pub(crate) fn feed_is_full() -> bool {
     false
 }
 
-/// Returns whether the node table should be treated as nearly full.
+/// Returns whether the state machine's table of nodes should be treated as nearly full.
 pub(crate) fn node_table_is_nearly_full() -> bool {
     fail_point!("crowded", |_| true);
     false

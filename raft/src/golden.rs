@@ -133,7 +133,7 @@ fn responses() -> Vec<(&'static str, PeerResponse)> {
         ("response-transferred", PeerResponse::Transferred(false)),
         ("response-introduced", PeerResponse::Introduced(versions())),
         ("response-refused", PeerResponse::Refused("why".to_owned())),
-        ("response-change", PeerResponse::Change(ChangeResponse::NotLeading)),
+        ("response-change", PeerResponse::Change(ChangeResponse::NotLeader)),
         ("response-noticed", PeerResponse::NoticeReply(Some(vec![1, 2]))),
     ]
 }
@@ -148,6 +148,7 @@ fn all() -> Vec<(String, Vec<u8>)> {
     all.push(("position".to_owned(), codec::encode_log_id(id(70_000))));
     all.push(("snapshot-meta".to_owned(), codec::encode_snapshot_meta(&meta())));
     all.push(("checkpoint-head".to_owned(), header().encode()));
+    // "card" is the golden file's name for the `Hello` of the handshake.
     all.push(("card".to_owned(), handshake::golden_hello()));
     all.extend(requests().into_iter().map(|(name, it)| (name.to_owned(), it.encode().unwrap())));
     all.extend(responses().into_iter().map(|(name, it)| (name.to_owned(), it.encode())));

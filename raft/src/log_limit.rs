@@ -59,12 +59,12 @@ impl OngoingCondition {
         // A formatting error just leaves the reason empty.
         let _ = write!(reason, "{cause}");
         let reason = Some(reason.0.finish());
-        let mut known = self.0.lock();
+        let mut state = self.0.lock();
         let Some(logged) =
-            known.as_mut().filter(|logged| now - logged.occurred_at < ONGOING_INTERVAL)
+            state.as_mut().filter(|logged| now - logged.occurred_at < ONGOING_INTERVAL)
         else {
             let intervals = [ONGOING_INTERVAL, RECURRING_INTERVAL];
-            *known = Some(LogState {
+            *state = Some(LogState {
                 logged_at: now,
                 occurred_at: now,
                 times: 0,

@@ -17,8 +17,8 @@
 //! [`code`]: crate::types::members::code
 //! [`RemovalFlag`]: crate::transport::removal::RemovalFlag
 
-mod leading;
-mod moving;
+mod addresses;
+mod changer;
 
 use std::time::Duration;
 
@@ -30,8 +30,8 @@ use crate::transport::message::{PeerRequest, PeerResponse};
 use crate::transport::peers::Peers;
 use crate::types::members::{ChangeApplied, ChangeError, ChangeResponse, MembershipChange, code};
 
-pub(crate) use self::leading::MembershipChanger;
-pub(crate) use self::moving::report_address_if_moved;
+pub(crate) use self::addresses::report_address_if_moved;
+pub(crate) use self::changer::MembershipChanger;
 
 /// Delay before a change is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -45,7 +45,7 @@ pub(crate) async fn request_change(
     until: Instant,
 ) -> Result<ChangeApplied, ChangeError> {
     let mut sent = false;
-    changer.note_address(&change);
+    changer.remember_reported_address(&change);
     loop {
         // A node that requests its own removal gets no reply, because the leader has closed the connection.
         if change == MembershipChange::Remove(changer.peers.own.node)
@@ -59,7 +59,7 @@ pub(crate) async fn request_change(
             return Err(timeout_error(&changer.raft, &change, sent));
         }
         let response = match leader(&changer.raft) {
-            None => ChangeResponse::NotLeading,
+            None => ChangeResponse::NotLeader,
             Some(leader) if leader == changer.peers.own.node => {
                 sent = true;
                 changer.change(change.clone(), left).await
@@ -67,13 +67,13 @@ pub(crate) async fn request_change(
             Some(leader) => {
                 let reply = request_from_peer(&changer.peers, leader, &change, left).await;
                 sent |= reply.is_some();
-                reply.unwrap_or(ChangeResponse::NotLeading)
+                reply.unwrap_or(ChangeResponse::NotLeader)
             }
         };
         match response {
             ChangeResponse::Done(done) => return Ok(done),
-            ChangeResponse::Not(rejection) => return Err(rejection),
-            ChangeResponse::NotLeading => sleep(RETRY_DELAY).await,
+            ChangeResponse::Failed(rejection) => return Err(rejection),
+            ChangeResponse::NotLeader => sleep(RETRY_DELAY).await,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Scrubbing: removes from a running node's files all data that its state no longer contains.
 //!
-//! 1. A checkpoint brings the records up to date. Its file still lists the keys that it removed.
+//! 1. A checkpoint brings the records up to date. The checkpoint file still contains the keys of the removed records.
 //! 2. The Raft log continues in a new file, and a second checkpoint covers all entries in the older files.
 //! 3. Those entries are purged and their files removed.
 //! 4. The records are rewritten, and abandoned snapshot transfers are removed.

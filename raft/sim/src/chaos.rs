@@ -46,6 +46,7 @@ pub(crate) enum FaultEvent {
         from: u64,
         to: u64,
     },
+    /// Holds back all messages between two nodes, until the matching `Release`.
     Hold(u64, u64),
     Release(u64, u64),
     /// Sets a node's maximum sync duration, in milliseconds.

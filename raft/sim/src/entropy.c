@@ -1,7 +1,8 @@
-/* A process without chance: what it asks the kernel's random numbers for follows from $ENTROPY, equal in
- * each run. Preloaded (LD_PRELOAD), it stands before all of them: the seeds of hash maps, of the runtime's
- * choices between branches, and of what programs draw themselves. Each thread has the same to begin with, so
- * that none disturbs another; secret it is not.
+/* Deterministic replacement for getrandom() and getentropy(), loaded with LD_PRELOAD.
+ *
+ * All random bytes are derived from the seed in $ENTROPY, so hash map seeds, tokio's choice between ready branches
+ * and the program's own RNGs are the same in every run. Each thread starts from the same seed with its own state, so
+ * thread scheduling does not affect the results. The output is not cryptographically secure.
  */
 #define _GNU_SOURCE
 #include <stdint.h>
@@ -10,7 +11,7 @@
 #include <sys/types.h>
 
 static __thread uint64_t state;
-static __thread int begun;
+static __thread int is_seeded;
 
 /* SplitMix64. */
 static uint64_t next(void) {
@@ -22,10 +23,10 @@ static uint64_t next(void) {
 
 ssize_t getrandom(void *to, size_t count, unsigned flags) {
     (void)flags;
-    if (!begun) {
+    if (!is_seeded) {
         const char *seed = getenv("ENTROPY");
         state = seed ? strtoull(seed, NULL, 10) : 0;
-        begun = 1;
+        is_seeded = 1;
     }
     for (size_t at = 0; at < count; at += sizeof(uint64_t)) {
         uint64_t bits = next();

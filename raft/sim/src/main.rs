@@ -19,8 +19,8 @@
 //! simulation could not run.
 
 mod chaos;
+mod checker;
 mod entropy;
-mod judge;
 mod logs;
 mod net;
 mod node;
@@ -54,7 +54,7 @@ struct Arguments {
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// Run consecutive seeds, starting at the first, for this long: 90s, 10m, 1h.
-    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_duration)]
     time: Option<Duration>,
     /// Number of parallel runs; defaults to the number of CPUs.
     #[arg(long)]
@@ -104,7 +104,7 @@ fn parse_seeds(text: &str) -> Result<Range<u64>, String> {
     if seeds.is_empty() { Err("the range of seeds is empty".into()) } else { Ok(seeds) }
 }
 
-fn time(text: &str) -> Result<Duration, String> {
+fn parse_duration(text: &str) -> Result<Duration, String> {
     let unit = text.chars().last().filter(char::is_ascii_lowercase);
     let number = text.trim_end_matches(|last| Some(last) == unit);
     let seconds = match unit {
@@ -135,7 +135,7 @@ fn main() -> ExitCode {
 
 /// Runs one seed in this process. Returns `true` if no invariant was violated.
 fn run(seed: u64, arguments: &Arguments) -> io::Result<bool> {
-    let verbosity = if arguments.show { Verbosity::Everything } else { Verbosity::Changes };
+    let verbosity = if arguments.show { Verbosity::Everything } else { Verbosity::MajorEvents };
     let run = world::RunConfig { seed, planted: arguments.planted, verbosity };
     // Use a new thread, so that the run does not depend on this thread's earlier state.
     let running = std::thread::Builder::new().name("simulation".into());

@@ -13,12 +13,12 @@ use tokio::time::sleep;
 use crate::chaos::HEALED_MS;
 use crate::net::{Partitions, SimListener, SimNet};
 use crate::shared::Shared;
-use crate::trace::{note, note_change};
+use crate::trace::{note, note_major};
 
 /// Interval for polling a node's status and proposing due ticks.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// Interval for polling nodes that have not converged yet.
-const SETTLE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const CONVERGENCE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A simulated node's configuration and resources, which persist across restarts.
 pub(crate) struct SimNode {
@@ -36,7 +36,7 @@ impl SimNode {
         let listener = SimListener::bind(node).await?;
         let starting = simulation::start(self.config.clone(), self.disk.clone(), net, listener);
         let (cluster, mut feed) = starting.await?;
-        note_change!("n{node} has started");
+        note_major!("n{node} has started");
         tokio::spawn(async move { while feed.recv().await.is_some() {} });
         tokio::task::spawn_local(watch(cluster.clone(), self.shared.clone()));
         let mut tasks = self.shared.register(node);
@@ -55,15 +55,15 @@ impl SimNode {
 
 /// Reports a node's vote to the checker, and proposes due ticks while the node is the leader.
 async fn watch(cluster: Cluster, shared: Shared) {
-    let mut ticking = None;
+    let mut tick_task = None;
     loop {
         let status = cluster.status();
-        shared.checker(|checker| checker.votes(status.node, status.vote));
+        shared.checker(|checker| checker.check_vote(status.node, status.vote));
         let due = cluster.read(|machine, _| machine.next_deadline()).value;
         let is_due = status.is_leader && due.is_some_and(|due| due <= cluster.log_time());
-        if is_due && ticking.as_ref().is_none_or(tokio::task::JoinHandle::is_finished) {
+        if is_due && tick_task.as_ref().is_none_or(tokio::task::JoinHandle::is_finished) {
             let cluster = cluster.clone();
-            ticking = Some(tokio::task::spawn_local(async move {
+            tick_task = Some(tokio::task::spawn_local(async move {
                 // On failure, the next leader proposes the tick again.
                 let _ = cluster.propose(Tick, None).await;
             }));
@@ -85,14 +85,14 @@ pub(crate) async fn converge(shared: &Shared, nodes: u64) {
             let submitted = shared.run_on(node, move |cluster| async move {
                 cluster.submit(cluster.next_request(), probe.into(), Some(client_key)).await
             });
-            if let Some(Ok(answer)) = submitted.await {
-                note!("n{node} accepts a command at {}", answer.index);
-                shared.checker(|checker| checker.acknowledged(&key, &answer));
-                if answer.outcome.is_ok() {
+            if let Some(Ok(response)) = submitted.await {
+                note!("n{node} accepts a command at {}", response.index);
+                shared.checker(|checker| checker.acknowledged(&key, &response));
+                if response.outcome.is_ok() {
                     break;
                 }
             }
-            sleep(SETTLE_POLL_INTERVAL).await;
+            sleep(CONVERGENCE_POLL_INTERVAL).await;
         }
     }
     loop {
@@ -111,10 +111,10 @@ pub(crate) async fn converge(shared: &Shared, nodes: u64) {
         }
         let last = shared.checker(|checker| checker.last_index());
         if indexes.iter().eq([&last]) {
-            note_change!("all nodes are at {last}");
+            note_major!("all nodes are at {last}");
             shared.checker(|checker| checker.check_final(last, &states));
-            return shared.settle();
+            return shared.set_converged();
         }
-        sleep(SETTLE_POLL_INTERVAL).await;
+        sleep(CONVERGENCE_POLL_INTERVAL).await;
     }
 }

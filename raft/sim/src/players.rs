@@ -94,8 +94,9 @@ impl SimPlayer {
             lifetimes: lifetimes(),
         };
         let scope = KeyScope::Player(login.player);
-        let answer = self.submit_with_retry(scope, command.into()).await;
-        if let Some(CommandOutcome { outcome: Ok(Reply::Issued(Issued { pair, .. })), .. }) = answer
+        let response = self.submit_with_retry(scope, command.into()).await;
+        if let Some(CommandOutcome { outcome: Ok(Reply::Issued(Issued { pair, .. })), .. }) =
+            response
         {
             (login.access, login.refresh) = (pair.access, pair.refresh);
         }
@@ -108,7 +109,7 @@ impl SimPlayer {
         self.submit_with_retry(scope.clone(), end.into()).await;
         let revoke = RevokeToken { token: login.access, remaining_ms: HOUR_MS };
         let revoked = self.submit_with_retry(scope, revoke.into()).await;
-        if revoked.is_none_or(|answer| answer.outcome.is_err()) {
+        if revoked.is_none_or(|response| response.outcome.is_err()) {
             return;
         }
         let token = login.access;
@@ -176,9 +177,9 @@ impl SimPlayer {
             let scope = KeyScope::Player(connection.session.player);
             let key = self.key(scope);
             // The proposing node holds the socket, so this request is not retried through another node.
-            let answer = self.submit(connection.node, &key, &open.into()).await;
-            if let Some(Ok(answer)) = answer
-                && answer.outcome.is_ok()
+            let response = self.submit(connection.node, &key, &open.into()).await;
+            if let Some(Ok(response)) = response
+                && response.outcome.is_ok()
             {
                 return true;
             }
@@ -246,8 +247,8 @@ impl SimPlayer {
         }
         for input in inputs {
             let append = AppendInput { session: session.clone(), room, input };
-            let answer = self.submit_as(connection, append.into()).await;
-            match answer.map(|answer| answer.outcome) {
+            let response = self.submit_as(connection, append.into()).await;
+            match response.map(|response| response.outcome) {
                 Some(Ok(_)) => {}
                 Some(Err(Rejection::NotConnected)) if !self.shared.is_over() => {
                     if !self.reconnect(connection).await {
@@ -285,13 +286,13 @@ impl SimPlayer {
         let key = self.key(scope);
         for _ in 0..TRIES_MAX {
             let node = self.any_node();
-            if let Some(Ok(answer)) = self.submit(node, &key, &command).await {
-                if answer.outcome.is_ok() && self.rng.random_bool(0.15) {
+            if let Some(Ok(response)) = self.submit(node, &key, &command).await {
+                if response.outcome.is_ok() && self.rng.random_bool(0.15) {
                     // Retry anyway, like a client whose reply was lost.
                     let node = self.any_node();
                     self.submit(node, &key, &command).await;
                 }
-                return Some(answer);
+                return Some(response);
             }
             self.think(150).await;
         }
@@ -307,6 +308,7 @@ impl SimPlayer {
         submit(&self.shared, node, key, command).await
     }
 
+    /// Sleeps for a random think time.
     async fn think(&mut self, up_to_ms: u64) {
         let ms = self.rng.random_range(1..=up_to_ms);
         sleep(Duration::from_millis(ms)).await;
@@ -349,16 +351,18 @@ async fn submit(
     match &result {
         None => note!("{} got no reply: n{node} is down", key.key.as_str()),
         Some(Err(error)) => note!("{} got no reply: {error}", key.key.as_str()),
-        Some(Ok(answer)) => {
-            match &answer.outcome {
-                Ok(reply) => note!("{} got a reply at {}: {reply}", key.key.as_str(), answer.index),
+        Some(Ok(response)) => {
+            match &response.outcome {
+                Ok(reply) => {
+                    note!("{} got a reply at {}: {reply}", key.key.as_str(), response.index)
+                }
                 Err(rejection) => {
-                    note!("{} is rejected at {}: {rejection}", key.key.as_str(), answer.index);
+                    note!("{} is rejected at {}: {rejection}", key.key.as_str(), response.index);
                 }
             }
             // Without its client key, the request cannot be found in the Raft log.
             if !as_new {
-                shared.checker(|checker| checker.acknowledged(key, answer));
+                shared.checker(|checker| checker.acknowledged(key, response));
             }
         }
     }

@@ -8,7 +8,7 @@ use futures::future::LocalBoxFuture;
 use serverv2_raft_simulated::Cluster;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::judge::Checker;
+use crate::checker::Checker;
 
 /// A task to run on a node.
 pub(crate) type NodeTask = Box<dyn FnOnce(Cluster) -> LocalBoxFuture<'static, ()>>;
@@ -23,7 +23,7 @@ struct Inner {
     /// Task channels of the running nodes.
     senders: RefCell<BTreeMap<u64, mpsc::UnboundedSender<NodeTask>>>,
     is_over: Cell<bool>,
-    is_settled: Cell<bool>,
+    has_converged: Cell<bool>,
     /// Planted defect: requests carry no client key, so retries count as new requests.
     repeats_as_new: bool,
 }
@@ -86,11 +86,11 @@ impl Shared {
     }
 
     /// Records that all nodes have converged.
-    pub(crate) fn settle(&self) {
-        self.0.is_settled.set(true);
+    pub(crate) fn set_converged(&self) {
+        self.0.has_converged.set(true);
     }
 
-    pub(crate) fn is_settled(&self) -> bool {
-        self.0.is_settled.get()
+    pub(crate) fn has_converged(&self) -> bool {
+        self.0.has_converged.get()
     }
 }

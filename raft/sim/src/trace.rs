@@ -16,7 +16,7 @@ pub(crate) enum Verbosity {
     #[default]
     Nothing,
     /// Fault events, and the event that ends the run.
-    Changes,
+    MajorEvents,
     /// All lines, interleaved with the nodes' own log lines.
     Everything,
 }
@@ -91,9 +91,9 @@ macro_rules! note {
 pub(crate) use note;
 
 /// Like `note!`, for fault events and other major events.
-macro_rules! note_change {
+macro_rules! note_major {
     ($($what:tt)*) => {
-        $crate::trace::line($crate::trace::Verbosity::Changes, format_args!($($what)*))
+        $crate::trace::line($crate::trace::Verbosity::MajorEvents, format_args!($($what)*))
     };
 }
-pub(crate) use note_change;
+pub(crate) use note_major;

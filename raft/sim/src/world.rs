@@ -20,16 +20,16 @@ use crate::net::{self, Partitions};
 use crate::node::{SimNode, converge};
 use crate::players::SimPlayer;
 use crate::shared::Shared;
-use crate::trace::{self, Verbosity, note_change};
+use crate::trace::{self, Verbosity, note_major};
 
 const PLAYERS: RangeInclusive<u64> = 4..=8;
 /// Probability that a run has five nodes instead of three.
 const FIVE_NODES_PROBABILITY: f64 = 0.2;
 /// Time allowed for the nodes to converge after all faults are healed, in milliseconds.
-const SETTLE_MS: u64 = 30_000;
+const CONVERGENCE_TIMEOUT_MS: u64 = 30_000;
 /// Delay between a vote and the armed power cut, in milliseconds. Long enough for a node to send the unsynced vote to
 /// its peers.
-const VOTED_MS: u64 = 40;
+const POWER_CUT_DELAY_MS: u64 = 40;
 /// Start of simulated time, in Unix milliseconds.
 const EPOCH_MS: u64 = 1_700_000_000_000;
 /// Range for the maximum sync duration of a healthy disk, in milliseconds. Chosen once per run.
@@ -78,8 +78,9 @@ struct World<'a> {
     armed: BTreeMap<u64, ArmedPowerCut>,
     /// Number of active partitions per directed link, and of active holds per pair of nodes.
     partition_counts: BTreeMap<(u64, u64), u32>,
-    held: BTreeMap<(u64, u64), u32>,
-    is_held: BTreeSet<(u64, u64)>,
+    hold_counts: BTreeMap<(u64, u64), u32>,
+    /// The pairs of nodes whose messages turmoil is currently holding back.
+    held_links: BTreeSet<(u64, u64)>,
     /// Sync duration of a healthy disk.
     sync_ms: Range<u64>,
     counts: FaultCounts,
@@ -116,8 +117,8 @@ pub(crate) fn run(run: RunConfig) -> RunReport {
         simulation::plant(defect);
     }
     simulation::set_wall(|| {
-        let passed = turmoil::sim_elapsed().unwrap_or_default();
-        WallTime(EPOCH_MS + u64::try_from(passed.as_millis()).unwrap_or(u64::MAX))
+        let elapsed = turmoil::sim_elapsed().unwrap_or_default();
+        WallTime(EPOCH_MS + u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX))
     });
     let mut rng = StdRng::seed_from_u64(run.seed);
     let nodes = if rng.random_bool(FIVE_NODES_PROBABILITY) { 5 } else { 3 };
@@ -126,7 +127,7 @@ pub(crate) fn run(run: RunConfig) -> RunReport {
     simulation::observe(move |seen| observer.checker(|checker| checker.applied(seen)));
     let mut world = World::new(run.seed, nodes, shared, &mut rng);
     let players = rng.random_range(PLAYERS);
-    note_change!("seed {}: {nodes} nodes, {players} players", run.seed);
+    note_major!("seed {}: {nodes} nodes, {players} players", run.seed);
     world.spawn_players(run.seed, players);
     let plan = chaos::plan(&mut rng, nodes);
     world.run_schedule(&plan);
@@ -170,8 +171,10 @@ impl World<'_> {
             let node = Rc::new(node);
             sim.host(net::name(node.config.node.0), move || node.clone().run());
         }
-        let (down, partition_counts, held) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (armed, is_held, counts) = (BTreeMap::new(), BTreeSet::new(), FaultCounts::default());
+        let (down, partition_counts, hold_counts) =
+            (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (armed, held_links, counts) =
+            (BTreeMap::new(), BTreeSet::new(), FaultCounts::default());
         Self {
             sim,
             nodes,
@@ -181,8 +184,8 @@ impl World<'_> {
             down,
             armed,
             partition_counts,
-            held,
-            is_held,
+            hold_counts,
+            held_links,
             sync_ms,
             counts,
         }
@@ -204,19 +207,19 @@ impl World<'_> {
     /// Steps the simulation and applies the fault schedule until the run ends.
     fn run_schedule(&mut self, plan: &[(u64, FaultEvent)]) {
         let mut plan = plan.iter().peekable();
-        let mut starts: BTreeMap<u64, u64> = BTreeMap::new();
+        let mut restarts: BTreeMap<u64, u64> = BTreeMap::new();
         let mut is_healed = false;
         loop {
             let now = u64::try_from(self.sim.elapsed().as_millis()).unwrap_or(u64::MAX);
             trace::set_now(now.into());
-            while let Some((_, change)) = plan.next_if(|(at, _)| *at <= now) {
-                self.change(*change);
+            while let Some((_, event)) = plan.next_if(|(at, _)| *at <= now) {
+                self.apply_fault(*event);
             }
-            starts.extend(self.trigger_armed_power_cuts(now));
-            starts.retain(|node, due| {
+            restarts.extend(self.trigger_armed_power_cuts(now));
+            restarts.retain(|node, due| {
                 let is_due = *due <= now;
                 if is_due && self.down.contains_key(node) {
-                    self.change(FaultEvent::Start(*node));
+                    self.apply_fault(FaultEvent::Start(*node));
                 }
                 !is_due
             });
@@ -224,7 +227,8 @@ impl World<'_> {
                 is_healed = true;
                 self.heal();
             }
-            let over = self.shared.is_settled() || self.shared.checker(|j| j.violation().is_some());
+            let over = self.shared.has_converged()
+                || self.shared.checker(|checker| checker.violation().is_some());
             if over {
                 return;
             }
@@ -233,7 +237,7 @@ impl World<'_> {
                     .shared
                     .checker(|checker| checker.report_violation("a task panicked".into()));
             }
-            if now > HEALED_MS + SETTLE_MS {
+            if now > HEALED_MS + CONVERGENCE_TIMEOUT_MS {
                 let message = "the nodes did not converge after all faults were healed";
                 return self.shared.checker(|checker| checker.report_violation(message.into()));
             }
@@ -245,13 +249,13 @@ impl World<'_> {
         }
     }
 
-    fn change(&mut self, change: FaultEvent) {
+    fn apply_fault(&mut self, event: FaultEvent) {
         let count = |counts: &mut BTreeMap<_, u32>, link, increment: bool| {
             let count = counts.entry(link).or_default();
             *count = if increment { *count + 1 } else { count.saturating_sub(1) };
         };
         let ordered = |a: u64, b: u64| (a.min(b), a.max(b));
-        match change {
+        match event {
             FaultEvent::Crash(node, crash) if !self.down.contains_key(&node) => {
                 self.crash(node, crash);
             }
@@ -266,15 +270,15 @@ impl World<'_> {
                 count(&mut self.partition_counts, (from, to), true);
             }
             FaultEvent::Heal { from, to } => count(&mut self.partition_counts, (from, to), false),
-            FaultEvent::Hold(a, b) => count(&mut self.held, ordered(a, b), true),
-            FaultEvent::Release(a, b) => count(&mut self.held, ordered(a, b), false),
+            FaultEvent::Hold(a, b) => count(&mut self.hold_counts, ordered(a, b), true),
+            FaultEvent::Release(a, b) => count(&mut self.hold_counts, ordered(a, b), false),
             FaultEvent::SlowDisk(node, ms) => self.disks[&node].set_sync_ms(ms / 2..ms + 1),
             FaultEvent::NormalDisk(node) => self.disks[&node].set_sync_ms(self.sync_ms.clone()),
             FaultEvent::Latency(ms) => {
                 self.sim.set_max_message_latency(Duration::from_millis(ms));
             }
         }
-        note_change!("{change}");
+        note_major!("{event}");
         self.update_links();
     }
 
@@ -287,14 +291,14 @@ impl World<'_> {
                 return true;
             }
             let voted_at = *armed.voted_at.get_or_insert(now);
-            if now < voted_at + VOTED_MS {
+            if now < voted_at + POWER_CUT_DELAY_MS {
                 return true;
             }
             triggered.push((*node, now + armed.down_ms));
             false
         });
         for (node, _) in &triggered {
-            self.change(FaultEvent::Crash(*node, Crash::PowerCut));
+            self.apply_fault(FaultEvent::Crash(*node, Crash::PowerCut));
         }
         triggered
     }
@@ -313,7 +317,7 @@ impl World<'_> {
             Crash::PowerCut => self.counts.power_cuts += 1,
         }
         self.counts.lost_writes += lost;
-        note_change!("n{node} is down; {lost} writes were lost");
+        note_major!("n{node} is down; {lost} writes were lost");
     }
 
     fn start(&mut self, node: u64) {
@@ -323,9 +327,9 @@ impl World<'_> {
     }
 
     fn heal(&mut self) {
-        note_change!("all faults are healed");
+        note_major!("all faults are healed");
         self.partition_counts.clear();
-        self.held.clear();
+        self.hold_counts.clear();
         self.armed.clear();
         for node in 1..=self.nodes {
             self.disks[&node].set_sync_ms(self.sync_ms.clone());
@@ -345,14 +349,14 @@ impl World<'_> {
         for a in 1..=self.nodes {
             for b in a + 1..=self.nodes {
                 let (one, other) = (net::name(a), net::name(b));
-                if self.held.get(&(a, b)).is_some_and(|count| *count > 0) {
-                    if self.is_held.insert((a, b)) {
+                if self.hold_counts.get(&(a, b)).is_some_and(|count| *count > 0) {
+                    if self.held_links.insert((a, b)) {
                         self.sim.hold(one, other);
                     }
                     partitions.extend([(a, b), (b, a)]);
                     continue;
                 }
-                if self.is_held.remove(&(a, b)) {
+                if self.held_links.remove(&(a, b)) {
                     self.sim.release(one, other);
                 }
                 for (from, to) in [(a, b), (b, a)] {

@@ -27,9 +27,9 @@ fn same_seed_gives_same_run_despite_crashes_and_partitions() {
     let digests: BTreeSet<&str> =
         one.iter().filter_map(|run| run.split([' ', ',']).nth(2)).collect();
     assert_eq!(digests.len(), 4, "different seeds must give different runs: {digests:?}");
-    let quiet = [" 0 kills", " 0 power cuts", " 0 lost writes", " 0 partitions"];
-    for what in quiet {
-        assert!(!one.iter().all(|run| run.contains(what)), "every run reported{what}");
+    let zero_counts = [" 0 kills", " 0 power cuts", " 0 lost writes", " 0 partitions"];
+    for zero_count in zero_counts {
+        assert!(!one.iter().all(|run| run.contains(zero_count)), "every run reported{zero_count}");
     }
 }
 

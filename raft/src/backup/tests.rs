@@ -45,27 +45,27 @@ fn check(bytes: &[u8]) -> Result<BackupMetadata, String> {
 #[test]
 fn intact_file_returns_its_metadata() {
     for chunk_bytes in [7, 1 << 20] {
-        let about = check(&file(|_| (), chunk_bytes)).unwrap();
-        assert_eq!((about.node, about.index, about.level), (2, 70_000, 1));
+        let metadata = check(&file(|_| (), chunk_bytes)).unwrap();
+        assert_eq!((metadata.node, metadata.index, metadata.level), (2, 70_000, 1));
     }
 }
 
 #[test]
 fn truncated_or_extended_file_is_rejected() {
-    let whole = file(|_| (), 16);
-    for length in 0..whole.len() {
-        check(&whole[..length]).expect_err("cut");
+    let intact = file(|_| (), 16);
+    for length in 0..intact.len() {
+        check(&intact[..length]).expect_err("the file is truncated");
     }
-    let error = check(&[&whole[..], &[0]].concat()).unwrap_err();
+    let error = check(&[&intact[..], &[0]].concat()).unwrap_err();
     assert!(error.contains("after the end"), "{error}");
 }
 
 #[test]
 fn file_with_any_flipped_bit_is_rejected() {
-    let whole = file(|_| (), 64);
-    for at in 0..whole.len() {
+    let intact = file(|_| (), 64);
+    for at in 0..intact.len() {
         for bit in 0..8 {
-            let mut flipped = whole.clone();
+            let mut flipped = intact.clone();
             flipped[at] ^= 1 << bit;
             assert!(check(&flipped).is_err(), "byte {at}, bit {bit}");
         }
@@ -74,17 +74,20 @@ fn file_with_any_flipped_bit_is_rejected() {
 
 #[test]
 fn missing_duplicated_or_swapped_chunks_are_rejected() {
-    let whole = file(|_| (), 1 << 20);
-    let records: Vec<usize> = (1..=3).map(|back| whole.len() - 16 - back * 24).collect();
-    let (end, record) = (whole.len() - 16, 24);
-    assert!(check(&[&whole[..records[0]], &whole[end..]].concat()).is_err(), "a chunk is missing");
-    let doubled = [&whole[..end], &whole[end - record..]].concat();
+    let intact = file(|_| (), 1 << 20);
+    let records: Vec<usize> = (1..=3).map(|back| intact.len() - 16 - back * 24).collect();
+    let (end, record) = (intact.len() - 16, 24);
+    assert!(
+        check(&[&intact[..records[0]], &intact[end..]].concat()).is_err(),
+        "a chunk is missing"
+    );
+    let doubled = [&intact[..end], &intact[end - record..]].concat();
     assert!(check(&doubled).is_err(), "a chunk is duplicated");
     let swapped = [
-        &whole[..records[1]],
-        &whole[records[0]..end],
-        &whole[records[1]..records[0]],
-        &whole[end..],
+        &intact[..records[1]],
+        &intact[records[0]..end],
+        &intact[records[1]..records[0]],
+        &intact[end..],
     ];
     assert!(check(&swapped.concat()).is_err(), "two chunks are swapped");
 }
@@ -95,13 +98,13 @@ fn newer_format_newer_level_and_foreign_file_get_specific_errors() {
     newer[11] = 2;
     let error = check(&newer).unwrap_err();
     assert!(error.contains("format 2") && error.contains("a newer one"), "{error}");
-    let error = check(&file(|about| about.level = 99, 64)).unwrap_err();
+    let error = check(&file(|metadata| metadata.level = 99, 64)).unwrap_err();
     assert!(error.contains("feature level 99"), "{error}");
     for foreign in [&b"SV2SNAP1 and so on"[..], b"", b"x"] {
         assert_eq!(check(foreign).unwrap_err(), "the file is not a backup of this server");
     }
     for machine_bytes in [0, 1, u64::MAX] {
-        assert!(check(&file(|about| about.machine_bytes = machine_bytes, 64)).is_err());
+        assert!(check(&file(|metadata| metadata.machine_bytes = machine_bytes, 64)).is_err());
     }
 }
 
@@ -133,10 +136,10 @@ proptest! {
     fn reader_never_panics_on_arbitrary_bytes(
         bytes in vec(any::<u8>(), 0..400),
         at in any::<prop::sample::Index>(),
-        whole in any::<bool>(),
+        overwrite_valid_file in any::<bool>(),
     ) {
         let mut file = file(|_| (), 32);
-        if whole {
+        if overwrite_valid_file {
             let at = at.index(file.len());
             let end = file.len().min(at + bytes.len());
             file[at..end].copy_from_slice(&bytes[..end - at]);

@@ -38,9 +38,9 @@ impl StoreBuilder<TypeConfig, LogAdapter, StateMachine, TempDir> for TempDirBuil
 fn stores(dir: &TempDir) -> (LogAdapter, StateMachine) {
     let (stores, _, state_machine) = open(dir);
     // The suite purges entries that were never applied, so mark everything as applied.
-    let all = SharedState::default();
-    all.publish_applied(Some(at(u64::MAX)));
-    (LogAdapter::new(stores, all), state_machine)
+    let all_applied = SharedState::default();
+    all_applied.publish_applied(Some(at(u64::MAX)));
+    (LogAdapter::new(stores, all_applied), state_machine)
 }
 
 pub(crate) fn open(dir: &TempDir) -> (Arc<Stores>, SharedState, StateMachine) {
@@ -61,6 +61,7 @@ pub(crate) fn open(dir: &TempDir) -> (Arc<Stores>, SharedState, StateMachine) {
     (stores, shared_state, state_machine)
 }
 
+/// Returns the log id of the entry at this index.
 pub(crate) fn at(index: u64) -> LogId {
     LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index }
 }
@@ -79,14 +80,14 @@ async fn unapplied_entries_are_never_purged() {
     log.blocking_append(entries).await.unwrap();
 
     // Holding a read lock on the state blocks the applier.
-    let (reads, is_read) = mpsc::channel();
-    let (go, may_go) = mpsc::channel::<()>();
+    let (locked_tx, locked_rx) = mpsc::channel();
+    let (release_tx, release_rx) = mpsc::channel::<()>();
     let reading = thread::spawn(move || {
         let _state = shared_state.read();
-        reads.send(()).unwrap();
-        may_go.recv().unwrap();
+        locked_tx.send(()).unwrap();
+        release_rx.recv().unwrap();
     });
-    is_read.recv().unwrap();
+    locked_rx.recv().unwrap();
     let mut reader = log.clone();
     let applying = tokio::spawn(async move {
         // Like openraft, read each queued range only when it is about to be applied.
@@ -98,7 +99,7 @@ async fn unapplied_entries_are_never_purged() {
     });
     log.purge(at(8)).await.unwrap();
     assert_eq!(stores.log.range(), 0..10);
-    go.send(()).unwrap();
+    release_tx.send(()).unwrap();
     assert_eq!(applying.await.unwrap(), Some(at(9)));
     reading.join().unwrap();
 

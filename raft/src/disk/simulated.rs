@@ -227,7 +227,7 @@ impl Disk {
     /// Saves a copy of the state as the newest snapshot.
     pub(crate) async fn save(&self, copy: StateCopy) -> io::Result<BuiltSnapshot> {
         let StateCopy { meta, machine, layer } = copy;
-        // The layer holds all records, because a simulated disk has no base below it.
+        // The in-memory layer of changes holds all records, because a simulated disk has no table of records below it.
         let records = layer.writes().into_iter();
         let records = records.filter_map(|(key, value)| Some((key, value?.to_vec()))).collect();
         let image = Image(Arc::new(ImageData { meta, machine: machine.encode(), records }));
@@ -249,8 +249,8 @@ impl Disk {
             return Err(io::Error::other("the snapshot has a newer feature level"));
         }
         let current = self.read(|files| files.snapshot.clone());
-        let is_own = current.is_some_and(|current| Arc::ptr_eq(&current.0, &image.0));
-        if !is_own {
+        let was_current = current.is_some_and(|current| Arc::ptr_eq(&current.0, &image.0));
+        if !was_current {
             self.write_durably(Write::Snapshot(image.clone())).await?;
         }
         let mut records = OverlayRecords::default();
@@ -258,7 +258,7 @@ impl Disk {
             records.set(key.clone(), Some(value[..].into()));
         }
         let members = meta.last_membership.clone();
-        Ok((ReplicatedState { machine, records, applied: meta.last_log_id, members }, is_own))
+        Ok((ReplicatedState { machine, records, applied: meta.last_log_id, members }, was_current))
     }
 
     /// Reassembles a snapshot that a peer sends.

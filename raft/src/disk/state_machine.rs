@@ -5,9 +5,9 @@
 //! from there.
 //!
 //! Building a snapshot takes a checkpoint. Under the lock, the state machine is cloned (rooms are shared, not copied)
-//! and the records' write layer is frozen. A blocking pool thread then writes both to one file and merges the layer
-//! into the base, while the applier continues. openraft purges the log only afterwards, so the log always contains
-//! everything that the base lacks.
+//! and the *layer*, which holds the records' changes since the last checkpoint, is frozen. A blocking pool thread then
+//! writes both to one file and merges the layer into the *base*, the table of records on disk, while the applier
+//! continues. openraft purges the log only afterwards, so the log always contains everything that the base lacks.
 
 use std::io::{self, Read as _};
 use std::sync::Arc;
@@ -123,7 +123,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     ) -> Result<(), io::Error> {
         let read_failure = self.shared_state.read().records.read_failure();
         // Validate everything before replacing anything.
-        let (state, is_own) = match &self.disk {
+        let (state, was_current) = match &self.disk {
             Disk::Dir(stores) => {
                 let file = snapshot.into_file()?;
                 load_snapshot(stores, meta.clone(), file, read_failure).await?
@@ -132,7 +132,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             Disk::Simulated(disk) => disk.load_snapshot(meta, snapshot).await?,
         };
         self.applier.run(ApplierWork::Install(Box::new(state))).await?;
-        if !is_own {
+        if !was_current {
             tracing::info!(raft.index = position(meta), "installed a snapshot from a peer");
         }
         match &self.disk {
@@ -220,15 +220,16 @@ async fn load_snapshot(
         if machine.level() > max_supported_level() {
             return Err(corrupt(&"it has a newer feature level"));
         }
-        let is_own = task_stores.snapshots.current().is_some_and(|current| current.is_same(&file));
-        let base = if is_own {
+        let was_current =
+            task_stores.snapshots.current().is_some_and(|current| current.is_same(&file));
+        let base = if was_current {
             task_stores.records.active()
         } else {
             adopt(&task_stores, &meta, &file, &header, &changes)?
         };
         let records = OverlayRecords::with_base(base, read_failure);
         let members = meta.last_membership.clone();
-        Ok((ReplicatedState { machine, records, applied: meta.last_log_id, members }, is_own))
+        Ok((ReplicatedState { machine, records, applied: meta.last_log_id, members }, was_current))
     })
     .await
 }

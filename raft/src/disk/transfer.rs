@@ -165,13 +165,13 @@ pub(crate) fn receive(
     if machine_bytes > MACHINE_BYTES_MAX {
         return Err("the announced state machine snapshot is too large".to_owned());
     }
-    let own = CheckpointHeader {
+    let local_header = CheckpointHeader {
         generation: generation_writer.generation(),
         from: position,
         changes: 0,
         ..header.clone()
     };
-    let body = io::Cursor::new(own.encode()).chain((&mut parts).take(machine_bytes));
+    let body = io::Cursor::new(local_header.encode()).chain((&mut parts).take(machine_bytes));
     let file = stores.snapshots.prepare(meta, body).map_err(|error| error.to_string())?;
     if parts.consumed < parts.rest.len() {
         return Err("the state machine snapshot is longer than announced".to_owned());

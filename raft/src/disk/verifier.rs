@@ -9,9 +9,9 @@ use tokio::time::sleep;
 use super::stores::Stores;
 use crate::state::records::ReadFailure;
 
-/// Time for which records are read at a stretch. A shutdown waits for it.
+/// Duration of one batch of verification. A shutdown waits for the current batch.
 const WORK_TIME: Duration = Duration::from_millis(10);
-/// Pause after each stretch, which leaves most of the disk and of one core to the node.
+/// Pause after each batch, which limits the share of disk and CPU time that verification uses.
 const PAUSE: Duration = Duration::from_millis(40);
 /// Interval between checks for new work, such as the records of an installed snapshot.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);

@@ -109,13 +109,13 @@ fn checkpoint_with_truncated_state_machine_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let store = SnapshotStore::open(&DataDir::open(dir.path(), 1).unwrap()).unwrap();
     let machine = Snapshot::without_records(&Machine::new()).encode();
-    for (position, more) in [(1, 0), (2, 1), (3, 1_000_000)] {
-        let machine_bytes = machine.len() as u64 + more;
+    for (position, missing) in [(1, 0), (2, 1), (3, 1_000_000)] {
+        let machine_bytes = machine.len() as u64 + missing;
         let header = CheckpointHeader { generation: 1, from: 0, machine_bytes, changes: 0 };
         let body = [header.encode(), machine.clone()].concat();
         let file = store.save(position, b"", &body[..]).unwrap();
         let read = CheckpointReader::open(&file).and_then(CheckpointReader::read);
-        assert_eq!(read.is_ok(), more == 0, "{more} bytes are missing");
+        assert_eq!(read.is_ok(), missing == 0, "{missing} bytes are missing");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Fuzz tests for what a peer can send: frames, messages and introductions.
+//! Fuzz tests for what a peer can send: frames, requests and responses.
 //!
 //! Messages have no checksum of their own, so a corrupted one must either be rejected or decode as another valid
 //! message.
@@ -62,9 +62,9 @@ fn change_response() -> impl Strategy<Value = ChangeResponse> {
             ChangeApplied { already, message }
         )),
         ("[A-Z_]{1,20}", ".{0,40}", any::<bool>()).prop_map(|(code, message, retryable)| {
-            ChangeResponse::Not(ChangeError { code, message, retryable })
+            ChangeResponse::Failed(ChangeError { code, message, retryable })
         }),
-        Just(ChangeResponse::NotLeading),
+        Just(ChangeResponse::NotLeader),
     ]
 }
 
@@ -72,16 +72,16 @@ fn view() -> impl Strategy<Value = MembersView> {
     let member = (number(), ".{0,40}", any::<bool>(), prop::option::of(number()));
     let members = vec(member, 0..5);
     (number(), prop::option::of(number()), members).prop_map(|(number, leader, members)| {
-        let member = |(node, text, is, known)| MemberView {
+        let member = |(node, address, is_voter, progress)| MemberView {
             node,
-            address: text,
+            address,
             dir_id: String::new(),
-            is_voter: is,
-            is_live: !is,
+            is_voter,
+            is_live: !is_voter,
             incarnation: node,
             level: 1,
-            last_ack_ms: known,
-            has: known,
+            last_ack_ms: progress,
+            has: progress,
         };
         MembersView {
             seen_by: number,

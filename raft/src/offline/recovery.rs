@@ -115,8 +115,9 @@ impl RecoveryState {
         let members = members.filter(|members| members.nodes().next().is_some());
         let members = members.ok_or(OfflineError::NoCluster)?;
         let node = stores.dir.node();
-        let known = members.get_node(&node).or_else(|| members.nodes().next().map(|(_, it)| it));
-        let cluster = known.map(|member| member.cluster).unwrap_or_default();
+        let any_member =
+            members.get_node(&node).or_else(|| members.nodes().next().map(|(_, it)| it));
+        let cluster = any_member.map(|member| member.cluster).unwrap_or_default();
         let member = members.get_node(&node).cloned().unwrap_or_default();
         let committed = log.committed().map(|bytes| codec::decode_log_id(&bytes));
         let committed = committed.transpose().map_err(corrupt)?;

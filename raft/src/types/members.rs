@@ -87,7 +87,7 @@ pub(crate) mod code {
     pub(crate) const NOT_A_VOTER: &str = "NOT_A_VOTER";
     /// The leader's own address is unknown, so other nodes could not reach it.
     pub(crate) const NO_ADDRESS: &str = "NO_ADDRESS";
-    /// This node does not listen for peers.
+    /// This node runs standalone, and does not listen for peers.
     pub(crate) const ALONE: &str = "ALONE";
     /// Timed out waiting for a leader or for the change to finish. The change may be fully or partly applied.
     pub(crate) const UNKNOWN: &str = "UNKNOWN";
@@ -97,9 +97,9 @@ pub(crate) mod code {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum ChangeResponse {
     Done(ChangeApplied),
-    Not(ChangeError),
+    Failed(ChangeError),
     /// The node is not the leader. Retry with the current leader.
-    NotLeading,
+    NotLeader,
 }
 
 /// One node's view of the cluster membership.
@@ -147,6 +147,6 @@ pub struct MemberView {
     /// Milliseconds since the node last acknowledged the leader.
     #[serde(rename = "heardMs")]
     pub last_ack_ms: Option<u64>,
-    /// Last log index known to be replicated to the node.
+    /// The node's match index: the last Raft log index known to be replicated to it.
     pub has: Option<u64>,
 }

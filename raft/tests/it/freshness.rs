@@ -12,7 +12,7 @@ const MAX_STALENESS: Duration = Duration::from_secs(1);
 async fn single_node_is_fresh() {
     let dir = tempfile::tempdir().unwrap();
     let (node, _feed) = start(&config(dir.path())).await;
-    eventually("certainty", || node.staleness().filter(|age| *age < MAX_STALENESS)).await;
+    eventually("a fresh state", || node.staleness().filter(|age| *age < MAX_STALENESS)).await;
     let index = node.propose(create(1), None).await.unwrap().index;
     assert!(
         node.applied_everywhere(index, Duration::ZERO).await,
@@ -24,17 +24,21 @@ async fn single_node_is_fresh() {
 async fn node_goes_stale_without_a_majority_and_recovers_with_one() {
     let mut cluster = TestCluster::started().await;
     for at in 0..3 {
-        eventually("certainty", || cluster.node(at).staleness().filter(|age| *age < MAX_STALENESS))
-            .await;
+        eventually("a fresh state", || {
+            cluster.node(at).staleness().filter(|age| *age < MAX_STALENESS)
+        })
+        .await;
     }
     let leader = cluster.leader().await;
     let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.kill(leader);
     cluster.kill(other);
-    eventually("doubt", || cluster.node(follower).staleness().filter(|age| *age > MAX_STALENESS))
-        .await;
+    eventually("a stale state", || {
+        cluster.node(follower).staleness().filter(|age| *age > MAX_STALENESS)
+    })
+    .await;
     cluster.start_all([leader, other]).await;
-    eventually("certainty", || {
+    eventually("a fresh state", || {
         cluster.node(follower).staleness().filter(|age| *age < MAX_STALENESS)
     })
     .await;
@@ -44,7 +48,7 @@ async fn node_goes_stale_without_a_majority_and_recovers_with_one() {
 async fn node_that_has_left_is_never_fresh() {
     let cluster = TestCluster::started().await;
     let leaving = (cluster.leader().await + 1) % 3;
-    eventually("certainty", || cluster.node(leaving).staleness()).await;
+    eventually("a fresh state", || cluster.node(leaving).staleness()).await;
     assert!(cluster.node(leaving).leave(0, Duration::from_secs(10)).await);
     assert_eq!(cluster.node(leaving).staleness(), None);
 }
@@ -55,11 +59,13 @@ async fn leader_without_followers_goes_stale() {
     let leader = cluster.leader().await;
     // Wait until it is fresh first: staleness is undefined before that.
     let fresh = || cluster.node(leader).staleness().filter(|age| *age < MAX_STALENESS);
-    eventually("certainty", fresh).await;
+    eventually("a fresh state", fresh).await;
     cluster.kill((leader + 1) % 3);
     cluster.kill((leader + 2) % 3);
-    eventually("doubt", || cluster.node(leader).staleness().filter(|age| *age > MAX_STALENESS))
-        .await;
+    eventually("a stale state", || {
+        cluster.node(leader).staleness().filter(|age| *age > MAX_STALENESS)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -26,7 +26,7 @@ async fn distant_cluster_keeps_its_leader_stays_fresh_and_fails_over() {
     for round in 0..8 {
         for at in 0..3 {
             create_with_retry(cluster.node(at), round * 3 + at as u8).await;
-            eventually("certainty", || {
+            eventually("a fresh state", || {
                 cluster.node(at).staleness().filter(|age| *age < MAX_STALENESS)
             })
             .await;

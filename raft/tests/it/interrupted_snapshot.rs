@@ -31,18 +31,20 @@ async fn interrupted_snapshot_is_resent_and_yields_the_same_state() {
     }
     cluster.start_all([0, 1, 2]).await;
     let leader = cluster.leader().await;
-    let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
+    let [lagging, other_follower] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.kill(lagging);
-    let known = cluster.node(leader).status().last_log;
+    let missed_from = cluster.node(leader).status().last_log;
     create_players(cluster.node(leader), PLAYERS).await;
     // Wait until the newest snapshot has nearly all accounts. A leader delays a new snapshot while it tries to send an
     // older one, which could be smaller than `MIDDLE_BYTES`.
     let is_purged = |at: usize| {
         let status = cluster.node(at).status();
-        status.purged > known && status.snapshot + ENTRIES > status.last_log
+        status.purged > missed_from && status.snapshot + ENTRIES > status.last_log
     };
-    eventually("the logs to be purged", || (is_purged(leader) && is_purged(third)).then_some(()))
-        .await;
+    eventually("the logs to be purged", || {
+        (is_purged(leader) && is_purged(other_follower)).then_some(())
+    })
+    .await;
 
     links.hold_after(MIDDLE_BYTES, lagging);
     let starting = cluster.spawn_start(lagging);
@@ -56,7 +58,7 @@ async fn interrupted_snapshot_is_resent_and_yields_the_same_state() {
         timeout(DEADLINE, starting).await.expect("a complete snapshot arrives in time").unwrap();
     cluster.set_started(lagging, node);
     cluster.converged().await;
-    assert!(cluster.node(lagging).status().snapshot > known, "it caught up from a snapshot");
+    assert!(cluster.node(lagging).status().snapshot > missed_from, "it caught up from a snapshot");
     // The received snapshot is durable.
     cluster.kill(lagging);
     cluster.start_all([lagging]).await;

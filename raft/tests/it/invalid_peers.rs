@@ -167,6 +167,7 @@ fn send_invalid_handshake(address: SocketAddr, hello: &[u8], stage: usize, rng: 
 
 const STAGES: usize = 12;
 
+/// Computes the handshake's HMAC. `side` is "caller" for the connecting node and "callee" for the accepting one.
 fn proof(side: &str, hello: &[u8], welcome: &[u8], secret: &str) -> Vec<u8> {
     let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).unwrap();
     [side.as_bytes(), hello, welcome].into_iter().for_each(|part| mac.update(part));

@@ -39,12 +39,12 @@ async fn node_that_missed_100k_proposals_catches_up_while_others_serve() {
     );
 
     let serving = cluster.node(leader).clone();
-    let returned = Arc::<AtomicU64>::default();
+    let caught_up = Arc::<AtomicU64>::default();
     let served = tokio::spawn({
-        let returned = returned.clone();
+        let caught_up = caught_up.clone();
         async move {
             let mut number = PROPOSALS;
-            while returned.load(Ordering::Acquire) == 0 {
+            while caught_up.load(Ordering::Acquire) == 0 {
                 rename(&serving, number..number + 1).await;
                 number += 1;
             }
@@ -56,7 +56,7 @@ async fn node_that_missed_100k_proposals_catches_up_while_others_serve() {
         (cluster.node(lagging).status().applied >= status.applied).then_some(())
     })
     .await;
-    returned.store(1, Ordering::Release);
+    caught_up.store(1, Ordering::Release);
     assert!(served.await.unwrap() > 0, "the other nodes kept serving without errors");
     assert!(cluster.node(lagging).status().snapshot > missed_from, "it caught up from a snapshot");
     cluster.converged().await;

@@ -41,8 +41,10 @@ async fn all_nodes_recover_after_all_connections_are_lost() {
     let max_staleness = Duration::from_secs(1);
     for at in 0..3 {
         create_with_retry(cluster.node(at), 100 + at as u8).await;
-        eventually("certainty", || cluster.node(at).staleness().filter(|age| *age < max_staleness))
-            .await;
+        eventually("a fresh state", || {
+            cluster.node(at).staleness().filter(|age| *age < max_staleness)
+        })
+        .await;
     }
     cluster.converged().await;
 }
@@ -55,13 +57,15 @@ async fn snapshot_is_resent_promptly_after_its_connection_is_lost() {
     })
     .await;
     let leader = cluster.leader().await;
-    let [lagging, third] = [(leader + 1) % 3, (leader + 2) % 3];
+    let [lagging, other_follower] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.kill(lagging);
-    let known = cluster.node(leader).status().last_log;
+    let missed_from = cluster.node(leader).status().last_log;
     create_players(cluster.node(leader), PLAYERS).await;
-    let is_purged = |at: usize| cluster.node(at).status().purged > known;
-    eventually("the logs to be purged", || (is_purged(leader) && is_purged(third)).then_some(()))
-        .await;
+    let is_purged = |at: usize| cluster.node(at).status().purged > missed_from;
+    eventually("the logs to be purged", || {
+        (is_purged(leader) && is_purged(other_follower)).then_some(())
+    })
+    .await;
 
     links.hold_after(MIDDLE_BYTES, lagging);
     let starting = cluster.spawn_start(lagging);

@@ -254,7 +254,7 @@ async fn unresponsive_node_is_marked_dead_and_rejoins() {
     eventually("the node to be marked dead", is_dead).await;
     cluster.start_all([silent]).await;
     // The follower may have applied its own `NodeUp` before the leader did.
-    let newer = || live().filter(|(back, after)| *back && *after > before);
+    let newer = || live().filter(|(is_live, after)| *is_live && *after > before);
     eventually("a newer incarnation", newer).await;
 }
 

@@ -87,13 +87,13 @@ async fn concurrent_proposals_are_batched_into_few_entries() {
             })
         })
         .collect();
-    let answers = join_all(submissions).await;
+    let responses = join_all(submissions).await;
     let mut last = 0;
-    let requests: BTreeSet<RequestId> = answers
+    let requests: BTreeSet<RequestId> = responses
         .into_iter()
-        .map(|answer| {
-            let (request, answer) = answer.unwrap();
-            last = last.max(answer.index);
+        .map(|response| {
+            let (request, response) = response.unwrap();
+            last = last.max(response.index);
             request
         })
         .collect();
@@ -124,8 +124,8 @@ async fn retried_request_is_applied_once() {
     let submit = || cluster.submit(request, create(1).into(), None);
     let (first, second) = tokio::join!(submit(), submit());
     let third = submit().await.unwrap();
-    for answer in [first.unwrap(), second.unwrap(), third] {
-        let Ok(Reply::Player(player)) = answer.outcome else { panic!("{answer:?}") };
+    for response in [first.unwrap(), second.unwrap(), third] {
+        let Ok(Reply::Player(player)) = response.outcome else { panic!("{response:?}") };
         assert_eq!(player.id, player_id(1));
     }
 }
@@ -164,9 +164,9 @@ async fn full_queue_returns_busy_and_applies_accepted_proposals() {
             cluster.submit(request, Command::from(Tick), None).await
         }
     });
-    let answers = join_all(submissions).await;
-    let done = answers.iter().filter(|answer| answer.is_ok()).count();
-    let busy = answers.iter().filter(|answer| **answer == Err(ProposeError::Busy)).count();
+    let responses = join_all(submissions).await;
+    let done = responses.iter().filter(|response| response.is_ok()).count();
+    let busy = responses.iter().filter(|response| **response == Err(ProposeError::Busy)).count();
     assert_eq!(done + busy, 200);
     assert!(done >= 8 && busy > 0, "{done} done, {busy} busy");
     cluster.propose(create(1), None).await.unwrap();

@@ -34,7 +34,7 @@ async fn wait_for(
 }
 
 /// Proposes commands until the node has taken a snapshot and purged its log, then adds one more entry.
-async fn fill(cluster: &Cluster) {
+async fn propose_until_purged(cluster: &Cluster) {
     for number in 1..=3 {
         cluster.propose(create(number), None).await.unwrap();
         cluster.propose(connect(number), None).await.unwrap();
@@ -58,7 +58,7 @@ fn snapshot_file(dir: &Path) -> PathBuf {
 async fn node_restarts_from_a_snapshot_and_the_log_after_it() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, feed) = start(&frequent_snapshot_config(dir.path())).await;
-    fill(&cluster).await;
+    propose_until_purged(&cluster).await;
     drop((cluster, feed));
     let (cluster, _feed) = start(&frequent_snapshot_config(dir.path())).await;
     let status = cluster.status();
@@ -87,7 +87,7 @@ async fn assert_start_fails(config: &NodeConfig, expected: &str) {
 async fn corrupt_or_missing_snapshot_fails_startup_once_log_is_purged() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = start(&frequent_snapshot_config(dir.path())).await;
-    fill(&cluster).await;
+    propose_until_purged(&cluster).await;
     cluster.shutdown().await;
     flip_a_bit(&snapshot_file(dir.path()));
     assert_start_fails(&frequent_snapshot_config(dir.path()), ".snap: checksum mismatch").await;
@@ -103,7 +103,7 @@ async fn corrupt_or_missing_snapshot_fails_startup_once_log_is_purged() {
 async fn records_older_than_the_checkpoint_range_fail_startup() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, _feed) = start(&frequent_snapshot_config(dir.path())).await;
-    fill(&cluster).await;
+    propose_until_purged(&cluster).await;
     cluster.shutdown().await;
     let old = tempfile::tempdir().unwrap();
     let copy = |from: &Path, to: &Path| {

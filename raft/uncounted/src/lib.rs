@@ -1,13 +1,15 @@
-//! Takes the place of the crate `base2histogram`, in which openraft counts sizes and times for reports that this server
-//! never asks for. That crate makes tables for each of its sixteen resolutions at the first use, 27 MB of them, of
-//! which openraft uses one.
+//! No-op replacement for the `base2histogram` crate.
 //!
-//! It has what openraft names, and counts nothing. `docs/design/consensus.md` says when it can go.
+//! openraft uses that crate for size and latency statistics, which this server never reads. On first use, the crate
+//! allocates 27 MB of lookup tables for all sixteen of its resolutions, although openraft needs only one.
+//!
+//! This stub defines the items that openraft uses, and records nothing. `docs/design/consensus.md` explains when it can
+//! be removed.
 
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Would tell how often each value came.
+/// A histogram that records nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Histogram<T = ()>(PhantomData<T>);
 
@@ -18,28 +20,28 @@ impl<T> Default for Histogram<T> {
 }
 
 impl<T> Histogram<T> {
-    /// An empty one.
+    /// Creates an empty histogram.
     #[must_use]
     pub const fn new() -> Self {
         Self(PhantomData)
     }
 
-    /// Would count a value.
+    /// Discards a value.
     pub const fn record(&mut self, _value: u64) {}
 
-    /// Would count a value so often.
+    /// Discards a value and its count.
     pub const fn record_n(&mut self, _value: u64, _count: u64) {}
 
-    /// Nothing was counted.
+    /// Returns zero for all percentiles.
     #[must_use]
     pub fn percentile_stats(&self) -> PercentileStats {
         PercentileStats::default()
     }
 }
 
-/// What was counted: nothing.
+/// Percentiles of a histogram. Always zero.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
+#[expect(missing_docs, reason = "the field names are self-explanatory")]
 pub struct PercentileStats {
     pub samples: u64,
     pub p50: u64,
@@ -54,18 +56,18 @@ impl fmt::Display for PercentileStats {
     }
 }
 
-/// Would draw histograms.
+/// A chart that draws nothing.
 #[derive(Debug, Clone, Default)]
 pub struct AsciiChart;
 
 impl AsciiChart {
-    /// An empty one.
+    /// Creates an empty chart.
     #[must_use]
     pub const fn new() -> Self {
         Self
     }
 
-    /// Would draw one more.
+    /// Discards a histogram.
     #[must_use]
     pub fn add(self, _name: &str, _histogram: Histogram) -> Self {
         self

@@ -23,7 +23,7 @@ use serverv2_machine::{
 use serverv2_raft_simulated::simulation::ObservedEntry;
 use serverv2_raft_simulated::{CommandOutcome, SavedVote};
 
-use crate::trace::{note, note_change};
+use crate::trace::{note, note_major};
 
 /// Number of entries between state digests. A digest covers the whole state, and states that have diverged stay
 /// different, so sampling is enough.
@@ -33,9 +33,11 @@ const DIGEST_INTERVAL: u64 = 8;
 #[derive(Default)]
 pub(crate) struct Checker {
     log: BTreeMap<u64, FirstApplied>,
+    /// The replies in the Raft log, by client-chosen request id.
     keys: BTreeMap<ScopedKey, Vec<LoggedReply>>,
-    texts: BTreeMap<String, (RoomId, u32)>,
-    numbers: BTreeMap<RoomId, u32>,
+    /// The room and input number of each selection. Every selection in a run has a unique text.
+    selections: BTreeMap<String, (RoomId, u32)>,
+    last_input_numbers: BTreeMap<RoomId, u32>,
     /// Index of the last entry that closed each session.
     closed: BTreeMap<SessionKey, u64>,
     votes: BTreeMap<NodeId, SavedVote>,
@@ -47,6 +49,7 @@ pub(crate) struct Checker {
 struct FirstApplied {
     term: u64,
     leader: NodeId,
+    /// A hash of the encoded entry.
     bytes: u64,
     /// The state digest; only set at some indexes.
     state: Option<Digest>,
@@ -57,6 +60,7 @@ struct FirstApplied {
 struct LoggedReply {
     index: u64,
     outcome: Result<Reply, Rejection>,
+    /// The joining session, if the command was `JoinQueue`.
     join_of: Option<SessionKey>,
 }
 
@@ -68,7 +72,7 @@ impl Checker {
 
     /// Reports a violation.
     pub(crate) fn report_violation(&mut self, message: String) {
-        note_change!("VIOLATION: {message}");
+        note_major!("VIOLATION: {message}");
         self.violation.get_or_insert(message);
     }
 
@@ -79,26 +83,29 @@ impl Checker {
 
     /// Returns the numbers of entries, acknowledged replies, battle inputs and rooms.
     pub(crate) fn counts(&self) -> [usize; 4] {
-        [self.log.len(), self.acked.len(), self.texts.len(), self.numbers.len()]
+        [self.log.len(), self.acked.len(), self.selections.len(), self.last_input_numbers.len()]
     }
 
     /// Checks an entry that a node has applied.
-    pub(crate) fn applied(&mut self, seen: &ObservedEntry<'_>) {
-        let (index, node) = (seen.index, seen.node);
-        let state =
-            index.is_multiple_of(DIGEST_INTERVAL).then(|| seen.machine.digest(seen.records));
-        let bytes = seen.entry.map_or(0, fingerprint);
-        note!("{node} applies {index} of {}.{}", seen.term, seen.leader);
+    pub(crate) fn applied(&mut self, observed: &ObservedEntry<'_>) {
+        let (index, node) = (observed.index, observed.node);
+        let state = index
+            .is_multiple_of(DIGEST_INTERVAL)
+            .then(|| observed.machine.digest(observed.records));
+        let bytes = observed.entry.map_or(0, fingerprint);
+        note!("{node} applies {index} of {}.{}", observed.term, observed.leader);
         if let Some(state) = state {
             note!("{node} has state digest {state}");
         }
         if let Some(expected) = self.log.get(&index) {
             let by = expected.by;
-            if (expected.term, expected.leader, expected.bytes) != (seen.term, seen.leader, bytes) {
+            if (expected.term, expected.leader, expected.bytes)
+                != (observed.term, observed.leader, bytes)
+            {
                 let (term, leader) = (expected.term, expected.leader);
                 self.report_violation(format!(
                     "{node} applied a different entry at {index} ({}.{}) from {by} ({term}.{leader})",
-                    seen.term, seen.leader
+                    observed.term, observed.leader
                 ));
             } else if expected.state != state {
                 self.report_violation(format!("{node} and {by} have different states at {index}"));
@@ -112,28 +119,28 @@ impl Checker {
                     "{node} applied {index}, but the last index was {last}"
                 ));
             }
-            if (seen.term, seen.leader) < newest {
+            if (observed.term, observed.leader) < newest {
                 self.report_violation(format!(
                     "entry {index} is from an earlier leader than entry {last}"
                 ));
             }
         }
         let expected =
-            FirstApplied { term: seen.term, leader: seen.leader, bytes, state, by: node };
+            FirstApplied { term: observed.term, leader: observed.leader, bytes, state, by: node };
         self.log.insert(index, expected);
-        if let Some(entry) = seen.entry {
-            for (proposal, applied) in entry.proposals.iter().zip(seen.applied) {
+        if let Some(entry) = observed.entry {
+            for (proposal, applied) in entry.proposals.iter().zip(observed.applied) {
                 self.check_proposal(index, proposal, applied);
             }
         }
-        self.check_rooms(seen);
+        self.check_rooms(observed);
     }
 
     fn check_proposal(&mut self, index: u64, proposal: &Proposal, applied: &Applied) {
         for effect in &applied.effects {
             match effect {
                 Effect::InputAppended { room, input } => {
-                    let last = self.numbers.entry(*room).or_default();
+                    let last = self.last_input_numbers.entry(*room).or_default();
                     let expected = *last + 1;
                     *last = input.number;
                     if input.number != expected {
@@ -144,7 +151,7 @@ impl Checker {
                     }
                     if let Input::Select(_, text) = &input.input {
                         let position = (*room, input.number);
-                        if let Some(before) = self.texts.insert(text.to_string(), position) {
+                        if let Some(before) = self.selections.insert(text.to_string(), position) {
                             self.report_violation(format!(
                                 "{text} was appended twice: at {before:?} and at {position:?}"
                             ));
@@ -169,7 +176,7 @@ impl Checker {
             let closed = first.join_of.as_ref().and_then(|session| self.closed.get(session));
             closed.is_some_and(|closed| *closed >= first.index)
         };
-        let mut twice = None;
+        let mut violation = None;
         if let Some(first) = first.filter(|first| !undone(first)) {
             let same = first.outcome == applied.outcome && applied.effects.is_empty();
             // Rejected before deduplication by client key.
@@ -181,24 +188,24 @@ impl Checker {
                     | Rejection::WindowFull)
             );
             if !same && !rejected {
-                twice = Some(format!(
+                violation = Some(format!(
                     "{} was applied at {} and again at {index}: {applied}",
                     proposal.command, first.index
                 ));
             }
         }
         logged.push(LoggedReply { index, outcome: applied.outcome.clone(), join_of });
-        if let Some(twice) = twice {
-            self.report_violation(twice);
+        if let Some(violation) = violation {
+            self.report_violation(violation);
         }
     }
 
-    fn check_rooms(&mut self, seen: &ObservedEntry<'_>) {
+    fn check_rooms(&mut self, observed: &ObservedEntry<'_>) {
         let mut seated = BTreeSet::new();
-        for room in seen.machine.rooms().filter(|room| room.is_live()) {
+        for room in observed.machine.rooms().filter(|room| room.is_live()) {
             let seats = room.seats.iter().filter(|seat| !seat.gone);
-            let twice = seats.filter(|seat| !seated.insert(seat.session)).count();
-            if twice > 0 {
+            let duplicates = seats.filter(|seat| !seated.insert(seat.session)).count();
+            if duplicates > 0 {
                 self.report_violation(format!(
                     "a session of {} is also in another live room",
                     room.id
@@ -208,19 +215,20 @@ impl Checker {
     }
 
     /// Checks a reply that a player has received.
-    pub(crate) fn acknowledged(&mut self, key: &ScopedKey, answer: &CommandOutcome) {
-        self.acked.push((key.clone(), answer.clone()));
-        if let Err(message) = self.check(key, answer) {
+    pub(crate) fn acknowledged(&mut self, key: &ScopedKey, response: &CommandOutcome) {
+        self.acked.push((key.clone(), response.clone()));
+        if let Err(message) = self.check(key, response) {
             self.report_violation(message);
         }
     }
 
-    fn check(&self, key: &ScopedKey, answer: &CommandOutcome) -> Result<(), String> {
+    fn check(&self, key: &ScopedKey, response: &CommandOutcome) -> Result<(), String> {
         let logged = self.keys.get(key).map(Vec::as_slice).unwrap_or_default();
-        let matches =
-            |logged: &LoggedReply| logged.index <= answer.index && logged.outcome == answer.outcome;
-        if answer.index > self.last_index() || !logged.iter().any(matches) {
-            let CommandOutcome { index, outcome } = answer;
+        let matches = |logged: &LoggedReply| {
+            logged.index <= response.index && logged.outcome == response.outcome
+        };
+        if response.index > self.last_index() || !logged.iter().any(matches) {
+            let CommandOutcome { index, outcome } = response;
             return Err(format!(
                 "{key:?} got the reply {outcome:?} at {index}, which is not in the Raft log"
             ));
@@ -229,7 +237,7 @@ impl Checker {
     }
 
     /// Checks the vote that a node reports.
-    pub(crate) fn votes(&mut self, node: NodeId, vote: SavedVote) {
+    pub(crate) fn check_vote(&mut self, node: NodeId, vote: SavedVote) {
         match self.votes.insert(node, vote) {
             Some(before) if before > vote => {
                 self.report_violation(format!(
@@ -259,11 +267,12 @@ impl Checker {
                 "the nodes have different states at the final index {index}"
             ));
         }
-        let late = self.acked.iter().find(|(_, answer)| answer.index > index);
+        let late = self.acked.iter().find(|(_, response)| response.index > index);
         let lost =
-            late.map(|(key, answer)| format!("{key:?} was acknowledged at {}", answer.index));
-        let lost = lost
-            .or_else(|| self.acked.iter().find_map(|(key, answer)| self.check(key, answer).err()));
+            late.map(|(key, response)| format!("{key:?} was acknowledged at {}", response.index));
+        let lost = lost.or_else(|| {
+            self.acked.iter().find_map(|(key, response)| self.check(key, response).err())
+        });
         if let Some(lost) = lost {
             self.report_violation(format!("the Raft log ends at {index}, but {lost}"));
         }

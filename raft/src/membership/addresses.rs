@@ -12,7 +12,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::leading::{ChangeFailure, ChangeResult, MembershipChanger, already, done};
+use super::changer::{ChangeFailure, ChangeResult, MembershipChanger, already_applied, applied};
 use super::{request_change, request_from_peer};
 use crate::consensus::forward::leader;
 use crate::transport::handshake;
@@ -47,7 +47,7 @@ pub(super) enum RecordedAddress {
 impl MembershipChanger {
     /// Changes the leader's own address. Only another node can verify that it is reachable, so leadership is first
     /// transferred to another voter, which then handles it like any other change.
-    pub(super) async fn move_leader(
+    pub(super) async fn change_leader_address(
         &self,
         before: &MembersView,
         address: String,
@@ -58,7 +58,7 @@ impl MembershipChanger {
             before.members.iter().any(|member| member.node == own && member.address == at)
         };
         if is_recorded_at(&address) {
-            return Ok(already(&format!("node {own} is a member and the leader")));
+            return Ok(already_applied(&format!("node {own} is a member and the leader")));
         }
         if before.members.iter().any(|member| member.is_voter && member.node != own) {
             self.transfer_leadership(None, until).await?;
@@ -67,7 +67,7 @@ impl MembershipChanger {
         let cluster = self.peers.own.cluster().unwrap_or_default();
         let member = Member { address: address.clone(), dir: self.peers.own.dir, cluster };
         self.commit(ChangeMembers::SetNodes(BTreeMap::from([(own, member)]))).await?;
-        Ok(done(format!(
+        Ok(applied(format!(
             "node {own} is now at {address}. It is the only voter, so the address was not verified: check each \
              learner's /ready to see whether it can connect"
         )))
@@ -75,7 +75,7 @@ impl MembershipChanger {
 
     /// Records a member's reported address locally, even on a follower. Without the moved node, there may be no quorum
     /// to change the membership.
-    pub(super) fn note_address(&self, change: &MembershipChange) {
+    pub(super) fn remember_reported_address(&self, change: &MembershipChange) {
         if let MembershipChange::Add { node, address } = change
             && self.members().get_node(node).is_some()
         {
@@ -120,8 +120,8 @@ impl MembershipChanger {
         for (other, _) in self.members().nodes().filter(|(id, _)| **id != own) {
             match request_from_peer(&self.peers, *other, &change, CHANGE_TIMEOUT).await {
                 Some(ChangeResponse::Done(done)) => return Ok(done),
-                Some(ChangeResponse::Not(rejection)) => return Err(rejection),
-                Some(ChangeResponse::NotLeading) | None => {}
+                Some(ChangeResponse::Failed(rejection)) => return Err(rejection),
+                Some(ChangeResponse::NotLeader) | None => {}
             }
         }
         Err(ChangeError::retryable(code::UNKNOWN, "no other node is the leader"))

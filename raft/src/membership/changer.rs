@@ -9,7 +9,7 @@ use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, async_runtime::WatchReceiver as _};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::moving::RecordedAddress;
+use super::addresses::RecordedAddress;
 use crate::consensus::Raft;
 use crate::consensus::detached::run_detached;
 use crate::consensus::failover;
@@ -56,14 +56,14 @@ impl MembershipChanger {
         change: MembershipChange,
         max_wait: Duration,
     ) -> ChangeResponse {
-        self.note_address(&change);
+        self.remember_reported_address(&change);
         let until = Instant::now() + max_wait;
         let text = change.to_string();
         match timeout(max_wait, self.execute(change, until)).await {
             Ok(Ok(done)) => ChangeResponse::Done(done),
-            Ok(Err(ChangeFailure::Rejected(rejection))) => ChangeResponse::Not(rejection),
-            Ok(Err(ChangeFailure::NotLeader)) => ChangeResponse::NotLeading,
-            Err(_) => ChangeResponse::Not(ChangeError::retryable(
+            Ok(Err(ChangeFailure::Rejected(rejection))) => ChangeResponse::Failed(rejection),
+            Ok(Err(ChangeFailure::NotLeader)) => ChangeResponse::NotLeader,
+            Err(_) => ChangeResponse::Failed(ChangeError::retryable(
                 code::UNKNOWN,
                 format!(
                     "{text}: timed out; it may have been applied, fully or partly. Check the status and try again"
@@ -100,12 +100,12 @@ impl MembershipChanger {
 
     async fn add(&self, node: u64, address: String, until: Instant) -> ChangeResult<ChangeApplied> {
         let before = self.view();
-        let known = before.members.iter().find(|member| member.node == node);
-        if known.is_none() && before.removed.contains(&node) {
+        let existing = before.members.iter().find(|member| member.node == node);
+        if existing.is_none() && before.removed.contains(&node) {
             return Err(removed_id_error(node).into());
         }
         if node == self.peers.own.node {
-            return self.move_leader(&before, address, until).await;
+            return self.change_leader_address(&before, address, until).await;
         }
         let mut link = self.peers.link_to(node, address.clone());
         let hello = match link.handshake_with_joining_node().await {
@@ -120,8 +120,8 @@ impl MembershipChanger {
                 )
                 .into());
             }
-            Err(error) if known.is_some_and(|known| known.address == address) => {
-                return Ok(already(&format!(
+            Err(error) if existing.is_some_and(|existing| existing.address == address) => {
+                return Ok(already_applied(&format!(
                     "node {node} is a member, but is currently unreachable ({error})"
                 )));
             }
@@ -136,23 +136,26 @@ impl MembershipChanger {
         drop(link);
         let cluster = self.peers.own.cluster().unwrap_or_default();
         let member = Member { address: address.clone(), dir: hello.dir, cluster };
-        match known {
-            Some(known) if known.address == address => {
-                return Ok(already(&format!("node {node} is a member, as a {}", role(known))));
+        match existing {
+            Some(existing) if existing.address == address => {
+                return Ok(already_applied(&format!(
+                    "node {node} is a member, as a {}",
+                    role(existing)
+                )));
             }
             // The handshake has shown that this is the same node with the same data directory.
             Some(_) => {
                 // Committing this change may need an acknowledgement from the moved node itself.
                 self.peers.address_book.set_pending(node, &address);
                 self.commit(ChangeMembers::SetNodes(BTreeMap::from([(node, member)]))).await?;
-                return Ok(done(format!("node {node} is a member, now at {address}")));
+                return Ok(applied(format!("node {node} is a member, now at {address}")));
             }
             None => {}
         }
         self.record_own_address(&before).await?;
         self.commit(ChangeMembers::AddNodes(BTreeMap::from([(node, member)]))).await?;
         let member = self.wait_until_caught_up(node, until).await?;
-        Ok(done(format!(
+        Ok(applied(format!(
             "node {node} is a learner, and has the Raft log up to index {}",
             matched_index(&member)
         )))
@@ -162,8 +165,8 @@ impl MembershipChanger {
     /// cluster may have recorded none, or an outdated one.
     async fn record_own_address(&self, before: &MembersView) -> ChangeResult<()> {
         let own = self.peers.own.node;
-        let known = before.members.iter().find(|member| member.node == own);
-        let has_address = known.is_none_or(|known| !known.address.is_empty());
+        let existing = before.members.iter().find(|member| member.node == own);
+        let has_address = existing.is_none_or(|existing| !existing.address.is_empty());
         let is_alone = before.members.len() == 1;
         if has_address
             && !(is_alone
@@ -187,21 +190,21 @@ impl MembershipChanger {
     async fn promote(&self, node: u64, until: Instant) -> ChangeResult<ChangeApplied> {
         let member = self.member(node)?;
         if member.is_voter {
-            return Ok(already(&format!("node {node} is a voter")));
+            return Ok(already_applied(&format!("node {node} is a voter")));
         }
         self.check_live(node).await?;
         self.wait_until_caught_up(node, until).await?;
         self.check_quorum(|voters| _ = voters.insert(node)).await?;
         self.commit(ChangeMembers::AddVoterIds(BTreeSet::from([node]))).await?;
-        Ok(done(format!("node {node} is a voter")))
+        Ok(applied(format!("node {node} is a voter")))
     }
 
     async fn demote(&self, node: u64, until: Instant) -> ChangeResult<ChangeApplied> {
         if !self.member(node)?.is_voter {
-            return Ok(already(&format!("node {node} is a learner")));
+            return Ok(already_applied(&format!("node {node} is a learner")));
         }
         self.demote_voter(node, until).await?;
-        Ok(done(format!("node {node} is a learner")))
+        Ok(applied(format!("node {node} is a learner")))
     }
 
     async fn remove(&self, node: u64, until: Instant) -> ChangeResult<ChangeApplied> {
@@ -209,14 +212,14 @@ impl MembershipChanger {
         let member = view.members.iter().find(|member| member.node == node);
         match member {
             None if view.removed.contains(&node) => {
-                return Ok(already(&format!("node {node} was already removed")));
+                return Ok(already_applied(&format!("node {node} was already removed")));
             }
             None => return Err(unknown_node_error(node, &view).into()),
             Some(member) if member.is_voter => self.demote_voter(node, until).await?,
             Some(_) => {}
         }
         self.commit(ChangeMembers::RemoveNodes(BTreeSet::from([node]))).await?;
-        Ok(done(format!("node {node} has been removed: stop it, and do not reuse its id")))
+        Ok(applied(format!("node {node} has been removed: stop it, and do not reuse its id")))
     }
 
     /// Demotes a voter to learner. If it is the leader, transfers leadership so that the new leader does it.
@@ -243,7 +246,7 @@ impl MembershipChanger {
                 return Err(ChangeError::new(code::NOT_A_VOTER, text).into());
             }
             if to == own {
-                return Ok(already(&format!("node {to} is the leader")));
+                return Ok(already_applied(&format!("node {to} is the leader")));
             }
             self.check_live(to).await?;
             self.wait_until_caught_up(to, until).await?;
@@ -256,7 +259,7 @@ impl MembershipChanger {
             // Another node won the election. It can transfer leadership in turn.
             return Err(ChangeFailure::NotLeader);
         }
-        Ok(done(format!("node {leader} is the leader")))
+        Ok(applied(format!("node {leader} is the leader")))
     }
 
     /// Transfers leadership to another voter, and returns the new leader.
@@ -352,11 +355,13 @@ fn matched_index(member: &MemberView) -> u64 {
     member.has.unwrap_or(0)
 }
 
-pub(super) fn done(message: String) -> ChangeApplied {
+/// Returns the result of a change that has just been made.
+pub(super) fn applied(message: String) -> ChangeApplied {
     ChangeApplied { already: false, message }
 }
 
-pub(super) fn already(message: &str) -> ChangeApplied {
+/// Returns the result of a change that was already in effect.
+pub(super) fn already_applied(message: &str) -> ChangeApplied {
     ChangeApplied { already: true, message: format!("{message}: nothing to do") }
 }
 
