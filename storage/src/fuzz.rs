@@ -71,14 +71,14 @@ proptest! {
     fn value_round_trips_or_corruption_is_detected(
         seed in vec(any::<u8>(), 1..60),
         times in 0..400usize,
-        loss in corruption(),
+        damage in corruption(),
     ) {
         let value = seed.repeat(times);
         let mut pieces = chunks::split(PREVIOUS_LINK, &value).unwrap();
         prop_assert!(pieces.iter().all(|piece| piece.len() <= PIECE_BYTES_MAX));
         prop_assert_eq!(joined(&pieces), JoinResult::Complete(value.clone(), chunks::link(PREVIOUS_LINK, &value)));
         let whole = pieces.clone();
-        loss.apply(&mut pieces);
+        damage.apply(&mut pieces);
         match joined(&pieces) {
             // An extra empty piece, or a swap of equal pieces, leaves the value intact.
             JoinResult::Complete(found, _) => prop_assert_eq!(found, value),
@@ -99,11 +99,11 @@ proptest! {
             prop_assert!(stored.starts_with(&keys::record_prefix(key)));
             prop_assert_eq!(stored.len(), key.len() + 3);
         }
-        let named = |parsed: Option<u64>, name: fn(u64) -> String| {
+        let has_bounded_name = |parsed: Option<u64>, name: fn(u64) -> String| {
             parsed.is_none_or(|number| name(number).len() <= stored.len() + 20)
         };
-        prop_assert!(named(keys::parse_segment(&stored), keys::segment_name));
-        prop_assert!(named(keys::parse_generation(&stored), keys::generation_name));
+        prop_assert!(has_bounded_name(keys::parse_segment(&stored), keys::segment_name));
+        prop_assert!(has_bounded_name(keys::parse_generation(&stored), keys::generation_name));
     }
 }
 
@@ -125,7 +125,7 @@ proptest! {
         let dir = tempfile::tempdir().unwrap();
         let directory = DataDir::open(dir.path(), 1).unwrap();
         let body: Vec<u8> = (0..length).map(|at| (at % 253) as u8).collect();
-        SnapshotStore::open(&directory).unwrap().save(7, b"about", &body[..]).unwrap();
+        SnapshotStore::open(&directory).unwrap().save(7, b"meta", &body[..]).unwrap();
         let path = dir.path().join("snapshots").join("7-1.snap");
         let whole = fs::read(&path).unwrap();
         for (at, how, bytes) in damages {
@@ -153,7 +153,7 @@ proptest! {
     fn corrupt_header_and_snapshot_pointer_are_rejected(noise in vec(any::<u8>(), 0..200), at in any::<usize>()) {
         let dir = tempfile::tempdir().unwrap();
         let directory = DataDir::open(dir.path(), 1).unwrap();
-        SnapshotStore::open(&directory).unwrap().save(7, b"about", &b"body"[..]).unwrap();
+        SnapshotStore::open(&directory).unwrap().save(7, b"meta", &b"body"[..]).unwrap();
         let current = dir.path().join("snapshots").join("current");
         let mut flipped = fs::read(&current).unwrap();
         flip(&mut flipped, at);

@@ -32,6 +32,7 @@ const LOG: &str = "log";
 const WAL: &str = "wal";
 const SNAPSHOTS: &str = "snapshots";
 const RECORDS: &str = "records";
+/// File name of the high-water mark. It is part of the released format, and unrelated to Raft witness nodes.
 const HIGH_WATER_MARK: &str = "witness";
 /// Files that may exist before the header does: those of an interrupted first start, and those that other components
 /// keep in the data directory.
@@ -297,6 +298,7 @@ fn is_system_file(name: &str) -> bool {
     name.starts_with('.') || SYSTEM_NAMES.iter().any(|other| other.eq_ignore_ascii_case(name))
 }
 
+/// Encodes the header as text. The key `folder` holds the directory id.
 fn encode(header: &Header) -> String {
     let state = match header.state {
         DirState::New => "new",

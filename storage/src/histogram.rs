@@ -96,7 +96,7 @@ impl<const N: usize> Histogram<N> {
 mod tests {
     use super::*;
 
-    fn filled(counts: &HistogramCounts) -> Vec<(u64, u64)> {
+    fn non_empty_buckets(counts: &HistogramCounts) -> Vec<(u64, u64)> {
         counts.buckets.iter().copied().filter(|(_, count)| *count > 0).collect()
     }
 
@@ -107,7 +107,7 @@ mod tests {
             durations.add(Duration::from_micros(us));
         }
         let read = durations.read();
-        assert_eq!(filled(&read), [(100, 2), (250, 1), (5_000_000, 1)]);
+        assert_eq!(non_empty_buckets(&read), [(100, 2), (250, 1), (5_000_000, 1)]);
         assert_eq!((read.above, read.sum), (1, 10_000_202));
     }
 
@@ -118,7 +118,7 @@ mod tests {
             sizes.add(bytes);
         }
         let read = sizes.read();
-        assert_eq!(filled(&read), [(256, 1), (32 << 10, 1), (256 << 10, 1)]);
+        assert_eq!(non_empty_buckets(&read), [(256, 1), (32 << 10, 1), (256 << 10, 1)]);
         assert_eq!((read.above, read.sum), (1, 200 + (24 + 256 + 256) * 1024 + 1));
     }
 }

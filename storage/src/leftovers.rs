@@ -105,7 +105,7 @@ mod tests {
         );
         let mut count = 2;
         let whole = fs::read(newest(dir.path())).unwrap();
-        let longer = [&whole[..], b"of an earlier try"].concat();
+        let longer = [&whole[..], b"trailing old data"].concat();
         let lengths = [0, 1, TRAILER_BYTES, TRAILER_BYTES + 1, whole.len() / 2, whole.len() - 1];
         for left in lengths.map(|length| &whole[..length]).into_iter().chain([&longer[..]]) {
             for offset in [0, 1, 1 << 40] {

@@ -60,7 +60,9 @@ enum Write<R> {
     TruncateFrom(u64),
     Purge(PurgedPosition),
     Committed(Vec<u8>),
+    /// Continues the log in a new file; see [`LogStore::seal`].
     Seal,
+    /// Removes the files that hold only purged entries.
     DropPurged,
 }
 

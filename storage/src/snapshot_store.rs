@@ -234,10 +234,10 @@ mod tests {
             let dir = DataDir::open(dir.path(), 1).unwrap();
             let store = SnapshotStore::open(&dir).unwrap();
             assert!(store.current().is_none());
-            store.save(7, b"about it", &body(length)[..]).unwrap();
+            store.save(7, b"meta", &body(length)[..]).unwrap();
             let store = SnapshotStore::open(&dir).unwrap();
             let current = store.current().unwrap();
-            assert_eq!(current.meta(), b"about it");
+            assert_eq!(current.meta(), b"meta");
             assert_eq!(current.read().unwrap(), body(length));
         }
     }
@@ -281,7 +281,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let dir = DataDir::open(dir.path(), 1).unwrap();
         let store = SnapshotStore::open(&dir).unwrap();
-        store.save(7, b"about", &body(600)[..]).unwrap();
+        store.save(7, b"meta", &body(600)[..]).unwrap();
         let path = store.path.join("7-1.snap");
         let whole = fs::read(&path).unwrap();
         let read_current =
@@ -295,7 +295,7 @@ mod tests {
             assert!(matches!(read_current(), Err(StorageError::Corrupt(_))), "truncated at {at}");
         }
         fs::write(&path, [&whole[..], b"x"].concat()).unwrap();
-        assert!(matches!(read_current(), Err(StorageError::Corrupt(_))), "continued");
+        assert!(matches!(read_current(), Err(StorageError::Corrupt(_))), "extended");
         fs::write(&path, &whole).unwrap();
         assert_eq!(read_current().unwrap(), body(600));
     }

@@ -14,7 +14,8 @@ use sled::{IVec, Tree};
 
 use crate::error::StorageError;
 
-/// An iterator looks up each key once more, and again for every so many bytes of its value.
+/// Value size per extra lookup. To trigger cache eviction, an iterator looks up each key once more, plus once per this
+/// many bytes of its value.
 ///
 /// sled's cache has 256 shards, and a shard evicts only after every 64 accesses to it. sled's iterator accesses each
 /// page once, so a scan would keep up to 16,384 pages of up to 64 KiB beyond the cache's size. With these lookups, the
@@ -194,8 +195,7 @@ mod tests {
 
     #[test]
     fn read_panic_is_corruption_and_write_panic_stops_the_store() {
-        let read =
-            DatabaseKind::Log.reading::<()>(|| panic!("this page is not there")).unwrap_err();
+        let read = DatabaseKind::Log.reading::<()>(|| panic!("missing page")).unwrap_err();
         assert!(matches!(read, StorageError::Corrupt(_)), "{read:?}");
         assert!(read.to_string().contains("cannot read the Raft log"), "{read}");
         let written = DatabaseKind::Log.writing::<()>(|| panic!("no space")).unwrap_err();

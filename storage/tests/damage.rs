@@ -25,7 +25,7 @@ const CASES: u64 = 5;
 const SIZES: [usize; 4] = [200, 900, 5_000, 24_000];
 
 /// Returns one of several versions of the entry with this index.
-fn line(index: u64, version: u8) -> TestEntry {
+fn test_entry(index: u64, version: u8) -> TestEntry {
     TestEntry::filled(index, SIZES[(index % 4) as usize], index as u8 ^ version)
 }
 
@@ -59,7 +59,7 @@ fn corrupt_data_is_never_returned() {
             let copy = copy(whole.path());
             damage.apply(&copy.path().join(&file));
             let what = format!("{} {what}", file.display());
-            for time in ["first", "second"] {
+            for attempt in ["first", "second"] {
                 let path = copy.path().to_owned();
                 let (sender, outcome) = mpsc::channel();
                 let opening = std::thread::spawn(move || sender.send(open(&path)).unwrap());
@@ -73,7 +73,7 @@ fn corrupt_data_is_never_returned() {
                     Ok(Ok(found)) if *found == written => {}
                     Ok(Ok(found)) => {
                         failures.push(format!(
-                            "{what}: {time} {}",
+                            "{what}: {attempt} {}",
                             describe_difference(found, &written)
                         ));
                     }
@@ -92,8 +92,8 @@ fn corrupt_data_is_never_returned() {
 
 fn describe_difference(found: &Contents, written: &Contents) -> String {
     let indexes = |contents: &Contents| {
-        contents.entries.first().map(|line| line.index)
-            ..contents.entries.last().map(|line| line.index)
+        contents.entries.first().map(|entry| entry.index)
+            ..contents.entries.last().map(|entry| entry.index)
     };
     format!(
         "votes {:?} {:?}, purged {:?}, entries {:?} of {:?} same {}, snapshots same {}, records at {} of {} same {}",
@@ -147,8 +147,8 @@ fn damages(file: &Path, other: &Path, name: &Path, rng: &mut StdRng) -> Vec<(Str
     // Test more offsets in large files, where most bytes are not live data.
     let cases = from_env("DAMAGE_CASES").unwrap_or(CASES) * if length > 100_000 { 8 } else { 1 };
     for _ in 0..cases {
-        let cut = rng.random_range(0..length);
-        all.push((format!("cut to {cut} of {length}"), Damage::Truncate(cut)));
+        let new_length = rng.random_range(0..length);
+        all.push((format!("truncated to {new_length} of {length}"), Damage::Truncate(new_length)));
         let (at, bit) = (rng.random_range(0..length), rng.random_range(0..8));
         all.push((format!("flipped at {at} of {length}"), Damage::Flip(at, bit)));
     }
@@ -174,14 +174,14 @@ fn write(path: &Path, salt: u8) {
             wait(&|done| log.save_vote(vec![salt, part, step as u8], done));
             if step % 10 == 7 {
                 // Entries from another leader, which are then truncated.
-                let lost = (0..3).map(|more| line(index + more, salt ^ 0x80));
+                let lost = (0..3).map(|more| test_entry(index + more, salt ^ 0x80));
                 wait(&|done| log.append(lost.clone().collect(), done));
                 log.truncate_from(index).unwrap();
             }
-            wait(&|done| log.append(vec![line(index, salt)], done));
+            wait(&|done| log.append(vec![test_entry(index, salt)], done));
             log.save_committed(index.to_be_bytes().to_vec()).unwrap();
             if step == 20 {
-                log.purge(PurgedPosition { index: index - 12, meta: b"about".to_vec() }).unwrap();
+                log.purge(PurgedPosition { index: index - 12, meta: b"meta".to_vec() }).unwrap();
             }
         }
         let position = u64::from(part + 1) * 50 - 3;

@@ -31,15 +31,15 @@ use self::powercut::PowerCut;
 const CYCLES: u64 = 6;
 const SIZES: [usize; 3] = [200, 24 * 1024, 256 * 1024];
 /// Set in the child process, to the directory that it writes to.
-const CHILD: &str = "POWERCUT_CHILD_FOLDER";
+const CHILD: &str = "POWERCUT_CHILD_DIR";
 
-/// Returns the entry with this index.
-fn line(index: u64) -> TestEntry {
+/// Returns the entry that finally has this index.
+fn final_entry(index: u64) -> TestEntry {
     TestEntry::filled(index, SIZES[(index % 3) as usize], index as u8)
 }
 
 /// Returns an entry that is later replaced.
-fn replaced(index: u64) -> TestEntry {
+fn replaced_entry(index: u64) -> TestEntry {
     TestEntry::filled(index, SIZES[(index % 3) as usize], !index as u8)
 }
 
@@ -191,7 +191,8 @@ fn check(path: &Path, acknowledged: &Acknowledged) -> Result<(), String> {
     )?;
     for read in log.read(range, usize::MAX).map_err(text)? {
         let is_last = acknowledged.entry.is_none_or(|last| read.index > last);
-        let is_valid = read == line(read.index) || is_last && read == replaced(read.index);
+        let is_valid =
+            read == final_entry(read.index) || is_last && read == replaced_entry(read.index);
         ensure(is_valid, format!("entry {} was changed", read.index))?;
     }
     let snapshots = SnapshotStore::open(&dir).map_err(text)?;
@@ -201,7 +202,7 @@ fn check(path: &Path, acknowledged: &Acknowledged) -> Result<(), String> {
     )?;
     if let Some(file) = snapshots.current() {
         let body = file.read().map_err(text)?;
-        ensure(body == line(snapshots.position()).bytes, "the snapshot was changed".into())?;
+        ensure(body == final_entry(snapshots.position()).bytes, "the snapshot was changed".into())?;
     }
     let base = RecordStore::open(&dir, 0).map_err(text)?.active();
     let newest = base.position();
@@ -239,7 +240,7 @@ fn child_that_writes_until_it_is_killed() {
     let records = RecordStore::open(&dir, 0).unwrap();
     println!("\nstarted 0");
     let found = log.read(log.range(), usize::MAX).unwrap();
-    if let Some(wrong) = found.iter().find(|found| **found != line(found.index)) {
+    if let Some(wrong) = found.iter().find(|found| **found != final_entry(found.index)) {
         log.truncate_from(wrong.index).unwrap();
     }
     let first = log.range().end.max(log.purged().map_or(0, |purged| purged.index + 1));
@@ -249,13 +250,14 @@ fn child_that_writes_until_it_is_killed() {
         let (vote_done, until_vote) = waiter();
         if index % 4 == 1 {
             // Simulate a follower whose entries are overwritten by the next leader.
-            log.append(vec![replaced(index), replaced(index + 1)], Box::new(|_| {})).unwrap();
+            log.append(vec![replaced_entry(index), replaced_entry(index + 1)], Box::new(|_| {}))
+                .unwrap();
             if index % 8 == 1 {
                 std::thread::sleep(Duration::from_millis(2));
             }
             log.truncate_from(index).unwrap();
         }
-        log.append(vec![line(index)], entry_done).unwrap();
+        log.append(vec![final_entry(index)], entry_done).unwrap();
         log.save_vote((index + 1).to_be_bytes().to_vec(), vote_done).unwrap();
         log.save_committed(index.to_be_bytes().to_vec()).unwrap();
         until_entry();
@@ -266,7 +268,7 @@ fn child_that_writes_until_it_is_killed() {
             log.purge(PurgedPosition { index: index - 5, meta: Vec::new() }).unwrap();
         }
         if index % 5 == 0 && index > 0 {
-            snapshots.save(index, b"about", &line(index).bytes[..]).unwrap();
+            snapshots.save(index, b"meta", &final_entry(index).bytes[..]).unwrap();
             println!("snapshot {index}");
         }
         position += 1;

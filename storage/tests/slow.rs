@@ -29,7 +29,7 @@ const SYNC_DELAY: Duration = Duration::from_secs(1);
 const ROUNDS: u64 = 4;
 const RECORDS: u64 = 500;
 /// Set in the child process, to its directory on the slow disk.
-const CHILD: &str = "SLOW_CHILD_FOLDER";
+const CHILD: &str = "SLOW_CHILD_DIR";
 
 #[test]
 fn only_durability_waits_for_slow_disk() {

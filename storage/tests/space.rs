@@ -73,7 +73,7 @@ impl Stores {
         let changes = changes(number);
         let mut body = filled(STATE_MACHINE_BYTES, number as u8);
         changes.iter().for_each(|(key, value)| body.extend([&key[..], value].concat()));
-        self.snapshots.save(position, b"about", &body[..]).unwrap();
+        self.snapshots.save(position, b"meta", &body[..]).unwrap();
         let changes = changes.iter().map(|(key, value)| (&key[..], Some(&value[..])));
         self.records.active().redo(position, changes).unwrap();
         written.snapshots += body.len() as u64;

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn ready(path: &Path) -> DataDirId {
+fn create_ready_dir(path: &Path) -> DataDirId {
     let mut dir = DataDir::open(path, 1).unwrap();
     dir.set_ready().unwrap();
     dir.id()
@@ -11,7 +11,7 @@ fn ready(path: &Path) -> DataDirId {
 #[test]
 fn data_dir_keeps_its_id() {
     let dir = tempfile::tempdir().unwrap();
-    let id = ready(dir.path());
+    let id = create_ready_dir(dir.path());
     assert_eq!(DataDir::open(dir.path(), 1).unwrap().id(), id);
 }
 
@@ -27,7 +27,7 @@ fn data_dir_can_be_opened_only_once() {
 #[test]
 fn data_dir_of_another_node_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
-    ready(dir.path());
+    create_ready_dir(dir.path());
     let error = DataDir::open(dir.path(), 2).unwrap_err();
     assert!(error.to_string().contains("belongs to node 1, not to node 2"), "{error}");
 }
@@ -43,7 +43,7 @@ fn data_dir_with_newer_format_is_rejected() {
 #[test]
 fn unfinished_offline_operation_blocks_opening() {
     let dir = tempfile::tempdir().unwrap();
-    ready(dir.path());
+    create_ready_dir(dir.path());
     let interrupted = DataDir::begin_operation(dir.path(), 1, OfflineOperation::Recovery).unwrap();
     drop(interrupted);
     let unfinished = |result: Result<DataDir, StorageError>, what: OfflineOperation| matches!(result, Err(StorageError::Unfinished { what: found, .. }) if found == what);
@@ -70,7 +70,7 @@ fn unfinished_offline_operation_blocks_opening() {
 #[test]
 fn foreign_dir_is_rejected_and_left_unchanged() {
     let dir = tempfile::tempdir().unwrap();
-    fs::write(dir.path().join("letters.txt"), "dear diary").unwrap();
+    fs::write(dir.path().join("letters.txt"), "unrelated").unwrap();
     let error = DataDir::open(dir.path(), 1).unwrap_err();
     assert!(error.to_string().contains("letters.txt"), "{error}");
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
@@ -80,10 +80,10 @@ fn foreign_dir_is_rejected_and_left_unchanged() {
 fn system_files_of_new_volume_are_ignored() {
     for what in [None, Some(OfflineOperation::Restore)] {
         let dir = tempfile::tempdir().unwrap();
-        let own = ["lost+found", ".snapshot", "..data", "$Recycle.Bin", ".DS_Store"];
-        own.iter().for_each(|name| fs::create_dir(dir.path().join(name)).unwrap());
+        let system_names = ["lost+found", ".snapshot", "..data", "$Recycle.Bin", ".DS_Store"];
+        system_names.iter().for_each(|name| fs::create_dir(dir.path().join(name)).unwrap());
         DataDir::open_for(dir.path(), 1, what).unwrap();
-        assert!(own.iter().all(|name| dir.path().join(name).is_dir()));
+        assert!(system_names.iter().all(|name| dir.path().join(name).is_dir()));
     }
     // The remains of a data directory without its header are not treated as a new one.
     let dir = tempfile::tempdir().unwrap();
@@ -95,7 +95,7 @@ fn system_files_of_new_volume_are_ignored() {
 #[test]
 fn truncated_or_modified_header_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
-    ready(dir.path());
+    create_ready_dir(dir.path());
     let path = dir.path().join(HEADER);
     let whole = fs::read(&path).unwrap();
     for length in 0..whole.len() {

@@ -33,10 +33,10 @@ fn test_entry(index: u64) -> TestEntry {
 const ENTRIES: std::ops::Range<u64> = 8_180..8_210;
 
 fn purged() -> PurgedPosition {
-    PurgedPosition { index: ENTRIES.start - 1, meta: b"about".to_vec() }
+    PurgedPosition { index: ENTRIES.start - 1, meta: b"meta".to_vec() }
 }
 
-/// Writes a data directory as version 5f1cf36 does.
+/// Writes a data directory in format 1, as the release at commit 5f1cf36 does.
 fn write(path: &Path) {
     let mut dir = DataDir::open(path, 1).unwrap();
     let mut high_water_mark = HighWaterMark::open(&dir).unwrap();

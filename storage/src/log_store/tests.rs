@@ -127,7 +127,7 @@ fn purging_removes_the_start_across_files() {
     append(&log, (0..=last).map(test_entry));
     let files = || fs::read_dir(dir.path().join("wal")).unwrap().count();
     let before = files();
-    let purge = |index| PurgedPosition { index, meta: b"about".to_vec() };
+    let purge = |index| PurgedPosition { index, meta: b"meta".to_vec() };
     log.purge(purge(middle)).unwrap();
     log.purge(purge(4)).unwrap();
     wait(|done| log.save_vote(b"vote".to_vec(), done));

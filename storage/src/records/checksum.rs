@@ -1,4 +1,4 @@
-//! Computes checksums by reading records. All of them are read in parallel, because startup then waits for it.
+//! Computes checksums by scanning records. A full scan runs on several threads, because it delays startup.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -28,7 +28,7 @@ impl RecordBase {
         let (next, parts) = (AtomicUsize::new(0), &parts);
         // Log progress only after the first interval. Most runs finish sooner.
         let last_progress = Mutex::new(Instant::now());
-        let add = || -> Result<Vec<Ranges>, StorageError> {
+        let scan_parts = || -> Result<Vec<Ranges>, StorageError> {
             let mut scanned = Vec::new();
             loop {
                 let at = next.fetch_add(1, Ordering::Relaxed);
@@ -46,10 +46,13 @@ impl RecordBase {
             let workers = threads.min(THREADS_MAX).min(parts.len()).saturating_sub(1);
             let workers: Vec<_> = (0..workers)
                 .filter_map(|_| {
-                    thread::Builder::new().name("records".into()).spawn_scoped(scope, add).ok()
+                    thread::Builder::new()
+                        .name("records".into())
+                        .spawn_scoped(scope, scan_parts)
+                        .ok()
                 })
                 .collect();
-            let mut scanned = add()?;
+            let mut scanned = scan_parts()?;
             for other in workers {
                 let stopped =
                     |_| StorageError::Stopped("a record verification thread panicked".into());
@@ -62,8 +65,8 @@ impl RecordBase {
         })
     }
 
-    /// Reads a part of the records and returns its ranges, sized for a table of this weight. The part must not change
-    /// meanwhile.
+    /// Reads a part of the records and returns its ranges, sized for a table whose total read cost is `table_weight`.
+    /// The part must not change meanwhile.
     pub(super) fn scan_part(
         &self,
         part: &KeyRange,

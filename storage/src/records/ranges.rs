@@ -25,17 +25,19 @@ use crate::{files, keys};
 const MAGIC: &[u8; 8] = b"SV2RNGS1";
 /// Maximum size of the file. A larger one is ignored.
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
-/// Cost of reading a record apart from its value, in bytes that take the same time to read.
+/// Fixed cost of reading a record, in addition to its value's size. A *weight* is such an estimated read cost, in
+/// bytes.
 const RECORD_WEIGHT: u64 = 512;
 /// Target weight of a range, until there are [`RANGES_TARGET`] of them.
 const RANGE_WEIGHT_MIN: u64 = 256 * 1024;
-/// Number of ranges beyond which they grow instead of multiplying. Merging leaves at most four times as many.
+/// Target number of ranges. Once it is reached, ranges get larger instead of more numerous. Merging leaves at most four
+/// times as many.
 const RANGES_TARGET: u64 = 16 * 1024;
 
 /// A range of stored keys: its inclusive start, and its exclusive end or `None` for the end of the table.
 pub(super) type KeyRange = (Vec<u8>, Option<Vec<u8>>);
 
-/// What a range contains.
+/// The checksum and weight of a range.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Summary {
     sum: RecordsChecksum,

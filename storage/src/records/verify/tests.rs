@@ -28,7 +28,7 @@ fn write(
 }
 
 /// Returns a closed data directory with records at position 1, after calling `change` on them.
-fn filled(change: impl FnOnce(&RecordBase)) -> (tempfile::TempDir, DataDir) {
+fn dir_with_records(change: impl FnOnce(&RecordBase)) -> (tempfile::TempDir, DataDir) {
     let temporary = tempfile::tempdir().unwrap();
     let dir = DataDir::open(temporary.path(), 1).unwrap();
     let base = RecordStore::open(&dir, 0).unwrap().active();
@@ -38,12 +38,12 @@ fn filled(change: impl FnOnce(&RecordBase)) -> (tempfile::TempDir, DataDir) {
     (temporary, dir)
 }
 
-fn lose(base: &RecordBase) {
+fn lose_record(base: &RecordBase) {
     base.table().remove(keys::record_piece(&key(DAMAGED), 0)).unwrap();
 }
 
 /// Stores a record that is valid in itself, but not part of the state.
-fn plant(base: &RecordBase, key: &[u8]) {
+fn insert_stray_record(base: &RecordBase, key: &[u8]) {
     let piece = split_value(key, &value(0)).unwrap().remove(0);
     base.table().insert(keys::record_piece(key, 0), piece).unwrap();
 }
@@ -70,7 +70,7 @@ fn read_in_order(
 
 #[test]
 fn opening_reads_no_records_and_a_read_verifies_one_range() {
-    let (_temporary, dir) = filled(|_| {});
+    let (_temporary, dir) = dir_with_records(|_| {});
     let store = RecordStore::open(&dir, 0).unwrap();
     let base = store.active();
     let count = base.verification.ranges().starts().count();
@@ -85,9 +85,9 @@ fn opening_reads_no_records_and_a_read_verifies_one_range() {
 }
 
 #[test]
-fn every_way_to_a_lost_record_fails_and_so_does_the_next_opening() {
-    type Use = fn(&RecordStore, &DataDir) -> Result<(), StorageError>;
-    let uses: [Use; 9] = [
+fn lost_record_fails_every_kind_of_access_and_the_next_open() {
+    type Access = fn(&RecordStore, &DataDir) -> Result<(), StorageError>;
+    let accesses: [Access; 9] = [
         |store, _| store.active().get(&key(DAMAGED)).map(drop),
         |store, _| read_in_order(store.active().iter(), 0..COUNT),
         |store, _| read_in_order(store.active().range(&key(0), &key(COUNT), false), 0..COUNT),
@@ -104,14 +104,14 @@ fn every_way_to_a_lost_record_fails_and_so_does_the_next_opening() {
         |store, dir| store.rewrite(dir, &|| false).map(drop),
         |store, _| verify_all(store),
     ];
-    let (_temporary, dir) = filled(lose);
+    let (_temporary, dir) = dir_with_records(lose_record);
     let saved_path = dir.records_path().join("ranges-0");
     let saved = std::fs::read(&saved_path).unwrap();
-    for (at, use_records) in uses.into_iter().enumerate() {
+    for (at, access) in accesses.into_iter().enumerate() {
         std::fs::write(&saved_path, &saved).unwrap();
         let store = RecordStore::open(&dir, 0).unwrap();
         assert!(store.active().get(&key(0)).unwrap() == Some(value(1)));
-        assert!(matches!(use_records(&store, &dir), Err(StorageError::Corrupt(_))), "{at}");
+        assert!(matches!(access(&store, &dir), Err(StorageError::Corrupt(_))), "{at}");
         assert!(store.failed().is_some() && store.active().get(&key(0)).is_err(), "{at}");
         assert!(!saved_path.exists(), "{at}");
     }
@@ -120,16 +120,16 @@ fn every_way_to_a_lost_record_fails_and_so_does_the_next_opening() {
 
 #[test]
 fn stale_and_resurrected_records_are_never_returned() {
-    for planted in [key(DAMAGED), key(COUNT)] {
-        let (_temporary, dir) = filled(|base| plant(base, &planted));
+    for stray_key in [key(DAMAGED), key(COUNT)] {
+        let (_temporary, dir) = dir_with_records(|base| insert_stray_record(base, &stray_key));
         let base = RecordStore::open(&dir, 0).unwrap().active();
-        assert!(matches!(base.get(&planted), Err(StorageError::Corrupt(_))));
+        assert!(matches!(base.get(&stray_key), Err(StorageError::Corrupt(_))));
     }
 }
 
 #[test]
 fn missing_or_outdated_ranges_are_rebuilt() {
-    let (_temporary, dir) = filled(|_| {});
+    let (_temporary, dir) = dir_with_records(|_| {});
     let path = dir.records_path().join("ranges-0");
     let outdated = std::fs::read(&path).unwrap();
     let base = RecordStore::open(&dir, 0).unwrap().active();
@@ -146,7 +146,7 @@ fn missing_or_outdated_ranges_are_rebuilt() {
 
 #[test]
 fn interrupted_advance_is_completed_without_reading_all_records() {
-    let (_temporary, dir) = filled(|base| {
+    let (_temporary, dir) = dir_with_records(|base| {
         let (all, value): (Vec<_>, _) = ((0..5).map(key).collect(), value(2));
         let changes: BTreeMap<_, _> = all.iter().map(|key| (&key[..], Some(&value[..]))).collect();
         let ranges = base.ranges_after(&changes).unwrap();
@@ -154,7 +154,7 @@ fn interrupted_advance_is_completed_without_reading_all_records() {
         let before = *base.progress.lock();
         base.put_progress(Progress { target: Some((2, ranges.sum())), ..before }).unwrap();
         base.write(&changes.into_iter().take(2).collect::<Vec<_>>()).unwrap();
-        lose(base);
+        lose_record(base);
     });
     let base = RecordStore::open(&dir, 0).unwrap().active();
     write(&base, 2, 0..5).unwrap();
@@ -164,7 +164,7 @@ fn interrupted_advance_is_completed_without_reading_all_records() {
 
 #[test]
 fn rewrite_leaves_no_removed_key_in_the_saved_ranges() {
-    let (_temporary, dir) = filled(|_| {});
+    let (_temporary, dir) = dir_with_records(|_| {});
     let store = RecordStore::open(&dir, 0).unwrap();
     let base = store.active();
     let start = base.verification.ranges().starts().nth(3).unwrap().clone();
