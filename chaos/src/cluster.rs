@@ -105,13 +105,16 @@ impl Cluster {
         for _ in 0..spec.nodes {
             ports.push((ReservedPort::reserve()?, ReservedPort::reserve()?));
         }
-        let node_ends =
-            ports.iter().enumerate().map(|(at, (_, peers))| (Endpoint::Node(at), peers.number));
+        let node_ends = ports
+            .iter()
+            .enumerate()
+            .map(|(index, (_, peers))| (Endpoint::Node(index), peers.number));
         let redis_end = redis_port.iter().map(|port| (Endpoint::Redis, port.number));
         let ends: Vec<_> = node_ends.chain(redis_end).collect();
         let links = match spec.mode {
             NetworkMode::Compose => {
-                let settings: Vec<_> = (0..spec.nodes).map(|at| base_settings(&spec, at)).collect();
+                let settings: Vec<_> =
+                    (0..spec.nodes).map(|index| base_settings(&spec, index)).collect();
                 Links::from_backend(Containers::spec(&spec, data, &settings)?)
             }
             mode => Links::between(mode, &ends)?,
@@ -123,13 +126,13 @@ impl Cluster {
         let packs = data.join("packs");
         game::pack(&spec.games, &packs)?;
         let (mut nodes, mut addresses) = (Vec::new(), Vec::new());
-        for (at, (http, peers)) in ports.into_iter().enumerate() {
-            let dir = data.join(format!("node-{}", at + 1));
+        for (index, (http, peers)) in ports.into_iter().enumerate() {
+            let dir = data.join(format!("node-{}", index + 1));
             std::fs::create_dir(&dir).context("create a node's data directory")?;
-            let env = settings(&spec, at, &links, &packs)?;
-            let log = NodeLog::create(evidence, at, history.started_at())?;
+            let env = settings(&spec, index, &links, &packs)?;
+            let log = NodeLog::create(evidence, index, history.started_at())?;
             let disk = spec.faulty_disks.then(NodeDisk::new);
-            let host = links.host(Endpoint::Node(at));
+            let host = links.host(Endpoint::Node(index));
             let node_config =
                 LaunchConfig { binary: spec.binary.clone(), host, http, peers, dir, env };
             let clock = spec.adjustable_clocks.then(NodeClock::new).transpose()?;
@@ -155,28 +158,28 @@ impl Cluster {
     }
 
     /// Returns a node's client address.
-    pub(crate) fn address(&self, at: usize) -> SocketAddr {
-        self.addresses[at]
+    pub(crate) fn address(&self, index: usize) -> SocketAddr {
+        self.addresses[index]
     }
 
     /// Locks a node.
-    pub(crate) async fn node(&self, at: usize) -> MutexGuard<'_, Node> {
-        self.nodes[at].lock().await
+    pub(crate) async fn node(&self, index: usize) -> MutexGuard<'_, Node> {
+        self.nodes[index].lock().await
     }
 
     /// Locks a node, or returns `None` if it is already locked.
-    pub(crate) fn node_if_free(&self, at: usize) -> Option<MutexGuard<'_, Node>> {
-        self.nodes[at].try_lock().ok()
+    pub(crate) fn node_if_free(&self, index: usize) -> Option<MutexGuard<'_, Node>> {
+        self.nodes[index].try_lock().ok()
     }
 
     /// Records a lifecycle event of a node's process in the history.
-    pub(crate) fn record_lifecycle(&self, at: usize, event: LifecycleEvent) {
-        self.history.write(|t| HistoryLine::Node { t, node: at, lifecycle: event });
+    pub(crate) fn record_lifecycle(&self, index: usize, event: LifecycleEvent) {
+        self.history.write(|t| HistoryLine::Node { t, node: index, lifecycle: event });
     }
 
     /// Concurrently starts those of the given nodes that are not running, and waits until they are ready.
     pub(crate) async fn start_nodes(&self, indexes: &[usize]) -> Result<(), HarnessError> {
-        let starting = indexes.iter().map(|at| self.start_node(*at));
+        let starting = indexes.iter().map(|index| self.start_node(*index));
         let started = futures::future::join_all(starting).await;
         // Report all errors: the first node may only have failed while waiting for another.
         let failed: Vec<_> =
@@ -188,81 +191,82 @@ impl Cluster {
         }
     }
 
-    async fn start_node(&self, at: usize) -> Result<(), HarnessError> {
-        self.launch(at).await?;
-        let mut node = self.node(at).await;
+    async fn start_node(&self, index: usize) -> Result<(), HarnessError> {
+        self.launch(index).await?;
+        let mut node = self.node(index).await;
         node.logged_ready().await?;
-        self.record_lifecycle(at, LifecycleEvent::Ready);
+        self.record_lifecycle(index, LifecycleEvent::Ready);
         Ok(())
     }
 
     /// Starts a node if it is not running, without waiting for it to be ready.
-    pub(crate) async fn launch(&self, at: usize) -> Result<(), HarnessError> {
-        let mut node = self.node(at).await;
+    pub(crate) async fn launch(&self, index: usize) -> Result<(), HarnessError> {
+        let mut node = self.node(index).await;
         if node.is_running() {
             return Ok(());
         }
         node.launch()?;
         let (number, pid) = (node.start_count(), node.pid().unwrap_or_default());
-        self.record_lifecycle(at, LifecycleEvent::Started { number, pid });
-        self.links.set_refusing(Endpoint::Node(at), false);
+        self.record_lifecycle(index, LifecycleEvent::Started { number, pid });
+        self.links.set_refusing(Endpoint::Node(index), false);
         Ok(())
     }
 
     /// Kills a node with SIGKILL. Returns false if it was not running.
-    pub(crate) async fn kill(&self, at: usize) -> bool {
-        let mut node = self.node(at).await;
+    pub(crate) async fn kill(&self, index: usize) -> bool {
+        let mut node = self.node(index).await;
         if !node.is_running() {
             return false;
         }
         // A dead process's port must refuse connections from the moment that it dies.
-        self.links.set_refusing(Endpoint::Node(at), true);
+        self.links.set_refusing(Endpoint::Node(index), true);
         let killed = node.kill().is_some();
-        self.record_lifecycle(at, LifecycleEvent::Killed);
+        self.record_lifecycle(index, LifecycleEvent::Killed);
         killed
     }
 
     /// Sends SIGTERM and waits for the node to exit. Returns true if it exited cleanly.
-    pub(crate) async fn stop(&self, at: usize) -> bool {
-        let mut node = self.node(at).await;
+    pub(crate) async fn stop(&self, index: usize) -> bool {
+        let mut node = self.node(index).await;
         let status = node.terminate(STOP_TIMEOUT).await;
-        self.links.set_refusing(Endpoint::Node(at), true);
+        self.links.set_refusing(Endpoint::Node(index), true);
         let code = status.and_then(|status| status.code());
-        self.record_lifecycle(at, LifecycleEvent::Stopped { code });
+        self.record_lifecycle(index, LifecycleEvent::Stopped { code });
         code == Some(0)
     }
 
     /// Records the nodes that have exited on their own. Returns true if there were any.
     pub(crate) fn record_exits(&self) -> bool {
         let mut noticed = false;
-        for at in self.all() {
-            let Some(mut node) = self.node_if_free(at) else { continue };
+        for index in self.all() {
+            let Some(mut node) = self.node_if_free(index) else { continue };
             if let Some(status) = node.try_exit_status() {
                 noticed = true;
-                self.record_exit(at, status);
+                self.record_exit(index, status);
             }
         }
         noticed
     }
 
     /// Records that a node exited on its own.
-    pub(crate) fn record_exit(&self, at: usize, status: std::process::ExitStatus) {
+    pub(crate) fn record_exit(&self, index: usize, status: std::process::ExitStatus) {
         use std::os::unix::process::ExitStatusExt as _;
-        self.links.set_refusing(Endpoint::Node(at), true);
+        self.links.set_refusing(Endpoint::Node(index), true);
         self.record_lifecycle(
-            at,
+            index,
             LifecycleEvent::Died { code: status.code(), signal: status.signal() },
         );
     }
 
     /// Fetches a node's Raft status.
-    pub(crate) async fn status(&self, at: usize) -> Option<RaftStatus> {
-        status_of(self.address(at)).await
+    pub(crate) async fn status(&self, index: usize) -> Option<RaftStatus> {
+        status_of(self.address(index)).await
     }
 
     /// Fetches the Raft status of every node that responds.
     pub(crate) async fn statuses(&self) -> Vec<(usize, RaftStatus)> {
-        let requests = self.all().into_iter().map(async |at| Some((at, self.status(at).await?)));
+        let requests =
+            self.all().into_iter().map(async |index| Some((index, self.status(index).await?)));
         futures::future::join_all(requests).await.into_iter().flatten().collect()
     }
 
@@ -283,17 +287,17 @@ pub(crate) async fn status_of(address: SocketAddr) -> Option<RaftStatus> {
 
 fn settings(
     spec: &ClusterSpec,
-    at: usize,
+    index: usize,
     links: &Links,
     packs: &Path,
 ) -> Result<Vec<(String, String)>, HarnessError> {
-    let mut settings = base_settings(spec, at);
+    let mut settings = base_settings(spec, index);
     if spec.mode == NetworkMode::Compose {
         return Ok(settings);
     }
     let mut peers = Vec::new();
     for other in 0..spec.nodes {
-        let address = links.address(Endpoint::Node(at), Endpoint::Node(other))?;
+        let address = links.address(Endpoint::Node(index), Endpoint::Node(other))?;
         peers.push(format!("{}={address}", other + 1));
     }
     settings.push(("PEERS".to_owned(), peers.join(",")));
@@ -303,17 +307,17 @@ fn settings(
         settings.push(("SOCKET_EVENTS_BURST".to_owned(), "10000".to_owned()));
     }
     if spec.redis {
-        let address = links.address(Endpoint::Node(at), Endpoint::Redis)?;
+        let address = links.address(Endpoint::Node(index), Endpoint::Redis)?;
         settings.push(("REDIS_URL".to_owned(), format!("redis://:{}@{address}", redis::PASSWORD)));
     }
     Ok(settings)
 }
 
 /// Returns a node's settings, except for the addresses of other processes.
-fn base_settings(spec: &ClusterSpec, at: usize) -> Vec<(String, String)> {
+fn base_settings(spec: &ClusterSpec, index: usize) -> Vec<(String, String)> {
     let (shortest, longest) = ELECTION_MS;
     let mut settings = vec![
-        ("NODE_ID", (at + 1).to_string()),
+        ("NODE_ID", (index + 1).to_string()),
         ("JWT_SECRET", SECRET.to_owned()),
         ("CLUSTER_SECRET", SECRET.to_owned()),
         ("GUEST_AUTH", "token".to_owned()),

@@ -234,8 +234,9 @@ async fn long(args: &LongArgs) -> Result<Verdict, HarnessError> {
             Err(error) => return Err(error),
         }
         track.write(&args.run.paths.out)?;
-        let (RunTotals { valid, runs, others, .. }, at) = (&track, started_at.elapsed().as_secs());
-        println!("after {at} s: {valid} of {runs} runs are valid; others: {others:?}\n");
+        let (RunTotals { valid, runs, others, .. }, elapsed) =
+            (&track, started_at.elapsed().as_secs());
+        println!("after {elapsed} s: {valid} of {runs} runs are valid; others: {others:?}\n");
     }
     let any_verdict = |wanted| track.others.iter().any(|(_, verdict)| *verdict == wanted);
     Ok(match (any_verdict(Verdict::Invalid), any_verdict(Verdict::Unknown)) {

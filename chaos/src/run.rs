@@ -152,8 +152,8 @@ pub(crate) async fn run(config: &RunConfig) -> Result<TempDir, HarnessError> {
     let ended = run_workload(config, &plan, &cluster).await;
     drop(monitors);
     history.flush()?;
-    for at in cluster.all() {
-        cluster.kill(at).await;
+    for index in cluster.all() {
+        cluster.kill(index).await;
     }
     history.flush()?;
     // The copy of the binary is large and useless as evidence.
@@ -340,11 +340,11 @@ async fn inject_one(
     started_at: tokio::time::Instant,
 ) {
     let outcome = faults::injection(cluster, number, step).await;
-    let at = started_at.elapsed().as_secs_f64();
+    let elapsed_seconds = started_at.elapsed().as_secs_f64();
     let summary = match &outcome {
         FaultOutcome::Installed => "installed".to_owned(),
         FaultOutcome::Skipped { reason } => format!("skipped: {reason}"),
         FaultOutcome::Indeterminate { reason } => format!("indeterminate: {reason}"),
     };
-    println!("  {at:6.1} s  {:<20} {summary}", step.kind.name());
+    println!("  {elapsed_seconds:6.1} s  {:<20} {summary}", step.kind.name());
 }

@@ -161,10 +161,10 @@ pub(crate) fn start(
         let client = TestClient { npm_client, rule_set, ..TestClient::new(context, 100 + number) };
         actors.spawn(battle_client::run(client, behaviour));
     }
-    for at in context.cluster.all() {
+    for index in context.cluster.all() {
         for number in 0..mix.probes {
-            let actor = 200 + u32::try_from(at).unwrap_or_default() * mix.probes + number;
-            actors.spawn(guests::probe(TestClient::new(context, actor), at));
+            let actor = 200 + u32::try_from(index).unwrap_or_default() * mix.probes + number;
+            actors.spawn(guests::probe(TestClient::new(context, actor), index));
         }
     }
     for number in 0..mix.token_clients {

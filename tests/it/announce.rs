@@ -34,8 +34,8 @@ impl AnnounceFixture {
     /// Starts the fixture with options that may depend on the node's index.
     async fn start_each(change: impl Fn(usize, Options) -> Options) -> Self {
         let relay = SmtpRelay::start().await;
-        let cluster = TestCluster::start_with(|at, options| {
-            change(at, relay.configure(options).env("ADMIN_EMAILS", EMAIL))
+        let cluster = TestCluster::start_with(|index, options| {
+            change(index, relay.configure(options).env("ADMIN_EMAILS", EMAIL))
         })
         .await;
         let (_, bound) = register(&cluster.nodes[0], &relay, EMAIL).await;
@@ -54,19 +54,18 @@ impl AnnounceFixture {
         Self::start(|options| options.env("REDIS_URL", redis.url())).await
     }
 
-    async fn post(&self, at: usize, path: &str, body: &Value) -> HttpResponse {
+    async fn post(&self, index: usize, path: &str, body: &Value) -> HttpResponse {
         let path = format!("/api/v1/cluster/{path}");
-        request_with_token(&self.token, &self.cluster.nodes[at], Method::POST, &path)
+        request_with_token(&self.token, &self.cluster.nodes[index], Method::POST, &path)
             .json(body)
             .send()
             .await
     }
 
     /// Announces a number through the given node, and asserts that all nodes were reached.
-    async fn announce(&self, at: usize, to: Value, number: usize) {
-        let body =
-            json!({"to": to, "event": ANNOUNCEMENT_EVENT, "data": {"number": number, "of": [at]}});
-        let response = self.post(at, "announce", &body).await;
+    async fn announce(&self, index: usize, to: Value, number: usize) {
+        let body = json!({"to": to, "event": ANNOUNCEMENT_EVENT, "data": {"number": number, "of": [index]}});
+        let response = self.post(index, "announce", &body).await;
         assert_eq!(response.status, 200, "{response:?}");
         let data = &response.json()["data"];
         assert_eq!(*data, json!({"nodesReached": 3, "nodes": 3}));
@@ -103,9 +102,9 @@ async fn notices(node: &Server, outcome: &str) -> u64 {
 }
 
 async fn assert_every_target_is_reached(fixture: &AnnounceFixture) {
-    for at in 0..3 {
-        fixture.announce(at, json!("all"), at).await;
-        fixture.assert_all_received(&(0..=at).collect::<Vec<_>>()).await;
+    for index in 0..3 {
+        fixture.announce(index, json!("all"), index).await;
+        fixture.assert_all_received(&(0..=index).collect::<Vec<_>>()).await;
     }
     let (id, target_client) = &fixture.guests[2];
     fixture.announce(0, json!({"player": id}), 3).await;
@@ -160,9 +159,10 @@ async fn announcement_reaches_all_nodes_through_redis() {
 async fn announcement_reaches_all_nodes_through_a_redis_cluster() {
     let redis = RedisCluster::start().await;
     // Each node subscribes at the first address in its URL, which differs per node.
-    let fixture =
-        AnnounceFixture::start_each(|at, options| options.env("REDIS_URL", &redis.url_from(at)))
-            .await;
+    let fixture = AnnounceFixture::start_each(|index, options| {
+        options.env("REDIS_URL", &redis.url_from(index))
+    })
+    .await;
     let subscribed = || async { redis.masters.iter().map(subscribers).sum::<usize>() };
     eventually("three subscriptions", subscribed, |count| *count == 3).await;
     assert_every_target_is_reached(&fixture).await;

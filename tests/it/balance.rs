@@ -59,8 +59,8 @@ async fn wait_until_never_assigned(node: &Server, instance: &str) {
 
 #[tokio::test]
 async fn every_node_assigns_the_least_loaded_node_by_its_public_address() {
-    let cluster = TestCluster::start_with(|at, options| {
-        small(options).env("CLUSTER_INSTANCE_HOST", &format!("game{at}.example"))
+    let cluster = TestCluster::start_with(|index, options| {
+        small(options).env("CLUSTER_INSTANCE_HOST", &format!("game{index}.example"))
     })
     .await;
     let (_first, second) =
@@ -105,7 +105,7 @@ async fn hung_draining_and_dead_nodes_are_not_assigned() {
         TestCluster::start_with(|_, options| small(options).env("DRAIN_NOTICE", "3")).await;
     let leader = cluster.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    let instance = |at: usize| format!("node-{}", at + 1);
+    let instance = |index: usize| format!("node-{}", index + 1);
     let _clients =
         (clients(&cluster.nodes[leader], 8).await, clients(&cluster.nodes[second], 8).await);
     wait_until_assigned(&cluster.nodes[leader], &instance(third)).await;
@@ -229,12 +229,15 @@ fn weight(reply: &str) -> Option<u32> {
 #[tokio::test]
 async fn agent_check_reports_free_capacity_draining_and_down() {
     let ports: Vec<Port> = (0..3).map(|_| Port::reserve()).collect();
-    let bind = |at: usize| format!("127.0.0.1:{}", ports[at].number);
-    let mut cluster = TestCluster::start_with(|at, options| {
-        options.env("CONNECTIONS_MAX", "40").env("AGENT_BIND", &bind(at)).env("DRAIN_NOTICE", "2")
+    let bind = |index: usize| format!("127.0.0.1:{}", ports[index].number);
+    let mut cluster = TestCluster::start_with(|index, options| {
+        options
+            .env("CONNECTIONS_MAX", "40")
+            .env("AGENT_BIND", &bind(index))
+            .env("DRAIN_NOTICE", "2")
     })
     .await;
-    let [first, second, third] = [0, 1, 2].map(|at| ports[at].number);
+    let [first, second, third] = [0, 1, 2].map(|index| ports[index].number);
     let idle = |reply: &String| weight(reply).is_some_and(|left| (60..=100).contains(&left));
     for port in [first, second, third] {
         eventually("an idle node", || agent(port), idle).await;
@@ -263,17 +266,17 @@ async fn agent_check_reports_free_capacity_draining_and_down() {
 #[tokio::test]
 async fn leader_death_keeps_other_nodes_up_in_agent_checks() {
     let ports: Vec<Port> = (0..3).map(|_| Port::reserve()).collect();
-    let bind = |at: usize| format!("127.0.0.1:{}", ports[at].number);
+    let bind = |index: usize| format!("127.0.0.1:{}", ports[index].number);
     let mut cluster =
-        TestCluster::start_with(|at, options| options.env("AGENT_BIND", &bind(at))).await;
+        TestCluster::start_with(|index, options| options.env("AGENT_BIND", &bind(index))).await;
     let leader = cluster.leader(0).await;
     let others = [(leader + 1) % 3, (leader + 2) % 3];
-    let agent_reply = |at: usize| agent(ports[at].number);
-    for at in others {
+    let agent_reply = |index: usize| agent(ports[index].number);
+    for index in others {
         let serves = |reply: &String| weight(reply).is_some();
-        eventually("a node that serves", || agent_reply(at), serves).await;
+        eventually("a node that serves", || agent_reply(index), serves).await;
     }
-    let addresses = others.map(|at| cluster.nodes[at].address());
+    let addresses = others.map(|index| cluster.nodes[index].address());
     cluster.nodes[leader].kill9();
     let has_other_leader = |address| async move {
         let status = Http::to(address, Method::GET, "/cluster/status").send().await.json();
@@ -281,9 +284,9 @@ async fn leader_death_keeps_other_nodes_up_in_agent_checks() {
         status["raft"]["ready"] == true && led.is_some_and(|led| led != leader as u64 + 1)
     };
     let check = || async {
-        for at in others {
-            let reply = agent_reply(at).await;
-            assert!(weight(&reply).is_some(), "node-{} says {reply:?}", at + 1);
+        for index in others {
+            let reply = agent_reply(index).await;
+            assert!(weight(&reply).is_some(), "node-{} says {reply:?}", index + 1);
         }
         has_other_leader(addresses[0]).await && has_other_leader(addresses[1]).await
     };

@@ -52,9 +52,9 @@ async fn assert_closed_properly(player: &TestPlayer, room: &str) {
     let records = player.client.records();
     let positions: Vec<(usize, &str)> = events(&records)
         .enumerate()
-        .filter_map(|(at, event)| match (event.name.as_str(), event.arg()["type"].as_str()) {
-            ("battleEvent", Some("BATTLE_END")) => Some((at, "end")),
-            ("roomClosed", _) => Some((at, "closed")),
+        .filter_map(|(index, event)| match (event.name.as_str(), event.arg()["type"].as_str()) {
+            ("battleEvent", Some("BATTLE_END")) => Some((index, "end")),
+            ("roomClosed", _) => Some((index, "closed")),
             _ => None,
         })
         .collect();

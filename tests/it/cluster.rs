@@ -100,7 +100,7 @@ async fn leader_shutdown_under_load_takes_one_election() {
     let others = [(leader + 1) % 3, (leader + 2) % 3];
     let term = cluster.terms().await[others[0]];
     let callers =
-        others.map(|at| GuestCreators::start(std::slice::from_ref(&cluster.nodes[at]), 4));
+        others.map(|index| GuestCreators::start(std::slice::from_ref(&cluster.nodes[index]), 4));
     callers[0].wait_for_more(50).await;
     let log = cluster.nodes[leader].log();
     assert!(cluster.nodes[leader].terminate().await.success());

@@ -19,9 +19,9 @@ async fn pair_on(cluster: &TestCluster) -> TestBattle {
 
 #[tokio::test]
 async fn hung_coordinator_does_not_stall_turns_or_battle_end() {
-    let cluster = TestCluster::start_with(|at, options: Options| {
+    let cluster = TestCluster::start_with(|index, options: Options| {
         let options = options.env("TURN_TIME_LIMIT", "2");
-        if at == 0 { options.env("FAILPOINTS", "battles=sleep(600000)") } else { options }
+        if index == 0 { options.env("FAILPOINTS", "battles=sleep(600000)") } else { options }
     })
     .await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
@@ -72,7 +72,7 @@ async fn paused_coordinator_does_not_stall_turns() {
 
 #[tokio::test]
 async fn draining_node_hands_over_its_battles_and_gets_no_new_ones() {
-    let cluster = TestCluster::start_with(|at, options: Options| match at {
+    let cluster = TestCluster::start_with(|index, options: Options| match index {
         // Longer than the rest of the test, so that no client is disconnected meanwhile.
         0 => options.env("DRAIN_NOTICE", "60"),
         _ => options,

@@ -180,8 +180,8 @@ async fn node_with_different_database_settings_is_rejected() {
 async fn retried_request_is_applied_once_across_nodes() {
     let database = Database::fresh().await;
     let cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
-    let create = |at: usize| {
-        let request = Http::post(&cluster.nodes[at], "/api/v1/auth/create-guest");
+    let create = |index: usize| {
+        let request = Http::post(&cluster.nodes[index], "/api/v1/auth/create-guest");
         request.header("idempotency-key", "once").send()
     };
     let (one, two, three) = tokio::join!(create(0), create(1), create(2));
@@ -191,8 +191,8 @@ async fn retried_request_is_applied_once_across_nodes() {
     }
     assert_eq!(database.sql("select count(*) from players"), "1");
 
-    let rename = |at: usize, key: &'static str, name: &str| {
-        let request = Http::put(&cluster.nodes[at], "/api/v1/auth/update-player-name");
+    let rename = |index: usize, key: &'static str, name: &str| {
+        let request = Http::put(&cluster.nodes[index], "/api/v1/auth/update-player-name");
         let body = json!({"playerId": id, "name": name});
         request.header("idempotency-key", key).json(&body).send()
     };
@@ -208,10 +208,10 @@ async fn matches_show_player_names_from_the_database() {
     let database = Database::fresh().await;
     let cluster = TestCluster::start_with(|_, options| database.configure(options)).await;
     let mut players = Vec::new();
-    for (at, name) in [(0, "Ännchen"), (1, "Bob")] {
-        let id = guest(&cluster.nodes[at]).await;
+    for (index, name) in [(0, "Ännchen"), (1, "Bob")] {
+        let id = guest(&cluster.nodes[index]).await;
         database.sql(&format!("update players set name = '{name}' where id = '{id}'"));
-        let client = ClientBuilder::player(&cluster.nodes[at], &id).session("tab").open().await;
+        let client = ClientBuilder::player(&cluster.nodes[index], &id).session("tab").open().await;
         players.push(TestPlayer {
             team: player_schema(2, &id),
             session: "tab".to_owned(),

@@ -288,7 +288,8 @@ async fn concurrent_binds_with_one_code_have_one_winner(store: AccountStorage) {
         let bodies = by.each_ref().map(|(_, id)| with_code(&email, &code, id));
         let both = tokio::join!(post(by[0].0, BIND, &bodies[0]), post(by[1].0, BIND, &bodies[1]));
         let both = [both.0, both.1];
-        let won: Vec<usize> = (0..2).filter(|at| both[*at].status == StatusCode::OK).collect();
+        let won: Vec<usize> =
+            (0..2).filter(|index| both[*index].status == StatusCode::OK).collect();
         let &[winner] = &won[..] else { panic!("round {round}: {both:?}") };
         // The error depends on which check fails first.
         let lost = &both[1 - winner];

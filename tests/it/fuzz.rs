@@ -113,8 +113,8 @@ fn payload(id: &str, rng: &mut StdRng) -> Value {
 fn mutate(value: &mut Value, rng: &mut StdRng) {
     match value {
         Value::Object(object) if !object.is_empty() && rng.random_ratio(5, 6) => {
-            let at = rng.random_range(0..object.len());
-            let key = object.keys().nth(at).expect("the index is in range").clone();
+            let index = rng.random_range(0..object.len());
+            let key = object.keys().nth(index).expect("the index is in range").clone();
             if rng.random_ratio(1, 6) {
                 object.remove(&key);
             } else {
@@ -122,11 +122,11 @@ fn mutate(value: &mut Value, rng: &mut StdRng) {
             }
         }
         Value::Array(items) if !items.is_empty() && rng.random_ratio(5, 6) => {
-            let at = rng.random_range(0..items.len());
+            let index = rng.random_range(0..items.len());
             match rng.random_range(0..6) {
-                0 => drop(items.remove(at)),
-                1 => items.push(items[at].clone()),
-                _ => mutate(&mut items[at], rng),
+                0 => drop(items.remove(index)),
+                1 => items.push(items[index].clone()),
+                _ => mutate(&mut items[index], rng),
             }
         }
         other => *other = any_json(rng, 2),
@@ -176,18 +176,18 @@ const FRAMES: &[&str] = &[
 fn mutate_text(text: &str, rng: &mut StdRng) -> String {
     let mut chars: Vec<char> = text.chars().collect();
     for _ in 0..rng.random_range(0..4) {
-        let at = rng.random_range(0..=chars.len());
-        let end = (at + rng.random_range(0..6)).min(chars.len());
+        let index = rng.random_range(0..=chars.len());
+        let end = (index + rng.random_range(0..6)).min(chars.len());
         match rng.random_range(0..4) {
-            0 => drop(chars.drain(at..end)),
-            1 => chars.insert(at, rng.random()),
+            0 => drop(chars.drain(index..end)),
+            1 => chars.insert(index, rng.random()),
             2 => chars.insert(
-                at,
+                index,
                 *['[', ']', '"', '{', '0', '4', '\u{1e}', ','].choose(rng).expect("some"),
             ),
             _ => {
-                let again = chars[at..end].to_vec();
-                chars.splice(at..at, again);
+                let again = chars[index..end].to_vec();
+                chars.splice(index..index, again);
             }
         }
     }

@@ -40,8 +40,8 @@ struct Battles {
 impl Battles {
     async fn start(cluster: &TestCluster, count: usize) -> Self {
         let ledger = Arc::<PlayStats>::default();
-        let connecting = (0..2 * count).map(|at| async move {
-            let node = &cluster.nodes[at % cluster.nodes.len()];
+        let connecting = (0..2 * count).map(|index| async move {
+            let node = &cluster.nodes[index % cluster.nodes.len()];
             LightPlayer::connect(node, &guest(node).await, Ipv4Addr::LOCALHOST).await
         });
         let players = join_all(connecting).await.into_iter().enumerate();

@@ -77,14 +77,14 @@ fn pages(dir: &str) -> Vec<String> {
 fn blocks(page: &str) -> Vec<Block> {
     let mut blocks = Vec::new();
     let mut open: Option<Block> = None;
-    for (at, line) in (1..).zip(read(page).lines()) {
+    for (line_number, line) in (1..).zip(read(page).lines()) {
         // Blocks inside lists are indented.
         let line = line.trim_start();
         match (line.strip_prefix("```"), open.take()) {
             (Some(info), None) => {
                 let mut words = info.split_whitespace().map(str::to_owned);
                 open = Some(Block {
-                    location: format!("{page}:{at}"),
+                    location: format!("{page}:{line_number}"),
                     language: words.next().unwrap_or_default(),
                     hosts: words.collect(),
                     text: String::new(),

@@ -57,7 +57,8 @@ async fn peer_connections_use_tcp_keepalive() {
     let timers = || async {
         let table = std::fs::read_to_string("/proc/net/tcp").expect("read /proc/net/tcp");
         let rows = table.lines().map(|row| row.split_whitespace().collect::<Vec<_>>());
-        let ours = (0..3).map(|at| format!(":{:04X}", cluster.peer_port(at))).collect::<Vec<_>>();
+        let ours =
+            (0..3).map(|index| format!(":{:04X}", cluster.peer_port(index))).collect::<Vec<_>>();
         let is_peer_connection = |row: &Vec<&str>| {
             let ends = [row[1], row[2]];
             row[3] == "01" && ours.iter().any(|port| ends.iter().any(|end| end.ends_with(port)))

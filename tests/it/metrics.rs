@@ -259,9 +259,9 @@ async fn three_nodes_report_one_leader_and_same_cluster_metrics() {
     TestBattle::started(&cluster.nodes[0]).await;
     let mut leaders = 0.0;
     let mut coordinators = 0.0;
-    for (at, node) in cluster.nodes.iter().enumerate() {
+    for (index, node) in cluster.nodes.iter().enumerate() {
         let page = scrape_until(node, "serverv2_cluster_rooms", &[("state", "active")], 1.0).await;
-        assert_eq!(page.samples[0].label("instance_id"), Some(&*format!("node-{}", at + 1)));
+        assert_eq!(page.samples[0].label("instance_id"), Some(&*format!("node-{}", index + 1)));
         assert_eq!(page.sum("serverv2_raft_members", &[]), 3.0);
         assert_eq!(page.sum("serverv2_cluster_nodes", &[("state", "healthy")]), 3.0);
         assert_eq!(page.sum("serverv2_raft_has_leader", &[]), 1.0);
@@ -293,5 +293,5 @@ async fn battle_reconnects_and_last_backup_time_are_reported() {
     success_output(
         &run_cli(&server, &["backup", "--to", to.to_str().expect("the path is valid UTF-8")]).await,
     );
-    eventually("backup timestamp", backup, |at| *at > 1.7e9).await;
+    eventually("backup timestamp", backup, |timestamp| *timestamp > 1.7e9).await;
 }

@@ -17,7 +17,7 @@ struct VerboseServer {
     process: Child,
     _dir: tempfile::TempDir,
     /// Socket addresses of the server, or of the nodes that it started.
-    at: Vec<SocketAddr>,
+    addresses: Vec<SocketAddr>,
 }
 
 impl VerboseServer {
@@ -36,9 +36,9 @@ impl VerboseServer {
         });
         let ready = ready.expect("the server prints a READY line");
         let nodes = ready["nodes"].as_array().cloned().unwrap_or_else(|| vec![ready.clone()]);
-        let at = nodes.iter().map(|node| address_of(&node["http"])).collect();
+        let addresses = nodes.iter().map(|node| address_of(&node["http"])).collect();
         // Standard output is no longer read from here on.
-        Self { process, _dir: dir, at }
+        Self { process, _dir: dir, addresses }
     }
 
     fn stderr(&mut self) -> ChildStderr {
@@ -47,26 +47,26 @@ impl VerboseServer {
 
     /// Creates guests on each node until it reports dropped log lines, then checks that it still serves.
     async fn assert_serves_and_counts_drops(&self) {
-        for at in &self.at {
+        for address in &self.addresses {
             eventually(
                 "count of dropped log lines",
-                || self.create_guests_and_read_drops(*at),
+                || self.create_guests_and_read_drops(*address),
                 |lost| *lost > 0,
             )
             .await;
-            self.create_guests_and_read_drops(*at).await;
+            self.create_guests_and_read_drops(*address).await;
         }
     }
 
-    async fn create_guests_and_read_drops(&self, at: SocketAddr) -> u64 {
+    async fn create_guests_and_read_drops(&self, address: SocketAddr) -> u64 {
         for _ in 0..20 {
             // Trace logging overloads the host, and an overloaded cluster may ask the client to retry.
             let make = || async {
-                Http::to(at, Method::POST, "/api/v1/auth/create-guest").send().await.status
+                Http::to(address, Method::POST, "/api/v1/auth/create-guest").send().await.status
             };
             eventually("new guest", make, |status| *status == 200).await;
         }
-        let page = Http::to(at, Method::GET, "/metrics").send().await;
+        let page = Http::to(address, Method::GET, "/metrics").send().await;
         let page = String::from_utf8_lossy(&page.body);
         let lost = page.lines().find(|line| line.starts_with("serverv2_log_lines_dropped_total"));
         lost.and_then(|line| line.rsplit(' ').next()?.parse().ok()).expect("the metric is exported")

@@ -179,7 +179,7 @@ async fn run_power_cuts(
         outcome.lost = not_queued(nodes, &acknowledged.queued).await;
         outcome.lost.extend(missing(nodes, &acknowledged.guests).await);
         outcome.lost.extend(std::mem::take(&mut votes.violations));
-        outcome.entries = [0, 1, 2].map(|at| outcome.entries[at] + written[at]);
+        outcome.entries = [0, 1, 2].map(|index| outcome.entries[index] + written[index]);
         outcome.queued += acknowledged.queued.len();
         guests.extend(acknowledged.guests);
         if !outcome.lost.is_empty() {

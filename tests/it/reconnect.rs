@@ -275,7 +275,7 @@ const FATAL_REQUEST_ID: &str = "doomed";
 #[tokio::test]
 async fn match_success_is_sent_on_reconnect_if_node_died_before_sending() {
     // Set the failpoint on the waiting player's node, whichever node leads. The other player's join kills it.
-    let mut cluster = TestCluster::start_with(|at, options: Options| match at {
+    let mut cluster = TestCluster::start_with(|index, options: Options| match index {
         1 => options.env("FAILPOINTS", &format!("committed=return({FATAL_REQUEST_ID})")),
         _ => options,
     })

@@ -26,9 +26,9 @@ async fn wait_for_faults(server: &Server, fault: &str, times: f64) {
 }
 
 /// Starts a cluster in which the node at the given index has these failpoints.
-async fn start_cluster_with(at: usize, failpoints: &str) -> TestCluster {
+async fn start_cluster_with(faulty_node: usize, failpoints: &str) -> TestCluster {
     TestCluster::start_with(|node, options: Options| match node {
-        _ if node == at => options.env("FAILPOINTS", failpoints).may_panic(&[FAILPOINT]),
+        _ if node == faulty_node => options.env("FAILPOINTS", failpoints).may_panic(&[FAILPOINT]),
         _ => options,
     })
     .await
@@ -148,8 +148,8 @@ async fn replica_is_dropped_when_players_leave_and_rebuilt_on_demand() {
     let cluster = TestCluster::start().await;
     let mut battle = battle_on(&cluster).await;
     let prompt = battle.attack_once(-1).await;
-    let replica_count = |at: usize| {
-        let node = &cluster.nodes[at];
+    let replica_count = |index: usize| {
+        let node = &cluster.nodes[index];
         move || async move { scrape(node).await.sum("serverv2_battle_replicas", &[]) }
     };
     eventually("a replica on B's node", replica_count(1), |count| *count > 0.5).await;

@@ -44,7 +44,7 @@ fn assert_limited(response: &HttpResponse) {
 /// Asserts that `max` requests are accepted and the next is rejected.
 async fn assert_limit(max: u32, request: impl Fn(usize) -> Http) {
     let max = max as usize;
-    let responses = futures::future::join_all((0..max).map(|at| request(at).send())).await;
+    let responses = futures::future::join_all((0..max).map(|number| request(number).send())).await;
     let rejected = responses.iter().find(|response| response.status == 429);
     assert!(rejected.is_none(), "{rejected:?}");
     assert_limited(&request(max).send().await);
@@ -101,8 +101,8 @@ async fn guest_flood_does_not_lock_out_existing_players() {
     let create = |_: usize| Http::post(&server, "/api/v1/auth/create-guest");
     assert_limit(GUESTS_PER_MINUTE - 1, create).await;
     // This is more than the address's limit for `/auth`.
-    for at in 0..3_000 {
-        create(at).send().await;
+    for number in 0..3_000 {
+        create(number).send().await;
     }
     assert_eq!(look_up(&server, &ann).send().await.status, 200);
 }
@@ -110,7 +110,8 @@ async fn guest_flood_does_not_lock_out_existing_players() {
 #[tokio::test]
 async fn email_addresses_cannot_be_probed_quickly() {
     let server = production().start().await;
-    let probe = |at| Http::get(&server, &format!("/api/v1/email/check-binding?email={at}@x.co"));
+    let probe =
+        |number| Http::get(&server, &format!("/api/v1/email/check-binding?email={number}@x.co"));
     assert_limit(EMAIL_LOOKUPS_PER_MINUTE, probe).await;
 }
 
@@ -127,7 +128,7 @@ async fn stranger_elsewhere_cannot_use_up_a_players_requests() {
     let server = production().env("TRUST_PROXY", "127.0.0.1").start().await;
     let ann = guest(&server).await;
     let from = |address: &str| rename(&server, &ann).header("x-forwarded-for", address);
-    assert_limit(PLAYER_AUTH_PER_MINUTE, |at| from(&format!("2001:db8::{at:x}"))).await;
+    assert_limit(PLAYER_AUTH_PER_MINUTE, |number| from(&format!("2001:db8::{number:x}"))).await;
     assert_eq!(from("2001:db8:0:1::1").send().await.status, 200, "another /64 network");
 }
 

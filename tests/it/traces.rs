@@ -114,12 +114,12 @@ async fn choice_is_one_trace_across_both_players_nodes() {
     assert_eq!(delivering_nodes, ["1", "2"].map(str::to_owned).into());
     // Every span descends from the root span.
     for span in &spans {
-        let mut at = span;
-        while at["parentSpanId"] != "" {
-            let parent = spans.iter().find(|it| it["spanId"] == at["parentSpanId"]);
-            at = parent.unwrap_or_else(|| panic!("{at} has no parent in {spans:#?}"));
+        let mut ancestor = span;
+        while ancestor["parentSpanId"] != "" {
+            let parent = spans.iter().find(|it| it["spanId"] == ancestor["parentSpanId"]);
+            ancestor = parent.unwrap_or_else(|| panic!("{ancestor} has no parent in {spans:#?}"));
         }
-        assert_eq!(at["spanId"], root["spanId"]);
+        assert_eq!(ancestor["spanId"], root["spanId"]);
     }
 }
 

@@ -119,11 +119,11 @@ impl Containers {
         images.args([SCRIPT, "images"]).arg(&dir).env("SERVERV2_BIN", &spec.binary);
         run(&mut images, "")?;
         let (mut containers, mut services) = (BTreeMap::new(), serde_json::Map::new());
-        for (at, settings) in settings.iter().enumerate() {
-            let (name, address) = (format!("game{}", at + 1), address(at));
+        for (index, settings) in settings.iter().enumerate() {
+            let (name, address) = (format!("game{}", index + 1), address(index));
             services.insert(name.clone(), service(&name, address, settings));
             let container = Container { name, socket: socket.clone(), address };
-            containers.insert(Endpoint::Node(at), container);
+            containers.insert(Endpoint::Node(index), container);
         }
         if spec.redis {
             let (name, address) = ("redis".to_owned(), address(settings.len()));

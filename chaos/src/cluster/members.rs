@@ -22,8 +22,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Cluster {
     /// Returns the id of the node at an index.
-    pub(crate) fn id(&self, at: usize) -> u64 {
-        self.ids.lock()[at]
+    pub(crate) fn id(&self, index: usize) -> u64 {
+        self.ids.lock()[index]
     }
 
     /// Returns the index of the node with this id.
@@ -32,12 +32,12 @@ impl Cluster {
     }
 
     /// Runs a CLI command such as `cluster remove 2` against the node at an index.
-    pub(crate) async fn command(&self, at: usize, args: &[&str]) -> Result<(), HarnessError> {
-        let dir = self.node(at).await.dir().to_owned();
+    pub(crate) async fn command(&self, index: usize, args: &[&str]) -> Result<(), HarnessError> {
+        let dir = self.node(index).await.dir().to_owned();
         let mut command = tokio::process::Command::new(&self.spec.binary);
         command.args(args).args(["--timeout", COMMAND_SECONDS, "--data-dir"]).arg(dir);
         command.env_clear().stdin(Stdio::null()).kill_on_drop(true);
-        let operation = format!("serverv2 {}, on node {}", args.join(" "), self.id(at));
+        let operation = format!("serverv2 {}, on node {}", args.join(" "), self.id(index));
         let output = tokio::time::timeout(COMMAND_TIMEOUT, command.output()).await;
         let output = output.context(&operation)?.context(&operation)?;
         if output.status.success() {
@@ -50,12 +50,12 @@ impl Cluster {
     /// Runs a CLI command, retrying while it fails with a retryable error.
     pub(crate) async fn command_with_retry(
         &self,
-        at: usize,
+        index: usize,
         args: &[&str],
     ) -> Result<(), HarnessError> {
         let started_at = Instant::now();
         loop {
-            let Err(error) = self.command(at, args).await else { return Ok(()) };
+            let Err(error) = self.command(index, args).await else { return Ok(()) };
             let message = error.to_string();
             let is_retryable = RETRYABLE_CODES.iter().any(|code| message.contains(code));
             if !is_retryable || started_at.elapsed() > RETRY_TIMEOUT {
@@ -65,27 +65,27 @@ impl Cluster {
         }
     }
 
-    /// Replaces the stopped node at index `at`: wipes its directory and starts a new node under an unused id. The new
+    /// Replaces the stopped node at index `index`: wipes its directory and starts a new node under an unused id. The new
     /// node is added as a learner and then promoted, through the node at index `by`. Returns the new id.
-    pub(crate) async fn replace(&self, at: usize, by: usize) -> Result<u64, HarnessError> {
+    pub(crate) async fn replace(&self, index: usize, by: usize) -> Result<u64, HarnessError> {
         let id = {
             let mut ids = self.ids.lock();
             let id = ids.iter().max().map_or(1, |highest| highest + 1);
-            ids[at] = id;
+            ids[index] = id;
             id
         };
-        let peer_spec = format!("{id}={}", self.links.shared_address(Endpoint::Node(at))?);
+        let peer_spec = format!("{id}={}", self.links.shared_address(Endpoint::Node(index))?);
         let mut peers = vec![peer_spec.clone()];
-        for other in self.all().into_iter().filter(|other| *other != at) {
-            let address = self.links.address(Endpoint::Node(at), Endpoint::Node(other))?;
+        for other in self.all().into_iter().filter(|other| *other != index) {
+            let address = self.links.address(Endpoint::Node(index), Endpoint::Node(other))?;
             peers.push(format!("{}={address}", self.id(other)));
         }
         let settings = [("NODE_ID", id.to_string()), ("PEERS", peers.join(","))];
-        self.node(at).await.wipe(&settings)?;
-        self.record_lifecycle(at, LifecycleEvent::Replaced { id });
-        self.launch(at).await?;
+        self.node(index).await.wipe(&settings)?;
+        self.record_lifecycle(index, LifecycleEvent::Replaced { id });
+        self.launch(index).await?;
         self.command_with_retry(by, &["cluster", "add", &peer_spec]).await?;
-        self.start_nodes(&[at]).await?;
+        self.start_nodes(&[index]).await?;
         self.command_with_retry(by, &["cluster", "promote", &id.to_string()]).await?;
         Ok(id)
     }

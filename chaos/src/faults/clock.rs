@@ -77,25 +77,25 @@ pub(super) async fn fast(injection: &mut Injection<'_>) -> Result<FaultOutcome, 
 /// Calls a function on a node's clock, if it has one.
 async fn with_clock<T>(
     injection: &Injection<'_>,
-    at: usize,
+    index: usize,
     action: impl FnOnce(&NodeClock) -> Result<T, HarnessError>,
 ) -> Result<Option<T>, HarnessError> {
-    let node = injection.cluster.node(at).await;
+    let node = injection.cluster.node(index).await;
     node.clock().map(action).transpose()
 }
 
 async fn set_offset(
     injection: &Injection<'_>,
-    at: usize,
+    index: usize,
     seconds: i64,
 ) -> Result<(), HarnessError> {
-    with_clock(injection, at, |clock| clock.set_offset(seconds)).await.map(drop)
+    with_clock(injection, index, |clock| clock.set_offset(seconds)).await.map(drop)
 }
 
 /// Returns how far the node's reported time is ahead of this program's, in nanoseconds.
-async fn measure_offset(injection: &Injection<'_>, at: usize) -> Option<i64> {
+async fn measure_offset(injection: &Injection<'_>, index: usize) -> Option<i64> {
     let response =
-        HttpRequest::get(injection.cluster.address(at), "/health").send(TIMEOUT).await.ok()?;
+        HttpRequest::get(injection.cluster.address(index), "/health").send(TIMEOUT).await.ok()?;
     let theirs = since_epoch(response.body["timestamp"].as_str()?)?;
     let ours = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     let ours = i64::try_from(ours.context("read the clock").ok()?.as_nanos()).ok()?;

@@ -57,11 +57,11 @@ pub(super) async fn torn(injection: &mut Injection<'_>) -> Result<FaultOutcome, 
 }
 
 /// Waits for an unsynced write, with a timeout because an idle node writes nothing.
-async fn wait_for_a_write(injection: &Injection<'_>, at: usize) {
+async fn wait_for_a_write(injection: &Injection<'_>, index: usize) {
     let started_at = Instant::now();
     while started_at.elapsed() < WRITE_TIMEOUT {
         let has_unsynced = {
-            let node = injection.cluster.node(at).await;
+            let node = injection.cluster.node(index).await;
             node.disk().is_some_and(|disk| disk.has_unsynced(node.dir()))
         };
         if has_unsynced {
@@ -124,12 +124,12 @@ fn flip(dir: &Path, rng: &mut ChaCha8Rng) -> io::Result<Option<String>> {
     let Some(block) = (!used.is_empty()).then(|| used[rng.random_range(0..used.len())]) else {
         return Ok(None);
     };
-    let at = rng.random_range(block * BLOCK..bytes.len().min((block + 1) * BLOCK));
+    let offset = rng.random_range(block * BLOCK..bytes.len().min((block + 1) * BLOCK));
     let bit = rng.random_range(0..8);
     let file = File::options().write(true).open(path)?;
-    file.write_all_at(&[bytes[at] ^ (1 << bit)], at as u64)?;
+    file.write_all_at(&[bytes[offset] ^ (1 << bit)], offset as u64)?;
     let name = path.strip_prefix(dir).unwrap_or(path).display();
-    Ok(Some(format!("bit {bit} of byte {at} of {name} ({} bytes)", bytes.len())))
+    Ok(Some(format!("bit {bit} of byte {offset} of {name} ({} bytes)", bytes.len())))
 }
 
 /// Recursively collects the non-empty files.
@@ -164,7 +164,7 @@ mod tests {
             let location = flip(dir.path(), &mut rng).expect("flip a bit");
             assert!(location.is_some());
             let after = fs::read(&path).expect("the file exists");
-            let bits = |at: usize| (before[at] ^ after[at]).count_ones();
+            let bits = |offset: usize| (before[offset] ^ after[offset]).count_ones();
             assert_eq!((0..before.len()).map(bits).sum::<u32>(), 1);
             assert_eq!((4 * BLOCK..5 * BLOCK).map(bits).sum::<u32>(), 1);
         }

@@ -116,16 +116,16 @@ pub(super) async fn power_cut(
 
 /// Cuts the power of the given nodes simultaneously.
 async fn cut_power(injection: &Injection<'_>, victims: &[usize]) -> Result<bool, HarnessError> {
-    let killing = victims.iter().map(|at| injection.cluster.kill(*at));
+    let killing = victims.iter().map(|index| injection.cluster.kill(*index));
     let killed = futures::future::join_all(killing).await;
-    for at in victims {
-        roll_back(injection, *at).await?;
+    for index in victims {
+        roll_back(injection, *index).await?;
     }
     Ok(killed.into_iter().all(|killed| killed))
 }
 
-async fn roll_back(injection: &Injection<'_>, at: usize) -> Result<usize, HarnessError> {
-    let node = injection.cluster.node(at).await;
+async fn roll_back(injection: &Injection<'_>, index: usize) -> Result<usize, HarnessError> {
+    let node = injection.cluster.node(index).await;
     let (disk, dir) = (node.disk(), node.dir());
     let disk = disk.ok_or_else(|| HarnessError::new("cut the power", NO_DISKS))?;
     let undone = tokio::task::block_in_place(|| {
@@ -138,10 +138,10 @@ async fn roll_back(injection: &Injection<'_>, at: usize) -> Result<usize, Harnes
 
 pub(super) async fn set_disk_condition(
     injection: &Injection<'_>,
-    at: usize,
+    index: usize,
     condition: DiskCondition,
 ) -> bool {
-    let node = injection.cluster.node(at).await;
+    let node = injection.cluster.node(index).await;
     node.disk().map(|disk| disk.set_condition(condition)).is_some()
 }
 
@@ -150,15 +150,15 @@ async fn set_disk_conditions(
     victims: &[usize],
     condition: DiskCondition,
 ) {
-    for at in victims {
-        set_disk_condition(injection, *at, condition).await;
+    for index in victims {
+        set_disk_condition(injection, *index, condition).await;
     }
 }
 
 /// Returns the number of Raft log syncs and their total duration in seconds.
-async fn sync_metrics(injection: &Injection<'_>, at: usize) -> Option<(f64, f64)> {
+async fn sync_metrics(injection: &Injection<'_>, index: usize) -> Option<(f64, f64)> {
     let response =
-        HttpRequest::get(injection.cluster.address(at), "/metrics").send(TIMEOUT).await.ok()?;
+        HttpRequest::get(injection.cluster.address(index), "/metrics").send(TIMEOUT).await.ok()?;
     let value = |name: &str| -> Option<f64> {
         let line = response.body.as_str()?.lines().find(|line| line.starts_with(name))?;
         line.rsplit_once(' ')?.1.parse().ok()

@@ -38,7 +38,7 @@ pub(super) struct Injection<'a> {
 impl Injection<'_> {
     /// Records the start of the fault and its target nodes.
     pub(super) fn record_start(&self, targets: &[usize]) {
-        let nodes = targets.iter().map(|at| (at + 1).to_string()).collect();
+        let nodes = targets.iter().map(|index| (index + 1).to_string()).collect();
         self.record_start_for(nodes);
     }
 
@@ -87,7 +87,7 @@ impl Injection<'_> {
 
     /// Returns all nodes except the given one.
     pub(super) fn others(&self, excluded: usize) -> impl Iterator<Item = Endpoint> + use<> {
-        (0..self.cluster.size()).filter(move |at| *at != excluded).map(Endpoint::Node)
+        (0..self.cluster.size()).filter(move |index| *index != excluded).map(Endpoint::Node)
     }
 
     /// Restarts the given nodes. A failure is recorded as a finding about the server, not as an error of this tool.

@@ -25,7 +25,11 @@ pub(super) async fn replace_node(
     }
     // Only remove a node if the membership is complete.
     let is_complete = |members: &[u64]| {
-        injection.cluster.all().into_iter().all(|at| members.contains(&injection.cluster.id(at)))
+        injection
+            .cluster
+            .all()
+            .into_iter()
+            .all(|index| members.contains(&injection.cluster.id(index)))
     };
     if !wait_for_members(injection, leader, is_complete).await {
         return Ok(FaultOutcome::skipped("a node is already missing"));
@@ -74,12 +78,12 @@ async fn leader_and_follower(injection: &mut Injection<'_>) -> Option<(usize, us
 /// Waits until a node reports members that satisfy the predicate. Returns false on timeout.
 pub(super) async fn wait_for_members(
     injection: &Injection<'_>,
-    at: usize,
+    index: usize,
     predicate: impl Fn(&[u64]) -> bool,
 ) -> bool {
     let started_at = Instant::now();
     while started_at.elapsed() < TIMEOUT {
-        if injection.cluster.status(at).await.is_some_and(|status| predicate(&status.members)) {
+        if injection.cluster.status(index).await.is_some_and(|status| predicate(&status.members)) {
             return true;
         }
         tokio::time::sleep(POLL_INTERVAL).await;

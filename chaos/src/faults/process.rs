@@ -37,7 +37,7 @@ pub(super) async fn kill(
 pub(super) async fn kill_all(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
     let all = injection.cluster.all();
     injection.record_start(&all);
-    let killing = all.iter().map(|at| injection.cluster.kill(*at));
+    let killing = all.iter().map(|index| injection.cluster.kill(*index));
     let killed = futures::future::join_all(killing).await;
     injection.hold().await;
     let restarted = injection.restart(&all).await;
@@ -52,9 +52,9 @@ pub(super) async fn rolling(injection: &mut Injection<'_>) -> Result<FaultOutcom
     let all = injection.cluster.all();
     injection.record_start(&all);
     let (mut graceful, mut restarted) = (true, true);
-    for at in all {
-        graceful &= injection.cluster.stop(at).await;
-        restarted &= injection.restart(&[at]).await;
+    for index in all {
+        graceful &= injection.cluster.stop(index).await;
+        restarted &= injection.restart(&[index]).await;
     }
     if !graceful {
         injection

@@ -31,12 +31,12 @@ pub(crate) fn times(lines: &[(Nanos, Option<i64>)]) -> Vec<Nanos> {
     let offsets: Vec<(usize, i64)> = lines
         .iter()
         .enumerate()
-        .filter_map(|(at, (read, own))| Some((at, i64::try_from(*read).ok()? - (*own)?)))
+        .filter_map(|(index, (read, own))| Some((index, i64::try_from(*read).ok()? - (*own)?)))
         .collect();
     let fastest = offsets.iter().map(|(_, offset)| *offset).min().unwrap_or_default();
-    for (at, offset) in offsets {
+    for (index, offset) in offsets {
         let delay = u64::try_from(offset - fastest).unwrap_or_default();
-        times[at] = times[at].saturating_sub(delay);
+        times[index] = times[index].saturating_sub(delay);
     }
     times
 }

@@ -67,10 +67,18 @@ impl RunStats {
                 OutcomeClass::Unknown => kind.info += 1,
             }
         }
-        let summed = kinds.into_iter().map(|(name, (kind, mut times))| {
+        let by_kind = kinds.into_iter().map(|(name, (kind, mut times))| {
             times.sort_by(f64::total_cmp);
-            let at = |fraction: f64| quantile(&times, fraction);
-            (name, OperationStats { p50_ms: at(0.5), p99_ms: at(0.99), max_ms: at(1.0), ..kind })
+            let latency = |fraction: f64| quantile(&times, fraction);
+            (
+                name,
+                OperationStats {
+                    p50_ms: latency(0.5),
+                    p99_ms: latency(0.99),
+                    max_ms: latency(1.0),
+                    ..kind
+                },
+            )
         });
         // Exclude the kills at the end of the run, which have no restart.
         let end = evidence.phase("end").unwrap_or(Nanos::MAX);
@@ -87,7 +95,7 @@ impl RunStats {
             evidence.resource_samples.iter().map(value).max().unwrap_or_default()
         };
         Self {
-            kinds: summed.collect(),
+            kinds: by_kind.collect(),
             gaps: gaps(evidence),
             kills: count_events(|event| matches!(event, LifecycleEvent::Killed)),
             restarts: count_events(

@@ -63,11 +63,11 @@ impl Timeline {
     fn count(&mut self, evidence: &Evidence) {
         let mut times: BTreeMap<usize, Vec<f64>> = BTreeMap::new();
         for op in evidence.ops.iter().filter(|op| op.returned != Nanos::MAX) {
-            let Ok(at) = usize::try_from(op.returned / BUCKET_WIDTH) else { continue };
+            let Ok(bucket) = usize::try_from(op.returned / BUCKET_WIDTH) else { continue };
             let counts = match op.class {
                 OutcomeClass::Ok => {
                     times
-                        .entry(at)
+                        .entry(bucket)
                         .or_default()
                         .push((op.returned - op.invoked) as f64 / NANOS_PER_MILLI);
                     &mut self.ok
@@ -75,13 +75,15 @@ impl Timeline {
                 OutcomeClass::Fail => &mut self.fail,
                 OutcomeClass::Unknown => &mut self.info,
             };
-            if let Some(count) = counts.get_mut(at) {
+            if let Some(count) = counts.get_mut(bucket) {
                 *count += 1;
             }
         }
-        for (at, mut times) in times {
+        for (bucket, mut times) in times {
             times.sort_by(f64::total_cmp);
-            if let (Some(p50), Some(p99)) = (self.p50_ms.get_mut(at), self.p99_ms.get_mut(at)) {
+            if let (Some(p50), Some(p99)) =
+                (self.p50_ms.get_mut(bucket), self.p99_ms.get_mut(bucket))
+            {
                 (*p50, *p99) = (quantile(&times, 0.5), quantile(&times, 0.99));
             }
         }

@@ -105,15 +105,15 @@ impl RunTotals {
             ok + fail + info
         );
         for (kind, fault_totals) in &self.faults {
-            let at = |part| quantile(&fault_totals.gaps_ms, part);
+            let outage_ms = |fraction| quantile(&fault_totals.gaps_ms, fraction);
             let FaultTotals { installed, others, .. } = fault_totals;
             // Writing to a `String` cannot fail.
             let _ = writeln!(
                 page,
                 "| `{kind}` | {installed} | {others} | {:.0} | {:.0} | {:.0} |",
-                at(0.5),
-                at(0.99),
-                at(1.0)
+                outage_ms(0.5),
+                outage_ms(0.99),
+                outage_ms(1.0)
             );
         }
         page

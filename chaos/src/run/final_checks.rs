@@ -35,8 +35,8 @@ pub(super) async fn run_full(context: &WorkloadContext) -> Result<(), HarnessErr
     read_back(&context, "final-reads").await?;
     check_mirror(&context).await;
     context.history.phase("all-killed");
-    for at in context.cluster.all() {
-        context.cluster.kill(at).await;
+    for index in context.cluster.all() {
+        context.cluster.kill(index).await;
     }
     if let Err(error) = context.cluster.start_nodes(&context.cluster.all()).await {
         record_observation(&context, "not-ready", 0, "the last restart", &error.to_string());

@@ -19,9 +19,9 @@ const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Starts the monitors, which run until the returned set is dropped.
 pub(crate) fn start(cluster: &Arc<Cluster>) -> JoinSet<()> {
     let mut monitors = JoinSet::new();
-    for at in cluster.all() {
-        monitors.spawn(sample_status(cluster.clone(), at));
-        monitors.spawn(sample_resources(cluster.clone(), at));
+    for index in cluster.all() {
+        monitors.spawn(sample_status(cluster.clone(), index));
+        monitors.spawn(sample_resources(cluster.clone(), index));
     }
     if let Some(address) = cluster.redis_address {
         monitors.spawn(sample_mirror(cluster.clone(), address));

@@ -92,11 +92,12 @@ async fn refresh_tokens(client: &mut TestClient, node: usize, guest: &mut Guest)
         return;
     }
     let request = client.new_request_id();
-    let mut at = node;
+    let mut target_node = node;
     for _ in 0..2 {
-        let http = HttpRequest::post(client.context.cluster.address(at), "/api/v1/auth/refresh")
-            .request(Some(&request))
-            .json(&json!({ "refreshToken": token }));
+        let http =
+            HttpRequest::post(client.context.cluster.address(target_node), "/api/v1/auth/refresh")
+                .request(Some(&request))
+                .json(&json!({ "refreshToken": token }));
         let call = Call::Refresh { family: guest.player.clone(), request: request.clone() };
         let pair = parking_lot::Mutex::new(None);
         let read = |response: &HttpResponse| {
@@ -112,9 +113,9 @@ async fn refresh_tokens(client: &mut TestClient, node: usize, guest: &mut Guest)
             *pair.lock() = Some((access, refresh));
             OpResult::ok(out)
         };
-        let result = client.http(at, call, http, read).await;
+        let result = client.http(target_node, call, http, read).await;
         let gives_up = result.class == OutcomeClass::Fail && !result.code.starts_with("unsent");
-        at = client.other_node(at);
+        target_node = client.other_node(target_node);
         if let Some((access, refresh)) = pair.into_inner() {
             guest.access_token = access;
             guest.refresh_token = refresh;

@@ -167,21 +167,21 @@ fn patch_list(list: &mut Vec<Value>, delta: &Map<String, Value>) -> Option<()> {
         .iter()
         .filter_map(|(key, change)| Some((key.strip_prefix('_')?.parse().ok()?, change)));
     let mut old: Vec<(usize, &Value)> = old.collect();
-    old.sort_unstable_by_key(|(at, _)| std::cmp::Reverse(*at));
+    old.sort_unstable_by_key(|(index, _)| std::cmp::Reverse(*index));
     let new = delta.iter().filter_map(|(key, change)| Some((key.parse().ok()?, change.clone())));
     let mut new: Vec<(usize, Value)> = new.collect();
-    for (at, change) in old {
-        let removed = (at < list.len()).then(|| list.remove(at))?;
+    for (index, change) in old {
+        let removed = (index < list.len()).then(|| list.remove(index))?;
         if !is_removal(change) {
             let to = change[1].as_u64().filter(|_| change[2] == 3)?;
             new.push((usize::try_from(to).ok()?, json!([removed])));
         }
     }
-    new.sort_by_key(|(at, _)| *at);
-    for (at, change) in new {
+    new.sort_by_key(|(index, _)| *index);
+    for (index, change) in new {
         match change.as_array().map(Vec::as_slice) {
-            Some([added]) if at <= list.len() => list.insert(at, added.clone()),
-            _ => patch(list.get_mut(at)?, &change)?,
+            Some([added]) if index <= list.len() => list.insert(index, added.clone()),
+            _ => patch(list.get_mut(index)?, &change)?,
         }
     }
     Some(())

@@ -59,7 +59,7 @@ async fn time_without_a_majority_costs_players_no_time() {
     let battle = TestBattle::pair(a, b).await;
     battle.ready().await;
     let before = turn_left(&timer(&battle.a).await);
-    let others = || (0..3).filter(|at| *at != leader).map(|at| &cluster.nodes[at]);
+    let others = || (0..3).filter(|index| *index != leader).map(|index| &cluster.nodes[index]);
     others().for_each(Server::pause);
     sleep(PAUSE_DURATION).await;
     others().for_each(Server::unpause);

@@ -82,23 +82,23 @@ async fn rolling_restart_costs_at_most_one_reconnect_per_node() {
     let style = PlayStyle { think_ms: (20, 120), animate_one_in: 6, time_out_one_in: 0 };
     let roamers = RoamingPlayers::start(&cluster.nodes, BATTLES, style).await;
     let ended = || async { roamers.ledger.ended("all_pet_fainted") };
-    for at in 0..3 {
+    for index in 0..3 {
         let enough = ended().await + BATTLES as u64 / 2;
         eventually("some battles to end", ended, |ended| *ended >= enough).await;
         let before = roamers.connected();
         // Like a load balancer, send no new clients to a node that is not ready.
-        roamers.addresses.set(at, None);
-        assert!(cluster.nodes[at].terminate().await.success());
-        cluster.nodes[at].restart().await;
-        let healthy = || async { cluster.stats(at).await["instances"]["healthy"].as_u64() };
+        roamers.addresses.set(index, None);
+        assert!(cluster.nodes[index].terminate().await.success());
+        cluster.nodes[index].restart().await;
+        let healthy = || async { cluster.stats(index).await["instances"]["healthy"].as_u64() };
         eventually("three healthy nodes", healthy, |healthy| *healthy == Some(3)).await;
-        roamers.addresses.set(at, Some(cluster.nodes[at].address()));
+        roamers.addresses.set(index, Some(cluster.nodes[index].address()));
         let reconnects =
             roamers.connected().iter().zip(before).map(|(now, before)| now - before).max();
         assert!(
             reconnects <= Some(1),
             "restarting node {} cost a player {reconnects:?} reconnects",
-            at + 1
+            index + 1
         );
     }
     let enough = ended().await + BATTLES as u64 / 2;

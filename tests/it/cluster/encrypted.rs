@@ -29,14 +29,14 @@ async fn rolling_restart(
     battle: &mut TestBattle,
     settings: [&dyn Fn(usize) -> String; 2],
 ) {
-    for at in 0..3 {
-        assert!(cluster.nodes[at].terminate().await.success());
+    for index in 0..3 {
+        assert!(cluster.nodes[index].terminate().await.success());
         for (name, value) in [CERTS, TLS].into_iter().zip(settings) {
-            cluster.nodes[at].set_env(name, &value(at));
+            cluster.nodes[index].set_env(name, &value(index));
         }
-        cluster.nodes[at].restart().await;
+        cluster.nodes[index].restart().await;
         for player in [&mut battle.a, &mut battle.b] {
-            player.reconnect(&cluster.nodes[(at + 2) % 3]).await;
+            player.reconnect(&cluster.nodes[(index + 2) % 3]).await;
             player.client.resume().await;
         }
     }
@@ -56,7 +56,7 @@ async fn plaintext_response(port: u16) -> String {
 async fn running_cluster_enables_tls_and_then_rejects_plaintext_peers() {
     let dir = tempfile::tempdir().expect("create a directory");
     certificates(dir.path()).await;
-    let own = |at: usize| dir.path().join(format!("node-{}", at + 1)).display().to_string();
+    let own = |index: usize| dir.path().join(format!("node-{}", index + 1)).display().to_string();
     let mut cluster = TestCluster::start().await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;
     let b = TestPlayer::new(&cluster.nodes[2], 1).await;

@@ -14,7 +14,7 @@ const CRASH_REQUEST_ID: &str = "doomed";
 /// Starts a cluster whose first node is the leader, and will die between committing the request [`CRASH_REQUEST_ID`]
 /// and replying to it.
 async fn start_with_crashing_leader() -> TestCluster {
-    let cluster = TestCluster::start_with(|at, options: Options| match at {
+    let cluster = TestCluster::start_with(|index, options: Options| match index {
         0 => options.env("FAILPOINTS", &format!("committed=return({CRASH_REQUEST_ID})")),
         // The others start no election until they detect its death.
         _ => options.env("RAFT_ELECTION_MIN_MS", "40000").env("RAFT_ELECTION_MAX_MS", "60000"),

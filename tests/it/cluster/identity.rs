@@ -44,10 +44,10 @@ async fn member_with_an_empty_dir_is_rejected_and_logged_on_both_sides() {
 #[tokio::test]
 async fn dir_of_another_cluster_is_rejected_and_logged_on_both_sides() {
     let mut other = TestCluster::start().await;
-    let change = |node: &mut Server, at: usize| {
+    let change = |node: &mut Server, index: usize| {
         // A directory is bound to its node id, so use the node at the same index.
-        other.nodes[at].kill9();
-        node.swap_dirs(&mut other.nodes[at]);
+        other.nodes[index].kill9();
+        node.swap_dirs(&mut other.nodes[index]);
         node.start_again();
     };
     assert_rejected(change, "it belongs to another cluster").await;
@@ -57,12 +57,13 @@ async fn dir_of_another_cluster_is_rejected_and_logged_on_both_sides() {
 async fn second_cluster_on_the_same_ports_fails_to_start() {
     let cluster = TestCluster::start().await;
     let battle = TestBattle::paired(&cluster.nodes[0]).await;
-    for at in 0..3 {
-        let second = cluster.options(at).run_to_exit().await;
+    for index in 0..3 {
+        let second = cluster.options(index).run_to_exit().await;
         let text = String::from_utf8_lossy(&second.stderr).into_owned();
         assert_eq!(second.status.code(), Some(1), "{text}");
         assert!(
-            text.contains("listen for peers") && text.contains(&cluster.peer_port(at).to_string()),
+            text.contains("listen for peers")
+                && text.contains(&cluster.peer_port(index).to_string()),
             "{text}"
         );
     }

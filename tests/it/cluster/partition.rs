@@ -118,7 +118,7 @@ async fn assert_rest_responds(node: &Server, known: &str) {
         response.assert_error(503, "CLUSTER_UNAVAILABLE", None);
         assert_eq!(response.header("retry-after"), "1");
     }
-    assert_eq!([200; 3], [0, 1, 2].map(|at| served[at].status.as_u16()), "{served:?}");
+    assert_eq!([200; 3], [0, 1, 2].map(|index| served[index].status.as_u16()), "{served:?}");
 }
 
 async fn rejection(client: &Client, name: &str, args: &[Value]) -> (String, String) {

@@ -172,7 +172,7 @@ impl MidSnapshot {
             "a ready node has installed the snapshot"
         );
         let applied = || async {
-            let [one, two, three] = [0, 1, 2].map(|at| raft_index(&nodes[at], "applied"));
+            let [one, two, three] = [0, 1, 2].map(|index| raft_index(&nodes[index], "applied"));
             tokio::join!(one, two, three)
         };
         eventually("all nodes to apply the same index", applied, |all| {

@@ -43,8 +43,8 @@ async fn logged(node: &Server, reason: &str) {
 async fn new_cluster_reports_missing_peers_until_it_forms() {
     let plan = TestCluster::planned();
     let mut first = plan.options(0).launch();
-    let missing = |at: usize| {
-        format!("node {} at 127.0.0.1:{}: connection refused", at + 1, plan.peer_port(at))
+    let missing = |index: usize| {
+        format!("node {} at 127.0.0.1:{}: connection refused", index + 1, plan.peer_port(index))
     };
     logged(&first, &missing(1)).await;
     logged(&first, &missing(2)).await;
@@ -68,7 +68,7 @@ async fn new_cluster_reports_missing_peers_until_it_forms() {
 async fn new_cluster_reports_each_configuration_mistake() {
     let plan = TestCluster::planned();
     let peer_specs: Vec<String> =
-        (0..3).map(|at| format!("{}=127.0.0.1:{}", at + 1, plan.peer_port(at))).collect();
+        (0..3).map(|index| format!("{}=127.0.0.1:{}", index + 1, plan.peer_port(index))).collect();
     let first = plan.options(0).launch();
 
     let wrong_secret =
@@ -154,8 +154,8 @@ async fn last_of_three_nodes_is_unready_until_a_second_returns() {
         let leader = cluster.leader(0).await;
         let last = if was_leader { leader } else { (leader + 1) % 3 };
         let others = [(last + 1) % 3, (last + 2) % 3];
-        for at in others {
-            cluster.nodes[at].kill9();
+        for index in others {
+            cluster.nodes[index].kill9();
         }
         logged(&cluster.nodes[last], "2 of 3 voters are required, 1 reachable").await;
         cluster.nodes[others[0]].restart().await;

@@ -11,9 +11,9 @@ use crate::harness::{Http, Server, TestBattle, TestPlayer};
 /// Gives each node its own wall clock, controlled by a file. Monotonic clocks are unaffected.
 fn with_own_clock(dir: &Path) -> impl Fn(usize, Options) -> Options {
     let library = faketime();
-    move |at, options| {
-        let file = clock_file(dir, at);
-        set_clock(dir, at, 0);
+    move |index, options| {
+        let file = clock_file(dir, index);
+        set_clock(dir, index, 0);
         options
             .env("LD_PRELOAD", &library)
             .env("FAKETIME_TIMESTAMP_FILE", &file)

@@ -26,9 +26,10 @@ async fn concurrent_binds_of_one_email_have_one_winner() {
             post(&cluster.nodes[2], BIND, &bodies[2]),
         );
         let responses = [responses.0, responses.1, responses.2];
-        let won: Vec<_> = (0..3).filter(|at| responses[*at].status == StatusCode::OK).collect();
+        let won: Vec<_> =
+            (0..3).filter(|index| responses[*index].status == StatusCode::OK).collect();
         let &[winner] = &won[..] else { panic!("round {round}: {responses:?}") };
-        for loser in (0..3).filter(|at| *at != winner) {
+        for loser in (0..3).filter(|index| *index != winner) {
             assert_eq!(responses[loser].status, 400, "{responses:?}");
         }
         let owner = database.sql(&format!("select id from players where email = '{email}'"));

@@ -16,15 +16,15 @@ fn three_ports() -> Vec<Port> {
     (0..3).map(|_| Port::reserve()).collect()
 }
 
-/// Returns the options for the node at index `at`. `address` gives the address at which one node reaches another.
-fn node(at: usize, ports: &[Port], address: impl Fn(usize, usize) -> String) -> Options {
+/// Returns the options for the node at index `index`. `address` gives the address at which one node reaches another.
+fn node(index: usize, ports: &[Port], address: impl Fn(usize, usize) -> String) -> Options {
     let listed: Vec<String> =
-        (0..ports.len()).map(|other| format!("{}={}", other + 1, address(at, other))).collect();
+        (0..ports.len()).map(|other| format!("{}={}", other + 1, address(index, other))).collect();
     Options::default()
         .production()
-        .env("NODE_ID", &(at + 1).to_string())
+        .env("NODE_ID", &(index + 1).to_string())
         .env("PEERS", &listed.join(","))
-        .env("PEER_BIND", &format!("127.0.0.1:{}", ports[at].number))
+        .env("PEER_BIND", &format!("127.0.0.1:{}", ports[index].number))
         .env("BIND_HOST", "127.0.0.1")
         .env("LOG_FORMAT", "pretty")
         .env("JWT_SECRET", SECRET)
@@ -71,7 +71,8 @@ impl TestCluster {
     pub(crate) async fn start_with(change: impl Fn(usize, Options) -> Options) -> Self {
         let ports = three_ports();
         let address = |_, to: usize| format!("127.0.0.1:{}", ports[to].number);
-        let starting = (0..3).map(|at| tokio::spawn(change(at, node(at, &ports, address)).start()));
+        let starting =
+            (0..3).map(|index| tokio::spawn(change(index, node(index, &ports, address)).start()));
         let nodes = join_started(starting.collect()).await;
         Self { nodes, ports, joined: Vec::new() }
     }
@@ -93,7 +94,8 @@ impl TestCluster {
         let links = Links::to(&numbers).await;
         links.set_latency(latency_ms);
         let address = |from, to| links.address(from, to).to_owned();
-        let starting = (0..3).map(|at| tokio::spawn(change(at, node(at, &ports, address)).start()));
+        let starting =
+            (0..3).map(|index| tokio::spawn(change(index, node(index, &ports, address)).start()));
         let nodes = join_started(starting.collect()).await;
         (Self { nodes, ports, joined: Vec::new() }, links)
     }
@@ -103,9 +105,9 @@ impl TestCluster {
         let ports = three_ports();
         let address = |_, to: usize| format!("127.0.0.1:{}", ports[to].number);
         let mut nodes = BTreeMap::new();
-        for at in order {
-            nodes.insert(at, node(at, &ports, address).launch());
-            let reach = || TcpStream::connect(("127.0.0.1", ports[at].number));
+        for index in order {
+            nodes.insert(index, node(index, &ports, address).launch());
+            let reach = || TcpStream::connect(("127.0.0.1", ports[index].number));
             eventually("the node's peer port", reach, Result::is_ok).await.expect("reached");
         }
         let mut nodes: Vec<_> = nodes.into_values().collect();
@@ -116,8 +118,8 @@ impl TestCluster {
     }
 
     /// Returns the options of a node of this cluster, for starting it with another data directory.
-    pub(crate) fn options(&self, at: usize) -> Options {
-        node(at, &self.ports, |_, to| format!("127.0.0.1:{}", self.ports[to].number))
+    pub(crate) fn options(&self, index: usize) -> Options {
+        node(index, &self.ports, |_, to| format!("127.0.0.1:{}", self.ports[to].number))
     }
 
     /// Prepares a node that can join with the given id. Its `PEERS` lists only itself and node 2.
@@ -132,8 +134,8 @@ impl TestCluster {
     }
 
     /// Returns a node's peer port.
-    pub(crate) fn peer_port(&self, at: usize) -> u16 {
-        self.ports[at].number
+    pub(crate) fn peer_port(&self, index: usize) -> u16 {
+        self.ports[index].number
     }
 
     /// Returns the leader's index, as seen by a running node.

@@ -197,8 +197,8 @@ async fn write(
     mut arriving: mpsc::Receiver<DelayedChunk>,
     mut to: OwnedWriteHalf,
 ) -> io::Result<()> {
-    while let Some((at, chunk)) = arriving.recv().await {
-        sleep_until(at).await;
+    while let Some((due, chunk)) = arriving.recv().await {
+        sleep_until(due).await;
         if chunk.is_empty() {
             return Ok(());
         }

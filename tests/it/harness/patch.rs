@@ -64,38 +64,40 @@ fn replacement(change: &Value) -> Result<Option<Value>, String> {
 fn apply_array(items: &mut Vec<Value>, fields: &Map<String, Value>) -> Result<(), String> {
     let (mut removed, mut inserted, mut modified) = (Vec::new(), Vec::new(), Vec::new());
     for (key, change) in fields.iter().filter(|(key, _)| *key != "_t") {
-        let index = |text: &str| text.parse::<usize>().map_err(|_| format!("not an index: {key}"));
+        let parse_index =
+            |text: &str| text.parse::<usize>().map_err(|_| format!("not an index: {key}"));
         if let Some(old) = key.strip_prefix('_') {
-            removed.push((index(old)?, change));
+            removed.push((parse_index(old)?, change));
         } else if change.as_array().is_some_and(|change| change.len() == 1) {
-            inserted.push((index(key)?, change[0].clone()));
+            inserted.push((parse_index(key)?, change[0].clone()));
         } else {
-            modified.push((index(key)?, change));
+            modified.push((parse_index(key)?, change));
         }
     }
     // Removal indexes refer to the old array, so apply them from the end. Insertion indexes refer to the new array, so
     // apply them from the start.
-    removed.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
-    for (at, change) in removed {
-        if at >= items.len() {
-            return Err(format!("removal of missing element {at}"));
+    removed.sort_by_key(|(index, _)| std::cmp::Reverse(*index));
+    for (index, change) in removed {
+        if index >= items.len() {
+            return Err(format!("removal of missing element {index}"));
         }
-        let element = items.remove(at);
+        let element = items.remove(index);
         if change[2] == 3 {
             let to = change[1].as_u64().ok_or_else(|| format!("not a move: {change}"))?;
             inserted.push((usize::try_from(to).map_err(|error| error.to_string())?, element));
         }
     }
-    inserted.sort_by_key(|(at, _)| *at);
-    for (at, element) in inserted {
-        if at > items.len() {
-            return Err(format!("element {at} was added beyond the end"));
+    inserted.sort_by_key(|(index, _)| *index);
+    for (index, element) in inserted {
+        if index > items.len() {
+            return Err(format!("element {index} was added beyond the end"));
         }
-        items.insert(at, element);
+        items.insert(index, element);
     }
-    for (at, change) in modified {
-        let element = items.get_mut(at).ok_or_else(|| format!("change of missing element {at}"))?;
-        apply(element, change).map_err(|why| format!("[{at}]: {why}"))?;
+    for (index, change) in modified {
+        let element =
+            items.get_mut(index).ok_or_else(|| format!("change of missing element {index}"))?;
+        apply(element, change).map_err(|why| format!("[{index}]: {why}"))?;
     }
     Ok(())
 }

@@ -20,8 +20,8 @@ pub(crate) struct NodeAddresses([Mutex<Option<SocketAddr>>; 3]);
 
 impl NodeAddresses {
     /// Sets or clears a node's socket address.
-    pub(crate) fn set(&self, at: usize, address: Option<SocketAddr>) {
-        *self.0[at].lock() = address;
+    pub(crate) fn set(&self, index: usize, address: Option<SocketAddr>) {
+        *self.0[index].lock() = address;
     }
 }
 
@@ -38,8 +38,8 @@ impl RoamingPlayers {
     /// Starts the players for this many concurrent battles.
     pub(crate) async fn start(nodes: &[Server], battles: usize, style: PlayStyle) -> Self {
         let addresses = Arc::<NodeAddresses>::default();
-        for (at, node) in nodes.iter().enumerate() {
-            addresses.set(at, Some(node.address()));
+        for (index, node) in nodes.iter().enumerate() {
+            addresses.set(index, Some(node.address()));
         }
         let mut roamers = Self {
             addresses,
@@ -78,8 +78,8 @@ async fn roam(
     ledger: Arc<PlayStats>,
     connections: Arc<AtomicU64>,
 ) {
-    for at in player_index.. {
-        let address = *addresses.0[at % addresses.0.len()].lock();
+    for index in player_index.. {
+        let address = *addresses.0[index % addresses.0.len()].lock();
         if let Some(address) = address
             && let Ok(mut player) =
                 LightPlayer::try_connect(address, &id, Ipv4Addr::LOCALHOST).await

@@ -54,12 +54,12 @@ impl Sentinels {
         let sentinels = Self { all, _dir: dir, credentials: credentials.to_owned() };
         let mut master_info = redis::cmd("SENTINEL");
         master_info.arg("MASTER").arg(NAME);
-        for at in 0..count {
+        for index in 0..count {
             let reply = || async {
-                let reply: Vec<String> = sentinels.query(at, &master_info).unwrap_or_default();
+                let reply: Vec<String> = sentinels.query(index, &master_info).unwrap_or_default();
                 let number = |name: &str| {
-                    let at = reply.iter().position(|it| it == name)?;
-                    reply.get(at + 1)?.parse::<usize>().ok()
+                    let position = reply.iter().position(|it| it == name)?;
+                    reply.get(position + 1)?.parse::<usize>().ok()
                 };
                 (number("num-other-sentinels"), number("num-slaves"))
             };
@@ -72,16 +72,16 @@ impl Sentinels {
     /// Runs a command against one Sentinel.
     pub(crate) fn query<T: FromRedisValue>(
         &self,
-        at: usize,
+        index: usize,
         command: &Cmd,
     ) -> redis::RedisResult<T> {
-        let url = format!("redis://{}127.0.0.1:{}", self.credentials, self.all[at].port.number);
+        let url = format!("redis://{}127.0.0.1:{}", self.credentials, self.all[index].port.number);
         command.query(&mut Client::open(url)?.get_connection()?)
     }
 
     /// Kills one Sentinel.
-    pub(crate) fn kill(&mut self, at: usize) {
-        kill_guarded(self.all[at].process.take().expect("the Sentinel is running"));
+    pub(crate) fn kill(&mut self, index: usize) {
+        kill_guarded(self.all[index].process.take().expect("the Sentinel is running"));
     }
 
     /// Returns the Sentinels' hosts, as they follow the credentials in `REDIS_URL`.

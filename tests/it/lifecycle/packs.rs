@@ -49,18 +49,18 @@ async fn new_pack_activates_once_all_nodes_have_it_for_new_battles_only() {
     let mut prompt = battle.attack_once(-1).await;
     let before = hit_points(&battle.a).await;
     let activate = ["cluster", "activate-pack", "spring"];
-    for at in 0..3 {
-        let text = failure_output(&run_cli(&cluster.nodes[at], &activate).await);
+    for index in 0..3 {
+        let text = failure_output(&run_cli(&cluster.nodes[index], &activate).await);
         assert!(text.contains("no pack matching \"spring\". Specify one of these"), "{text}");
-        assert!(cluster.nodes[at].terminate().await.success());
-        cluster.nodes[at].set_env("PACKS_DIR", dir);
-        cluster.nodes[at].restart().await;
-        if at < 2 {
-            let text = failure_output(&run_cli(&cluster.nodes[at], &activate).await);
+        assert!(cluster.nodes[index].terminate().await.success());
+        cluster.nodes[index].set_env("PACKS_DIR", dir);
+        cluster.nodes[index].restart().await;
+        if index < 2 {
+            let text = failure_output(&run_cli(&cluster.nodes[index], &activate).await);
             assert!(text.contains("has not loaded the pack"), "{text}");
         }
-        battle.a.reconnect(&cluster.nodes[at]).await;
-        battle.b.reconnect(&cluster.nodes[(at + 1) % 3]).await;
+        battle.a.reconnect(&cluster.nodes[index]).await;
+        battle.b.reconnect(&cluster.nodes[(index + 1) % 3]).await;
         battle.a.client.resume().await;
         battle.b.client.resume().await;
         battle.a.attack().await;

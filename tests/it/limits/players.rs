@@ -126,8 +126,8 @@ async fn battle(one: &(String, Client), other: &(String, Client)) -> String {
 async fn spectated_battles(server: &Server, max: usize) {
     let (ones, others) = tokio::join!(crowd(server, max + 1), crowd(server, max + 1));
     let spectators = crowd(server, max + 1).await;
-    for (at, (_, spectator)) in spectators.iter().enumerate() {
-        let room = battle(&ones[at], &others[at]).await;
-        assert_eq!(spectate(spectator, &room).await, at < max, "battle {at}");
+    for (index, (_, spectator)) in spectators.iter().enumerate() {
+        let room = battle(&ones[index], &others[index]).await;
+        assert_eq!(spectate(spectator, &room).await, index < max, "battle {index}");
     }
 }

@@ -39,7 +39,7 @@ async fn burst_without_quorum(at_leader: bool) {
     let node = &cluster.nodes[target];
     let player = TestPlayer::new(node, 0).await;
     player.client.settle().await;
-    let paused = [(target + 1) % 3, (target + 2) % 3].map(|at| &cluster.nodes[at]);
+    let paused = [(target + 1) % 3, (target + 2) % 3].map(|index| &cluster.nodes[index]);
 
     paused.iter().for_each(|node| node.pause());
     let create = || Http::post(node, "/api/v1/auth/create-guest").send();

@@ -26,8 +26,8 @@ async fn start_cluster_with_feed_gaps(rate: &str) -> TestCluster {
 
 async fn assert_all_events_are_delivered(nodes: &[Server]) {
     let mut battles = Vec::new();
-    for at in 0..BATTLES {
-        let [one, other] = [at, at + 1].map(|at| &nodes[at % nodes.len()]);
+    for index in 0..BATTLES {
+        let [one, other] = [index, index + 1].map(|index| &nodes[index % nodes.len()]);
         battles.push(
             TestBattle::pair(TestPlayer::new(one, 0).await, TestPlayer::new(other, 1).await).await,
         );

@@ -46,7 +46,7 @@ async fn growing_to_five_and_shrinking_loses_no_battle_or_write() {
 #[tokio::test]
 async fn single_node_grows_to_three_that_find_peers_by_membership() {
     let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
-    let at = |id: usize| format!("127.0.0.1:{}", ports[id - 1].number);
+    let address_of = |id: usize| format!("127.0.0.1:{}", ports[id - 1].number);
     let node = |id: usize| {
         Options::default()
             .production()
@@ -54,15 +54,16 @@ async fn single_node_grows_to_three_that_find_peers_by_membership() {
             .env("JWT_SECRET", crate::harness::jwt::SECRET)
             .env("RATE_LIMIT_AUTH", "0")
             .env("NODE_ID", &id.to_string())
-            .env("PEER_BIND", &at(id))
+            .env("PEER_BIND", &address_of(id))
     };
     let mut first = node(1).start().await;
-    let peers = |of: usize, and: usize| format!("{of}={},{and}={}", at(of), at(and));
+    let peers =
+        |of: usize, and: usize| format!("{of}={},{and}={}", address_of(of), address_of(and));
     let mut second = node(2).env("PEERS", &peers(1, 2)).launch();
     // The third node's settings do not mention the first.
     let mut third = node(3).env("PEERS", &peers(2, 3)).launch();
     for (id, joining) in [(2, &mut second), (3, &mut third)] {
-        let peer = format!("{id}={}", at(id));
+        let peer = format!("{id}={}", address_of(id));
         wait_until_listening(&peer).await;
         run_cluster_command(&first, &["add", &peer]).await;
         joining.until_ready().await;

@@ -19,8 +19,8 @@ async fn start_at(node: &mut Server, id: usize, port: &Port, others: &[String]) 
 }
 
 /// Returns a node's original peer entry.
-fn original_entry(cluster: &TestCluster, at: usize) -> String {
-    format!("{}=127.0.0.1:{}", at + 1, cluster.peer_port(at))
+fn original_entry(cluster: &TestCluster, index: usize) -> String {
+    format!("{}=127.0.0.1:{}", index + 1, cluster.peer_port(index))
 }
 
 #[tokio::test]
@@ -62,15 +62,15 @@ async fn remaining_node_rejoins_after_two_moved_nodes_are_re_added() {
     let mut cluster = TestCluster::start().await;
     let ports = [Port::reserve(), Port::reserve()];
     let moved = [peer_entry(2, &ports[0]), peer_entry(3, &ports[1])];
-    for at in [1, 2] {
-        cluster.nodes[at].kill9();
+    for index in [1, 2] {
+        cluster.nodes[index].kill9();
     }
-    for at in [1, 2] {
-        let others = [original_entry(&cluster, 0), moved[2 - at].clone()];
-        start_at(&mut cluster.nodes[at], at + 1, &ports[at - 1], &others).await;
+    for index in [1, 2] {
+        let others = [original_entry(&cluster, 0), moved[2 - index].clone()];
+        start_at(&mut cluster.nodes[index], index + 1, &ports[index - 1], &others).await;
     }
-    for at in [1, 2] {
-        cluster.nodes[at].until_ready().await;
+    for index in [1, 2] {
+        cluster.nodes[index].until_ready().await;
     }
     // The first node knows only the old addresses, and one of the moved nodes is the leader.
     for peer_entry in &moved {
@@ -82,10 +82,11 @@ async fn remaining_node_rejoins_after_two_moved_nodes_are_re_added() {
         (TestPlayer::new(&cluster.nodes[0], 0).await, TestPlayer::new(&cluster.nodes[1], 1).await);
     TestBattle::pair(a, b).await.ready().await;
     let members = status(&cluster.nodes[0]).await["members"].clone();
-    for (at, peer_entry) in moved.iter().enumerate() {
+    for (index, peer_entry) in moved.iter().enumerate() {
         assert!(
-            peer_entry
-                .ends_with(members[at + 1]["address"].as_str().expect("the address is a string")),
+            peer_entry.ends_with(
+                members[index + 1]["address"].as_str().expect("the address is a string")
+            ),
             "{members}"
         );
     }
@@ -95,18 +96,19 @@ async fn remaining_node_rejoins_after_two_moved_nodes_are_re_added() {
 async fn fully_moved_cluster_reconnects_using_peers_setting() {
     let mut cluster = TestCluster::start().await;
     let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
-    let peer_entries: Vec<String> = (0..3).map(|at| peer_entry(at + 1, &ports[at])).collect();
+    let peer_entries: Vec<String> =
+        (0..3).map(|index| peer_entry(index + 1, &ports[index])).collect();
     for node in &mut cluster.nodes {
         node.kill9();
     }
-    for (at, port) in ports.iter().enumerate() {
+    for (index, port) in ports.iter().enumerate() {
         let others: Vec<String> = peer_entries
             .iter()
             .enumerate()
-            .filter(|(it, _)| *it != at)
+            .filter(|(it, _)| *it != index)
             .map(|(_, it)| it.clone())
             .collect();
-        start_at(&mut cluster.nodes[at], at + 1, port, &others).await;
+        start_at(&mut cluster.nodes[index], index + 1, port, &others).await;
     }
     for node in &mut cluster.nodes {
         node.until_ready().await;

@@ -19,7 +19,7 @@ async fn change_that_would_lose_quorum_is_rejected() {
     let mut cluster = TestCluster::start().await;
     let leader = cluster.leader(0).await;
     let [dead, other] = [(leader + 1) % 3, (leader + 2) % 3];
-    let [leader_id, follower_id] = [leader, other].map(|at| (at + 1).to_string());
+    let [leader_id, follower_id] = [leader, other].map(|index| (index + 1).to_string());
     cluster.nodes[dead].kill9();
     let target = &cluster.nodes[other];
     for change in ["remove", "demote"] {

@@ -150,7 +150,7 @@ fn labels(mut inside: &str) -> Vec<(String, String)> {
         let mut chars = rest.char_indices();
         let end = loop {
             match chars.next().expect("a label value has a closing quote") {
-                (at, '"') => break at,
+                (offset, '"') => break offset,
                 (_, '\\') => {
                     match chars.next().expect("a backslash is followed by a character").1 {
                         'n' => value.push('\n'),

@@ -132,9 +132,9 @@ async fn erased_player_is_in_no_file_table_or_key(store: AccountStorage) {
     let (battle, bob) = plant(&cluster.nodes, &relay).await;
     let planted = [NAME, EMAIL, battle.a.id.as_str()];
     let backups = tempfile::tempdir().expect("create a temporary directory");
-    for (at, node) in cluster.nodes.iter().enumerate() {
+    for (index, node) in cluster.nodes.iter().enumerate() {
         // A backup takes a snapshot, which writes the records to disk.
-        let file = backups.path().join(at.to_string());
+        let file = backups.path().join(index.to_string());
         cli(node, &["backup", "--to", text_of(&file)]).await;
         let failed = node.dir().join("failed-battles");
         std::fs::create_dir_all(&failed).expect("create a directory");

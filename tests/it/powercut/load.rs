@@ -148,12 +148,14 @@ impl Workload {
         let new = || async {
             let now = join_all(nodes.iter().map(sizes)).await;
             let grown = now.iter().zip(&self.before);
-            grown.map(|(now, before)| [0, 1, 2].map(|at| now[at] - before[at])).collect::<Vec<_>>()
+            grown
+                .map(|(now, before)| [0, 1, 2].map(|index| now[index] - before[index]))
+                .collect::<Vec<_>>()
         };
         let has_all_sizes = |new: &Vec<EntryCounts>| new.iter().flatten().all(|count| *count > 0);
         let written = eventually("entries of all sizes on all nodes", new, has_all_sizes).await;
         self.late.send_replace(true);
-        [0, 1, 2].map(|at| written.iter().map(|sizes| sizes[at]).sum())
+        [0, 1, 2].map(|index| written.iter().map(|sizes| sizes[index]).sum())
     }
 
     /// Stops the workload, restores normal disk speed and returns what was acknowledged.

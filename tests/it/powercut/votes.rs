@@ -123,7 +123,7 @@ impl VoteTracker {
 
     /// Returns the index of the most recent leader.
     pub(super) fn leader(&self) -> usize {
-        let newest = |at: &usize| self.pollers[*at].reported.lock().led.last().copied();
+        let newest = |index: &usize| self.pollers[*index].reported.lock().led.last().copied();
         (0..self.pollers.len()).max_by_key(newest).expect("there are nodes")
     }
 
@@ -135,19 +135,19 @@ impl VoteTracker {
 
     /// Compares the reported votes with those that the killed nodes recovered. All nodes must be running again.
     pub(super) fn check(&mut self, nodes: &[Server], died: &[usize]) {
-        for (at, poller) in std::mem::take(&mut self.pollers).iter().enumerate() {
+        for (index, poller) in std::mem::take(&mut self.pollers).iter().enumerate() {
             let reported = poller.reported.lock().clone();
             let mut violations = reported.violations;
             for vote in reported.led {
-                let incarnation = (at, self.deaths[at]);
+                let incarnation = (index, self.deaths[index]);
                 let first = *self.led.entry(vote).or_insert(incarnation);
                 if first != incarnation {
                     violations.push(format!("{first:?} and {incarnation:?} led under {vote:?}"));
                 }
             }
-            if died.contains(&at) {
-                self.deaths[at] += 1;
-                let recovered = recovered(&nodes[at]);
+            if died.contains(&index) {
+                self.deaths[index] += 1;
+                let recovered = recovered(&nodes[index]);
                 if recovered < reported.vote || recovered.term < reported.term {
                     let (vote, term) = (reported.vote, reported.term);
                     violations.push(format!(
@@ -157,7 +157,7 @@ impl VoteTracker {
                 self.recovered += 1;
             }
             self.violations
-                .extend(violations.into_iter().map(|what| format!("node {}: {what}", at + 1)));
+                .extend(violations.into_iter().map(|what| format!("node {}: {what}", index + 1)));
         }
     }
 }

@@ -45,9 +45,14 @@ async fn logout_is_published_even_after_redis_outage_or_data_loss() {
         GuestTokens::create(&cluster.nodes[0]).await,
         GuestTokens::create(&cluster.nodes[1]).await,
     );
-    let logout = |holder: &GuestTokens, at: usize| {
-        request_with_token(&holder.access, &cluster.nodes[at], Method::POST, "/api/v1/auth/logout")
-            .send()
+    let logout = |holder: &GuestTokens, index: usize| {
+        request_with_token(
+            &holder.access,
+            &cluster.nodes[index],
+            Method::POST,
+            "/api/v1/auth/logout",
+        )
+        .send()
     };
     assert_eq!(logout(&ann, 1).await.status, 200);
     wait_until_revoked(&redis, &ann.access).await;

@@ -97,7 +97,10 @@ async fn writes_and_subscription_move_to_new_primary() {
     follow(&one, &other).await;
     let before = mirrored(&other).await["at"].clone();
     let status = || async { mirrored(&other).await["at"].clone() };
-    eventually("the mirror to continue on the new primary", status, |at| *at > before).await;
+    eventually("the mirror to continue on the new primary", status, |written_at| {
+        *written_at > before
+    })
+    .await;
     subscribers(&other).await;
     assert_eq!(subscriber_ids(&one), [0; 0], "no subscriber remains on the old primary");
     wait_for_status(&server, "healthy").await;
@@ -139,7 +142,7 @@ async fn writable_server_is_chosen_from_host_list() {
     follow(&one, &other).await;
     let before = mirrored(&other).await["at"].clone();
     let status = || async { mirrored(&other).await["at"].clone() };
-    eventually("the mirror to continue", status, |at| *at > before).await;
+    eventually("the mirror to continue", status, |written_at| *written_at > before).await;
 }
 
 /// Starts a Redis Cluster with a single server that has never met another.

@@ -17,12 +17,12 @@ async fn health(node: &Server) -> Value {
 /// Returns the indices of the nodes that report being the mirror's writer, according to `/health` and to the metrics.
 async fn writers(nodes: &[&Server]) -> (Vec<usize>, Vec<usize>) {
     let (mut by_health, mut by_metrics) = (Vec::new(), Vec::new());
-    for (at, node) in nodes.iter().enumerate() {
+    for (index, node) in nodes.iter().enumerate() {
         if health(node).await["mirror"].is_object() {
-            by_health.push(at);
+            by_health.push(index);
         }
         if scrape(node).await.sum("serverv2_mirror_is_writer", &[]) == 1.0 {
-            by_metrics.push(at);
+            by_metrics.push(index);
         }
     }
     (by_health, by_metrics)

@@ -107,8 +107,8 @@ async fn run_outage(fault: Fault) {
     let mut redis = Redis::start().await;
     // Each node has its own link to Redis.
     let links = Links::to(&[redis.port(); 3]).await;
-    let cluster = TestCluster::start_with(|at, options| {
-        let link_url = format!("redis://{}", links.address(at, at));
+    let cluster = TestCluster::start_with(|index, options| {
+        let link_url = format!("redis://{}", links.address(index, index));
         let url = if fault == Fault::PartitionedFromLeader { &link_url } else { redis.url() };
         // Battles stay idle for as long as the test needs, so turns must not time out.
         require_tokens(options).env("REDIS_URL", url).env("TURN_TIME_LIMIT", "300")
@@ -136,16 +136,16 @@ async fn run_outage(fault: Fault) {
 
         fault.inject(&mut redis, &links, leader);
         let started = Instant::now();
-        wait_for_statuses(nodes, |at| fault.degrades(at == leader)).await;
+        wait_for_statuses(nodes, |index| fault.degrades(index == leader)).await;
         let turn = battle.attack_once(turn).await;
         let mut revoked = vec![before];
-        for at in 0..3 {
-            revoked.push(log_in_and_out(nodes, at).await);
+        for index in 0..3 {
+            revoked.push(log_in_and_out(nodes, index).await);
         }
         let stays = GuestTokens::create(&nodes[leader]).await;
         arena.more(LoadProgress { matches: 1, turns: 6, ended: 1 }).await;
         sleep_until(started + fault.duration()).await;
-        wait_for_statuses(nodes, |at| fault.degrades(at == leader)).await;
+        wait_for_statuses(nodes, |index| fault.degrades(index == leader)).await;
         let quiet = arena.lock_queue().await;
         waiting.join().await;
 
@@ -176,8 +176,8 @@ async fn run_outage(fault: Fault) {
 
 /// Waits until each node reports degraded or healthy, as expected, and checks that all are ready.
 async fn wait_for_statuses(nodes: &[Server], degraded: impl Fn(usize) -> bool) {
-    for (at, node) in nodes.iter().enumerate() {
-        let status = if degraded(at) { "degraded" } else { "healthy" };
+    for (index, node) in nodes.iter().enumerate() {
+        let status = if degraded(index) { "degraded" } else { "healthy" };
         connection::wait_for_status(node, status).await;
         assert_eq!(Http::get(node, "/ready").send().await.status, 200);
     }
@@ -185,8 +185,8 @@ async fn wait_for_statuses(nodes: &[Server], degraded: impl Fn(usize) -> bool) {
 
 /// Logs in, lists sessions, refreshes and logs out, using different nodes, and checks that the logout applies on all of
 /// them immediately. Returns the revoked token and its player id.
-async fn log_in_and_out(nodes: &[Server], at: usize) -> (String, String) {
-    let [here, there, elsewhere] = [0, 1, 2].map(|further| &nodes[(at + further) % 3]);
+async fn log_in_and_out(nodes: &[Server], index: usize) -> (String, String) {
+    let [here, there, elsewhere] = [0, 1, 2].map(|further| &nodes[(index + further) % 3]);
     let holder = GuestTokens::create(here).await;
     let client = connect_with_retry(holder.dial(there).session("desk")).await;
     client.settle().await;

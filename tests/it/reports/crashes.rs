@@ -56,9 +56,9 @@ async fn single_node_killed_at_the_end_renders_the_report_on_restart(store: Acco
 }
 
 async fn another_node_renders_the_report_if_the_coordinator_is_killed(store: AccountStorage) {
-    let start = TestCluster::start_with(|at, options: Options| {
+    let start = TestCluster::start_with(|index, options: Options| {
         let options = store.configure(options).env("NODE_GONE_AFTER_MS", "1500");
-        if at == 0 { options.env(BLOCK_RENDERING.0, BLOCK_RENDERING.1) } else { options }
+        if index == 0 { options.env(BLOCK_RENDERING.0, BLOCK_RENDERING.1) } else { options }
     });
     let mut cluster = start.await;
     // The coordinator is the node of A's socket.

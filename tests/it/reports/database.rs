@@ -152,9 +152,9 @@ async fn crash_after_database_write_does_not_duplicate_the_report() {
 #[tokio::test]
 async fn another_node_finishes_a_report_after_the_coordinator_dies() {
     let database = Database::fresh().await;
-    let start = TestCluster::start_with(|at, options: Options| {
+    let start = TestCluster::start_with(|index, options: Options| {
         let options = database.configure(options).env("NODE_GONE_AFTER_MS", "1500");
-        if at == 0 { options.env(PAUSE_AFTER_WRITE.0, PAUSE_AFTER_WRITE.1) } else { options }
+        if index == 0 { options.env(PAUSE_AFTER_WRITE.0, PAUSE_AFTER_WRITE.1) } else { options }
     });
     let mut cluster = start.await;
     let a = TestPlayer::new(&cluster.nodes[0], 0).await;

@@ -21,7 +21,7 @@ const RECORD_BYTES: usize = 24;
 pub(super) struct UnsyncedWrite {
     /// Path relative to the data directory.
     file: PathBuf,
-    at: u64,
+    offset: u64,
     bytes: Vec<u8>,
 }
 
@@ -32,26 +32,26 @@ pub(super) fn unsynced(image: &Path, dir: &Path) -> io::Result<Vec<UnsyncedWrite
     for record in order.chunks_exact(RECORD_BYTES) {
         let mut numbers = record.chunks_exact(8).map(|it| it.try_into().map(u64::from_ne_bytes));
         let mut number = || numbers.next().and_then(Result::ok).unwrap_or_default();
-        let (inode, at, length) = (number(), number(), number());
+        let (inode, offset, length) = (number(), number(), number());
         if length == 0 {
             pending.retain(|[file_inode, ..]| *file_inode != inode);
         } else {
-            pending.push([inode, at, length]);
+            pending.push([inode, offset, length]);
         }
     }
     let mut files = Vec::new();
     files_below(dir, &mut files)?;
     let mut writes = Vec::new();
-    for [inode, at, length] in pending {
+    for [inode, offset, length] in pending {
         // Skip files that have been unlinked: none of their data is restored.
         let Some((_, path)) = files.iter().find(|(file_inode, _)| *file_inode == inode) else {
             continue;
         };
         let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
-        let read = File::open(path)?.read_at(&mut bytes, at)?;
+        let read = File::open(path)?.read_at(&mut bytes, offset)?;
         bytes.truncate(read);
         let file = path.strip_prefix(dir).unwrap_or(path).to_owned();
-        writes.push(UnsyncedWrite { file, at, bytes });
+        writes.push(UnsyncedWrite { file, offset, bytes });
     }
     Ok(writes)
 }
@@ -81,13 +81,13 @@ pub(super) fn tear(
         let file = File::options().write(true).open(dir.join(&write.file))?;
         let mut earlier_writes = 0;
         for before in same_file_writes.filter(|_| keeps_earlier_writes) {
-            file.write_all_at(&before.bytes, before.at)?;
+            file.write_all_at(&before.bytes, before.offset)?;
             earlier_writes += 1;
         }
-        file.write_all_at(&write.bytes[..tear_offset], write.at)?;
-        let (name, at, length) = (write.file.display(), write.at, write.bytes.len());
+        file.write_all_at(&write.bytes[..tear_offset], write.offset)?;
+        let (name, offset, length) = (write.file.display(), write.offset, write.bytes.len());
         let description = format!(
-            "{tear_offset} of {length} bytes at {at} of {name}, after {earlier_writes} earlier writes"
+            "{tear_offset} of {length} bytes at {offset} of {name}, after {earlier_writes} earlier writes"
         );
         return Ok(Some(description));
     }
@@ -102,13 +102,13 @@ fn choose_tear_offset(
 ) -> io::Result<Option<usize>> {
     let Ok(file) = File::open(dir.join(&write.file)) else { return Ok(None) };
     let mut before = vec![0; write.bytes.len()];
-    let read = file.read_at(&mut before, write.at)?;
-    let differs = |at: &usize| *at >= read || before[*at] != write.bytes[*at];
+    let read = file.read_at(&mut before, write.offset)?;
+    let differs = |offset: &usize| *offset >= read || before[*offset] != write.bytes[*offset];
     let (first, last) = ((0..before.len()).find(differs), (0..before.len()).rfind(differs));
     let (Some(first), Some(last)) = (first, last) else { return Ok(None) };
     let anywhere: Vec<usize> = (first + 1..=last).collect();
     let is_between_sectors =
-        |tear_offset: &&usize| (write.at + **tear_offset as u64).is_multiple_of(SECTOR);
+        |tear_offset: &&usize| (write.offset + **tear_offset as u64).is_multiple_of(SECTOR);
     let between: Vec<usize> = anywhere.iter().filter(is_between_sectors).copied().collect();
     let offsets = if between.is_empty() || rng.random_bool(0.5) { anywhere } else { between };
     Ok((!offsets.is_empty()).then(|| offsets[rng.random_range(0..offsets.len())]))
@@ -140,7 +140,7 @@ mod tests {
         fs::create_dir(image.path().join("writes")).expect("create a directory");
         fs::write(image.path().join("writes").join("order"), order).expect("write a file");
         let writes = unsynced(image.path(), directory.path()).expect("read the unsynced writes");
-        let ranges: Vec<_> = writes.iter().map(|it| (it.at, it.bytes.len())).collect();
+        let ranges: Vec<_> = writes.iter().map(|it| (it.offset, it.bytes.len())).collect();
         assert_eq!(ranges, [(4, 2), (6, 4)]);
     }
 
@@ -148,8 +148,11 @@ mod tests {
     fn torn_write_keeps_some_but_not_all_new_bytes() {
         for seed in 0..50 {
             let (directory, path) = dir();
-            let write =
-                |at, bytes: &[u8]| UnsyncedWrite { file: "db".into(), at, bytes: bytes.to_vec() };
+            let write = |offset, bytes: &[u8]| UnsyncedWrite {
+                file: "db".into(),
+                offset,
+                bytes: bytes.to_vec(),
+            };
             let writes = [write(0, &[2]), write(8, &[1, 3, 3, 3]), write(4, &[1; 4])];
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let description = tear(directory.path(), &writes, &mut rng).expect("tear a write");

@@ -139,9 +139,9 @@ impl NetworkBackend for Proxies {
 
 /// Returns an endpoint's source address. Redis has none, because it opens no connections.
 fn source(end: Endpoint) -> Option<Ipv4Addr> {
-    let Endpoint::Node(at) = end else { return None };
+    let Endpoint::Node(index) = end else { return None };
     let [a, b, c, _] = SOURCE_BASE.octets();
-    Some(Ipv4Addr::new(a, b, c, u8::try_from(at).ok()?))
+    Some(Ipv4Addr::new(a, b, c, u8::try_from(index).ok()?))
 }
 
 /// Returns the node that has this source address, if any.

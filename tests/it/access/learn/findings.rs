@@ -41,9 +41,9 @@ impl Findings {
     pub(super) fn read(&mut self, role: &'static str, source: &str, text: &str) {
         let text = format!("{text}{}", decode_tokens(text));
         for (kind, value) in &self.planted {
-            let Some(at) = text.find(value.as_str()) else { continue };
-            let end = (at + value.len() + CONTEXT_BYTES).min(text.len());
-            let excerpt = &text.as_bytes()[at.saturating_sub(CONTEXT_BYTES)..end];
+            let Some(offset) = text.find(value.as_str()) else { continue };
+            let end = (offset + value.len() + CONTEXT_BYTES).min(text.len());
+            let excerpt = &text.as_bytes()[offset.saturating_sub(CONTEXT_BYTES)..end];
             let excerpt = String::from_utf8_lossy(excerpt).replace('\n', " ");
             self.seen.insert((*kind, role, source.to_owned()), excerpt);
         }

@@ -80,9 +80,12 @@ impl ExpectedState<'_> {
         check(all == ["node-1", "node-2", "node-3"], format!("instances {all:?}"));
         for id in all {
             let actual = instance(redis, &id);
-            let at = actual.get("lastHeartbeat").and_then(|at| at.parse().ok()).unwrap_or(0_u64);
+            let heartbeat_ms = actual
+                .get("lastHeartbeat")
+                .and_then(|heartbeat_ms| heartbeat_ms.parse().ok())
+                .unwrap_or(0_u64);
             let healthy = actual.get("status").is_some_and(|status| status == "healthy");
-            check(healthy && at >= self.since_ms, format!("{id}: {actual:?}"));
+            check(healthy && heartbeat_ms >= self.since_ms, format!("{id}: {actual:?}"));
         }
         if !missing.is_empty() {
             let actual = self.nodes.iter().map(mirror_summary);

@@ -129,8 +129,8 @@ impl BattleLoad {
             if self.over.load(Ordering::Relaxed) {
                 return;
             }
-            let at = (seed as usize) % nodes.len();
-            let (a, b) = (player(&nodes[at], 0), player(&nodes[(at + 1) % nodes.len()], 1));
+            let index = (seed as usize) % nodes.len();
+            let (a, b) = (player(&nodes[index], 0), player(&nodes[(index + 1) % nodes.len()], 1));
             let (a, b) = tokio::join!(a, b);
             TestBattle::pair(a, b).await
         };

@@ -49,7 +49,7 @@ impl NetNamespace {
 /// Returns an endpoint's number, used in its address and interface name.
 pub(super) fn number(end: Endpoint) -> u8 {
     match end {
-        Endpoint::Node(at) => u8::try_from(at + 1).unwrap_or(u8::MAX),
+        Endpoint::Node(index) => u8::try_from(index + 1).unwrap_or(u8::MAX),
         Endpoint::Redis => REDIS_NUMBER,
     }
 }
