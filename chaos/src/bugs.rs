@@ -58,18 +58,19 @@ impl PlantedBug {
 }
 
 macro_rules! planted {
-    ($($name:literal [$($fault:ident),*] $holds_ms:literal ms, $seconds:literal s: $($breaks:literal)*;)*) => {
+    ($($name:literal [$($fault:ident),*] $duration_ms:literal ms, $seconds:literal s: $($invariant:literal)*;)*) => {
         /// All planted bugs.
         const ALL: &[PlantedBug] = &[$(PlantedBug {
             name: $name,
             faults: &[$(Kind::$fault),*],
-            fault_duration_ms: $holds_ms,
+            fault_duration_ms: $duration_ms,
             seconds: $seconds,
-            violates: &[$($breaks),*],
+            violates: &[$($invariant),*],
         },)*];
     };
 }
 
+// Columns: name, faults, duration of each fault, duration of a run, and the invariants that the bug violates.
 planted! {
     "ack-before-commit" [Isolate] 4_000 ms, 14 s: "I8" "I4";
     "io-flushed-before-fsync" [PowerSlow] 2_000 ms, 14 s: "I4" "I7" "I15" "I12" "W";
@@ -240,7 +241,7 @@ fn check_evidence(
     for (is_expected, first, id, file, count) in &seen {
         println!(
             "  {id}{} violated {count} times: {first}",
-            if *is_expected { "" } else { " (beside)" }
+            if *is_expected { "" } else { " (not expected for this bug)" }
         );
         result.seen_by.push(format!("{id} {}", file.rsplit('/').next().unwrap_or(file)));
     }

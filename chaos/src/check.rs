@@ -133,6 +133,7 @@ macro_rules! checks {
     };
 }
 
+// Columns: id, module, the runs to which the check applies, the invariant, and the faults that target it.
 checks! {
     "I1" i01_one_room always "a session has at most one live room"
         ["leader-in-minority", "kill-leader", "pause-leader-ten"];

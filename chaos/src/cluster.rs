@@ -115,7 +115,7 @@ impl Cluster {
             NetworkMode::Compose => {
                 let settings: Vec<_> =
                     (0..spec.nodes).map(|index| base_settings(&spec, index)).collect();
-                Links::from_backend(Containers::spec(&spec, data, &settings)?)
+                Links::from_backend(Containers::create(&spec, data, &settings)?)
             }
             mode => Links::between(mode, &ends)?,
         };
@@ -194,7 +194,7 @@ impl Cluster {
     async fn start_node(&self, index: usize) -> Result<(), HarnessError> {
         self.launch(index).await?;
         let mut node = self.node(index).await;
-        node.logged_ready().await?;
+        node.wait_until_ready().await?;
         self.record_lifecycle(index, LifecycleEvent::Ready);
         Ok(())
     }

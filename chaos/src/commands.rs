@@ -71,7 +71,7 @@ enum Command {
     /// Check a saved evidence directory again.
     Replay {
         /// Evidence directory of a run.
-        #[arg(value_name = "FOLDER")]
+        #[arg(value_name = "DIR")]
         dir: PathBuf,
     },
 }
@@ -210,10 +210,10 @@ async fn scenario(name: Option<&str>, paths: &PathArgs) -> Result<Verdict, Harne
 
 /// Repeats runs with successive seeds.
 async fn long(args: &LongArgs) -> Result<Verdict, HarnessError> {
-    let (started_at, mut track) = (Instant::now(), RunTotals::default());
+    let (started_at, mut totals) = (Instant::now(), RunTotals::default());
     let first = args.run.run_config(None)?.seed;
     while started_at.elapsed() < args.total {
-        let config = args.run.run_config(Some(first.wrapping_add(track.runs as u64)))?;
+        let config = args.run.run_config(Some(first.wrapping_add(totals.runs as u64)))?;
         let config = RunConfig {
             overlap: if args.in_turn { config.overlap } else { FaultOverlap::Concurrent },
             ..config
@@ -224,21 +224,21 @@ async fn long(args: &LongArgs) -> Result<Verdict, HarnessError> {
                     std::fs::remove_dir_all(&config.evidence)
                         .context("remove the evidence of a valid run")?;
                 }
-                track.add(config.seed, verdict, &measures);
+                totals.add(config.seed, verdict, &measures);
             }
-            Err(error) if track.failed < FAILURES_MAX => {
+            Err(error) if totals.failed < FAILURES_MAX => {
                 println!("seed {}: the chaos tool failed: {error}", config.seed);
-                track.failed += 1;
-                track.runs += 1;
+                totals.failed += 1;
+                totals.runs += 1;
             }
             Err(error) => return Err(error),
         }
-        track.write(&args.run.paths.out)?;
+        totals.write(&args.run.paths.out)?;
         let (RunTotals { valid, runs, others, .. }, elapsed) =
-            (&track, started_at.elapsed().as_secs());
+            (&totals, started_at.elapsed().as_secs());
         println!("after {elapsed} s: {valid} of {runs} runs are valid; others: {others:?}\n");
     }
-    let any_verdict = |wanted| track.others.iter().any(|(_, verdict)| *verdict == wanted);
+    let any_verdict = |wanted| totals.others.iter().any(|(_, verdict)| *verdict == wanted);
     Ok(match (any_verdict(Verdict::Invalid), any_verdict(Verdict::Unknown)) {
         (true, _) => Verdict::Invalid,
         (false, true) => Verdict::Unknown,

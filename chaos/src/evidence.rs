@@ -31,7 +31,9 @@ pub(crate) struct Op {
     /// `Nanos::MAX` if the operation never returned.
     pub(crate) returned: Nanos,
     pub(crate) class: OutcomeClass,
+    /// The server's error code, or the reason why there was no response.
     pub(crate) code: String,
+    /// The output: the part of the response that the checks need.
     pub(crate) out: Value,
     /// The socket on which it was sent, if any.
     pub(crate) socket: Option<String>,
@@ -255,7 +257,13 @@ impl Evidence {
                     evidence.lifecycle_events.push((t, node, lifecycle));
                 }
                 HistoryLine::Sample { t, node, status } => evidence.samples.push((t, node, status)),
-                HistoryLine::Footprint { t: at, node, resident_kib, open_files, dir_bytes } => {
+                HistoryLine::ResourceSample {
+                    t: at,
+                    node,
+                    resident_kib,
+                    open_files,
+                    dir_bytes,
+                } => {
                     let sample = ResourceSample { at, node, resident_kib, open_files, dir_bytes };
                     evidence.resource_samples.push(sample);
                 }
@@ -267,7 +275,7 @@ impl Evidence {
                 HistoryLine::Report { room, messages, .. } => {
                     evidence.reports.insert(room, messages);
                 }
-                HistoryLine::Found { t: at, about: kind, node, item, answer: result } => {
+                HistoryLine::Observation { t: at, about: kind, node, item, answer: result } => {
                     evidence.observations.push(Observation { at, kind, node, item, result });
                 }
             }

@@ -14,7 +14,7 @@ mod process;
 mod redis;
 
 use self::disk::PowerCutScope;
-pub(crate) use self::injection::injection;
+pub(crate) use self::injection::inject;
 use self::injection::{FaultTarget, Injection};
 use self::network::LinkSelector;
 use crate::cluster::NetworkMode;
@@ -100,7 +100,7 @@ pub(crate) enum FaultEffect {
 macro_rules! faults {
     ($(
         $kind:ident $name:literal $lane:ident [$($need:ident)*] [$($effect:ident)*]
-            $file:ident::$does:ident($($how:expr),*) $description:literal;
+            $file:ident::$function:ident($($argument:expr),*) $description:literal;
     )*) => {
         /// A kind of fault.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -116,7 +116,7 @@ macro_rules! faults {
             }
 
             /// Returns a human-readable description.
-            pub(crate) fn does(self) -> &'static str {
+            pub(crate) fn description(self) -> &'static str {
                 match self { $(Self::$kind => $description,)* }
             }
 
@@ -135,7 +135,7 @@ macro_rules! faults {
 
         /// Runs the function that the table lists for the fault.
         async fn act(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
-            match injection.kind { $(Kind::$kind => $file::$does(injection, $($how),*).await,)* }
+            match injection.kind { $(Kind::$kind => $file::$function(injection, $($argument),*).await,)* }
         }
     };
 }
@@ -215,7 +215,7 @@ faults! {
         "FLUSHALL";
     RedisPause "redis-pause" Redis [Redis] [] redis::pause()
         "Redis accepts connections but does not respond";
-    RedisCut "redis-cut" Redis [Redis Processes] [] redis::cut()
+    RedisCut "redis-cut" Redis [Redis Processes] [] redis::partition()
         "one node is partitioned from Redis";
     RedisFull "redis-maxmemory" Redis [Redis Processes] [] redis::full()
         "Redis is out of memory and rejects all writes";
@@ -261,9 +261,9 @@ mod tests {
 
     #[test]
     fn single_node_without_redis_supports_only_process_faults() {
-        let fits = |kind: &&Kind| kind.is_supported(NetworkMode::Proxy, 1, false, false);
-        let fits: Vec<_> = Kind::ALL.iter().filter(fits).collect();
-        assert_eq!(fits, [&Kind::KillAny, &Kind::KillAll, &Kind::Rolling, &Kind::PauseAny]);
+        let is_supported = |kind: &&Kind| kind.is_supported(NetworkMode::Proxy, 1, false, false);
+        let supported: Vec<_> = Kind::ALL.iter().filter(is_supported).collect();
+        assert_eq!(supported, [&Kind::KillAny, &Kind::KillAll, &Kind::Rolling, &Kind::PauseAny]);
     }
 
     #[test]

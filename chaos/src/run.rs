@@ -58,8 +58,8 @@ impl RunConfig {
     /// Returns the requested fault kinds that this cluster and host support.
     fn supported_faults(&self) -> Vec<Kind> {
         let (redis, disks) = (redis::is_installed(), disk::is_supported());
-        let fits = |kind: &Kind| kind.is_supported(self.mode, self.nodes, redis, disks);
-        self.kinds.iter().copied().filter(fits).collect()
+        let is_supported = |kind: &Kind| kind.is_supported(self.mode, self.nodes, redis, disks);
+        self.kinds.iter().copied().filter(is_supported).collect()
     }
 
     /// Returns the command that repeats the run.
@@ -95,13 +95,13 @@ impl RunConfig {
 
     /// Builds the fault plan.
     pub(crate) fn plan(&self) -> FaultPlan {
-        let early = WARM_UP - self.warm_up();
+        let saved_warm_up = WARM_UP - self.warm_up();
         // Runs with a planted bug do not extend the plan by the saved warm-up time.
-        let length = if self.planted.is_some() { self.length } else { self.length + early };
+        let length = if self.planted.is_some() { self.length } else { self.length + saved_warm_up };
         let mut plan =
             FaultPlan::generate(self.seed, length, &self.supported_faults(), self.overlap);
         for step in &mut plan.steps {
-            step.at -= early;
+            step.at -= saved_warm_up;
             step.duration = self.planted.map_or(step.duration, |planted| planted.fault_duration);
         }
         plan
@@ -299,14 +299,14 @@ async fn inject_faults(
     context: &WorkloadContext,
 ) -> Result<(), HarnessError> {
     let started_at = tokio::time::Instant::now();
-    let mut rows = JoinSet::new();
-    for row in plan.sequences() {
-        rows.spawn(inject_sequence(context.clone(), row, started_at));
+    let mut sequences = JoinSet::new();
+    for sequence in plan.sequences() {
+        sequences.spawn(inject_sequence(context.clone(), sequence, started_at));
     }
     tokio::time::sleep_until(started_at + config.warm_up()).await;
     context.history.phase("faults");
-    while let Some(row) = rows.join_next().await {
-        row.context("inject faults")?;
+    while let Some(sequence) = sequences.join_next().await {
+        sequence.context("inject faults")?;
     }
     tokio::time::sleep_until(started_at + config.length).await;
     Ok(())
@@ -339,7 +339,7 @@ async fn inject_one(
     step: &PlannedFault,
     started_at: tokio::time::Instant,
 ) {
-    let outcome = faults::injection(cluster, number, step).await;
+    let outcome = faults::inject(cluster, number, step).await;
     let elapsed_seconds = started_at.elapsed().as_secs_f64();
     let summary = match &outcome {
         FaultOutcome::Installed => "installed".to_owned(),

@@ -30,7 +30,7 @@ use crate::client::NpmClient;
 use crate::cluster::Cluster;
 use crate::record::{ActorId, CASUAL, COMPETITIVE, History};
 
-pub(crate) use self::battle_client::{BattleClient, ClientBehaviour, hasher};
+pub(crate) use self::battle_client::{BattleClient, ClientBehaviour, message_digest};
 pub(crate) use self::operator::Operator;
 pub(crate) use self::test_client::TestClient;
 

@@ -27,19 +27,19 @@ pub(super) fn check_no_elections(evidence: &Evidence, findings: &mut Findings) {
     for (at, _, status) in evidence.samples.iter().filter(|(at, ..)| (from..=to).contains(at)) {
         let is_new_term = *term.get_or_insert(status.term) < status.term;
         term = term.max(Some(status.term));
-        let ends = |fault: &&&Fault, after: Nanos| {
+        let is_during = |fault: &&&Fault, after: Nanos| {
             (fault.begins..=fault.ends.saturating_add(after)).contains(at)
         };
-        if !is_new_term || others.iter().any(|fault| ends(&fault, FAULT_WINDOW)) {
+        if !is_new_term || others.iter().any(|fault| is_during(&fault, FAULT_WINDOW)) {
             continue;
         }
-        let is_soon = |fault: &&&Fault| {
+        let follows_clock_change = |fault: &&&Fault| {
             let moments = [fault.begins, fault.ends];
             moments
                 .iter()
                 .any(|moment| (*moment..=moment.saturating_add(CLOCK_CHANGE_WINDOW)).contains(at))
         };
-        match clock_faults.iter().find(is_soon) {
+        match clock_faults.iter().find(follows_clock_change) {
             Some(fault) => suspects.push((*at, *fault, status.term)),
             None => has_unexplained_elections = true,
         }
@@ -121,12 +121,12 @@ mod tests {
 
     #[test]
     fn clock_is_not_blamed_for_an_election_during_a_network_fault() {
-        let mut cut = fault(1, "one-way-out", 20);
+        let mut partition = fault(1, "one-way-out", 20);
         let clock = fault(2, "clock-ahead", 20);
         let elections = [term(19, 3), term(21, 4)];
         for (lane, expected) in [("network", 0), ("redis", 1)] {
-            cut[0]["lane"] = json!(lane);
-            assert_eq!(violations_in(&[&cut, &clock, &elections]), expected, "{lane}");
+            partition[0]["lane"] = json!(lane);
+            assert_eq!(violations_in(&[&partition, &clock, &elections]), expected, "{lane}");
         }
     }
 }

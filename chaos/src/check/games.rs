@@ -26,11 +26,11 @@ pub(super) fn untested_games(evidence: &Evidence) -> Vec<&str> {
 
 /// Returns the game that new battles used at the given time.
 fn game_at(evidence: &Evidence, at: Nanos) -> &str {
-    let known = switches(evidence).filter(|(_, op)| op.returned <= at).last();
+    let known = pack_activations(evidence).filter(|(_, op)| op.returned <= at).last();
     known.map_or_else(|| evidence.header.games.first().map_or("", String::as_str), |(game, _)| game)
 }
 
-fn switches(evidence: &Evidence) -> impl Iterator<Item = (&str, &Op)> {
+fn pack_activations(evidence: &Evidence) -> impl Iterator<Item = (&str, &Op)> {
     evidence.ops.iter().filter(|op| op.is_ok()).filter_map(|op| match &op.call {
         Call::Activate { pack } => Some((pack.as_str(), op)),
         _ => None,
@@ -46,7 +46,8 @@ pub(super) fn has_team_from_previous_game(evidence: &Evidence, room: &RoomHistor
             |op: &&Op| matches!(&op.call, Call::Join { player, .. } if player == room_player);
         let joined = evidence.ops.iter().filter(is_players_join).rfind(|op| op.invoked < *opened);
         joined.is_some_and(|joined| {
-            switches(evidence).any(|(_, op)| op.returned > joined.invoked && op.invoked < *opened)
+            pack_activations(evidence)
+                .any(|(_, op)| op.returned > joined.invoked && op.invoked < *opened)
         })
     })
 }

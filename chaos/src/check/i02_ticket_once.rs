@@ -163,7 +163,7 @@ fn history(session: &SessionHistory<'_>) -> Vec<Operation<QueueModel>> {
                     history.push(between(0, from, at, SessionOp::Closed(room)));
                 }
             }
-            ServerEvent::Gone { .. } => {
+            ServerEvent::Disconnected { .. } => {
                 history.push(between(0, event.at, i64::MAX, SessionOp::Disconnected));
             }
             _ => {}

@@ -75,10 +75,10 @@ fn check_notified(
         let since = from.max(fault_free_at);
         let due = since.saturating_add(NOTIFY_WITHIN);
         // A test client does not process events while it waits for a response.
-        let listens = || session.ops.iter().all(|op| op.invoked > due || op.returned < due);
+        let is_listening = || session.ops.iter().all(|op| op.invoked > due || op.returned < due);
         to > due
             && notified_at.is_none_or(|at| at > since.saturating_add(NOTIFY_DEADLINE))
-            && listens()
+            && is_listening()
     });
     if missed {
         let what = notified_at.map_or_else(
@@ -126,7 +126,7 @@ fn connections(session: &SessionHistory<'_>) -> Vec<(Nanos, Nanos)> {
         session.ops.iter().map(|op| op.returned).filter(|at| *at != Nanos::MAX).max();
     let until = |from: Nanos, socket: &str| {
         let is_end = |it: &&&ReceivedEvent| {
-            it.socket == socket && matches!(it.event, ServerEvent::Gone { .. })
+            it.socket == socket && matches!(it.event, ServerEvent::Disconnected { .. })
         };
         let gone = session.events.iter().find(is_end).map(|it| it.at);
         let next = session.ops.iter().filter(is_connect).map(|op| op.invoked).find(|at| *at > from);

@@ -29,14 +29,14 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
         findings.count_item();
         let proposals: BTreeSet<&str> =
             attempts.iter().filter_map(|op| positions.request(op)).collect();
-        let entered: Vec<_> =
+        let logged: Vec<_> =
             proposals.iter().filter_map(|request| inputs.get(request)).flatten().collect();
         let has_aborted = evidence.replay.rooms.get(room).is_some_and(|known| {
             known.ready_players() == 1
                 && known.aborted_by.as_deref().is_some_and(|request| proposals.contains(request))
         });
-        match entered.as_slice() {
-            [entered] if entered.room == room => {}
+        match logged.as_slice() {
+            [logged] if logged.room == room => {}
             [] if choice == "surrender" && has_aborted => {}
             [] if positions.may_be_missing(evidence, attempts) => {}
             [] => findings
@@ -86,9 +86,13 @@ pub(super) mod tests {
         let mut log = Vec::new();
         for (index, inputs) in (1..).zip(entries) {
             lines.extend(op(index + 1, "submit", 100 + index * 100, json!(null)));
-            let became = json!({"message": "proposing a command for an event", "request.id": format!("r{index}"),
+            let proposal_line = json!({"message": "proposing a command for an event", "request.id": format!("r{index}"),
                                 "socket.id": "x1", "event": "submitPlayerSelection", "target": "serverv2::gateway"});
-            log.push(LogLine { at: 105 + index * 100, start_number: 1, text: became.to_string() });
+            log.push(LogLine {
+                at: 105 + index * 100,
+                start_number: 1,
+                text: proposal_line.to_string(),
+            });
             log.extend(inputs.iter().map(|input| line(1, index, input)));
         }
         log.push(line(1, 3, "session-closed q:s"));

@@ -17,8 +17,9 @@ pub(super) fn examine(evidence: &Evidence) -> Findings {
     let mut findings = Findings::default();
     let mut families: BTreeMap<&str, Vec<&Op>> = BTreeMap::new();
     for op in &evidence.ops {
-        if let Call::Verify { family } | Call::Enter { family } | Call::Logout { family, .. } =
-            &op.call
+        if let Call::Verify { family }
+        | Call::ConnectWithToken { family }
+        | Call::Logout { family, .. } = &op.call
         {
             families.entry(family).or_default().push(op);
         }
@@ -81,7 +82,10 @@ fn operation_on_node(node: usize, op: &Op) -> Option<Operation<TokenModel>> {
             Some(operation(op, TokenOp::MaybeRevoke, false))
         }
         // Connecting with a token succeeds only if the token is valid.
-        (Call::Verify { .. } | Call::Enter { .. }, OutcomeClass::Ok) if op.node == node => {
+        (Call::Verify { .. } | Call::ConnectWithToken { .. }, OutcomeClass::Ok)
+            if op.node == node =>
+        {
+            // The history records a token's validity under the key `counts`.
             let valid = op.out["counts"].as_bool().unwrap_or(true);
             Some(operation(op, TokenOp::IsValid(valid), true))
         }

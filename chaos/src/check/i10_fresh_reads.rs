@@ -202,10 +202,10 @@ mod tests {
         assert_eq!(violations_of(examine, &[&steady[..], &stale].concat()).len(), 1);
         let elected = [status(5, 1), status(55, 2)];
         assert_eq!(violations_of(examine, &[&elected[..], &stale].concat()), [""; 0]);
-        let cut = [
+        let partition = [
             json!({"ev": "fault-begins", "t": 45, "fault": 1, "kind": "isolate", "lane": "nodes", "nodes": ["1"]}),
             json!({"ev": "fault-ends", "t": 70, "fault": 1, "outcome": "installed"}),
         ];
-        assert_eq!(violations_of(examine, &[&cut[..], &stale].concat()), [""; 0]);
+        assert_eq!(violations_of(examine, &[&partition[..], &stale].concat()), [""; 0]);
     }
 }

@@ -73,14 +73,14 @@ fn check_monotonic(evidence: &Evidence, node: usize, findings: &mut Findings) {
         }
         if let Some((since, previous)) = before {
             let is_same_process = starts_until(since) == starts_until(*at);
-            let (was, is) = (raft_progress(previous), raft_progress(status));
-            let regressed = was.vote > is.vote
+            let (earlier, later) = (raft_progress(previous), raft_progress(status));
+            let regressed = earlier.vote > later.vote
                 || (is_same_process
-                    && (was.term > is.term
-                        || was.committed > is.committed
-                        || was.applied > is.applied));
+                    && (earlier.term > later.term
+                        || earlier.committed > later.committed
+                        || earlier.applied > later.applied));
             if regressed {
-                let what = format!("node {} regressed from {was:?} to {is:?}", node + 1);
+                let what = format!("node {} regressed from {earlier:?} to {later:?}", node + 1);
                 findings.add_violation(*at, what);
             }
         }

@@ -130,8 +130,8 @@ fn check_leaders(evidence: &Evidence, findings: &mut Findings) {
         let overlaps = |other: &Fault| {
             other.number != fault.number && other.begins < until && other.ends > fault.ends
         };
-        let watched = until <= evidence.end() && !evidence.faults.iter().any(overlaps);
-        if !watched {
+        let is_checkable = until <= evidence.end() && !evidence.faults.iter().any(overlaps);
+        if !is_checkable {
             continue;
         }
         findings.count_item();
@@ -158,9 +158,9 @@ fn check_slow_disks(evidence: &Evidence, findings: &mut Findings) {
             let [before, after] = pair else { continue };
             let within = *after > fault.begins && *before < fault.ends;
             if within && after - before > UNRESPONSIVE_MAX {
-                let silent = seconds(after - before);
+                let unresponsive_seconds = seconds(after - before);
                 let what = format!(
-                    "node {} was unresponsive for {silent:.1} s while its disk was slow",
+                    "node {} was unresponsive for {unresponsive_seconds:.1} s while its disk was slow",
                     fault.nodes.join(", ")
                 );
                 findings.add_violation(*before, what);
@@ -171,17 +171,17 @@ fn check_slow_disks(evidence: &Evidence, findings: &mut Findings) {
 
 fn check_resource_use(evidence: &Evidence, findings: &mut Findings) {
     let mut worst: BTreeMap<(usize, &str), (u64, Nanos)> = BTreeMap::new();
-    for footprint in &evidence.resource_samples {
+    for usage in &evidence.resource_samples {
         findings.count_item();
         let over = [
-            ("resident KiB", footprint.resident_kib, RESIDENT_KIB_MAX),
-            ("open files", footprint.open_files, OPEN_FILES_MAX),
-            ("bytes in its data directory", footprint.dir_bytes, DIR_BYTES_MAX),
+            ("resident KiB", usage.resident_kib, RESIDENT_KIB_MAX),
+            ("open files", usage.open_files, OPEN_FILES_MAX),
+            ("bytes in its data directory", usage.dir_bytes, DIR_BYTES_MAX),
         ];
         for (what, value, max) in over {
             if value > max {
-                let known = worst.entry((footprint.node, what)).or_insert((value, footprint.at));
-                *known = (*known).max((value, footprint.at));
+                let known = worst.entry((usage.node, what)).or_insert((value, usage.at));
+                *known = (*known).max((value, usage.at));
             }
         }
     }
@@ -237,16 +237,16 @@ mod tests {
                 vec![vec![crate::record::log::LogLine { at: 20, start_number: 1, text }]];
             examine(&evidence).violations.len()
         };
-        let of_engine = "panicked: x, panic.place: /registry/sled-0.34.7/src/x.rs";
-        assert_eq!(count_violations("fsync-error", of_engine), 0);
+        let engine_panic = "panicked: x, panic.place: /registry/sled-0.34.7/src/x.rs";
+        assert_eq!(count_violations("fsync-error", engine_panic), 0);
         assert_eq!(count_violations("disk-full", "the Raft log writer panicked"), 0);
-        assert_eq!(count_violations("slow-link", of_engine), 1);
+        assert_eq!(count_violations("slow-link", engine_panic), 1);
         assert_eq!(count_violations("slow-link", "the Raft log writer panicked"), 1);
         assert_eq!(
             count_violations("fsync-error", "panicked: x, panic.place: src/battle/host.rs"),
             1
         );
-        assert_eq!(count_violations("bit-flip", of_engine), 0);
+        assert_eq!(count_violations("bit-flip", engine_panic), 0);
         assert_eq!(
             count_violations("bit-flip", "panicked: x, panic.place: storage/src/log_store.rs"),
             1

@@ -81,9 +81,9 @@ fn unknown_players(evidence: &Evidence) -> BTreeSet<&str> {
         let is_whole = room.players.len() == 2 && room.ended.is_some();
         room.private_room.is_some() || (is_whole && room.seats.len() == 2 && is_rated(room))
     };
-    let of_log = rooms.values().filter(|room| !is_known(room));
+    let from_log = rooms.values().filter(|room| !is_known(room));
     let mut unknown_players: BTreeSet<&str> =
-        of_log.flat_map(|room| &room.players).map(String::as_str).collect();
+        from_log.flat_map(|room| &room.players).map(String::as_str).collect();
     for event in &evidence.events {
         let (room, opponent) = match &event.event {
             ServerEvent::Matched { room, opponent } => (room, Some(opponent)),
@@ -175,12 +175,12 @@ fn compare(
     findings: &mut Findings,
 ) {
     let player = found.item.as_str();
-    let of_log = stats_history
+    let from_log = stats_history
         .keys()
         .filter(|(row_player, _)| *row_player == player)
         .map(|(_, rule_set)| *rule_set);
     let rule_sets: BTreeSet<&str> =
-        of_log.chain(reported.iter().map(|it| it.rule_set_id.as_str())).collect();
+        from_log.chain(reported.iter().map(|it| it.rule_set_id.as_str())).collect();
     for rule_set in rule_sets {
         let rows = stats_history.get(&(player, rule_set)).map(Vec::as_slice).unwrap_or_default();
         let reported = reported.iter().find(|rating| rating.rule_set_id == rule_set);
@@ -299,11 +299,12 @@ mod tests {
     fn aborted_and_private_room_battles_do_not_count() {
         let ranked = [Some(COMPETITIVE); 2];
         assert_eq!(count_violations(&[], &[MATCH, &["battle-aborted r"], LATER], ranked), 0);
-        let friends: &[&str] = &["room-opened r A=ann B=bob home=n1", "party-changed p"];
-        let fought: &[&str] = &["battle-ended r A wins: Surrender, party-changed p fought in r"];
-        assert_eq!(count_violations(&[], &[friends, fought, LATER], ranked), 0);
+        let private_room: &[&str] = &["room-opened r A=ann B=bob home=n1", "party-changed p"];
+        let private_end: &[&str] =
+            &["battle-ended r A wins: Surrender, party-changed p fought in r"];
+        assert_eq!(count_violations(&[], &[private_room, private_end, LATER], ranked), 0);
         let counted = [row(COMPETITIVE, 1216, [1, 0, 0])];
-        assert_eq!(count_violations(&counted, &[friends, fought, LATER], ranked), 1);
+        assert_eq!(count_violations(&counted, &[private_room, private_end, LATER], ranked), 1);
     }
 
     #[test]

@@ -97,7 +97,7 @@ fn check_client_events(evidence: &Evidence, findings: &mut Findings) {
         let Some(hosts) = hosts.get(&private_room.code) else { continue };
         let position = positions.entry((&event.socket, &private_room.code)).or_default();
         match hosts[*position..].iter().position(|host| *host == private_room.host) {
-            Some(further) => *position += further,
+            Some(steps) => *position += steps,
             None => {
                 let (code, host) = (&private_room.code, &private_room.host);
                 let what = format!(
@@ -125,9 +125,9 @@ fn check_acknowledged(evidence: &Evidence, findings: &mut Findings) {
         // The first attempt may be the one that took effect.
         let from = attempts.iter().map(|op| op.invoked).min().unwrap_or(ok.invoked);
         let time = from.saturating_sub(LAG)..=ok.returned.saturating_add(LAG);
-        let mut then = changes.iter().filter(|(at, _)| time.contains(at));
+        let mut nearby = changes.iter().filter(|(at, _)| time.contains(at));
         let is_logged =
-            then.any(|(_, text)| text.starts_with(&prefix) && text.contains(&substring));
+            nearby.any(|(_, text)| text.starts_with(&prefix) && text.contains(&substring));
         if !is_logged && !evidence.applied_log.overlaps_gap(from, ok.returned.saturating_add(LAG)) {
             findings
                 .add_violation(ok.returned, format!("{} is not in the Raft log", ok.describe()));

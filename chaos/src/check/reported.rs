@@ -70,7 +70,7 @@ fn check_not_aborted(evidence: &Evidence, findings: &mut Findings) {
 }
 
 /// Whether the players explain an abort: one gave up waiting for the other, they were not ready in time, or both stayed
-/// away.
+/// disconnected.
 fn was_abandoned(evidence: &Evidence, room: &RoomHistory) -> bool {
     let logged_at = |index: u64| evidence.applied_log.first_logged_at.get(&index).copied();
     let lifetime = logged_at(room.opened).zip(room.ended.and_then(logged_at));
@@ -78,7 +78,7 @@ fn was_abandoned(evidence: &Evidence, room: &RoomHistory) -> bool {
     match room.ready_players() {
         0 => is_old,
         1 => true,
-        _ => is_old && room.may_be_deserted(),
+        _ => is_old && room.may_both_be_disconnected(),
     }
 }
 
@@ -106,8 +106,9 @@ fn difference(
         }
         counts = next;
     }
-    let is_all = counts.last().is_some_and(|count| count > last);
-    (!is_all).then(|| (*at, format!("received #{last}, which is beyond the end of the report")))
+    let covers_last_message = counts.last().is_some_and(|count| count > last);
+    (!covers_last_message)
+        .then(|| (*at, format!("received #{last}, which is beyond the end of the report")))
 }
 
 #[cfg(test)]
@@ -206,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn players_who_are_not_ready_or_stay_away_excuse_an_abort() {
+    fn unready_or_disconnected_players_excuse_an_abort() {
         let violations = |effects: &[&str], aborted_at: Nanos| {
             let opened = ["room-opened r A=ann B=bob home=n1"];
             let before = opened.iter().chain(effects).map(|text| line(1, 1, text));

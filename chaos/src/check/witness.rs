@@ -120,14 +120,15 @@ fn joins(evidence: &Evidence, positions: &LogPositions<'_>, findings: &mut Findi
         let Some(ok) = attempts.iter().find(|op| op.is_ok()) else { continue };
         let Call::Join { player, session, .. } = &ok.call else { continue };
         let wanted = format!("ticket-added {player}:{session}");
-        let has = attempts.iter().filter_map(|op| positions.index(evidence, op)).any(|index| {
-            evidence
-                .applied_log
-                .merged
-                .get(&index)
-                .is_some_and(|effects| effects.iter().any(|it| it.text == wanted))
-        });
-        if !has && !positions.may_be_missing(evidence, attempts) {
+        let has_ticket =
+            attempts.iter().filter_map(|op| positions.index(evidence, op)).any(|index| {
+                evidence
+                    .applied_log
+                    .merged
+                    .get(&index)
+                    .is_some_and(|effects| effects.iter().any(|it| it.text == wanted))
+            });
+        if !has_ticket && !positions.may_be_missing(evidence, attempts) {
             findings.add_violation(
                 ok.returned,
                 format!("{} added no ticket to the queue", ok.describe()),
@@ -163,9 +164,9 @@ mod tests {
             };
             lines.extend(op(number * 2, "connect", at, at + 1, json!({"socket": socket})));
             lines.extend(op(number * 2 + 1, "join", at + 10, at + 20, json!(null)));
-            let became = json!({"message": "proposing a command for an event", "request.id": format!("r{position}"),
+            let logged = json!({"message": "proposing a command for an event", "request.id": format!("r{position}"),
                                 "socket.id": socket, "event": "joinMatchmaking", "target": "serverv2::gateway"});
-            log.push(LogLine { at: at + 15, start_number: 1, text: became.to_string() });
+            log.push(LogLine { at: at + 15, start_number: 1, text: logged.to_string() });
             log.push(line(1, position, &format!("ticket-added p:s{number}")));
         }
         let lines = lines

@@ -114,14 +114,14 @@ impl NpmClient {
         if let Some(readers) = self.0.readers.lock().as_mut() {
             readers.insert(number, reader);
         }
-        let line = NpmSender { number, npm: self.clone() };
+        let sender = NpmSender { number, npm: self.clone() };
         let opening = json!({
             "url": format!("http://{}", options.address),
             "query": { "playerId": options.player, "sessionId": options.session },
             "auth": options.token.as_ref().map(|token| json!({ "token": token })),
             "localAddress": client_address(options.from, options.address),
         });
-        line.send(&format!("open {opening}"));
+        sender.send(&format!("open {opening}"));
         let received = stream::unfold(received, |mut received| async move {
             let frame: String = received.recv().await?;
             let frame = match frame.strip_prefix("gone ") {
@@ -130,7 +130,7 @@ impl NpmClient {
             };
             Some((frame, received))
         });
-        (line, received.boxed())
+        (sender, received.boxed())
     }
 }
 

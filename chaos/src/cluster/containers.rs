@@ -105,7 +105,7 @@ pub(crate) struct Containers {
 impl Containers {
     /// Starts an engine with its files under the given directory, and creates the containers. `settings` holds each
     /// node's settings.
-    pub(super) fn spec(
+    pub(super) fn create(
         spec: &ClusterSpec,
         dir: &Path,
         settings: &[Vec<(String, String)>],

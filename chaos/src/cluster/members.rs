@@ -65,9 +65,9 @@ impl Cluster {
         }
     }
 
-    /// Replaces the stopped node at index `index`: wipes its directory and starts a new node under an unused id. The new
-    /// node is added as a learner and then promoted, through the node at index `by`. Returns the new id.
-    pub(crate) async fn replace(&self, index: usize, by: usize) -> Result<u64, HarnessError> {
+    /// Replaces the stopped node at index `index`: wipes its directory and starts a new node under an unused id. The
+    /// new node is added as a learner and then promoted, through the node at index `via`. Returns the new id.
+    pub(crate) async fn replace(&self, index: usize, via: usize) -> Result<u64, HarnessError> {
         let id = {
             let mut ids = self.ids.lock();
             let id = ids.iter().max().map_or(1, |highest| highest + 1);
@@ -84,9 +84,9 @@ impl Cluster {
         self.node(index).await.wipe(&settings)?;
         self.record_lifecycle(index, LifecycleEvent::Replaced { id });
         self.launch(index).await?;
-        self.command_with_retry(by, &["cluster", "add", &peer_spec]).await?;
+        self.command_with_retry(via, &["cluster", "add", &peer_spec]).await?;
         self.start_nodes(&[index]).await?;
-        self.command_with_retry(by, &["cluster", "promote", &id.to_string()]).await?;
+        self.command_with_retry(via, &["cluster", "promote", &id.to_string()]).await?;
         Ok(id)
     }
 }

@@ -130,7 +130,7 @@ impl Node {
     }
 
     /// Waits until the node logs that it is ready.
-    pub(crate) async fn logged_ready(&mut self) -> Result<(), HarnessError> {
+    pub(crate) async fn wait_until_ready(&mut self) -> Result<(), HarnessError> {
         let operation = format!("wait for node {}", self.config.dir.display());
         let logged_ready = tokio::time::timeout(READY_TIMEOUT, self.log.ready(self.start_count));
         let process = self.process.as_mut();

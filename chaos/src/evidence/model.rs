@@ -1,5 +1,8 @@
 //! Independent reference model. It restates the rules for the queue, rooms and battles as simply as possible, and
 //! replays the logged effects against them. It shares no logic with the server.
+//!
+//! The effects are the `Display` output of `Effect` in `raft/machine/src/effect.rs`. There, `party` is a private room,
+//! `home` is a battle's coordinator, and `counted-out` means marked dead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,7 +53,7 @@ pub(crate) struct RoomHistory {
     /// Request id under which the battle's abort was logged.
     pub(crate) aborted_by: Option<String>,
     /// Whether the player in each seat is disconnected.
-    is_away: [bool; 2],
+    is_disconnected: [bool; 2],
     /// Code of the private room that the battle belongs to, if any.
     pub(crate) private_room: Option<String>,
     /// Whether the room's history is complete, with no gap since it was opened.
@@ -65,8 +68,8 @@ impl RoomHistory {
     }
 
     /// Whether both players are disconnected, or a gap in the log may hide that they are.
-    pub(crate) fn may_be_deserted(&self) -> bool {
-        self.is_away == [true; 2] || !self.is_complete
+    pub(crate) fn may_both_be_disconnected(&self) -> bool {
+        self.is_disconnected == [true; 2] || !self.is_complete
     }
 }
 
@@ -171,8 +174,8 @@ impl Replay {
             ["room-opened", room, a, b, ..] => self.open(index, room, [a, b]),
             ["match-found", session, room, seat, _] => self.matched(index, session, room, seat),
             ["seat-bound", room, seat, "to", session] => self.rebind_seat(room, seat, session),
-            ["seat-lost", room, seat] => self.set_away(room, seat, true),
-            ["seat-back", room, seat] => self.set_away(room, seat, false),
+            ["seat-lost", room, seat] => self.set_disconnected(room, seat, true),
+            ["seat-back", room, seat] => self.set_disconnected(room, seat, false),
             ["input", room, number, rest @ ..] => {
                 let number = number.trim_start_matches('#').parse().unwrap_or_default();
                 self.input(index, room, number, (request, &rest.join(" ")));
@@ -269,14 +272,14 @@ impl Replay {
         }
     }
 
-    fn set_away(&mut self, room: &str, seat: &str, is_away: bool) {
+    fn set_disconnected(&mut self, room: &str, seat: &str, is_disconnected: bool) {
         if let Some(known) = self.rooms.get_mut(room) {
-            known.is_away[usize::from(seat == "B")] = is_away;
+            known.is_disconnected[usize::from(seat == "B")] = is_disconnected;
         }
     }
 
     fn rebind_seat(&mut self, room: &str, seat: &str, session: &str) {
-        self.set_away(room, seat, false);
+        self.set_disconnected(room, seat, false);
         let Some(known) = self.rooms.get_mut(room) else { return };
         if let Some(previous) = known.seats.get_mut(usize::from(seat == "B")) {
             self.live_room.remove(previous.as_str());

@@ -1,4 +1,4 @@
-//! The reference model for private rooms. Only changes are logged, so a room is known once its first guest joins, and
+//! The reference model for private rooms. Only changes are logged, so a room is known once its second member joins, and
 //! its host once they do something that only a host may do.
 
 use std::collections::{BTreeMap, BTreeSet};

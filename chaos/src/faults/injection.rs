@@ -103,12 +103,18 @@ impl Injection<'_> {
     pub(super) fn record_observation(&self, about: &str, answer: &dyn fmt::Display) {
         let (about, answer) = (about.to_owned(), answer.to_string());
         let item = format!("{} {}", self.kind.name(), self.number);
-        self.cluster.history.write(|t| HistoryLine::Found { t, about, node: 0, item, answer });
+        self.cluster.history.write(|t| HistoryLine::Observation {
+            t,
+            about,
+            node: 0,
+            item,
+            answer,
+        });
     }
 }
 
 /// Injects a planned fault, undoes it, and records and returns the outcome.
-pub(crate) async fn injection(cluster: &Cluster, number: u32, step: &PlannedFault) -> FaultOutcome {
+pub(crate) async fn inject(cluster: &Cluster, number: u32, step: &PlannedFault) -> FaultOutcome {
     let rng = ChaCha8Rng::seed_from_u64(step.salt);
     let mut injection =
         Injection { cluster, kind: step.kind, duration: step.duration, rng, number };

@@ -57,7 +57,12 @@ pub(crate) struct PlannedFault {
 impl fmt::Display for PlannedFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (at, duration) = (self.at.as_secs_f64(), self.duration.as_secs_f64());
-        write!(f, "{at:6.1} s  {:<20} for {duration:.1} s: {}", self.kind.name(), self.kind.does())
+        write!(
+            f,
+            "{at:6.1} s  {:<20} for {duration:.1} s: {}",
+            self.kind.name(),
+            self.kind.description()
+        )
     }
 }
 
@@ -173,9 +178,10 @@ mod tests {
     fn every_kind_occurs_before_any_repeats_and_all_end_in_time() {
         for overlap in [FaultOverlap::Sequential, FaultOverlap::Concurrent] {
             let plan = FaultPlan::generate(7, LONG, Kind::ALL, overlap);
-            for (row, (_, lanes)) in plan.sequences().zip(overlap.groups()) {
+            for (sequence, (_, lanes)) in plan.sequences().zip(overlap.groups()) {
                 let all = Kind::ALL.iter().filter(|kind| lanes.contains(&kind.lane())).count();
-                let first: BTreeSet<Kind> = row[..all].iter().map(|(_, step)| step.kind).collect();
+                let first: BTreeSet<Kind> =
+                    sequence[..all].iter().map(|(_, step)| step.kind).collect();
                 assert_eq!(first.len(), all);
             }
             let is_in_time =
@@ -187,12 +193,13 @@ mod tests {
     #[test]
     fn concurrent_groups_overlap_and_contain_every_step_once() {
         let plan = FaultPlan::generate(7, LONG, Kind::ALL, FaultOverlap::Concurrent);
-        let rows: Vec<_> = plan.sequences().collect();
-        assert_eq!(rows.iter().map(Vec::len).sum::<usize>(), plan.steps.len());
+        let sequences: Vec<_> = plan.sequences().collect();
+        assert_eq!(sequences.iter().map(Vec::len).sum::<usize>(), plan.steps.len());
         let overlaps = |(a, b): (&PlannedFault, &PlannedFault)| {
             a.at < b.at + b.duration && b.at < a.at + a.duration
         };
-        let pairs = rows[0].iter().flat_map(|a| rows[2].iter().map(move |b| (&a.1, &b.1)));
+        let pairs =
+            sequences[0].iter().flat_map(|a| sequences[2].iter().map(move |b| (&a.1, &b.1)));
         assert!(pairs.into_iter().any(overlaps));
     }
 }

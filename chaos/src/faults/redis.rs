@@ -45,7 +45,7 @@ pub(super) async fn pause(injection: &mut Injection<'_>) -> Result<FaultOutcome,
     Ok(FaultOutcome::installed_if(paused && resumed, "Redis could not be paused"))
 }
 
-pub(super) async fn cut(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
+pub(super) async fn partition(injection: &mut Injection<'_>) -> Result<FaultOutcome, HarnessError> {
     if injection.cluster.redis.is_none() {
         return Ok(FaultOutcome::skipped(NO_REDIS));
     }

@@ -51,7 +51,7 @@ impl PrivateRoomAction {
     }
 }
 
-/// A request to the server.
+/// A request to the server. `request` is its request id, and `family` identifies the tokens of one login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "kebab-case")]
 pub(crate) enum Call {
@@ -141,7 +141,8 @@ pub(crate) enum Call {
         family: String,
     },
     /// Connect with a token that may have been revoked.
-    Enter {
+    #[serde(rename = "enter")]
+    ConnectWithToken {
         family: String,
     },
     Logout {
@@ -176,7 +177,7 @@ impl Call {
             Self::PrivateRoomInfo { .. } => "party-info",
             Self::Spectate { .. } => "spectate",
             Self::Verify { .. } => "verify",
-            Self::Enter { .. } => "enter",
+            Self::ConnectWithToken { .. } => "enter",
             Self::Logout { .. } => "logout",
             Self::Refresh { .. } => "refresh",
             Self::Activate { .. } => "activate",

@@ -109,7 +109,7 @@ mod tests {
             code: String::new(),
             out: Value::Null,
         });
-        let event = ServerEvent::Gone { by_server: true, reason: "said goodbye".into() };
+        let event = ServerEvent::Disconnected { by_server: true, reason: "kicked".into() };
         history.write(|t| HistoryLine::Received {
             t,
             actor: 3,

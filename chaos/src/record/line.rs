@@ -67,7 +67,8 @@ pub(crate) enum ServerEvent {
         room: String,
     },
     /// The connection ended. `by_server` is true if the server disconnected it explicitly.
-    Gone {
+    #[serde(rename = "gone")]
+    Disconnected {
         #[serde(rename = "dismissed")]
         by_server: bool,
         #[serde(rename = "why")]
@@ -148,7 +149,7 @@ impl FaultOutcome {
     }
 }
 
-/// A line of the history.
+/// A line of the history. In each, `t` is the time since the start of the run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "ev", rename_all = "kebab-case")]
 pub(crate) enum HistoryLine {
@@ -185,6 +186,7 @@ pub(crate) enum HistoryLine {
         /// The server's error code, or the reason why there was no response.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         code: String,
+        /// The output: the part of the response that the checks need.
         #[serde(default, skip_serializing_if = "Value::is_null")]
         out: Value,
     },
@@ -227,7 +229,8 @@ pub(crate) enum HistoryLine {
         status: RaftStatus,
     },
     /// Sample of the resource usage of a node's process and data directory.
-    Footprint {
+    #[serde(rename = "footprint")]
+    ResourceSample {
         t: Nanos,
         node: usize,
         resident_kib: u64,
@@ -258,11 +261,15 @@ pub(crate) enum HistoryLine {
         messages: Vec<(String, String)>,
     },
     /// An observation made by querying the cluster at the end of the run.
-    Found {
+    #[serde(rename = "found")]
+    Observation {
         t: Nanos,
+        /// The kind of observation, such as `converged`.
         about: String,
         node: usize,
+        /// What was queried, such as a player id.
         item: String,
+        /// The result.
         answer: String,
     },
 }

@@ -17,6 +17,7 @@ const NANOS_PER_MILLI: f64 = 1e6;
 pub(crate) struct OperationStats {
     pub(crate) ok: usize,
     pub(crate) fail: usize,
+    /// Operations with an unknown outcome, which Jepsen calls `info`.
     pub(crate) info: usize,
     /// Latency of successful operations, in milliseconds.
     pub(crate) p50_ms: f64,

@@ -17,6 +17,7 @@ const NANOS_PER_MILLI: f64 = 1e6;
 pub(super) struct Timeline {
     step_s: f64,
     end_s: f64,
+    /// Operations per bucket that succeeded, failed, or have an unknown outcome (`info`).
     ok: Vec<u32>,
     fail: Vec<u32>,
     info: Vec<u32>,

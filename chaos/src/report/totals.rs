@@ -39,6 +39,7 @@ pub(crate) struct RunTotals {
 struct OperationCounts {
     ok: usize,
     fail: usize,
+    /// Operations with an unknown outcome.
     info: usize,
 }
 

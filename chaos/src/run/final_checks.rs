@@ -70,7 +70,7 @@ pub(super) fn record_observation(
     result: &str,
 ) {
     let (about, item, result) = (about.to_owned(), item.to_owned(), result.to_owned());
-    context.history.write(|t| HistoryLine::Found { t, about, node, item, answer: result });
+    context.history.write(|t| HistoryLine::Observation { t, about, node, item, answer: result });
 }
 
 /// Waits until all nodes are ready, follow the same leader and have applied the same index.

@@ -50,7 +50,8 @@ async fn sample_resources(cluster: Arc<Cluster>, node: usize) {
             Some((resident, files, dir_bytes(node.dir())))
         });
         if let Some((resident_kib, open_files, dir_bytes)) = seen {
-            let line = |t| HistoryLine::Footprint { t, node, resident_kib, open_files, dir_bytes };
+            let line =
+                |t| HistoryLine::ResourceSample { t, node, resident_kib, open_files, dir_bytes };
             cluster.history.write(line);
         }
     }

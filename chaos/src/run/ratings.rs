@@ -17,7 +17,7 @@ const CONCURRENT_READS: usize = 12;
 /// Reads the ratings and records them in the history.
 pub(super) async fn read(context: &WorkloadContext, phase: &str) -> Result<(), HarnessError> {
     let lines = crate::record::read(context.history.dir())?;
-    let fought = lines.into_iter().filter_map(|line| match line {
+    let matched_players = lines.into_iter().filter_map(|line| match line {
         HistoryLine::Received {
             player,
             event: ServerEvent::Matched { .. } | ServerEvent::Resumed { .. },
@@ -25,9 +25,9 @@ pub(super) async fn read(context: &WorkloadContext, phase: &str) -> Result<(), H
         } => Some(player),
         _ => None,
     });
-    let fought: BTreeSet<String> = fought.collect();
-    let step = fought.len().div_ceil(PLAYERS_MAX).max(1);
-    let players: Vec<String> = fought.into_iter().step_by(step).collect();
+    let matched_players: BTreeSet<String> = matched_players.collect();
+    let step = matched_players.len().div_ceil(PLAYERS_MAX).max(1);
+    let players: Vec<String> = matched_players.into_iter().step_by(step).collect();
     let nodes = context.cluster.all();
     let reads = players.iter().flat_map(|player| nodes.iter().map(move |node| (*node, player)));
     let requests = reads.map(|(node, player)| read_player(context, phase, node, player));

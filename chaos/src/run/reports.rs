@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::client::HttpRequest;
 use crate::record::HistoryLine;
-use crate::workload::{WorkloadContext, hasher};
+use crate::workload::{WorkloadContext, message_digest};
 
 /// Reports per page. Kept small because some reports are large.
 const PAGE_SIZE: usize = 5;
@@ -42,6 +42,7 @@ fn record_report(context: &WorkloadContext, report: &Value) {
     let room = report["metadata"]["battleId"].as_str().unwrap_or_default().to_owned();
     let battle_messages = report["battle_messages"].as_array().into_iter().flatten();
     let kind = |message: &Value| message["type"].as_str().unwrap_or_default().to_owned();
-    let messages = battle_messages.map(|message| (kind(message), hasher(message))).collect();
+    let messages =
+        battle_messages.map(|message| (kind(message), message_digest(message))).collect();
     context.history.write(|t| HistoryLine::Report { t, room, messages });
 }

@@ -13,7 +13,7 @@ use rand::Rng as _;
 use serde_json::{Value, json};
 
 pub(super) use self::battle::battle_event;
-pub(crate) use self::battle::hasher;
+pub(crate) use self::battle::message_digest;
 use super::session::PlayerSession;
 use super::test_client::{Guest, OpResult, TestClient};
 use super::view::{BattleViewTracker, Revealed};

@@ -78,7 +78,7 @@ impl PlayerSession {
 
     /// Drops the connection, so that the session reconnects through another node.
     pub(super) fn switch_node(&mut self) {
-        self.record_event(ServerEvent::Gone {
+        self.record_event(ServerEvent::Disconnected {
             by_server: false,
             reason: "closed by the client".to_owned(),
         });
@@ -124,7 +124,7 @@ impl PlayerSession {
     fn track_event(&mut self, event: Option<SocketEvent>) -> Option<SocketEvent> {
         match &event {
             Some(SocketEvent::Disconnected { by_server, reason }) => {
-                self.record_event(ServerEvent::Gone {
+                self.record_event(ServerEvent::Disconnected {
                     by_server: *by_server,
                     reason: reason.clone(),
                 });

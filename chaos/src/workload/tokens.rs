@@ -47,6 +47,7 @@ pub(super) async fn run(mut client: TestClient) {
     }
 }
 
+/// Checks whether the access token is valid, and records the result under the key `counts`.
 async fn verify(client: &TestClient, node: usize, guest: &Guest) {
     let http = HttpRequest::get(client.context.cluster.address(node), "/api/v1/auth/verify");
     let call = Call::Verify { family: guest.player.clone() };
@@ -64,11 +65,11 @@ async fn connect_with_token(client: &TestClient, node: usize, guest: &Guest) {
         address: client.context.cluster.address(node),
         from: client.from,
         player: guest.player.clone(),
-        session: format!("door-{}", client.actor),
+        session: format!("token-{}", client.actor),
         token: Some(guest.access_token.clone()),
         npm_client: None,
     };
-    let call = Call::Enter { family: guest.player.clone() };
+    let call = Call::ConnectWithToken { family: guest.player.clone() };
     let (_, socket) = client
         .connect(node, call, &options, |text| match text {
             "TOKEN_BLACKLISTED" | "INVALID_TOKEN" => OpResult {

@@ -60,7 +60,7 @@ pub(super) fn check_full_redis(evidence: &Evidence, findings: &mut Findings) {
 /// Whether a connection attempt overlapped a partition of its node. Opening a connection needs the Raft log, and a
 /// partitioned node retries for longer than clients wait.
 fn connected_during_partition(evidence: &Evidence, op: &Op) -> bool {
-    let opens = matches!(op.call, Call::Connect { .. } | Call::Enter { .. });
+    let opens = matches!(op.call, Call::Connect { .. } | Call::ConnectWithToken { .. });
     let partitions_node =
         |fault: &Fault| fault.has_effect(FaultEffect::Partition) && fault.targets(op.node);
     let overlaps_op = |fault: &Fault| fault.begins <= op.returned && fault.ends >= op.invoked;

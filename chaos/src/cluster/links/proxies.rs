@@ -247,7 +247,8 @@ mod tests {
                 });
             }
         });
-        let links = Proxies::between(&[(A, ours.number), (B, theirs.number)]).expect("ways");
+        let links =
+            Proxies::between(&[(A, ours.number), (B, theirs.number)]).expect("create the proxies");
         let address = links.address(A, B).expect("the link exists");
         let stream = dial(&address).await;
         (links, stream, theirs)

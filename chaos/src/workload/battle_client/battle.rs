@@ -136,11 +136,11 @@ pub(in crate::workload) fn battle_event(
     let kind = message["type"].as_str().unwrap_or_default().to_owned();
     let winner = message["data"]["winner"].as_str().filter(|_| kind == "BATTLE_END");
     let winner = winner.map(str::to_owned);
-    ServerEvent::Battle { room, sequence, kind, digest: hasher(message), winner }
+    ServerEvent::Battle { room, sequence, kind, digest: message_digest(message), winner }
 }
 
 /// Returns a digest of the parts of a message that must be identical for all viewers.
-pub(crate) fn hasher(message: &Value) -> String {
+pub(crate) fn message_digest(message: &Value) -> String {
     let mut hasher = DefaultHasher::new();
     let kind = message["type"].as_str().unwrap_or_default();
     (kind, message["battleId"].as_str(), message["data"].to_string()).hash(&mut hasher);

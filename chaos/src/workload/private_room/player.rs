@@ -223,7 +223,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn guest_becomes_ready_and_host_starts() {
+    fn member_becomes_ready_and_host_starts() {
         let private_room = |players: &[&str], ready: &[&str]| {
             let all = |ids: &[&str]| ids.iter().map(|id| (*id).to_owned()).collect();
             let (players, ready) = (all(players), all(ready));

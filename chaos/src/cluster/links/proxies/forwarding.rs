@@ -31,10 +31,10 @@ pub(super) async fn forward(
     callee.set_nodelay(true)?;
     let (from_caller, to_caller) = caller.into_split();
     let (from_callee, to_callee) = callee.into_split();
-    let back = Link { from: link.to, to: link.from };
+    let reverse = Link { from: link.to, to: link.from };
     tokio::select! {
-        there = copy(from_caller, to_callee, link, net) => there,
-        back = copy(from_callee, to_caller, back, net) => back,
+        outbound = copy(from_caller, to_callee, link, net) => outbound,
+        inbound = copy(from_callee, to_caller, reverse, net) => inbound,
     }
 }
 

@@ -73,7 +73,7 @@ impl LinkDelays {
         let new: Vec<(Link, LinkCondition)> = conditions
             .iter()
             .filter(|(link, it)| is_new(link, it))
-            .map(|(w, it)| (*w, *it))
+            .map(|(link, it)| (*link, *it))
             .collect();
         for (link, condition) in new {
             let Some(namespace) = namespaces.get(&link.to) else { continue };

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::namespaces::{NetNamespace, number};
 use crate::cluster::links::{Endpoint, Link, LinkCondition};
 
-const TABLE: &str = "bridge ways";
+const TABLE: &str = "bridge links";
 
 /// Returns the nft script that creates the table, with a counter per link and no rules. The table sees traffic between
 /// endpoints, but not traffic from this program's own clients.
@@ -28,7 +28,7 @@ pub(super) fn delete_table() -> String {
 
 /// Returns the name of a link's counter.
 pub(super) fn counter(link: Link) -> String {
-    format!("way-{}-{}", number(link.from), number(link.to))
+    format!("link-{}-{}", number(link.from), number(link.to))
 }
 
 /// Returns the nft script that atomically replaces all rules with those for the given conditions.
@@ -94,19 +94,19 @@ mod tests {
             (link(two, Endpoint::Redis), LinkCondition::default()),
         ];
         let rules = rules(&conditions.into(), |end| Some(format!("10.77.0.{}", number(end))));
-        let expected = "flush chain bridge ways forward\n\
-            add rule bridge ways forward ip saddr 10.77.0.1 ip daddr 10.77.0.2 counter name way-1-2 drop\n\
-            add rule bridge ways forward ip saddr 10.77.0.1 ip daddr 10.77.0.9 counter name way-1-9\n\
-            add rule bridge ways forward ip saddr 10.77.0.2 ip daddr 10.77.0.1 numgen random mod 100 < 20 \
-            counter name way-2-1 drop\n";
+        let expected = "flush chain bridge links forward\n\
+            add rule bridge links forward ip saddr 10.77.0.1 ip daddr 10.77.0.2 counter name link-1-2 drop\n\
+            add rule bridge links forward ip saddr 10.77.0.1 ip daddr 10.77.0.9 counter name link-1-9\n\
+            add rule bridge links forward ip saddr 10.77.0.2 ip daddr 10.77.0.1 numgen random mod 100 < 20 \
+            counter name link-2-1 drop\n";
         assert_eq!(rules, expected);
     }
 
     #[test]
     fn counters_are_parsed_by_name() {
         let listed = r#"{"nftables": [{"metainfo": {"version": "1.0.6"}}, {"counter": {"family": "bridge",
-            "name": "way-1-2", "table": "ways", "handle": 2, "packets": 7, "bytes": 400}}]}"#;
+            "name": "link-1-2", "table": "links", "handle": 2, "packets": 7, "bytes": 400}}]}"#;
         let counts = parse_counters(listed).expect("valid JSON");
-        assert_eq!(counts.into_iter().collect::<Vec<_>>(), [("way-1-2".to_owned(), 7)]);
+        assert_eq!(counts.into_iter().collect::<Vec<_>>(), [("link-1-2".to_owned(), 7)]);
     }
 }

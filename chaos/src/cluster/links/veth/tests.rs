@@ -40,7 +40,7 @@ struct EchoPair {
 
 impl EchoPair {
     fn new() -> Self {
-        let network = VethNetwork::between(&[(A, PORT), (B, PORT)]).expect("wires");
+        let network = VethNetwork::between(&[(A, PORT), (B, PORT)]).expect("create the network");
         let (address, port) = (network.host(B).address.to_string(), PORT.to_string());
         let python = |code: &str| {
             let mut command = Command::new("python3");
@@ -66,9 +66,9 @@ impl EchoPair {
     fn round_trip(&mut self, bytes: usize) -> Duration {
         let started_at = Instant::now();
         let stdin = self.client.stdin.as_mut().expect("stdin is piped");
-        stdin.write_all(&vec![b'x'; bytes]).expect("told");
+        stdin.write_all(&vec![b'x'; bytes]).expect("write to the client");
         let stdout = self.client.stdout.as_mut().expect("stdout is piped");
-        stdout.read_exact(&mut [0]).expect("heard");
+        stdout.read_exact(&mut [0]).expect("read the echo");
         started_at.elapsed()
     }
 }
@@ -91,15 +91,15 @@ async fn blocked_link_drops_packets_and_delivers_them_after_healing() {
             let healer = scope.spawn(|| {
                 std::thread::sleep(Duration::from_millis(700));
                 let dropped = network.count_affected(&[link]).expect("counters");
-                run(tool("nft").args(["flush", "chain", "bridge", "ways", "forward"]), "")
+                run(tool("nft").args(["flush", "chain", "bridge", "links", "forward"]), "")
                     .expect("flushed");
                 dropped
             });
             let mut stdin = pair.client.stdin.as_ref().expect("stdin is piped");
             let started_at = Instant::now();
-            stdin.write_all(b"x").expect("told");
+            stdin.write_all(b"x").expect("write to the client");
             let stdout = pair.client.stdout.as_mut().expect("stdout is piped");
-            stdout.read_exact(&mut [0]).expect("heard");
+            stdout.read_exact(&mut [0]).expect("read the echo");
             assert!(healer.join().expect("joined") > 0, "dropped packets are counted: {link:?}");
             started_at.elapsed()
         });
@@ -150,7 +150,7 @@ async fn lossy_link_drops_some_packets_and_delivers_all_data() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and a network namespace: make netns-test"]
 async fn namespace_without_a_process_refuses_connections_immediately() {
-    let network = VethNetwork::between(&[(A, PORT), (B, PORT)]).expect("wires");
+    let network = VethNetwork::between(&[(A, PORT), (B, PORT)]).expect("create the network");
     let started_at = Instant::now();
     let refused = TcpStream::connect_timeout(&(network.host(B).address, PORT).into(), TIMEOUT);
     let error = refused.expect_err("nothing listens");
